@@ -514,6 +514,9 @@ int config_args(struct config *c, int argc, char **argv, enum config_action *act
                 return rc;
             }
         }
+        if (pass == 0 && config_environment(c, error) != HF_OK) {
+            return HF_E_INVALID_ARGUMENT;
+        }
     }
     return HF_OK;
 }
@@ -1013,6 +1016,9 @@ void config_help(FILE *out)
         }
         fputc('\n', out);
     }
+    fputs("\nEach option is also a variable, as HOLDFASTD_NODE_ID: it wins over the file, "
+          "a flag\nwins over it.\n",
+          out);
     fputs("\nExit codes: 0 ended in order, 1 the node cannot go on, 2 wrong usage.\n",
           out);
 }

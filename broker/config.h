@@ -2,7 +2,8 @@
  * checks are made.
  *
  * A value comes from, later ones win: the default, the configuration file (`name =
- * value`, see config_file.c), the flag (`--name value` or `--name=value`; `--name`
+ * value`, see config_file.c), the variable (HOLDFASTD_NAME, see config_environment.c),
+ * the flag (`--name value` or `--name=value`; `--name`
  * alone switches a yes/no option on). Every option has its page docs/options/<name>.md;
  * a test compares the pages with the table.
  *
@@ -210,7 +211,7 @@ int config_set(struct config *c, const char *name, const char *value,
 /* The lines of a file. HF_E_IO: it cannot be read. HF_E_INVALID_ARGUMENT. */
 int config_load(struct config *c, const char *path, struct config_error *error);
 
-/* The command line: the file named by --config, then the flags over it. */
+/* The command line: the file named by --config, then variables, then flags. */
 int config_args(struct config *c, int argc, char **argv, enum config_action *action,
                 struct config_error *error);
 

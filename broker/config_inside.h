@@ -8,6 +8,9 @@
 void config_note(struct config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Set the options that variables name. HF_E_INVALID_ARGUMENT: error is filled. */
+int config_environment(struct config *c, struct config_error *error);
+
 /* Where the doubt about the option cluster or secret is kept. */
 struct config_error *config_doubt(struct config *c, const char *name);
 

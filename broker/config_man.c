@@ -38,7 +38,8 @@ void config_man(FILE *out)
                    "one. Clients and holdfast(1) may talk to any node.");
     roff_section(out, "OPTIONS");
     roff_item(out, "--config", "FILE",
-              "read lines of \"name = value\"; flags win over them");
+              "read lines of \"name = value\"; variables such as HOLDFASTD_NODE_ID win over "
+              "them, and flags over both");
     roff_item(out, "--dev", NULL,
               "one node and a gateway, ready at once; without --data its data is temporary");
     roff_item(out, "--check-config", NULL, "check file and flags, and end");

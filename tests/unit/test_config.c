@@ -463,6 +463,43 @@ static void pages_agree_with_the_table(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* A variable wins over the file, and a flag over the variable. An empty one is not set. */
+static void variables_stand_between_file_and_flags(void **state)
+{
+    const char *file = file_with("node-id = 1\ndata = /file\ncluster = file\n");
+    char *argv[] = {"holdfastd", "--data", "/flag", "--config", (char *)file};
+    enum config_action action;
+
+    (void)state;
+    setenv("HOLDFASTD_NODE_ID", "2", 1);
+    setenv("HOLDFASTD_DATA", "/variable", 1);
+    setenv("HOLDFASTD_CLUSTER", "", 1);
+    assert_int_equal(config_args(&config, 5, argv, &action, &error), HF_OK);
+    unsetenv("HOLDFASTD_NODE_ID");
+    unsetenv("HOLDFASTD_DATA");
+    unsetenv("HOLDFASTD_CLUSTER");
+    assert_int_equal(config.node_id, 2);
+    assert_string_equal(config.data, "/flag");
+    assert_string_equal(config.cluster, "file");
+}
+
+/* A wrong name gets a note, a wrong value is refused; both name the variable. */
+static void wrong_variables_are_named(void **state)
+{
+    char *argv[] = {"holdfastd"};
+    enum config_action action;
+
+    (void)state;
+    setenv("HOLDFASTD_NODE_IDS", "2", 1);
+    assert_int_equal(config_args(&config, 1, argv, &action, &error), HF_OK);
+    unsetenv("HOLDFASTD_NODE_IDS");
+    assert_non_null(strstr(config.notes, "HOLDFASTD_NODE_IDS names no option"));
+    setenv("HOLDFASTD_NODE_ID", "two", 1);
+    assert_int_equal(config_args(&config, 1, argv, &action, &error), HF_E_INVALID_ARGUMENT);
+    unsetenv("HOLDFASTD_NODE_ID");
+    assert_non_null(strstr(error.what, "HOLDFASTD_NODE_ID"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -489,6 +526,8 @@ int main(void)
         TEST(heartbeat_must_fit_the_election),
         TEST(dev_needs_nothing_else),
         TEST(reload_takes_what_it_may_and_names_the_rest),
+        TEST(variables_stand_between_file_and_flags),
+        TEST(wrong_variables_are_named),
         TEST(pages_agree_with_the_table),
     };
 
