@@ -43,6 +43,8 @@ static const struct tool_flag look_flags[] = {
 
 static const struct tool_flag queue_set_flags[] = {
     {"set", "k=v", true, "the same as a word k=v"},
+    {"dry-run", NULL, false,
+     "change and check nothing: only warn of what a shorter retention would remove"},
     {NULL, NULL, false, NULL},
 };
 
@@ -229,6 +231,7 @@ static const struct tool_flag worker_flags[] = {
     {"also", "Q", true, "work on the messages of this queue, too; up to 8 queues in all"},
     {"until-empty", NULL, false,
      "end when there is nothing to do: no command runs and no message is ready"},
+    {"check", NULL, false, "end with 1 when a command failed or rejected its message"},
     {"concurrency", "N", false,
      "commands that run at once, for each queue, 1 to 256 (1)"},
     {"lease", "D", false, "hold a message so long at a time; else the queue's lease"},
@@ -261,6 +264,9 @@ static const struct tool_flag bench_flags[] = {
     {"filter", "EXPR", false, "only these tags: `a`, or `a || b` (every message)"},    \
         {"rate", "N", false, "at most N messages a second (as fast as it goes)"},      \
         {"limit", "N", false, "move N messages, then end"},                            \
+        {"wait", "D", false,                                                           \
+         "wait so long for its end, then print how far it is (0; at a terminal, "      \
+         "without --json and --rate: as --timeout)"},                                  \
         {"dry-run", NULL, false,                                                       \
          "move nothing: count what would be moved, and wait for the count"},           \
     {                                                                                  \
@@ -342,7 +348,8 @@ const struct tool_command tool_commands[] = {
      queue_create_flags, tool_queue_create},
     {"queue set", "Q k=v...", 1, 65, "change attributes of a queue, at once",
      "As for queue create; k= sets the default. label.NAME=TEXT keeps a text with the "
-     "queue.", queue_set_flags, tool_queue_set},
+     "queue. A shorter retention also removes messages that are there already; stderr "
+     "warns of that.", queue_set_flags, tool_queue_set},
     {"queue show", "Q", 1, 1, "print a queue's attributes and counters", NULL, look_flags,
      tool_queue_show},
     {"queue list", "[PREFIX]", 0, 1, "print the names of queues", NULL, look_flags,

@@ -45,9 +45,10 @@ int tool_ask_secret(const struct tool *t, const char *what, char text[TOOL_SECRE
     }
     hidden = shown;
     hidden.c_lflag &= (tcflag_t)~ECHO;
+    /* Before the question: this drops what was typed, and would drop a quick answer. */
+    (void)tcsetattr(fileno(tty), TCSAFLUSH, &hidden);
     fprintf(tty, "%s: ", what);
     fflush(tty);
-    (void)tcsetattr(fileno(tty), TCSAFLUSH, &hidden);
     good = text_secret_read(tty, text, TOOL_SECRET, &input);
     (void)tcsetattr(fileno(tty), TCSAFLUSH, &shown);
     fputc('\n', tty);

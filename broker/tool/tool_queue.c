@@ -1,6 +1,7 @@
 /* tool_queue.c: queue create, set, show, list, delete, purge; stats. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_retention.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -63,6 +64,8 @@ int tool_queue_create(struct tool *t)
 
 int tool_queue_set(struct tool *t)
 {
+    bool dry_run = tool_flag(t, "dry-run") != NULL;
+    struct hf_queues *before = NULL;
     struct hf_attribute attributes[ATTRIBUTES_MAX];
     struct hf_client *client = tool_client(t);
     struct hf_error error;
@@ -75,13 +78,25 @@ int tool_queue_set(struct tool *t)
     if (count == 0) {
         return tool_usage(t, "say what to change: k=v");
     }
-    if (hf_queue_set(client, t->words[0], attributes, count, &error) != HF_OK) {
+    /* A user who may change the queue but not look at it gets no warning. */
+    if ((dry_run || retention_ms_of(attributes, count) != 0) &&
+        hf_queue_show(client, t->words[0], &before, &error) != HF_OK &&
+        (dry_run || error.unreachable)) {
         return tool_refused(t, t->words[0], &error);
     }
+    if (!dry_run && hf_queue_set(client, t->words[0], attributes, count, &error) != HF_OK) {
+        hf_queues_free(before);
+        return tool_refused(t, t->words[0], &error);
+    }
+    if (before != NULL && before->count == 1) {
+        retention_warn(stderr, &before->items[0], attributes, count);
+    }
+    hf_queues_free(before);
     if (t->json) {
-        tool_print(json_pack("{s:s}", "queue", t->words[0]));
+        tool_print(json_pack("{s:s, s:o*}", "queue", t->words[0], "dry_run",
+                             dry_run ? json_true() : NULL));
     } else {
-        printf("%s changed\n", t->words[0]);
+        printf("%s %s\n", t->words[0], dry_run ? "stays as it is (dry run)" : "changed");
     }
     return TOOL_DONE;
 }

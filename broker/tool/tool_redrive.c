@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define LOOK_MS 50
 
@@ -79,21 +80,33 @@ static int print_all(const struct tool *t, struct hf_redrives *redrives)
     return TOOL_DONE;
 }
 
-/* A dry run is asked for its count, which is there when it has ended: look until then, as
- * long as --timeout allows. */
-static int finish_dry_run(struct tool *t, struct hf_client *client,
-                          struct hf_redrives *redrives)
+/* A task begins with counts of zero. A dry run is asked for its count, and a person wants
+ * to see what was moved; a script, or a task that is slow on purpose, is not held up. */
+static int64_t usual_wait_ms(const struct tool *t, const struct hf_redrive_start *start)
 {
-    int64_t end_ms = clock_mono_ms() + t->timeout_ms;
+    bool watched = !t->json && start->rate == 0 && isatty(STDOUT_FILENO);
+
+    return start->dry_run || watched ? t->timeout_ms : 0;
+}
+
+/* Look until the task has ended or the time is over, and print it. Takes `redrives`. */
+static int follow(struct tool *t, struct hf_client *client, struct hf_redrives *redrives,
+                  int64_t wait_ms)
+{
+    int64_t began_ms = clock_mono_ms();
+    bool dry_run = redrives->items[0].dry_run;
     uint64_t number = redrives->items[0].number;
     struct hf_error error;
     bool running = redrives->items[0].state == HF_REDRIVE_RUNNING;
 
-    while (running && clock_mono_ms() < end_ms) {
+    while (running && clock_mono_ms() - began_ms < wait_ms) {
         struct hf_redrives *newer;
 
         (void)poll(NULL, 0, LOOK_MS); /* a pause; cut short by a signal is fine */
         if (hf_redrive_list(client, number, NULL, &newer, &error) != HF_OK) {
+            if (!dry_run) {
+                break; /* it was started, and the exit code says so */
+            }
             hf_redrives_free(redrives);
             return tool_refused(t, t->words[0], &error);
         }
@@ -102,8 +115,14 @@ static int finish_dry_run(struct tool *t, struct hf_client *client,
         running = redrives->items[0].state == HF_REDRIVE_RUNNING;
     }
     (void)print_all(t, redrives);
-    if (running && !t->json) {
+    if (running && !t->json && dry_run) {
         printf("it still counts: see 'holdfast redrive status %" PRIu64 "'\n", number);
+    } else if (running && !t->json) {
+        (void)fflush(stdout); /* a failed write shows in ferror at the end */
+        fprintf(stderr,
+                "holdfast: these counts are not final, it goes on by itself: see 'holdfast "
+                "redrive status %" PRIu64 "'\n",
+                number);
     }
     return TOOL_DONE;
 }
@@ -119,10 +138,13 @@ static int begin(struct tool *t, start_fn call, const char *target)
     struct hf_error error;
     int64_t rate = 0;
     int64_t limit = 0;
+    int64_t wait_ms = 0;
+    bool has_wait;
     bool has;
 
     if (client == NULL || !tool_flag_number(t, "rate", 1, 1000000, &has, &rate) ||
         !tool_flag_number(t, "limit", 1, INT64_MAX, &has, &limit) ||
+        !tool_flag_duration(t, "wait", &has_wait, &wait_ms) ||
         !tool_flag_filter(t, "filter", &start.filter)) {
         return TOOL_USAGE;
     }
@@ -132,7 +154,7 @@ static int begin(struct tool *t, start_fn call, const char *target)
     if (call(client, &start, &redrives, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return start.dry_run ? finish_dry_run(t, client, redrives) : print_all(t, redrives);
+    return follow(t, client, redrives, has_wait ? wait_ms : usual_wait_ms(t, &start));
 }
 
 int tool_redrive_start(struct tool *t)

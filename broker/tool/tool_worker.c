@@ -26,6 +26,7 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_spawn.h"
+#include "broker/tool/tool_terminal.h"
 #include "proto/client/backoff.h"
 #include "proto/clock.h"
 
@@ -102,6 +103,8 @@ struct worker {
     uint64_t done[HF_PARK + 1];
     uint64_t lost;
     uint64_t by_command;
+    const char *failed_queue; /* of the last command that failed */
+    char failed_reason[SPAWN_REASON_MAX + 1];
 };
 
 static void warn(struct hf_id id, const char *format, const char *detail)
@@ -248,7 +251,12 @@ static void settle(struct work *work, enum hf_settle_kind kind)
     }
     work->kind = kind;
     if (kind == HF_FAIL || kind == HF_REJECT) {
+        struct worker *w = work->source->worker;
+
         work->entry.reason = hf_data(work->command.line, work->command.line_len);
+        w->failed_queue = work->source->queue;
+        snprintf(w->failed_reason, sizeof w->failed_reason, "%.*s",
+                 (int)work->command.line_len, work->command.line);
     }
     work->entry.has_delay = kind == HF_RELEASE;
     work->entry.delay_ms = kind == HF_RELEASE ? work->release_ms : 0;
@@ -587,6 +595,7 @@ static bool open_events(struct worker *w)
 {
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
     struct sigaction hangup;
+    struct sigaction broken;
     sigset_t mask;
 
     sigemptyset(&mask);
@@ -595,6 +604,9 @@ static bool open_events(struct worker *w)
     sigaddset(&mask, SIGINT);
     if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN) {
         sigaddset(&mask, SIGHUP); /* not under nohup */
+    }
+    if (sigaction(SIGPIPE, NULL, &broken) == 0 && broken.sa_handler != SIG_IGN) {
+        sigaddset(&mask, SIGPIPE); /* the reader of stderr is gone: settle, then end */
     }
     if (sigprocmask(SIG_BLOCK, &mask, NULL) != 0) {
         return false;
@@ -623,6 +635,27 @@ static void print_summary(const struct worker *w)
         printf(", %" PRIu64 " settled by their commands", w->by_command);
     }
     printf("\n");
+}
+
+/* An empty queue does not mean that its work is done. */
+static void tell_failures(struct worker *w)
+{
+    uint64_t count = w->done[HF_FAIL] + w->done[HF_REJECT];
+    bool check = tool_flag(w->t, "check") != NULL;
+
+    if (count == 0 || w->failed_queue == NULL || !(w->until_empty || check)) {
+        return;
+    }
+    (void)fflush(stdout); /* a failed write shows in ferror at the end */
+    fprintf(stderr,
+            "holdfast: worker: %s command succeeded: %" PRIu64 " failed, the last with "
+            "\"%s\": see 'holdfast stats %s' for messages that wait for a retry or were "
+            "given up\n",
+            w->done[HF_ACK] + w->by_command == 0 ? "no" : "not every", count,
+            w->failed_reason, w->failed_queue);
+    if (check && w->code == TOOL_DONE) {
+        w->code = TOOL_REFUSED;
+    }
 }
 
 static int read_queues(struct tool *t, struct worker *w)
@@ -692,10 +725,14 @@ int tool_worker(struct tool *t)
     } else if (!open_events(&w)) {
         rc = tool_failed(t, strerror(errno), "raise the limit of open files");
     } else {
+        struct terminal_relay *relay = terminal_relay_open();
+
         rc = work_off(&w);
+        terminal_relay_close(relay);
         hf_client_close(w.client);
         t->client = NULL;
         print_summary(&w);
+        tell_failures(&w);
     }
     if (w.epoll >= 0) {
         close(w.epoll);

@@ -52,7 +52,7 @@ foreach(source ${CLUSTER_SOURCES})
     if(area STREQUAL store)
         add_dependencies(${program} holdfastd_failing)
     endif()
-    if(area MATCHES "^gateway")
+    if(area MATCHES "^(gateway|service)")
         add_dependencies(${program} holdfast-gateway)
     endif()
     if(area STREQUAL later_version)
@@ -102,6 +102,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     return()
 endif()
 
+# The tool at a terminal, and in a script.
+add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/terminal.py cluster 120)
 # Three hosts by one command on each.
 add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/setup.sh cluster 100)
 # The client library from outside of this tree.
