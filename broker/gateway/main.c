@@ -18,6 +18,7 @@
 #include "broker/gateway/rocketmq/rocketmq.h"
 #include "broker/gateway/sqs/sqs.h"
 #include "broker/log.h"
+#include "broker/service_manager.h"
 #include "broker/streams.h"
 #include "proto/status.h"
 
@@ -286,6 +287,7 @@ static void on_signal(struct gateway *g)
         g->until_ms = 0; /* asked twice: at once */
     } else {
         g->stopping = true;
+        service_manager_tell("STOPPING=1");
         g->until_ms = clock_mono_ms() + DRAIN_MS;
         http_stop(g->http);
         if (g->rocketmq != NULL) {
@@ -410,6 +412,7 @@ int main(int argc, char **argv)
     if (g.options.hints) {
         print_hints(&g);
     }
+    service_manager_tell("READY=1");
     run(&g);
     rocketmq_close(g.rocketmq);
     beanstalk_close(g.beanstalk);

@@ -1,5 +1,7 @@
-/* test_service.c: a node tells systemd, which this test plays, when it is ready. */
+/* test_service.c: a node and a gateway tell systemd, which this test plays, when they are
+ * ready. */
 #include "tests/lib/cases.h"
+#include "tests/lib/gateway.h"
 
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -7,8 +9,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Start a node as a unit of Type=notify does. The socket that it talks to. */
-static int start(struct cluster *c, int node)
+/* The socket that the programs talk to which are started from now on. */
+static int open_manager(struct cluster *c, int node)
 {
     struct sockaddr_un at = {.sun_family = AF_UNIX};
     struct timeval limit = {.tv_sec = 30};
@@ -21,6 +23,14 @@ static int start(struct cluster *c, int node)
     assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit), 0);
     setenv("NOTIFY_SOCKET", at.sun_path, 1);
+    return fd;
+}
+
+/* Start a node as a unit of Type=notify does. The socket that it talks to. */
+static int start(struct cluster *c, int node)
+{
+    int fd = open_manager(c, node);
+
     node_start(c, node);
     unsetenv("NOTIFY_SOCKET");
     return fd;
@@ -65,11 +75,29 @@ static void a_member_is_started_when_it_serves(void **state)
     cluster_stop(c);
 }
 
+/* A machine boots although the cluster of its gateway is down. */
+static void a_gateway_is_started_without_its_cluster(void **state)
+{
+    struct cluster *c = cluster_prepare(NULL);
+    struct gateway g = {0};
+    int fd = open_manager(c, 0);
+
+    (void)state;
+    gateway_start(&g, c, NULL);
+    unsetenv("NOTIFY_SOCKET");
+    assert_told(fd, "READY=1");
+    assert_int_equal(gateway_term(&g), 0);
+    assert_told(fd, "STOPPING=1");
+    close(fd);
+    cluster_stop(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_founder_is_started_without_the_others),
         cmocka_unit_test(a_member_is_started_when_it_serves),
+        cmocka_unit_test(a_gateway_is_started_without_its_cluster),
     };
 
     return cmocka_run_group_tests_name("service", tests, NULL, NULL);
