@@ -53,6 +53,7 @@ spec:
           image: holdfast:0.2.0
           env:
             - {name: FOUNDERS, value: "3"} # never change it: the first nodes, which found the cluster
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/tls.crt} # for the tool
           command: [/bin/sh, -c]
           args:
             - |
@@ -66,7 +67,9 @@ spec:
               exec holdfastd --node-id $((number + 1)) --data /var/lib/holdfast/data \
                 --listen 0.0.0.0:7400 --peer-listen 0.0.0.0:7401 --http-listen 0.0.0.0:7402 \
                 --advertise "$HOSTNAME.holdfast:7400" --peers "$peers" $found \
-                --secret-file /etc/holdfast/secret --auth yes --root-token-file /etc/holdfast/root-token --allow-insecure
+                --secret-file /etc/holdfast/secret --auth yes --root-token-file /etc/holdfast/root-token \
+                --tls-cert /etc/holdfast/tls.crt --tls-key /etc/holdfast/tls.key --peer-tls-ca /etc/holdfast/tls.crt \
+                --peer-tls-cert /etc/holdfast/tls.crt --peer-tls-key /etc/holdfast/tls.key
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7401}
@@ -133,6 +136,7 @@ spec:
           command: [holdfast-gateway]
           args:
             - --cluster=holdfast-0.holdfast:7400,holdfast-1.holdfast:7400,holdfast-2.holdfast:7400
+            - --cluster-tls-ca=/etc/holdfast/tls.crt
             - --http-listen=0.0.0.0:7480
             - --grpc-listen=off
             - --beanstalk-listen=off
@@ -149,6 +153,13 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: authority, mountPath: /etc/holdfast, readOnly: true}
+      volumes:
+        - name: authority
+          secret:
+            secretName: holdfast
+            items: [{key: tls.crt, path: tls.crt}]
 ---
 # The whole state, every night. `kubectl cp` or a volume of your own takes it further.
 apiVersion: batch/v1
@@ -171,7 +182,8 @@ spec:
               args:
                 - >-
                   holdfast --cluster holdfast-0.holdfast:7400,holdfast-1.holdfast:7400,holdfast-2.holdfast:7400
-                  --token-file /etc/holdfast/root-token cluster backup "/backups/$(date +%A)"
+                  --tls-ca /etc/holdfast/tls.crt --token-file /etc/holdfast/root-token cluster backup /backups/new &&
+                  holdfast cluster check-backup /backups/new && mv /backups/new "/backups/$(date +%A)"
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
