@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The client library from outside of this tree, as programs take it: from git by FetchContent, and installed, by
-# find_package. With each, every example is built, and a program sends and receives on three nodes.
+# find_package. With each, a program and every example are built, and do their work on three nodes.
 #
 # usage: HOLDFAST_BUILD=build tests/outside.sh
 set -euo pipefail
@@ -69,5 +69,15 @@ for way in git installed; do
         >"$work/log" 2>&1 || { tail -n 30 "$work/log" >&2; fail "programs that take it by $way are not built"; }
     said=$("$work/$way-build/hello") || fail "$way: $said"
     [[ $said == hello* ]] || fail "$way: received $said"
+    # Each example judges itself. They mostly wait, so they run side by side.
+    declare -A running=()
+    for source in docs/examples/*.c; do
+        name=$(basename "$source" .c)
+        env -C "$work" "$work/$way-build/$name" "$HOLDFAST_CLUSTER" "$way-$name" >"$work/$name.log" 2>&1 &
+        running[$name]=$!
+    done
+    for name in "${!running[@]}"; do
+        wait "${running[$name]}" || { wait; fail "$way: $name: $(cat "$work/$name.log")"; }
+    done
 done
-echo 'outside: every example is built, and a program does its work, from git and installed'
+echo 'outside: a program and every example do their work, from git and installed'
