@@ -1,0 +1,266 @@
+/* load.c: the load of `holdfast bench --batch 1`, for another broker.
+ *
+ * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE
+ *
+ * With 0 consumers it only sends; a rate of 0 is full speed. Threads, bounds and the
+ * names in the line of JSON are those of broker/tool/tool_bench.c. The queue is deleted
+ * when standard input ends, so that the caller can first read what the load cost. */
+#include "tests/bench/peer/load.h"
+
+#include "broker/tool/tool_histogram.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define THREADS_MAX 32
+#define PAUSE_US    2000 /* between looks at a counter that holds a thread back */
+#define SECOND_US   INT64_C(1000000)
+
+struct load {
+    unsigned seconds, producers, consumers, inflight, rate;
+    int64_t began_us;
+    _Atomic uint64_t sent, acked;
+    atomic_bool stop_sending, stop_receiving;
+};
+
+struct runner {
+    struct load *load;
+    struct link *link;
+    pthread_t thread;
+    unsigned number;
+    uint64_t begun, confirmed;
+    int64_t began_us[LOAD_WINDOW_MAX]; /* a ring: sends are confirmed in order */
+    struct body bodies[LOAD_WINDOW_MAX];
+    struct tool_histogram took_us; /* until the confirmation, or until the receipt */
+};
+
+void load_fail(const char *what, const char *why)
+{
+    fprintf(stderr, "%s: %s\n", what, why);
+    _exit(1);
+}
+
+void *load_allocate(size_t bytes)
+{
+    void *memory = calloc(1, bytes);
+
+    if (memory == NULL) {
+        load_fail("allocate", "out of memory");
+    }
+    return memory;
+}
+
+static int64_t now_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * SECOND_US + now.tv_nsec / 1000;
+}
+
+static void sleep_us(int64_t us)
+{
+    struct timespec pause = {.tv_sec = us / SECOND_US,
+                             .tv_nsec = us % SECOND_US * 1000};
+
+    nanosleep(&pause, NULL);
+}
+
+static bool held_back(const struct load *load)
+{
+    uint64_t ahead = UINT64_C(4) * load->producers * load->inflight;
+
+    return load->consumers > 0 && load->sent > load->acked + ahead;
+}
+
+/* When the producer's next send is due. At a given rate the producers take turns. */
+static int64_t next_due_us(const struct runner *r, int64_t at_us)
+{
+    const struct load *load = r->load;
+    int64_t number = (int64_t)(r->begun * load->producers + r->number);
+
+    return load->rate == 0 ? at_us : load->began_us + number * SECOND_US / load->rate;
+}
+
+/* Send all that is due and fits the window. Returns how long the producer may wait. */
+static int64_t send_due(struct runner *r)
+{
+    uint64_t room = r->load->inflight - (r->begun - r->confirmed);
+    int64_t at_us = now_us();
+    unsigned count = 0;
+
+    while (count < room && next_due_us(r, at_us) <= at_us) {
+        int64_t due_us = next_due_us(r, at_us);
+
+        memcpy(r->bodies[count++].bytes, &due_us, sizeof due_us);
+        r->began_us[r->begun++ % LOAD_WINDOW_MAX] = due_us;
+    }
+    if (count > 0) {
+        peer_send(r->link, r->bodies, count);
+    }
+    if (count == room) {
+        return LOAD_WAIT_MS * INT64_C(1000);
+    }
+    int64_t wait_us = next_due_us(r, at_us) - now_us();
+    return wait_us > 0 ? wait_us : 0;
+}
+
+static void collect(struct runner *r, int64_t wait_us)
+{
+    unsigned count = peer_confirmed(r->link, wait_us);
+    int64_t at_us = now_us();
+
+    for (unsigned i = 0; i < count; i++) {
+        tool_histogram_add(&r->took_us,
+                           at_us - r->began_us[r->confirmed++ % LOAD_WINDOW_MAX]);
+    }
+    r->load->sent += count;
+}
+
+static void *produce(void *arg)
+{
+    struct runner *r = arg;
+    struct load *load = r->load;
+
+    while (!load->stop_sending || r->confirmed < r->begun) {
+        int64_t wait_us =
+            load->stop_sending || held_back(load) ? PAUSE_US : send_due(r);
+
+        if (r->confirmed < r->begun) {
+            collect(r, wait_us);
+        } else {
+            sleep_us(wait_us);
+        }
+    }
+    return NULL;
+}
+
+void load_received(struct runner *runner, const void *body, size_t len)
+{
+    int64_t due_us;
+
+    if (len != LOAD_BODY_BYTES) {
+        load_fail("receive", "the body is not one that was sent");
+    }
+    memcpy(&due_us, body, sizeof due_us);
+    tool_histogram_add(&runner->took_us, now_us() - due_us);
+}
+
+static void *consume(void *arg)
+{
+    struct runner *r = arg;
+
+    while (!r->load->stop_receiving) {
+        r->load->acked += peer_consume(r->link, r);
+    }
+    return NULL;
+}
+
+/* Gives the runners, producers first. The clock starts when all are connected. */
+static struct runner *start(struct load *load, const struct link *admin)
+{
+    unsigned count = load->producers + load->consumers;
+    struct runner *runners = load_allocate(count * sizeof *runners);
+
+    for (unsigned i = 0; i < count; i++) {
+        runners[i].load = load;
+        runners[i].number = i;
+        runners[i].link = i < load->producers
+                              ? peer_open_producer(admin)
+                              : peer_open_consumer(admin, load->inflight);
+    }
+    load->began_us = now_us();
+    for (unsigned i = 0; i < count; i++) {
+        int rc = pthread_create(&runners[i].thread, NULL,
+                                i < load->producers ? produce : consume, &runners[i]);
+
+        if (rc != 0) {
+            load_fail("start a thread", strerror(rc));
+        }
+    }
+    return runners;
+}
+
+/* Wait for the end of the runners. Gives their latencies. */
+static json_t *join(struct runner *runners, unsigned count)
+{
+    struct tool_histogram all = {0};
+
+    for (unsigned i = 0; i < count; i++) {
+        (void)pthread_join(runners[i].thread, NULL); /* it is ours and joinable */
+        tool_histogram_merge(&all, &runners[i].took_us);
+    }
+    return tool_histogram_json(&all);
+}
+
+static double per_second(const struct load *load, uint64_t count)
+{
+    return (double)count * 1e6 / (double)(now_us() - load->began_us);
+}
+
+static json_t *run(struct load *load, const struct link *admin)
+{
+    struct runner *runners = start(load, admin);
+
+    sleep_us(load->seconds * SECOND_US);
+    double rate = per_second(load, load->acked);
+
+    load->stop_sending = true;
+    json_t *send_us = join(runners, load->producers);
+    double send_rate = per_second(load, load->sent);
+
+    while (load->consumers > 0 && load->acked < load->sent) {
+        sleep_us(PAUSE_US);
+    }
+    load->stop_receiving = true;
+    json_t *whole_us = join(runners + load->producers, load->consumers);
+
+    free(runners);
+    return json_pack("{s:f, s:f, s:o, s:o, s:I, s:I}", "rate", rate, "send_rate",
+                     send_rate, "latency_us", send_us, "end_to_end_us", whole_us,
+                     "sent", (json_int_t)load->sent, "acked", (json_int_t)load->acked);
+}
+
+static unsigned number_in(const char *text, unsigned min, unsigned max)
+{
+    char *end;
+    unsigned long value = strtoul(text, &end, 10);
+
+    if (end == text || *end != '\0' || value < min || value > max) {
+        load_fail(text, "not a number, or out of range");
+    }
+    return (unsigned)value;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 7) {
+        load_fail("usage", "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE");
+    }
+    struct load load = {
+        .seconds = number_in(argv[2], 1, 86400),
+        .producers = number_in(argv[3], 1, THREADS_MAX),
+        .consumers = number_in(argv[4], 0, THREADS_MAX),
+        .inflight = number_in(argv[5], 1, LOAD_WINDOW_MAX),
+        .rate = number_in(argv[6], 0, 1000000),
+    };
+    bool light = load.inflight == 1 || load.rate > 0;
+    struct link *admin =
+        peer_create_queue((int)number_in(argv[1], 1, UINT16_MAX), light);
+    json_t *result = run(&load, admin);
+
+    json_dumpf(result, stdout, 0);
+    json_decref(result);
+    putchar('\n');
+    fflush(stdout);
+    while (getchar() != EOF) {
+    }
+    peer_delete_queue(admin);
+    return 0;
+}

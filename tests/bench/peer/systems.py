@@ -1,0 +1,269 @@
+"""How three nodes of each system start on loopback, rest between their turns, and end."""
+
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from pathlib import Path
+
+from .host import HOST, Failure, cpu_seconds, listening, live_processes, need_free, output, wait_until
+from .scenarios import Scenario
+
+ROOT = Path(__file__).resolve().parents[3]
+NODES = range(3)
+PORTS_EACH = 40
+IDLE_LOOK_SECONDS = 0.15
+IDLE_CORES = 0.15
+
+
+class System(ABC):
+    """A cluster that owns a folder and PORTS_EACH ports from `port` on."""
+
+    def __init__(self, name: str, work: Path, port: int) -> None:
+        self.name = name
+        self.folder = work / str(port)
+        self.port = port
+        self.description = ""  # the version, and what an answer promises
+        self.groups: list[int] = []  # each server leads a process group
+
+    @abstractmethod
+    def start(self) -> None:
+        """Return when all nodes serve."""
+
+    @abstractmethod
+    def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
+        """The command prints a line of JSON before it deletes its queue."""
+
+    def runs(self, scenario: Scenario) -> bool:
+        return True
+
+    def send_signal(self, number: int) -> None:
+        for group in self.groups:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(group, number)
+
+    def wake(self) -> None:
+        if self.groups:
+            self.send_signal(signal.SIGCONT)
+            return
+        for port in range(self.port, self.port + PORTS_EACH):
+            need_free(port)
+        self.folder.mkdir()
+        self.start()
+
+    def idle(self) -> bool:
+        before = cpu_seconds(self.groups)
+        time.sleep(IDLE_LOOK_SECONDS)
+        return cpu_seconds(self.groups) - before <= IDLE_LOOK_SECONDS * IDLE_CORES
+
+    def rest(self) -> None:
+        self.send_signal(signal.SIGSTOP)
+
+    def end(self) -> None:
+        self.send_signal(signal.SIGKILL)
+        wait_until(f"the end of {self.name}", self.ended)
+        self.groups = []
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def ended(self) -> bool:
+        return live_processes(self.groups) == 0
+
+
+class Holdfast(System):
+    def __init__(self, name: str, work: Path, port: int, build: Path, first_build: Path, own_tool: bool) -> None:
+        super().__init__(name, work, port)
+        self.build = build
+        self.first_build = first_build
+        self.own_tool = own_tool
+        self.addresses = ""
+
+    def start(self) -> None:
+        cluster = [ROOT / "deploy/local-cluster", "--dir", self.folder]
+        try:
+            output(*cluster, "start", "--base-port", self.port, "--build", self.build)
+        finally:
+            self.groups = [int(pid) for file in self.folder.glob("*/pid") for pid in file.read_text().split()]
+        self.addresses = output(*cluster, "addresses")
+        self.description = f"{output(self.build / 'holdfastd', '--version')}; synced by a majority before the answer"
+
+    def applied(self) -> set[int]:
+        status = output(self.build / "holdfast", "--cluster", self.addresses, "--json", "cluster", "status")
+        return {json.loads(line).get("applied", -1) for line in status.splitlines()[1:]}
+
+    def idle(self) -> bool:
+        """The sweep of a deleted queue may need little processor time, but it goes through the log."""
+        try:
+            before = self.applied()
+            return super().idle() and len(before | self.applied()) == 1
+        except Failure:
+            if live_processes(self.groups) < len(self.groups):
+                raise
+            return False  # an election after the rest
+
+    def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
+        tools = self.build if self.own_tool and not scenario.rate else self.first_build
+        command = ["stdbuf", "-oL", tools / "holdfast", "--cluster", self.addresses, "bench", "--size", 100,
+                   "--duration", f"{seconds}s", "--producers", scenario.producers, "--batch", scenario.batch,
+                   "--inflight", scenario.inflight]
+        command += ["--consumers", scenario.consumers] if scenario.consumers else ["--scenario", "send"]
+        return command + ["--rate", scenario.rate] if scenario.rate else command
+
+
+class Peer(System):
+    """Another broker. Node i serves clients at port + i."""
+
+    def __init__(self, name: str, work: Path, port: int) -> None:
+        super().__init__(name, work, port)
+        server = shutil.which(f"{name}-server")
+        if server is None:
+            raise Failure(f"{name}-server is not in PATH")
+        self.server = Path(server).absolute()
+        self.children: list[subprocess.Popen[bytes]] = []
+        self.load = work / "build" / f"bench_{name}"
+        if not self.load.parent.exists():
+            output("cmake", "-S", ROOT, "-B", self.load.parent)
+        output("cmake", "--build", self.load.parent, "--target", self.load.name)
+
+    def runs(self, scenario: Scenario) -> bool:
+        return scenario.batch == 1
+
+    def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
+        return [self.load, self.port, seconds, scenario.producers, scenario.consumers, scenario.inflight, scenario.rate]
+
+    def spawn(self, *command: object, env: dict[str, str] | None = None) -> None:
+        with open(self.folder / "log", "ab") as log:
+            child = subprocess.Popen([str(word) for word in command], cwd=self.folder, env=env, stdout=log, stderr=log,
+                                     stdin=subprocess.DEVNULL, start_new_session=True)
+        self.children.append(child)
+        self.groups.append(child.pid)
+
+    def wait_for(self, what: str, condition: Callable[[], bool]) -> None:
+        def alive_and_true() -> bool:
+            if any(child.poll() is not None for child in self.children):
+                raise Failure("a server ended:\n" + (self.folder / "log").read_text(errors="replace")[-2000:])
+            return condition()
+
+        wait_until(what, alive_and_true)
+
+    def ended(self) -> bool:
+        self.children = [child for child in self.children if child.poll() is None]
+        return not self.children and super().ended()
+
+
+class Redis(Peer):
+    def start(self) -> None:
+        for node in NODES:
+            (self.folder / str(node)).mkdir()
+            self.spawn(self.server, "--bind", HOST, "--port", self.port + node, "--dir", node, "--save", "",
+                       "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", 0,
+                       "--repl-timeout", 86400,  # longer than a rest
+                       *(["--replicaof", HOST, self.port] if node else []))
+            self.wait_for("a server's port", lambda: listening(self.port + node))
+        self.wait_for("two replicas", lambda: self.info(0).count("state=online") == 2)
+        version = output(self.server, "--version").partition(" sha=")[0].replace("server v=", "")
+        self.description = (f"{version}, a stream, two replicas, `appendfsync always`, `WAIT 1`; synced by the primary "
+                            "and received by one replica before the answer")
+
+    def info(self, node: int) -> str:
+        with socket.create_connection((HOST, self.port + node), timeout=5) as link, link.makefile() as answer:
+            link.sendall(b"INFO\r\nQUIT\r\n")
+            return answer.read()
+
+    def idle(self) -> bool:
+        return super().idle() and all("aof_rewrite_in_progress:0" in self.info(node) for node in NODES)
+
+
+class Nats(Peer):
+    def start(self) -> None:
+        version = output(self.server, "--version").rpartition(" v")[2]
+        syncs = [int(part) for part in version.split(".")[:2]] >= [2, 10]
+        routes = ", ".join(f'"nats://{HOST}:{self.port + 10 + node}"' for node in NODES)
+        for node in NODES:
+            config = self.folder / f"{node}.conf"
+            config.write_text(f"""
+                server_name: "{self.port + node}"
+                listen: "{HOST}:{self.port + node}"
+                http: "{HOST}:{self.port + 20 + node}"
+                jetstream {{ store_dir: "{self.folder}/{node}"{", sync_interval: always" if syncs else ""} }}
+                cluster {{ name: bench, listen: "{HOST}:{self.port + 10 + node}", routes: [{routes}] }}
+            """)
+            self.spawn(self.server, "--config", config)
+        self.wait_for("JetStream's leader", self.led)
+        promise = "synced (`sync_interval: always`)" if syncs else "**not synced** (this version cannot)"
+        self.description = f"NATS {version}, a work queue in files, three replicas; {promise} before the answer"
+
+    def followers(self, node: int) -> int:
+        with contextlib.closing(http.client.HTTPConnection(HOST, self.port + 20 + node, timeout=5)) as link:
+            link.request("GET", "/jsz")
+            cluster = json.load(link.getresponse()).get("meta_cluster", {})
+        if cluster.get("leader") != str(self.port + node):
+            return 0
+        return sum(replica["current"] and not replica.get("offline") for replica in cluster.get("replicas", []))
+
+    def led(self) -> bool:
+        return any(self.followers(node) == 2 for node in NODES)
+
+    def idle(self) -> bool:
+        return super().idle() and self.led()
+
+    def rest(self) -> None:
+        """A new cluster is ready sooner than a stopped one has held its elections."""
+        self.end()
+
+
+class RabbitMQ(Peer):
+    def environment(self, node: int) -> dict[str, str]:
+        """No setting, file or port is shared with an installed service."""
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("RABBITMQ_", "ERL_"))}
+        return inherited | {
+            "HOME": str(self.folder),
+            "ERL_EPMD_ADDRESS": HOST,
+            "ERL_EPMD_PORT": str(self.port + 9),
+            "ERL_FLAGS": "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1} "
+                         f"inet_dist_listen_min {self.port + 20} inet_dist_listen_max {self.port + 29}",
+            "RABBITMQ_NODENAME": f"bench{node}@localhost",
+            "RABBITMQ_NODE_IP_ADDRESS": HOST,
+            "RABBITMQ_NODE_PORT": str(self.port + node),
+            "RABBITMQ_DIST_PORT": str(self.port + 10 + node),
+            "RABBITMQ_CTL_DIST_PORT_MIN": str(self.port + 20),
+            "RABBITMQ_CTL_DIST_PORT_MAX": str(self.port + 29),
+            "RABBITMQ_CONF_ENV_FILE": f"{self.folder}/rabbitmq-env.conf",
+            "RABBITMQ_CONFIG_FILE": f"{self.folder}/rabbitmq.conf",
+            "RABBITMQ_CONFIG_FILES": f"{self.folder}/conf.d",
+            "RABBITMQ_ADVANCED_CONFIG_FILE": f"{self.folder}/advanced.config",
+            "RABBITMQ_ENABLED_PLUGINS_FILE": f"{self.folder}/plugins",
+            "RABBITMQ_MNESIA_BASE": f"{self.folder}/data",
+            "RABBITMQ_LOG_BASE": f"{self.folder}/logs",
+        }
+
+    def start(self) -> None:
+        # Debian's /usr/sbin has a wrapper that is for the system's service only.
+        wrapped = self.server.parent.resolve() == Path("/usr/sbin")
+        programs = Path("/usr/lib/rabbitmq/bin") if wrapped else self.server.parent
+        (self.folder / "rabbitmq.conf").write_text(
+            "cluster_formation.peer_discovery_backend = classic_config\n" +
+            "".join(f"cluster_formation.classic_config.nodes.{node + 1} = bench{node}@localhost\n" for node in NODES) +
+            "cluster_formation.discovery_retry_limit = 1\n")
+        self.spawn("epmd", env=self.environment(0))
+        self.wait_for("epmd", lambda: listening(self.port + 9))
+        for node in NODES:
+            self.spawn(programs / "rabbitmq-server", env=self.environment(node))
+            self.wait_for("the first node", lambda: listening(self.port))
+        self.wait_for("all nodes", lambda: all(listening(self.port + node) for node in NODES))
+        status = json.loads(output(programs / "rabbitmqctl", "cluster_status", "--formatter", "json",
+                                   env=self.environment(0)))
+        if len(status["running_nodes"]) != len(NODES):
+            raise Failure(f"the cluster has only {status['running_nodes']}")
+        version = status["versions"]["bench0@localhost"]["rabbitmq_version"]
+        self.description = (f"RabbitMQ {version}, a quorum queue; synced by a majority before the confirm; "
+                            "acks are not answered")
+
+
+PEERS: dict[str, Callable[[str, Path, int], Peer]] = {"rabbitmq": RabbitMQ, "nats": Nats, "redis": Redis}
