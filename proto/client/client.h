@@ -138,6 +138,7 @@ struct hf_client {
     uint64_t oldest_sequence; /* a lower bound of the oldest unanswered number of this
                                  session */
     struct backoff backoff;
+    uint64_t attempt_number; /* of the last receive; 0 = none yet */
     struct arena arena;
     struct hf_stamp stamp;
     int64_t polled_ms; /* when the sockets were last looked at */
@@ -190,6 +191,9 @@ struct client_subscription {
 int64_t client_now_ms(void);
 /* 16 random bytes. */
 void client_random(uint8_t bytes[CLIENT_SESSION_BYTES]);
+/* A new attempt id for a receive: a counter from a random start, then 8 random bytes. Nodes
+ * keep attempts in the order of their ids, and neighbours share a page on disk. */
+void client_attempt(struct hf_client *c, uint8_t bytes[CLIENT_SESSION_BYTES]);
 
 /* Zeroed, on the heap; NULL when out of memory. client_begin takes it. */
 struct client_call *client_call_new(enum op_code op);

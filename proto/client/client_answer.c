@@ -234,7 +234,7 @@ static bool wait_again(struct hf_client *c, struct client_call *call,
         call->wait_until_ms - now_ms < WAIT_AGAIN_MS) {
         return false;
     }
-    client_random(call->session);
+    client_attempt(c, call->session);
     call->doubt = false;
     client_land(c, call);
     return true;

@@ -2,6 +2,7 @@
  * ends. */
 #include "proto/client/client.h"
 
+#include "proto/bytes.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 
@@ -29,6 +30,13 @@ void client_random(uint8_t bytes[CLIENT_SESSION_BYTES])
             CHECK(errno == EINTR);
         }
     }
+}
+
+void client_attempt(struct hf_client *c, uint8_t bytes[CLIENT_SESSION_BYTES])
+{
+    client_random(bytes);
+    c->attempt_number = c->attempt_number != 0 ? c->attempt_number + 1 : bytes_get_u64(bytes);
+    bytes_put_u64(bytes, c->attempt_number);
 }
 
 /* ---- lists and table ---- */

@@ -77,7 +77,7 @@ int client_forward(struct hf_client *c, const struct op_request *request,
         break;
     case OP_RECEIVE:
         if (request->receive.attempt.data == NULL) {
-            client_random(call->session);
+            client_attempt(c, call->session);
             call->request.receive.attempt =
                 slice_of(call->session, sizeof call->session);
         }

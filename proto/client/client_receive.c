@@ -136,7 +136,8 @@ static int check_receive(const struct hf_receive *r, struct hf_error *error)
     return HF_OK;
 }
 
-static struct client_call *prepare_receive(const struct hf_receive *r, bool copy)
+static struct client_call *prepare_receive(struct hf_client *c,
+                                           const struct hf_receive *r, bool copy)
 {
     struct client_call *call = client_call_new(OP_RECEIVE);
     struct op_receive *op;
@@ -171,7 +172,7 @@ static struct client_call *prepare_receive(const struct hf_receive *r, bool copy
     if (r->session != NULL) {
         op->session = client_keep(call, slice_of(r->session, HF_SESSION_BYTES), copy);
     }
-    client_random(call->session);
+    client_attempt(c, call->session);
     op->attempt = slice_of(call->session, sizeof call->session);
     call->safe = true;
     return call;
@@ -186,7 +187,7 @@ int hf_receive_begin(struct hf_client *c, const struct hf_receive *receive,
     if (rc != HF_OK) {
         return rc;
     }
-    call = prepare_receive(receive, true);
+    call = prepare_receive(c, receive, true);
     if (call == NULL) {
         return client_out_of_memory(error);
     }
@@ -216,7 +217,7 @@ int hf_receive(struct hf_client *c, const struct hf_receive *receive,
     if (rc != HF_OK) {
         return rc;
     }
-    call = prepare_receive(receive, false);
+    call = prepare_receive(c, receive, false);
     return call != NULL ? ask(c, call, out, error) : client_out_of_memory(error);
 }
 
