@@ -21,6 +21,8 @@ set(CMAKE_LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes
                     -Wmissing-prototypes -Wvla -Werror -fno-strict-aliasing)
+# Without it, position-independent code inlines no function that is not static.
+add_compile_options(-fno-semantic-interposition)
 if(CMAKE_C_COMPILER_ID MATCHES Clang)
     add_compile_options(-Wno-string-conversion) # CHECK(!"why this cannot be")
 endif()

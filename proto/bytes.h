@@ -3,6 +3,7 @@
 #ifndef HF_RAFTLOG_BYTES_H
 #define HF_RAFTLOG_BYTES_H
 
+#include <endian.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -16,14 +17,14 @@ static inline void bytes_put_u16(uint8_t *p, uint16_t v)
 
 static inline void bytes_put_u32(uint8_t *p, uint32_t v)
 {
-    bytes_put_u16(p, (uint16_t)(v >> 16));
-    bytes_put_u16(p + 2, (uint16_t)v);
+    v = htobe32(v);
+    memcpy(p, &v, sizeof v);
 }
 
 static inline void bytes_put_u64(uint8_t *p, uint64_t v)
 {
-    bytes_put_u32(p, (uint32_t)(v >> 32));
-    bytes_put_u32(p + 4, (uint32_t)v);
+    v = htobe64(v);
+    memcpy(p, &v, sizeof v);
 }
 
 static inline uint16_t bytes_get_u16(const uint8_t *p)
@@ -33,12 +34,18 @@ static inline uint16_t bytes_get_u16(const uint8_t *p)
 
 static inline uint32_t bytes_get_u32(const uint8_t *p)
 {
-    return ((uint32_t)bytes_get_u16(p) << 16) | bytes_get_u16(p + 2);
+    uint32_t v;
+
+    memcpy(&v, p, sizeof v);
+    return be32toh(v);
 }
 
 static inline uint64_t bytes_get_u64(const uint8_t *p)
 {
-    return ((uint64_t)bytes_get_u32(p) << 32) | bytes_get_u32(p + 4);
+    uint64_t v;
+
+    memcpy(&v, p, sizeof v);
+    return be64toh(v);
 }
 
 /* Times in keys are never negative, so that memcmp orders them as numbers. */

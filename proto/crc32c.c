@@ -61,6 +61,8 @@ uint32_t crc32c_portable(uint32_t seed, const void *data, size_t len)
 
 #if defined(__x86_64__)
 
+#include <wmmintrin.h>
+
 __attribute__((target("sse4.2"))) static uint32_t
 crc32c_sse42(uint32_t seed, const void *data, size_t len)
 {
@@ -85,8 +87,53 @@ crc32c_sse42(uint32_t seed, const void *data, size_t len)
     return ~crc_word;
 }
 
+/* The instruction takes three cycles, and another can begin in each: three lanes of bytes
+ * are summed side by side. A multiplication moves a sum past the n bytes behind it; its
+ * factor is x^(8 n - 33) modulo the polynomial. */
+#define LANE_BYTES     256u
+#define PAST_ONE_LANE  0xb9e02b86u
+#define PAST_TWO_LANES 0xdd7e3b0cu
+
+__attribute__((target("pclmul"))) static uint64_t times(uint64_t sum, uint32_t factor)
+{
+    return (uint64_t)_mm_cvtsi128_si64(_mm_clmulepi64_si128(
+        _mm_cvtsi64_si128((int64_t)sum), _mm_cvtsi64_si128(factor), 0));
+}
+
+static uint64_t word_at(const uint8_t *p)
+{
+    uint64_t word;
+
+    memcpy(&word, p, sizeof word);
+    return word;
+}
+
+__attribute__((target("sse4.2,pclmul"))) static uint32_t
+crc32c_lanes(uint32_t seed, const uint8_t *p, size_t len)
+{
+    uint64_t first = (uint32_t)~seed;
+
+    for (; len >= 3 * LANE_BYTES; p += 3 * LANE_BYTES, len -= 3 * LANE_BYTES) {
+        uint64_t second = 0;
+        uint64_t third = 0;
+
+        for (size_t at = 0; at < LANE_BYTES; at += sizeof(uint64_t)) {
+            first = __builtin_ia32_crc32di(first, word_at(p + at));
+            second = __builtin_ia32_crc32di(second, word_at(p + LANE_BYTES + at));
+            third = __builtin_ia32_crc32di(third, word_at(p + 2 * LANE_BYTES + at));
+        }
+        first = third ^ __builtin_ia32_crc32di(0, times(first, PAST_TWO_LANES) ^
+                                                      times(second, PAST_ONE_LANE));
+    }
+    return crc32c_sse42(~(uint32_t)first, p, len);
+}
+
 uint32_t crc32c(uint32_t seed, const void *data, size_t len)
 {
+    if (len >= 3 * LANE_BYTES && __builtin_cpu_supports("sse4.2") &&
+        __builtin_cpu_supports("pclmul")) {
+        return crc32c_lanes(seed, data, len);
+    }
     if (__builtin_cpu_supports("sse4.2")) {
         return crc32c_sse42(seed, data, len);
     }

@@ -18,11 +18,22 @@
 
 #include <msgpack.h>
 
+/* For what runs for each field: everything that it calls is inlined. */
+#define FLAT __attribute__((flatten))
+
 /* ---- writing ---- */
 
-static int buffer_write(void *ctx, const char *data, size_t len)
+/* The packer writes 1 to 9 bytes at a time: inlined, that is a store and no call. */
+static inline int buffer_write(void *ctx, const char *data, size_t len)
 {
-    op_buffer_append(ctx, data, len);
+    struct op_buffer *b = ctx;
+
+    if (!b->failed && len < b->capacity - b->len) {
+        memcpy(b->data + b->len, data, len);
+        b->len += len;
+    } else {
+        op_buffer_append(b, data, len);
+    }
     return 0; /* a failed allocation is remembered by the buffer */
 }
 
@@ -49,14 +60,14 @@ void pack_bool(struct op_buffer *b, bool value)
     }
 }
 
-void pack_uint(struct op_buffer *b, uint64_t value)
+FLAT void pack_uint(struct op_buffer *b, uint64_t value)
 {
     msgpack_packer packer = packer_of(b);
 
     (void)msgpack_pack_uint64(&packer, value);
 }
 
-void pack_int(struct op_buffer *b, int64_t value)
+FLAT void pack_int(struct op_buffer *b, int64_t value)
 {
     msgpack_packer packer = packer_of(b);
 
@@ -70,7 +81,7 @@ void pack_double(struct op_buffer *b, double value)
     (void)msgpack_pack_double(&packer, value);
 }
 
-void pack_text(struct op_buffer *b, struct slice text)
+FLAT void pack_text(struct op_buffer *b, struct slice text)
 {
     msgpack_packer packer = packer_of(b);
 
@@ -78,7 +89,7 @@ void pack_text(struct op_buffer *b, struct slice text)
     op_buffer_append(b, text.data, text.len);
 }
 
-void pack_bytes(struct op_buffer *b, struct slice bytes)
+FLAT void pack_bytes(struct op_buffer *b, struct slice bytes)
 {
     msgpack_packer packer = packer_of(b);
 
@@ -86,14 +97,14 @@ void pack_bytes(struct op_buffer *b, struct slice bytes)
     op_buffer_append(b, bytes.data, bytes.len);
 }
 
-void pack_array(struct op_buffer *b, uint32_t count)
+FLAT void pack_array(struct op_buffer *b, uint32_t count)
 {
     msgpack_packer packer = packer_of(b);
 
     (void)msgpack_pack_array(&packer, count);
 }
 
-void pack_map(struct op_buffer *b, uint32_t count)
+FLAT void pack_map(struct op_buffer *b, uint32_t count)
 {
     msgpack_packer packer = packer_of(b);
 
@@ -366,12 +377,12 @@ static int container_enter(struct pack_reader *r, enum pack_type type, uint32_t 
     return HF_OK;
 }
 
-int pack_read_array(struct pack_reader *r, uint32_t *count)
+FLAT int pack_read_array(struct pack_reader *r, uint32_t *count)
 {
     return container_enter(r, PACK_ARRAY, count);
 }
 
-int pack_read_map(struct pack_reader *r, uint32_t *count)
+FLAT int pack_read_map(struct pack_reader *r, uint32_t *count)
 {
     return container_enter(r, PACK_MAP, count);
 }
@@ -399,7 +410,7 @@ int pack_read_bool(struct pack_reader *r, bool *value)
     return HF_OK;
 }
 
-int pack_read_number(struct pack_reader *r, struct pack_number *number)
+FLAT int pack_read_number(struct pack_reader *r, struct pack_number *number)
 {
     struct head h;
     int rc;
@@ -421,7 +432,7 @@ int pack_read_number(struct pack_reader *r, struct pack_number *number)
     return HF_OK;
 }
 
-int pack_read_u64(struct pack_reader *r, uint64_t *value)
+FLAT int pack_read_u64(struct pack_reader *r, uint64_t *value)
 {
     struct pack_reader ahead = *r;
     struct pack_number number;
@@ -434,7 +445,7 @@ int pack_read_u64(struct pack_reader *r, uint64_t *value)
     if (number.negative) {
         return HF_E_INVALID_ARGUMENT;
     }
-    *r = ahead;
+    r->at = ahead.at;
     *value = number.value;
     return HF_OK;
 }
@@ -452,12 +463,12 @@ int pack_read_i64(struct pack_reader *r, int64_t *value)
     if (!number.negative && number.value > INT64_MAX) {
         return HF_E_INVALID_ARGUMENT;
     }
-    *r = ahead;
+    r->at = ahead.at;
     *value = (int64_t)number.value;
     return HF_OK;
 }
 
-int pack_read_bytes(struct pack_reader *r, struct slice *bytes)
+FLAT int pack_read_bytes(struct pack_reader *r, struct slice *bytes)
 {
     struct head h;
     int rc;

@@ -2,6 +2,7 @@
 #include "raftlog/machine/queue.h"
 
 #include "proto/check.h"
+#include "proto/crc32c.h"
 #include "proto/bytes.h"
 
 #include <stdlib.h>
@@ -263,11 +264,8 @@ static uint32_t hash_number(uint32_t number)
 
 static uint32_t hash_name(struct slice name)
 {
-    uint32_t h = 2166136261u;
+    uint32_t h = hash_number(crc32c(0, name.data, name.len));
 
-    for (uint32_t i = 0; i < name.len; i++) {
-        h = (h ^ name.data[i]) * 16777619u;
-    }
     return h ^ (h >> 15);
 }
 

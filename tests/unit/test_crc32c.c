@@ -41,7 +41,7 @@ static void nothing_changes_nothing(void **state)
 /* The CPU's instruction and the table give the same for every length and alignment. */
 static void instruction_and_table_agree(void **state)
 {
-    uint8_t bytes[300];
+    uint8_t bytes[2500];
     uint32_t x = 1;
 
     (void)state;
