@@ -310,9 +310,9 @@ static int segment_create(struct disk_files *f, const char *name, int *out)
     int fd;
 
     if (spare_take(&f->spares, name)) {
-        fd = openat(f->log_fd, name, O_WRONLY | O_CLOEXEC);
+        fd = openat(f->log_fd, name, O_RDWR | O_CLOEXEC);
     } else if (errno == ENOENT) {
-        fd = openat(f->log_fd, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        fd = openat(f->log_fd, name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     } else {
         return disk_status(errno);
     }
@@ -335,7 +335,7 @@ int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *out)
     int fd;
 
     segment_name(segment, name);
-    fd = openat(f->log_fd, name, O_WRONLY | O_CLOEXEC);
+    fd = openat(f->log_fd, name, O_RDWR | O_CLOEXEC);
     if (fd >= 0) {
         *out = fd;
         return HF_OK;
@@ -349,20 +349,16 @@ int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *out)
     return segment_create(f, name, out);
 }
 
-int disk_files_end_segment(int fd, uint64_t end)
+int disk_files_end_segment(struct appender *segment)
 {
-    return PLANTED(segment_not_ended) || spare_end(fd, end) ? HF_OK
+    return PLANTED(segment_not_ended) || spare_end(segment) ? HF_OK
                                                             : disk_status(errno);
 }
 
-int disk_files_write(int fd, const uint8_t *data, size_t len, uint64_t offset)
+int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
+                     uint64_t offset)
 {
-    int rc = write_all(fd, data, len, offset);
-
-    if (rc == HF_OK && fdatasync(fd) != 0) {
-        rc = disk_status(errno);
-    }
-    return rc;
+    return appender_write(segment, data, len, offset) ? HF_OK : disk_status(errno);
 }
 
 int disk_files_read(struct disk_files *f, const struct disk_read *r)
@@ -381,9 +377,9 @@ int disk_files_read(struct disk_files *f, const struct disk_read *r)
     return rc;
 }
 
-bool disk_files_prepare(struct disk_files *f)
+bool disk_files_prepare(struct disk_files *f, uint64_t bytes)
 {
-    return spare_fill(&f->spares);
+    return spare_fill(&f->spares, bytes);
 }
 
 void disk_files_give_back(struct disk_files *f)

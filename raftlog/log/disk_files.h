@@ -50,12 +50,14 @@ void disk_files_drop(struct disk_files *f, uint32_t before);
  * into it would not count without. */
 int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *fd);
 /* Write and sync. */
-int disk_files_write(int fd, const uint8_t *data, size_t len, uint64_t offset);
+int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
+                     uint64_t offset);
 /* Nothing is written any more into a segment that ends here: zeros behind it, durably,
  * before the next one begins. */
-int disk_files_end_segment(int fd, uint64_t end);
-/* A step towards the file that the next segment takes over; true: there are more. */
-bool disk_files_prepare(struct disk_files *f);
+int disk_files_end_segment(struct appender *segment);
+/* A step towards the first `bytes` of the file that the next segment takes over;
+ * true: there are more. */
+bool disk_files_prepare(struct disk_files *f, uint64_t bytes);
 
 /* Free space is scarce. */
 void disk_files_give_back(struct disk_files *f);

@@ -16,7 +16,7 @@
 
 /* What the reading thread does, besides reads. */
 struct disk_chore {
-    bool prepare;
+    uint64_t prepare_bytes; /* 0 = nothing to prepare */
     bool give_back;
     uint32_t drop_before; /* 0 = nothing to drop */
 };
@@ -34,10 +34,9 @@ struct disk_posix {
     void *closed_ctx;
 
     /* Only the writing thread. */
-    int segment_fd;
+    struct appender appender;
     uint32_t segment;
-    uint64_t segment_end; /* behind the last write into it */
-    bool asked;           /* for a file that the next one takes over */
+    uint64_t asked_bytes; /* of the file that the next segment takes over */
 
     atomic_ullong syncs;
 
@@ -73,35 +72,39 @@ static int disk_select(struct disk_posix *d, uint32_t segment)
         return HF_OK;
     }
     d->segment = 0;
-    if (d->segment_fd >= 0) {
-        fd = d->segment_fd;
-        d->segment_fd = -1;
-        rc = disk_files_end_segment(fd, d->segment_end);
-        if (close(fd) != 0 && rc == HF_OK) {
+    if (d->appender.fd >= 0) {
+        rc = disk_files_end_segment(&d->appender);
+        if (!appender_close(&d->appender) && rc == HF_OK) {
             rc = HF_E_IO;
         }
         if (rc != HF_OK) {
             return rc;
         }
     }
-    rc = disk_files_open_segment(&d->files, segment, &d->segment_fd);
+    rc = disk_files_open_segment(&d->files, segment, &fd);
     if (rc != HF_OK) {
         return rc;
     }
     d->segment = segment;
-    d->asked = false;
+    d->asked_bytes = 0;
+    appender_open(&d->appender, fd);
     return HF_OK;
 }
 
-/* Not at once: many a node never fills its first segment. */
+/* The next file is filled twice as fast as the log grows, and is ready when three quarters
+ * of this segment are full. It is not begun at once: many a node never fills a segment. */
 static void disk_prepare_next(struct disk_posix *d)
 {
-    if (d->asked || d->segment_end < DISK_SEGMENT_BYTES / 4) {
+    const uint64_t from = DISK_SEGMENT_BYTES / 4;
+    uint64_t bytes = d->appender.end > from ? 2 * (d->appender.end - from) : 0;
+
+    bytes -= bytes % SPARE_STEP_BYTES;
+    if (bytes <= d->asked_bytes || d->asked_bytes >= DISK_SEGMENT_BYTES) {
         return;
     }
-    d->asked = true;
+    d->asked_bytes = bytes;
     uv_mutex_lock(&d->mutex);
-    d->chore.prepare = true;
+    d->chore.prepare_bytes = bytes;
     uv_cond_signal(&d->reader_wakes);
     uv_mutex_unlock(&d->mutex);
 }
@@ -111,8 +114,7 @@ static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
     int rc = disk_select(d, w->segment);
 
     if (rc == HF_OK) {
-        rc = disk_files_write(d->segment_fd, w->data, w->len, w->offset);
-        d->segment_end = w->offset + w->len;
+        rc = disk_files_write(&d->appender, w->data, w->len, w->offset);
         disk_prepare_next(d);
     }
     atomic_fetch_add(&d->syncs, 1);
@@ -184,7 +186,9 @@ static void disk_reader(void *arg)
             uv_mutex_unlock(&d->mutex);
             disk_wake(d);
             uv_mutex_lock(&d->mutex);
-        } else if (chore.prepare || chore.give_back || chore.drop_before != 0) {
+        } else if (chore.prepare_bytes != 0 || chore.give_back || chore.drop_before != 0) {
+            bool more;
+
             d->chore = (struct disk_chore){0};
             uv_mutex_unlock(&d->mutex);
             if (chore.drop_before != 0) {
@@ -193,9 +197,11 @@ static void disk_reader(void *arg)
             if (chore.give_back) {
                 disk_files_give_back(&d->files);
             }
-            chore.prepare = chore.prepare && disk_files_prepare(&d->files);
+            more = disk_files_prepare(&d->files, chore.prepare_bytes);
             uv_mutex_lock(&d->mutex);
-            d->chore.prepare = d->chore.prepare || chore.prepare;
+            if (more && chore.prepare_bytes > d->chore.prepare_bytes) {
+                d->chore.prepare_bytes = chore.prepare_bytes;
+            }
         } else {
             uv_cond_wait(&d->reader_wakes, &d->mutex);
         }
@@ -257,8 +263,8 @@ static int disk_write_submit(void *ctx, struct disk_write *w)
     CHECK(d->write == NULL);
     CHECK(d->write_done == NULL);
     d->write = w;
-    uv_cond_signal(&d->writer_wakes);
     uv_mutex_unlock(&d->mutex);
+    uv_cond_signal(&d->writer_wakes); /* unlocked, or it would wake only to wait again */
     return HF_OK;
 }
 
@@ -347,10 +353,7 @@ struct disk disk_posix_disk(struct disk_posix *d)
 /* The lock is given back here: the folder may be opened again at once. */
 static void close_files(struct disk_posix *d)
 {
-    if (d->segment_fd >= 0) {
-        (void)close(d->segment_fd); /* every write was synced */
-        d->segment_fd = -1;
-    }
+    (void)appender_close(&d->appender); /* every write was synced */
     disk_files_close(&d->files);
 }
 
@@ -391,7 +394,7 @@ int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
     if (d == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    d->segment_fd = d->wake_fd = -1;
+    d->appender.fd = d->wake_fd = -1;
     d->loop = loop;
     d->reads_end = &d->reads;
     d->reads_done_end = &d->reads_done;

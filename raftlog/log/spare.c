@@ -12,24 +12,16 @@
 
 #define FILLING    "filling"
 #define NAME_BYTES 16u
-#define STEP_BYTES (1u << 20)
-
-static const uint8_t zeros[STEP_BYTES];
 
 void spare_init(struct spares *s, int log_fd)
 {
     s->log_fd = log_fd;
-    s->filling_fd = -1;
-    s->filled = 0;
+    s->filling = (struct appender){.fd = -1};
 }
 
 void spare_done(struct spares *s)
 {
-    if (s->filling_fd >= 0) {
-        (void)close(s->filling_fd); /* nobody needs what is in it */
-        s->filling_fd = -1;
-    }
-    s->filled = 0;
+    (void)appender_close(&s->filling); /* nobody needs what is in it */
 }
 
 static void spare_name(unsigned i, char out[NAME_BYTES])
@@ -63,49 +55,33 @@ static bool find_name(const struct spares *s, bool in_use, char name[NAME_BYTES]
     return false;
 }
 
-static bool write_zeros(int fd, uint64_t from, uint64_t to)
-{
-    while (from < to) {
-        size_t len = to - from < STEP_BYTES ? (size_t)(to - from) : STEP_BYTES;
-        ssize_t n = pwrite(fd, zeros, len, (off_t)from);
-
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n <= 0) {
-            return false;
-        }
-        from += (uint64_t)n;
-    }
-    return fdatasync(fd) == 0;
-}
-
 static bool begin_filling(struct spares *s)
 {
-    s->filling_fd =
-        openat(s->log_fd, FILLING, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    return s->filling_fd >= 0 &&
-           fallocate(s->filling_fd, 0, 0, DISK_SEGMENT_BYTES) == 0;
-}
+    int fd = openat(s->log_fd, FILLING, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-bool spare_fill(struct spares *s)
-{
-    char name[NAME_BYTES];
-    uint64_t to;
-
-    if (s->filling_fd < 0 && find_name(s, true, name)) {
+    if (fd < 0) {
         return false;
     }
-    to = s->filled + STEP_BYTES;
-    to = to < DISK_SEGMENT_BYTES ? to : DISK_SEGMENT_BYTES;
-    if ((s->filling_fd < 0 && !begin_filling(s)) ||
-        !write_zeros(s->filling_fd, s->filled, to)) {
+    appender_open(&s->filling, fd);
+    return fallocate(fd, 0, 0, DISK_SEGMENT_BYTES) == 0;
+}
+
+_Static_assert(DISK_SEGMENT_BYTES % SPARE_STEP_BYTES == 0, "steps fill a segment");
+
+bool spare_fill(struct spares *s, uint64_t bytes)
+{
+    char name[NAME_BYTES];
+
+    if (s->filling.end >= bytes || (s->filling.fd < 0 && find_name(s, true, name))) {
+        return false;
+    }
+    if ((s->filling.fd < 0 && !begin_filling(s)) ||
+        !appender_write(&s->filling, NULL, SPARE_STEP_BYTES, s->filling.end)) {
         spare_done(s);
         (void)unlinkat(s->log_fd, FILLING, 0); /* a half-made one is of no use */
         return false;
     }
-    s->filled = to;
-    if (s->filled < DISK_SEGMENT_BYTES) {
+    if (s->filling.end < DISK_SEGMENT_BYTES) {
         return true;
     }
     spare_done(s);
@@ -165,10 +141,12 @@ bool spare_take(struct spares *s, const char *name)
     return false;
 }
 
-bool spare_end(int fd, uint64_t end)
+bool spare_end(struct appender *segment)
 {
+    uint64_t end = segment->end;
     struct stat st;
 
-    return fstat(fd, &st) == 0 &&
-           ((uint64_t)st.st_size <= end || write_zeros(fd, end, (uint64_t)st.st_size));
+    return fstat(segment->fd, &st) == 0 &&
+           ((uint64_t)st.st_size <= end ||
+            appender_write(segment, NULL, (uint64_t)st.st_size - end, end));
 }

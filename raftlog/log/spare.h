@@ -19,16 +19,18 @@
 #ifndef HF_RAFTLOG_SPARE_H
 #define HF_RAFTLOG_SPARE_H
 
+#include "raftlog/log/appender.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SPARE_FILES      4u
+#define SPARE_FILES      12u /* what one cut of the log drops at the default options */
+#define SPARE_STEP_BYTES (256u << 10) /* of zeros: a sync of the log may wait behind them */
 #define SPARE_ROOM_BYTES (1ull << 30) /* free; with less, room is scarce */
 
 struct spares {
-    int log_fd;     /* of the log's directory; borrowed */
-    int filling_fd; /* -1 = none */
-    uint64_t filled;
+    int log_fd; /* of the log's directory; borrowed */
+    struct appender filling;
 };
 
 void spare_init(struct spares *s, int log_fd);
@@ -37,16 +39,16 @@ void spare_done(struct spares *s);
 /* Remove all of them. False: errno tells. */
 bool spare_clear(struct spares *s);
 
-/* Have at least one: the next step towards it. False: there is one, or none can be
- * made; then the write that needs the room will say so. */
-bool spare_fill(struct spares *s);
+/* Have at least one: the next step towards its first `bytes`. False: these are there, or
+ * none can be made; then the write that needs the room will say so. */
+bool spare_fill(struct spares *s, uint64_t bytes);
 /* Make a spare file of this one, unless there are enough or room is scarce. */
 bool spare_keep(struct spares *s, const char *name);
 /* Room is scarce: remove all but one. */
 void spare_give_back(struct spares *s);
 /* Give one of them this name. False: errno tells; ENOENT: there is none. */
 bool spare_take(struct spares *s, const char *name);
-/* A segment that ends at `end` is followed by another one. False: errno tells. */
-bool spare_end(int fd, uint64_t end);
+/* This segment is followed by another one. False: errno tells. */
+bool spare_end(struct appender *segment);
 
 #endif

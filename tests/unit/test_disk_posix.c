@@ -17,6 +17,8 @@
 
 #include <cmocka.h>
 
+#define NEXT_IS_READY (DISK_SEGMENT_BYTES / 4 * 3) /* a log this long has a spare file */
+
 struct fixture {
     uv_loop_t loop;
     char dir[FOLDER_BYTES];
@@ -359,7 +361,8 @@ static void a_dropped_segment_is_used_again(void **state)
     assert_int_equal(f->disk.ops->segment_load(f->disk.ctx, segment - 1, &data, &len),
                      HF_OK);
     assert_int_equal(len, DISK_SEGMENT_BYTES);
-    assert_memory_equal(data, "abcx", 4);
+    assert_memory_equal(data, "abc", 3);
+    assert_int_equal(data[len - 1], 'x');
     free(data);
     assert_int_equal(write_at(f, segment, 0, "abc"), HF_OK);
     assert_int_equal(f->disk.ops->segment_load(f->disk.ctx, segment - 1, &data, &len),
@@ -382,7 +385,7 @@ static void a_segment_from_before_the_open_is_removed(void **state)
     assert_int_equal(write_at(f, 1, 0, full), HF_OK);
     close_disk(f);
     open_disk(f);
-    assert_int_equal(write_at(f, 2, DISK_SEGMENT_BYTES / 4, "x"), HF_OK);
+    assert_int_equal(write_at(f, 2, NEXT_IS_READY, "x"), HF_OK);
     wait_for(f, 2, "spare-0");
     f->disk.ops->segments_drop(f->disk.ctx, 2);
     while (inode_of(f, 1) != 0) {
@@ -405,7 +408,7 @@ static void a_full_disk_gets_its_room_back(void **state)
     wait_for(f, 1, "spare-0");
     assert_int_equal(write_at(f, 2, 0, full), HF_OK);
     wait_for(f, 2, "spare-0");
-    assert_int_equal(write_at(f, 3, DISK_SEGMENT_BYTES / 4, "x"), HF_OK);
+    assert_int_equal(write_at(f, 3, NEXT_IS_READY, "x"), HF_OK);
     wait_for(f, 3, "spare-0");
     f->disk.ops->segments_drop(f->disk.ctx, 2);
     wait_for(f, 3, "spare-1");
@@ -436,7 +439,7 @@ static void a_written_segment_has_a_durable_name(void **state)
 
     named = 0;
     for (uint32_t segment = 1; segment <= 3; segment++) {
-        assert_int_equal(write_at(f, segment, DISK_SEGMENT_BYTES / 4, "x"), HF_OK);
+        assert_int_equal(write_at(f, segment, NEXT_IS_READY, "x"), HF_OK);
         assert_int_equal(named, segment);
         wait_for(f, segment, "spare-0");
     }
@@ -447,13 +450,13 @@ static void a_cleared_folder_has_no_spare_files(void **state)
 {
     struct fixture *f = *state;
 
-    assert_int_equal(write_at(f, 1, DISK_SEGMENT_BYTES / 4, "x"), HF_OK);
+    assert_int_equal(write_at(f, 1, NEXT_IS_READY, "x"), HF_OK);
     wait_for(f, 1, "spare-0");
     close_disk(f);
     assert_true(has(f, "spare-0"));
     open_disk(f);
     assert_false(has(f, "spare-0"));
-    assert_int_equal(write_at(f, 1, DISK_SEGMENT_BYTES / 4, "x"), HF_OK);
+    assert_int_equal(write_at(f, 1, NEXT_IS_READY, "x"), HF_OK);
     wait_for(f, 1, "spare-0");
     assert_int_equal(disk_posix_clear(f->posix), HF_OK);
     assert_false(has(f, "spare-0"));
