@@ -155,6 +155,7 @@ struct raftlog_status {
                              ""; borrowed until the next loop turn */
     uint64_t entries, commands; /* proposed here since start */
     uint64_t log_writes;        /* fdatasyncs */
+    uint64_t store_writes, filed_writes; /* machine_store_writes, machine_filed_writes */
     uint32_t in_flight;
     uint32_t level;         /* of the cluster, in the state applied here; 0 = no state */
     uint32_t level_highest; /* that this program knows */

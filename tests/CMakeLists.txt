@@ -19,7 +19,7 @@ target_include_directories(clients PRIVATE ${CMAKE_SOURCE_DIR})
 
 # For programs whose calls of LMDB can fail: tests/lib/lmdb_calls.h.
 set(LMDB_CALLS "")
-foreach(call env_create env_open env_sync dbi_open txn_begin txn_commit get put del cursor_open cursor_get
+foreach(call env_create env_open env_sync dbi_open txn_begin txn_commit put cursor_open cursor_get cursor_put
              cursor_del)
     list(APPEND LMDB_CALLS -Wl,--wrap=mdb_${call})
 endforeach()

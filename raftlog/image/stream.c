@@ -48,7 +48,6 @@
     (CHUNK_BYTES + (1u << 18)) /* a chunk ends after the record that fills it */
 #define RECORD_HEAD_BYTES   6u
 #define TREES_MAX           64u
-#define IMPORT_COMMIT_BYTES (8u << 20)
 
 _Static_assert(STORE_TREES <= TREES_MAX, "the trailer must hold a count per tree");
 
@@ -392,9 +391,7 @@ static int import_records(struct import *i, uint32_t len)
         i->counts[at[0]]++;
         at += RECORD_HEAD_BYTES + key_len + value_len;
     }
-    return i->store != NULL && store_write_bytes(i->store) >= IMPORT_COMMIT_BYTES
-               ? store_commit(i->store)
-               : HF_OK;
+    return i->store != NULL ? store_trim(i->store) : HF_OK;
 }
 
 static int import_trailer(struct import *i)

@@ -31,11 +31,7 @@
 
 #define META_BYTES      160u
 #define ARENA_BYTES     (64u << 20)
-#define COMMIT_COMMANDS 1024u
-#define COMMIT_COMMANDS_SPREAD                                                         \
-    4096u /* when more queues than this many hundred are touched */
-#define COMMIT_SPREAD_QUEUES 100u
-#define COMMIT_BYTES         (1u << 20)
+#define DIRTY_QUEUES    2048u /* whose records one step of the loop writes back */
 #define FIRE_QUEUES_MAX      65535u
 
 static const uint8_t meta_tag = 'm';
@@ -490,7 +486,6 @@ static void apply_entry(struct machine *m, struct slice entry,
         }
         m->chain = machine_mix(m->chain, ((uint64_t)reply.op << 32) ^
                                              (uint64_t)-reply.error.status);
-        m->commands++;
         if (outcome != NULL) {
             reply.stamp.term = m->term;
             reply.stamp.index = m->applied;
@@ -519,16 +514,10 @@ int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice
     if (entry.len != 0) {
         apply_entry(m, entry, outcome, ctx);
     }
-    return store_status(m->store);
-}
-
-bool machine_wants_commit(const struct machine *m)
-{
-    uint64_t limit = m->queues.dirty.count > COMMIT_SPREAD_QUEUES
-                         ? COMMIT_COMMANDS_SPREAD
-                         : COMMIT_COMMANDS;
-
-    return m->commands >= limit || store_write_bytes(m->store) >= COMMIT_BYTES;
+    if (m->queues.dirty.count >= DIRTY_QUEUES || m->queues.out_of_memory) {
+        queue_table_flush(&m->queues, m->store);
+    }
+    return store_trim(m->store);
 }
 
 bool machine_dirty(const struct machine *m)
@@ -549,7 +538,6 @@ int machine_commit(struct machine *m)
     rc = store_commit(m->store);
     if (rc == HF_OK) {
         m->dirty = false;
-        m->commands = 0;
     }
     return rc;
 }
@@ -611,4 +599,9 @@ uint64_t machine_store_bytes(const struct machine *m)
 uint64_t machine_store_writes(const struct machine *m)
 {
     return store_writes_total(m->store);
+}
+
+uint64_t machine_filed_writes(const struct machine *m)
+{
+    return store_filed_writes_total(m->store);
 }

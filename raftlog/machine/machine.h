@@ -16,9 +16,9 @@
  * reads. What it returns then is worth nothing, so it does not get that far: `failed`
  * of the configuration is called first.
  *
- * Entries at or below machine_applied are skipped. One LMDB write transaction stays
- * open over many entries; machine_commit ends it. The raft log is the write-ahead log,
- * so answers leave after apply, not after commit.
+ * Entries at or below machine_applied are skipped. The store keeps changes in bounded
+ * memory; machine_commit makes the state in LMDB whole, for a view or a checkpoint. The
+ * raft log is the write-ahead log, so answers leave after apply, not after commit.
  *
  * Not thread-safe, except where a function says "any thread". */
 #ifndef HF_RAFTLOG_MACHINE_H
@@ -75,9 +75,6 @@ typedef void (*machine_outcome_fn)(void *ctx, uint32_t command,
 int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice entry,
                   machine_outcome_fn outcome, void *ctx);
 
-/* True when the open transaction has reached its budget of commands or bytes and
- * should be committed. */
-bool machine_wants_commit(const struct machine *m);
 bool machine_dirty(
     const struct machine *m); /* something applied since the last commit */
 int machine_commit(struct machine *m);
@@ -91,6 +88,7 @@ struct machine_queue {
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;
     bool deleted; /* nothing to wait for; fire it while it has a deadline, then it is gone */
+    bool prompt; /* a plain message that is sent now can be received at once */
     /* With single_active_consumer: who may receive while messages are leased (`held`), and
      * did so last. */
     bool single;
@@ -287,6 +285,8 @@ void machine_digest_end(struct machine *m, struct digest *d);
 
 /* Tree records written or deleted since the machine was opened. */
 uint64_t machine_store_writes(const struct machine *m);
+/* The writes that LMDB had to do for them. */
+uint64_t machine_filed_writes(const struct machine *m);
 
 /* Commit, then read everything and compare: each live message in exactly one place,
  * counters and bounds against a scan, checksums, names, sessions. HF_E_CORRUPT with

@@ -339,7 +339,7 @@ void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
 
     (void)put_record(s, id, true, 0, sent_ms, sent_ms, 0, e);
     bytes_put_u32(value, references);
-    store_put_late(s, TREE_SHARED, id_key(key, id), slice_of(value, sizeof value));
+    store_put(s, TREE_SHARED, id_key(key, id), slice_of(value, sizeof value));
 }
 
 void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,

@@ -214,8 +214,8 @@ static void look_put(struct machine *m, struct queue *q, const struct once *once
     static const uint8_t nothing[1];
     uint8_t key[ONCE_LOOK_KEY_BYTES];
 
-    store_put_late(m->store, TREE_ONCE_LOOK, look_key(key, once->key, once->look_ms),
-                   slice_of(nothing, 1));
+    store_put(m->store, TREE_ONCE_LOOK, look_key(key, once->key, once->look_ms),
+              slice_of(nothing, 1));
     queue_expect(&m->queues, q, LANE_CHORE, once->look_ms);
 }
 

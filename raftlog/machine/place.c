@@ -121,7 +121,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
             if (q->ready == q->grouped) {
                 group_plain_turn(q);
             }
-            store_put_late(
+            store_put(
                 m->store, TREE_READY,
                 ready_key(key, q->number, slot->priority, slot->position_ms, id), value);
             if ((slot->flags & SLOT_TAGGED) != 0) {
@@ -142,8 +142,8 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
         plan_add(m, q, place.due_ms);
         break;
     default:
-        store_put_late(m->store, TREE_PARKED,
-                       parked_key(key, q->number, slot->position_ms, id), value);
+        store_put(m->store, TREE_PARKED,
+                  parked_key(key, q->number, slot->position_ms, id), value);
         queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(q, slot->position_ms));
         break;
     }

@@ -81,7 +81,6 @@ struct machine {
 
     bool chores_touched; /* the leader should look at queue 0 */
     bool dirty;
-    uint64_t commands; /* applied in the open transaction */
     uint64_t durable;  /* index of the newest checkpoint */
     uint64_t quota_bytes;
     bool checkpointing;

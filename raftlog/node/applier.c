@@ -1,8 +1,7 @@
-/* applier.c: the state machine's housekeeping: apply, commit, checkpoint.
+/* applier.c: the state machine's housekeeping: apply, checkpoint.
  *
- * Apply writes into one open LMDB transaction; it is committed when the machine says
- * that it is large enough, or NODE_COMMIT_MS after the first write. The log is the
- * write-ahead log, so no answer waits for that. A checkpoint makes the state durable
+ * Apply changes the store, which bounds its memory by itself. The log is the write-ahead
+ * log, so no answer waits for the store's file. A checkpoint makes the state durable
  * without stopping; the log is cut only when it is longer than checkpoint_bytes, and
  * never above the newest checkpoint. */
 #include "raftlog/node/damage.h"
@@ -57,26 +56,6 @@ struct machine_config applier_machine_config(struct raftlog *r, const char *dir)
     };
 }
 
-static void applier_commit(struct raftlog *r)
-{
-    if (machine_dirty(r->machine)) {
-        (void)machine_commit(r->machine); /* applier_on_failed hears of a failure */
-    }
-    if (r->disk_free != 0 && !r->disk_low && !r->failed &&
-        machine_store_full(r->machine)) {
-        watch_room(r);
-    }
-}
-
-static void applier_on_commit_timer(uv_timer_t *timer)
-{
-    struct raftlog *r = timer->data;
-
-    if (r->machine != NULL && !r->failed) {
-        applier_commit(r);
-    }
-}
-
 void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data)
 {
     struct propose_batch *batch = propose_find(&r->propose, index, term);
@@ -90,11 +69,9 @@ void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
     cluster_time_seen(&r->time, machine_cluster_ms(r->machine));
     r->due.applied = true;
     compare_applied(r, before_ms);
-    if (machine_wants_commit(r->machine)) {
-        applier_commit(r);
-    } else if (!uv_is_active((uv_handle_t *)&r->commit) && r->handles > 0) {
-        CHECK(uv_timer_start(&r->commit, applier_on_commit_timer, NODE_COMMIT_MS, 0) ==
-              0);
+    if (r->disk_free != 0 && !r->disk_low && !r->failed &&
+        machine_store_full(r->machine)) {
+        watch_room(r);
     }
 }
 

@@ -42,7 +42,6 @@
 #define NODE_KNOCK_MS    200
 #define NODE_SECOND_MS   1000
 #define NODE_DOUBT_MS    1000 /* so long a start waits for what the others remember */
-#define NODE_COMMIT_MS   25 /* each writes a page again for every one that it changed */
 #define NODE_APPLY_NS    2000000u /* in a turn of the loop; then others are heard */
 /* Of a stop: how long the hand-over of leadership, and the drain, may take. */
 #define NODE_HANDOVER_MS 1500
@@ -53,6 +52,7 @@
 /* So long every member has known a higher level before it is raised by itself: until then
  * one can go back to the version before. */
 #define NODE_LEVEL_MS (10 * 60 * 1000)
+#define NODE_LEVEL_WAIT_MS 2000 /* of a new cluster, for members to say what they know */
 #define NODE_TRANSFER_QUEUE 16u
 #define NODE_REMOVED_DIRS   4u
 
@@ -153,7 +153,6 @@ struct raftlog {
     struct cluster_time time;
 
     uv_timer_t tick;
-    uv_timer_t commit;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_idle_t idle;          /* active while entries wait to be applied */
@@ -181,6 +180,9 @@ struct raftlog {
     /* What the owner was told last. */
     bool serving;
     uint64_t serving_term;
+    bool opening; /* `serving`, but the owner is not told yet: see level_comes_first */
+    int64_t opening_ms;
+    int64_t outage_ms;
     struct roster_entry status_members[RAFTLOG_PEERS_MAX]; /* lent by raftlog_status */
     uint64_t leader_seen; /* what the driver said when leader_id was last found out */
     uint64_t leader_id;   /* 0 = unknown, or not in the membership known here */
@@ -305,6 +307,7 @@ void node_joined(struct raftlog *r);
 /* This disk is a member's: remember it outside of the disk, too. */
 void node_remember(struct raftlog *r);
 bool node_leads(const struct raftlog *r);
+bool node_may_propose(const struct raftlog *r);
 /* Heard from lately, or this node itself. */
 bool node_alive(void *raftlog, uint64_t raft_id);
 
@@ -411,6 +414,9 @@ void member_watch_tick(struct raftlog *r, int64_t now);
 
 /* A leader: raise the level of the cluster when it is time for it. */
 void level_tick(struct raftlog *r, int64_t now);
+/* The leader of a new cluster raises the level before it serves: the first queue would
+ * keep the cluster at level 1, and get the defaults of that level. True: not yet. */
+bool level_comes_first(struct raftlog *r, int64_t now);
 
 /* ---- replica.c ---- */
 

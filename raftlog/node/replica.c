@@ -261,7 +261,6 @@ static int in_swap(void *ctx)
     char why[512] = "";
     int rc;
 
-    (void)uv_timer_stop(&r->commit);
     machine_close(r->machine);
     r->machine = NULL;
     rc = statedir_switch(r->config.dir, r->staged_number);

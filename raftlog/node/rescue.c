@@ -287,9 +287,6 @@ static int apply_record(void *ctx, uint64_t position, const struct record *recor
                                      : slice_of(NULL, 0),
                              NULL, NULL)
              : HF_E_CORRUPT;
-    if (rc == HF_OK && machine_wants_commit(r->machine)) {
-        rc = machine_commit(r->machine);
-    }
     if (rc == HF_E_VERSION_UNSUPPORTED) {
         (void)snprintf(why, size, "the entry %" PRIu64 " of the log was " LATER_VERSION,
                        record->index);

@@ -1,5 +1,5 @@
 /* watch.c: what a node looks at each second: room on its disk, and the clocks. (Room in the
- * store also after each commit: a burst of sends fills a small one within a second.)
+ * store also after each entry: a burst of sends fills a small one within a second.)
  *
  * Below disk_refuse_bytes sends are refused and leadership goes to somebody with more
  * room; below disk_stop_bytes the node stops, while there is still room to do so in

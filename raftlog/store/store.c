@@ -2,7 +2,7 @@
  * a power loss.
  *
  * Happy path: open writes the saved roots back, opens, and pins the state it found. A
- * write transaction begins with the first access and ends at store_commit, many
+ * write transaction begins with the first access and ends at filed_commit, many
  * commands later. Ways to fail: the map is full, the disk is full or broken, the file
  * is damaged; each is kept as the store's status and nothing is written any more. */
 #include "raftlog/store/store.h"
@@ -11,8 +11,7 @@
 #include "proto/later_version.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
-#include "raftlog/store/roots.h"
-#include "raftlog/store/undo.h"
+#include "raftlog/store/store_inside.h"
 #include "raftlog/store/writeout.h"
 
 #include <errno.h>
@@ -30,31 +29,8 @@
 /* A full map ends the node, so those who refuse sends before need time: what is in flight
  * when they say so still comes. A smaller map is a bound for them alone. */
 #define MAP_BYTES_LEAST   (128ull << 20)
-#define PATH_BYTES        4096u
 #define STRANGE_TREES     64u /* of later versions: room to look at them */
 #define ENV_FLAGS         (MDB_NOSYNC | MDB_NOTLS | MDB_NORDAHEAD)
-
-struct store {
-    MDB_env *env;
-    MDB_txn *txn; /* the open write transaction, or NULL */
-    MDB_dbi dbi[STORE_TREES];
-    MDB_cursor *cursor[STORE_TREES]; /* of txn; opened when needed */
-    int status;
-    void (*failed)(void *ctx, int status); /* may be NULL */
-    void *failed_ctx;
-    uint64_t map_bytes;
-    uint64_t write_bytes;
-    uint64_t writes_total;
-    uint64_t free_pages;   /* all free pages when last counted */
-    uint64_t usable_pages; /* those no reader holds back */
-    struct store_pin *pin; /* of the newest durable checkpoint */
-    uint8_t last_key[STORE_TREES]
-                    [STORE_KEY_MAX]; /* greatest key put late: a hint only */
-    uint32_t last_len[STORE_TREES];
-    struct undo undo;
-    uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
-    char dir[PATH_BYTES];
-};
 
 struct store_view {
     struct store *store;
@@ -302,7 +278,7 @@ static int env_begin_smaller(struct store *s)
  * back; so it may begin with the wrong one of them. */
 static void remove_locks(const char *dir)
 {
-    char path[PATH_BYTES + 16];
+    char path[STORE_PATH_BYTES + 16];
 
     (void)snprintf(path, sizeof path, "%s/lock.mdb", dir);
     (void)unlink(path); /* mostly there is none; what cannot be removed cannot be opened */
@@ -475,6 +451,9 @@ void store_close(struct store *s)
         s->writes_total == 0) {
         (void)roots_restore(s->dir, s->found); /* see store_open */
     }
+    for (int i = 0; i < STORE_TREES; i++) {
+        young_done(&s->trees[i].young);
+    }
     undo_done(&s->undo);
     free(s);
 }
@@ -541,171 +520,53 @@ static bool is_sentinel(enum store_tree tree, struct slice key, struct slice val
            bytes_are_zero(key.data, key.len);
 }
 
-bool store_get(struct store *s, enum store_tree tree, struct slice key,
-               struct slice *value)
-{
-    MDB_val k = val_of(key);
-    MDB_val v;
-    int rc;
-
-    if (!ready(s)) {
-        return false;
-    }
-    rc = mdb_get(s->txn, s->dbi[tree], &k, &v);
-    if (rc == 0) {
-        *value = slice_of_val(&v);
-        return !is_sentinel(tree, key, *value);
-    }
-    if (rc != MDB_NOTFOUND) {
-        fail_lmdb(s, rc);
-    }
-    return false;
-}
-
-static void count_write(struct store *s, size_t bytes)
-{
-    s->writes_total++;
-    s->write_bytes += bytes;
-}
-
-static bool noting(const struct store *s)
-{
-    return s->undo.on;
-}
-
-static void note(struct store *s, enum store_tree tree, MDB_val k, const MDB_val *v)
-{
-    if (!undo_note(&s->undo, tree, slice_of_val(&k),
-                   v != NULL ? slice_of_val(v) : slice_of(NULL, 0))) {
-        store_fail(s, HF_E_MEMORY_LOW);
-    }
-}
-
-/* Before a write: what is there now. */
-static void note_key(struct store *s, enum store_tree tree, MDB_val k)
-{
-    MDB_val v;
-    int rc;
-
-    if (!noting(s)) {
-        return;
-    }
-    rc = mdb_get(s->txn, s->dbi[tree], &k, &v);
-    if (rc == 0) {
-        note(s, tree, k, &v);
-    } else if (rc == MDB_NOTFOUND) {
-        note(s, tree, k, NULL);
-    } else {
-        fail_lmdb(s, rc);
-    }
-}
-
 struct undo *store_undo(struct store *s)
 {
     return &s->undo;
 }
 
-void store_put(struct store *s, enum store_tree tree, struct slice key,
-               struct slice value)
+static bool cursor_ready(struct store *s, enum store_tree tree)
 {
-    MDB_val k = val_of(key);
-    MDB_val v = val_of(value);
-    int rc;
-
     if (!ready(s)) {
-        return;
+        return false;
     }
-    CHECK(key.len <= STORE_KEY_MAX);
-    note_key(s, tree, k);
-    rc = mdb_put(s->txn, s->dbi[tree], &k, &v, 0);
-    if (rc != 0) {
-        fail_lmdb(s, rc);
-        return;
+    if (s->cursor[tree] == NULL) {
+        int rc = mdb_cursor_open(s->txn, s->dbi[tree], &s->cursor[tree]);
+
+        if (rc != 0) {
+            s->cursor[tree] = NULL;
+            fail_lmdb(s, rc);
+            return false;
+        }
     }
-    count_write(s, key.len + value.len);
+    return true;
 }
 
-uint8_t *store_put_space(struct store *s, enum store_tree tree, struct slice key,
-                         size_t len, bool append)
+static void count_write(struct store *s, size_t bytes)
+{
+    s->filed_writes_total++;
+    s->txn_writes++;
+    s->txn_bytes += bytes;
+}
+
+uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size_t len,
+                   bool append)
 {
     MDB_val k = val_of(key);
     MDB_val v = {.mv_size = len, .mv_data = NULL};
     unsigned flags = append ? MDB_RESERVE | MDB_APPEND : MDB_RESERVE;
     int rc;
 
-    if (!ready(s)) {
+    if (!cursor_ready(s, tree)) {
         return NULL;
     }
-    note_key(s, tree, k);
-    rc = mdb_put(s->txn, s->dbi[tree], &k, &v, flags);
+    rc = mdb_cursor_put(s->cursor[tree], &k, &v, flags);
     if (rc != 0) {
         fail_lmdb(s, rc == MDB_KEYEXIST ? MDB_CORRUPTED : rc);
         return NULL;
     }
     count_write(s, key.len + len);
     return v.mv_data;
-}
-
-/* The hint compares as LMDB does: bytes first, then length. */
-static bool beyond_last(const struct store *s, enum store_tree tree, struct slice key)
-{
-    uint32_t shorter = key.len < s->last_len[tree] ? key.len : s->last_len[tree];
-    int order = memcmp(key.data, s->last_key[tree], shorter);
-
-    return order != 0 ? order > 0 : key.len > s->last_len[tree];
-}
-
-void store_put_late(struct store *s, enum store_tree tree, struct slice key,
-                    struct slice value)
-{
-    MDB_val k = val_of(key);
-    MDB_val v = val_of(value);
-    int rc;
-
-    CHECK(key.len <= STORE_KEY_MAX);
-    if (!beyond_last(s, tree, key)) {
-        store_put(s, tree, key, value);
-        return;
-    }
-    if (!ready(s)) {
-        return;
-    }
-    memcpy(s->last_key[tree], key.data, key.len);
-    s->last_len[tree] = key.len;
-    if (noting(s)) {
-        store_put(s, tree, key, value);
-        return;
-    }
-    rc = mdb_put(s->txn, s->dbi[tree], &k, &v, MDB_APPEND);
-    if (rc == MDB_KEYEXIST) {
-        store_put(s, tree, key, value);
-        return;
-    }
-    if (rc != 0) {
-        fail_lmdb(s, rc);
-        return;
-    }
-    count_write(s, key.len + value.len);
-}
-
-bool store_delete(struct store *s, enum store_tree tree, struct slice key)
-{
-    MDB_val k = val_of(key);
-    int rc;
-
-    if (!ready(s)) {
-        return false;
-    }
-    note_key(s, tree, k);
-    rc = mdb_del(s->txn, s->dbi[tree], &k, NULL);
-    if (rc == 0) {
-        count_write(s, key.len);
-        return true;
-    }
-    if (rc != MDB_NOTFOUND) {
-        fail_lmdb(s, rc);
-    }
-    return false;
 }
 
 static bool cursor_go(struct store *s, enum store_tree tree, MDB_val *k,
@@ -725,71 +586,30 @@ static bool cursor_go(struct store *s, enum store_tree tree, MDB_val *k,
     return false;
 }
 
-bool store_seek(struct store *s, enum store_tree tree, struct slice from,
+bool filed_seek(struct store *s, enum store_tree tree, struct slice from,
                 struct slice *key, struct slice *value)
 {
     MDB_val k = val_of(from);
 
-    if (!ready(s)) {
-        return false;
-    }
-    if (s->cursor[tree] == NULL) {
-        int rc = mdb_cursor_open(s->txn, s->dbi[tree], &s->cursor[tree]);
-
-        if (rc != 0) {
-            s->cursor[tree] = NULL;
-            fail_lmdb(s, rc);
-            return false;
-        }
-    }
-    return cursor_go(s, tree, &k, MDB_SET_RANGE, key, value) &&
+    return cursor_ready(s, tree) && cursor_go(s, tree, &k, MDB_SET_RANGE, key, value) &&
            (!is_sentinel(tree, *key, *value) ||
             cursor_go(s, tree, &k, MDB_NEXT, key, value));
 }
 
-bool store_next(struct store *s, enum store_tree tree, struct slice *key,
+bool filed_next(struct store *s, enum store_tree tree, struct slice *key,
                 struct slice *value)
 {
     MDB_val k;
 
-    if (!ready(s)) {
-        return false;
-    }
     CHECK(s->cursor[tree] != NULL);
-    return cursor_go(s, tree, &k, MDB_NEXT, key, value);
+    return s->status == HF_OK && cursor_go(s, tree, &k, MDB_NEXT, key, value);
 }
 
-bool store_here(struct store *s, enum store_tree tree, struct slice *key,
-                struct slice *value)
-{
-    MDB_val k;
-
-    if (!ready(s)) {
-        return false;
-    }
-    CHECK(s->cursor[tree] != NULL);
-    return cursor_go(s, tree, &k, MDB_GET_CURRENT, key, value);
-}
-
-void store_drop(struct store *s, enum store_tree tree)
+void filed_drop(struct store *s, enum store_tree tree)
 {
     int rc;
 
-    if (!ready(s)) {
-        return;
-    }
     CHECK(s->cursor[tree] != NULL);
-    if (noting(s)) {
-        MDB_val k;
-        MDB_val v;
-
-        rc = mdb_cursor_get(s->cursor[tree], &k, &v, MDB_GET_CURRENT);
-        if (rc != 0) {
-            fail_lmdb(s, rc);
-            return;
-        }
-        note(s, tree, k, &v);
-    }
     rc = mdb_cursor_del(s->cursor[tree], 0);
     if (rc != 0) {
         fail_lmdb(s, rc);
@@ -855,7 +675,7 @@ static void recount_free(struct store *s)
     mdb_txn_abort(txn);
 }
 
-int store_commit(struct store *s)
+int filed_commit(struct store *s)
 {
     int rc;
 
@@ -868,7 +688,7 @@ int store_commit(struct store *s)
     rc = mdb_txn_commit(s->txn);
     s->txn = NULL;
     memset(s->cursor, 0, sizeof s->cursor);
-    s->write_bytes = 0;
+    s->txn_writes = s->txn_bytes = 0;
     if (rc != 0) {
         fail_lmdb(s, rc);
         return s->status;
@@ -877,9 +697,9 @@ int store_commit(struct store *s)
     return HF_OK;
 }
 
-uint64_t store_write_bytes(const struct store *s)
+uint64_t store_filed_writes_total(const struct store *s)
 {
-    return s->write_bytes;
+    return s->filed_writes_total;
 }
 
 uint64_t store_writes_total(const struct store *s)
@@ -887,19 +707,28 @@ uint64_t store_writes_total(const struct store *s)
     return s->writes_total;
 }
 
+/* What is on its way into the file. */
+static uint64_t coming_bytes(const struct store *s)
+{
+    return s->young_bytes + s->txn_bytes;
+}
+
 uint64_t store_used_bytes(const struct store *s)
 {
     uint64_t pages = file_pages(s);
 
-    return (pages - (s->free_pages < pages ? s->free_pages : pages)) * STORE_PAGE;
+    return (pages - (s->free_pages < pages ? s->free_pages : pages)) * STORE_PAGE +
+           coming_bytes(s);
 }
 
 uint64_t store_room_bytes(const struct store *s)
 {
     uint64_t pages = file_pages(s);
     uint64_t map_pages = s->map_bytes / STORE_PAGE;
+    uint64_t room =
+        ((map_pages > pages ? map_pages - pages : 0) + s->usable_pages) * STORE_PAGE;
 
-    return ((map_pages > pages ? map_pages - pages : 0) + s->usable_pages) * STORE_PAGE;
+    return room > coming_bytes(s) ? room - coming_bytes(s) : 0;
 }
 
 /* ---- views ---- */
@@ -975,6 +804,7 @@ int store_pin(struct store *s, struct store_pin **out)
     int rc;
 
     CHECK(s->txn == NULL);
+    CHECK(s->young_bytes == 0);
     p = calloc(1, sizeof *p);
     if (p == NULL) {
         return HF_E_MEMORY_LOW;
@@ -1001,7 +831,7 @@ int store_pin(struct store *s, struct store_pin **out)
 
 int store_write_out(const struct store_pin *p, const atomic_bool *hurry)
 {
-    char path[PATH_BYTES + sizeof "/data.mdb"];
+    char path[STORE_PATH_BYTES + sizeof "/data.mdb"];
 
     (void)snprintf(path, sizeof path, "%s/data.mdb", p->store->dir);
     return status_from_lmdb(writeout(path, hurry));

@@ -9,6 +9,9 @@
  * find it. No real key is all zero: who makes a key of bytes that come from outside
  * refuses these.
  *
+ * New records stay in memory for a while, and most are deleted there (records.c). Only
+ * after store_commit does LMDB hold a whole state.
+ *
  * Errors stick. The first failure of a write transaction (map full, I/O, damage) is
  * kept; from then on reads find nothing and writes do nothing, and store_status tells.
  * What is made of such a store is not true, be it the next record or an answer to
@@ -100,6 +103,9 @@ enum store_tree {
 
 #define STORE_KEY_MAX 200u
 #define STORE_PAGE    4096u
+/* What store_trim leaves in memory, and so what a commit has to write at most. */
+#define STORE_YOUNG_RECORDS 8192u        /* of one tree */
+#define STORE_YOUNG_BYTES   (8ull << 20) /* of all trees */
 
 struct store;
 
@@ -134,7 +140,7 @@ void store_watch(struct store *s, void (*failed)(void *ctx, int status), void *c
 
 /* ---- the write transaction; it begins with the first call that needs it ---- */
 
-/* Values are borrowed until the next write to the store, or the commit. */
+/* Values are borrowed until the next write to the store, a trim or a commit. */
 bool store_get(struct store *s, enum store_tree tree, struct slice key,
                struct slice *value);
 void store_put(struct store *s, enum store_tree tree, struct slice key,
@@ -143,9 +149,6 @@ void store_put(struct store *s, enum store_tree tree, struct slice key,
  * NULL after a failure. append: the key is greater than every other in the tree. */
 uint8_t *store_put_space(struct store *s, enum store_tree tree, struct slice key,
                          size_t len, bool append);
-/* Put a key that is probably the greatest of its tree. */
-void store_put_late(struct store *s, enum store_tree tree, struct slice key,
-                    struct slice value);
 /* True when the record was there. */
 bool store_delete(struct store *s, enum store_tree tree, struct slice key);
 
@@ -165,13 +168,18 @@ void store_drop(struct store *s, enum store_tree tree);
 /* Where what is overwritten and deleted is noted while that is asked for: undo.h. */
 struct undo *store_undo(struct store *s);
 
+/* Keep memory within its bounds: call it after each bounded amount of writes. Returns the
+ * store's status. */
+int store_trim(struct store *s);
+/* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
 
-/* Bytes of values since the last commit. */
-uint64_t store_write_bytes(const struct store *s);
+/* Records put or deleted since the open; and those puts and deletes that LMDB had to do. */
 uint64_t store_writes_total(const struct store *s);
+uint64_t store_filed_writes_total(const struct store *s);
 
-/* Pages in use x page size. Free pages are counted when the file fills more than half
+/* Pages in use x page size, and the records that have no page yet.
+ * Free pages are counted when the file fills more than half
  * the map and at each checkpoint, else taken from the last count. */
 uint64_t store_used_bytes(const struct store *s);
 /* Bytes of the map that writes may still take before it is full. */

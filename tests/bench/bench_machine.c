@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #define ENTRY_MESSAGES     85u /* three commands each: a commit holds 255 */
-#define CHECKPOINT_COMMITS 64u
+#define CHECKPOINT_BYTES (32u << 20)
 
 /* Of this thread: other work on the machine must not decide. */
 static double seconds(void)
@@ -91,7 +91,7 @@ struct bench {
     struct entry_builder entry;
     double busy;      /* seconds in apply and commit */
     double longest;   /* one apply */
-    uint32_t commits; /* since the last checkpoint */
+    uint64_t logged;  /* bytes since the last checkpoint */
     uint64_t applied; /* commands */
     uint8_t receipts[ENTRY_MESSAGES][RECEIPT_BYTES];
     uint32_t receipt_count;
@@ -152,15 +152,15 @@ static void bench_apply(struct bench *b)
     elapsed = seconds() - start;
     b->longest = elapsed > b->longest ? elapsed : b->longest;
     b->applied += b->entry.count;
-    if (machine_wants_commit(m)) {
+    b->busy += elapsed;
+    b->logged += b->entry.buffer.len;
+    if (b->logged >= CHECKPOINT_BYTES) {
+        start = seconds();
         must(machine_commit(m), "commit");
-        b->commits++;
-    }
-    b->busy += seconds() - start;
-    if (b->commits >= CHECKPOINT_COMMITS) {
+        b->busy += seconds() - start;
         /* A worker's job in a node. Without it no page would ever be used again. */
         rig_checkpoint(&b->rig);
-        b->commits = 0;
+        b->logged = 0;
     }
     entry_reset(&b->entry);
 }

@@ -188,7 +188,7 @@ static void x14_churn_keeps_size_and_cost(void **state)
     for (i = 0; i < 50; i++) {
         put_some(&k, body);
     }
-    (void)churn(c, &k, body, rounds); /* every page has been used once */
+    (void)churn(c, &k, body, rounds + 180); /* checkpoints have let pages go */
     first = churn(c, &k, body, rounds);
     for (i = 0; i < 3; i++) {
         last = churn(c, &k, body, rounds);

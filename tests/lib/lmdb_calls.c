@@ -19,10 +19,10 @@ static const int errors[LMDB_CALLS][ERRORS_MAX] = {
     [LMDB_dbi_open] = {MDB_PAGE_NOTFOUND, MDB_CORRUPTED, ENOMEM, MDB_NOTFOUND},
     [LMDB_txn_begin] = {ENOMEM, MDB_PANIC, EIO},
     [LMDB_txn_commit] = {EIO, ENOSPC, MDB_MAP_FULL, ENOMEM, MDB_CORRUPTED},
-    [LMDB_get] = {MDB_PAGE_NOTFOUND, MDB_CORRUPTED},
     [LMDB_put] = {MDB_MAP_FULL, MDB_PAGE_NOTFOUND, ENOMEM, MDB_CORRUPTED, EIO,
                   MDB_TXN_FULL},
-    [LMDB_del] = {MDB_PAGE_NOTFOUND, MDB_MAP_FULL, ENOMEM, MDB_CORRUPTED, EIO},
+    [LMDB_cursor_put] = {MDB_MAP_FULL, MDB_PAGE_NOTFOUND, ENOMEM, MDB_CORRUPTED, EIO,
+                         MDB_TXN_FULL},
     [LMDB_cursor_open] = {ENOMEM},
     [LMDB_cursor_get] = {MDB_PAGE_NOTFOUND, MDB_CORRUPTED},
     [LMDB_cursor_del] = {MDB_PAGE_NOTFOUND, MDB_MAP_FULL, ENOMEM, MDB_CORRUPTED, EIO},
@@ -73,12 +73,10 @@ WRAP(dbi_open, (MDB_txn * txn, const char *name, unsigned flags, MDB_dbi *dbi),
      (txn, name, flags, dbi))
 WRAP(txn_begin, (MDB_env * env, MDB_txn *parent, unsigned flags, MDB_txn **txn),
      (env, parent, flags, txn))
-WRAP(get, (MDB_txn * txn, MDB_dbi dbi, MDB_val *key, MDB_val *data),
-     (txn, dbi, key, data))
 WRAP(put, (MDB_txn * txn, MDB_dbi dbi, MDB_val *key, MDB_val *data, unsigned flags),
      (txn, dbi, key, data, flags))
-WRAP(del, (MDB_txn * txn, MDB_dbi dbi, MDB_val *key, MDB_val *data),
-     (txn, dbi, key, data))
+WRAP(cursor_put, (MDB_cursor * cursor, MDB_val *key, MDB_val *data, unsigned flags),
+     (cursor, key, data, flags))
 WRAP(cursor_open, (MDB_txn * txn, MDB_dbi dbi, MDB_cursor **cursor), (txn, dbi, cursor))
 WRAP(cursor_get, (MDB_cursor * cursor, MDB_val *key, MDB_val *data, MDB_cursor_op op),
      (cursor, key, data, op))

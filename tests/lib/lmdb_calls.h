@@ -14,9 +14,8 @@
     X(dbi_open)                                                                        \
     X(txn_begin)                                                                       \
     X(txn_commit)                                                                      \
-    X(get)                                                                             \
     X(put)                                                                             \
-    X(del)                                                                             \
+    X(cursor_put)                                                                      \
     X(cursor_open)                                                                     \
     X(cursor_get)                                                                      \
     X(cursor_del)

@@ -192,8 +192,7 @@ static int apply_bytes(struct rig *r, struct slice entry, struct op_reply **repl
         }
     }
     *reply = t.reply;
-    if (r->commit_every != 0 ? r->index % r->commit_every == 0
-                             : machine_wants_commit(r->machine)) {
+    if (r->commit_every != 0 && r->index % r->commit_every == 0) {
         must(machine_commit(r->machine), "commit", "");
     }
     return rc;

@@ -24,7 +24,7 @@ struct rig {
     struct entry_builder entry;
     uint64_t fired;        /* by the last fire */
     bool follower;         /* apply without asking for outcomes */
-    uint32_t commit_every; /* entries; 0: when the machine wants to */
+    uint32_t commit_every; /* entries; 0: only for views and checkpoints */
     struct op_buffer *log; /* when set: every entry applied, u32 length first */
     struct op_buffer answers; /* with a log: rig_answer of each of its entries */
 };

@@ -100,7 +100,9 @@ __attribute__((noreturn)) static void stop(int status)
     /* A status that tells the operator something about the disk, the memory or the
      * file. */
     _exit(status == HF_E_IO || status == HF_E_NO_SPACE || status == HF_E_CORRUPT ||
-                  status == HF_E_MEMORY_LOW
+                  status == HF_E_MEMORY_LOW ||
+                  (status == HF_E_VERSION_UNSUPPORTED &&
+                   strstr(told->fired, "mdb_env_open") != NULL)
               ? END_STOPPED
               : END_WRONG);
 }

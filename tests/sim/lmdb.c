@@ -250,7 +250,7 @@ static void lmdb_apply(struct sim_machine *m, uint64_t index, uint64_t term,
     if (entry.len > 0) {
         check_answer(m, number);
     }
-    if (machine_wants_commit(m->machine)) {
+    if (machine_applied(m->machine) % 256 == 0) {
         CHECK(machine_commit(m->machine) == HF_OK);
     }
     if (index % DIGEST_EVERY == 0) {

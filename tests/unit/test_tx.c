@@ -521,7 +521,7 @@ static void undo_writes_back_what_was_there(void **state)
                 (void)store_delete(s, TREE_MOVED, slice_of(key, 8));
                 break;
             case 2:
-                store_put_late(s, TREE_MOVED, slice_of(key, 8), slice_of(key, 8));
+                store_put(s, TREE_MOVED, slice_of(key, 8), slice_of(key, 8));
                 break;
             default:
                 if (store_seek(s, TREE_MOVED, slice_of(key, 8), &k, &v)) {

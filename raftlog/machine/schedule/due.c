@@ -21,8 +21,8 @@ void due_put(struct machine *m, struct queue *q, enum lane lane, int64_t due_ms,
 {
     uint8_t key[DUE_KEY_BYTES];
 
-    store_put_late(m->store, TREE_DUE, due_key(key, q->number, lane, due_ms, id),
-                   value);
+    store_put(m->store, TREE_DUE, due_key(key, q->number, lane, due_ms, id),
+              value);
     queue_expect(&m->queues, q, lane, due_ms);
 }
 

@@ -103,7 +103,7 @@ static int apply(FILE *f)
         if (r.index % EVERY == 0 && rc == HF_OK) {
             printf("%" PRIu64 " %016" PRIx64 "\n", r.index, rig_digest(&r));
         }
-        if (rc == HF_OK && machine_wants_commit(r.machine)) {
+        if (rc == HF_OK && machine_applied(r.machine) % 97 == 0) {
             rc = machine_commit(r.machine);
         }
     }

@@ -1,0 +1,379 @@
+/* records.c: read and write the records of a store, wherever they are.
+ *
+ * A record is young (in memory, young.h) or filed (in LMDB), never both. A new record is
+ * young. It is filed by the next commit, or when too many records are young. A filed record
+ * is changed and deleted in LMDB. So a message that comes and goes between two checkpoints
+ * costs LMDB nothing, and no marks of deleted records pile up at the head of a queue.
+ *
+ * No result depends on where a record is: nodes file at different moments. */
+#include "proto/check.h"
+#include "raftlog/store/key_order.h"
+#include "raftlog/store/store_inside.h"
+
+#include <stdlib.h>
+
+#define YOUNG_BYTES_MAX                                                                \
+    (4 * STORE_YOUNG_BYTES) /* above it new records are filed at once */
+#define TRIM_RECORDS 512u   /* filed in one run, so that they share pages */
+#define TRIM_BYTES   (256u << 10)
+#define TXN_WRITES   8192u /* each may cost the transaction the copy of a page */
+#define TXN_BYTES    (1u << 20)
+
+static struct slice key_of(const struct key_copy *copy)
+{
+    return slice_of(copy->data, copy->len);
+}
+
+static void key_keep(struct key_copy *copy, struct slice key)
+{
+    CHECK(key.len <= sizeof copy->data);
+    memmove(copy->data, key.data, key.len);
+    copy->len = key.len;
+}
+
+/* ---- filed records ---- */
+
+/* LMDB's cursor has moved. A key out of order is damage: a walk might never end. */
+static void take_answer(struct store *s, struct filed_answer *a, bool found)
+{
+    a->known = true;
+    a->found = found;
+    if (found &&
+        (a->key.len > STORE_KEY_MAX || key_order(a->key, key_of(&a->from)) < 0)) {
+        a->found = false;
+        store_fail(s, HF_E_CORRUPT);
+    }
+}
+
+/* Make the tree's answer that for `from`. True: the record that it names has this very key. */
+static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
+{
+    struct filed_answer *a = &s->trees[tree].filed;
+
+    if (a->known) {
+        int order = a->found ? key_order(from, a->key) : -1;
+
+        if (order == 0 || (order < 0 && key_order(from, key_of(&a->from)) >= 0)) {
+            return order == 0;
+        }
+    }
+    /* A longer key than any record has sorts like its beginning. */
+    from.len = from.len < sizeof a->from.data ? from.len : sizeof a->from.data;
+    key_keep(&a->from, from);
+    take_answer(s, a, filed_seek(s, tree, from, &a->key, &a->value));
+    return a->found && key_order(from, a->key) == 0;
+}
+
+/* Move the answer from its record to the next filed record. */
+static void pass_filed(struct store *s, enum store_tree tree)
+{
+    struct filed_answer *a = &s->trees[tree].filed;
+
+    key_keep(&a->from, a->key);
+    a->from.data[a->from.len++] = 0;
+    take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
+}
+
+/* Delete the record of the answer. The gap before it grows. */
+static void drop_filed(struct store *s, enum store_tree tree)
+{
+    struct filed_answer *a = &s->trees[tree].filed;
+
+    filed_drop(s, tree);
+    take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
+}
+
+/* A value without data is room that the caller fills. */
+static uint8_t *fill(uint8_t *room, struct slice value)
+{
+    if (room != NULL && value.data != NULL) {
+        memmove(room, value.data, value.len);
+    }
+    return room;
+}
+
+static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice key,
+                          struct slice value, bool append)
+{
+    s->trees[tree].filed.known = false;
+    return fill(filed_put(s, tree, key, value.len, append), value);
+}
+
+/* ---- young records ---- */
+
+/* At the position of the table. The value may be a part of the record that it replaces.
+ * NULL: no memory, and nothing has changed. */
+static uint8_t *put_young(struct store *s, struct young *y, struct slice key,
+                          struct slice value, bool replace)
+{
+    struct young_record *r = young_here(y);
+    uint8_t *room;
+
+    if (replace && r->value_len == value.len) {
+        return fill(r->bytes + key.len, value);
+    }
+    r = young_record_new(y, key, value.len);
+    if (r == NULL) {
+        return NULL;
+    }
+    room = fill(r->bytes + key.len, value);
+    s->young_bytes -= y->bytes;
+    if (replace) {
+        young_replace(y, r);
+    } else if (!young_insert(y, r)) {
+        free(r);
+        room = NULL;
+    }
+    s->young_bytes += y->bytes;
+    return room;
+}
+
+static void drop_young(struct store *s, struct young *y)
+{
+    s->young_bytes -= y->bytes;
+    young_remove(y);
+    s->young_bytes += y->bytes;
+}
+
+/* ---- by key ---- */
+
+enum where { NOWHERE, YOUNG, FILED };
+
+/* Leaves the young table at the key; and the filed answer too, unless the record is young. */
+static enum where find(struct store *s, enum store_tree tree, struct slice key,
+                       struct slice *value)
+{
+    struct tree_records *t = &s->trees[tree];
+    const struct young_record *r;
+    bool exact;
+
+    if (s->status != HF_OK) {
+        return NOWHERE;
+    }
+    r = young_seek(&t->young, key, &exact);
+    if (exact) {
+        *value = young_value(r);
+        return YOUNG;
+    }
+    if (ask_filed(s, tree, key)) {
+        *value = t->filed.value;
+        return FILED;
+    }
+    return NOWHERE;
+}
+
+/* Find a record that is about to change, and note for undo.h what it was. */
+static enum where find_to_change(struct store *s, enum store_tree tree,
+                                 struct slice key)
+{
+    struct slice value = {NULL, 0};
+    enum where where = find(s, tree, key, &value);
+
+    if (s->undo.on && s->status == HF_OK && !undo_note(&s->undo, tree, key, value)) {
+        store_fail(s, HF_E_MEMORY_LOW);
+    }
+    return where;
+}
+
+bool store_get(struct store *s, enum store_tree tree, struct slice key,
+               struct slice *value)
+{
+    return find(s, tree, key, value) != NOWHERE;
+}
+
+static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
+                    struct slice value, bool append)
+{
+    struct tree_records *t = &s->trees[tree];
+    enum where where = find_to_change(s, tree, key);
+    uint8_t *room = NULL;
+
+    if (append && (young_here(&t->young) != NULL || t->filed.found ||
+                   bytes_are_zero(key.data, key.len))) {
+        store_fail(s, HF_E_CORRUPT);
+    }
+    if (s->status != HF_OK) {
+        return NULL;
+    }
+    CHECK(key.len > 0);
+    CHECK(key.len <= STORE_KEY_MAX);
+    s->writes_total++;
+    if (where == YOUNG || (where == NOWHERE && s->young_bytes <= YOUNG_BYTES_MAX)) {
+        room = put_young(s, &t->young, key, value, where == YOUNG);
+    }
+    if (room == NULL) {
+        room = put_filed(s, tree, key, value, append);
+        if (where == YOUNG) {
+            drop_young(s, &t->young);
+        }
+    }
+    return room;
+}
+
+void store_put(struct store *s, enum store_tree tree, struct slice key,
+               struct slice value)
+{
+    (void)put(s, tree, key, value, false); /* the status tells */
+}
+
+uint8_t *store_put_space(struct store *s, enum store_tree tree, struct slice key,
+                         size_t len, bool append)
+{
+    return put(s, tree, key, slice_of(NULL, len), append);
+}
+
+bool store_delete(struct store *s, enum store_tree tree, struct slice key)
+{
+    enum where where = find_to_change(s, tree, key);
+
+    if (where == NOWHERE || s->status != HF_OK) {
+        return false;
+    }
+    s->writes_total++;
+    if (where == YOUNG) {
+        drop_young(s, &s->trees[tree].young);
+    } else {
+        drop_filed(s, tree);
+    }
+    return s->status == HF_OK;
+}
+
+/* ---- by cursor ---- */
+
+/* Put the cursor on the first record at `from` or behind it; `behind`: not at it. */
+static bool move_cursor(struct store *s, enum store_tree tree, struct slice from,
+                        bool behind, struct slice *key, struct slice *value)
+{
+    struct tree_records *t = &s->trees[tree];
+    const struct young_record *r;
+    bool exact;
+
+    if (s->status != HF_OK) {
+        return false;
+    }
+    r = young_seek(&t->young, from, &exact);
+    if (exact && behind) {
+        r = young_next(&t->young);
+        exact = false;
+    }
+    if (!exact && ask_filed(s, tree, from) && behind) {
+        pass_filed(s, tree);
+    }
+    if (s->status != HF_OK || (r == NULL && !t->filed.found)) {
+        t->cursor.len = 0;
+        return false;
+    }
+    if (r != NULL &&
+        (exact || !t->filed.found || key_order(young_key(r), t->filed.key) < 0)) {
+        *key = young_key(r);
+        *value = young_value(r);
+    } else {
+        *key = t->filed.key;
+        *value = t->filed.value;
+    }
+    key_keep(&t->cursor, *key);
+    return true;
+}
+
+bool store_seek(struct store *s, enum store_tree tree, struct slice from,
+                struct slice *key, struct slice *value)
+{
+    return move_cursor(s, tree, from, false, key, value);
+}
+
+bool store_next(struct store *s, enum store_tree tree, struct slice *key,
+                struct slice *value)
+{
+    struct slice from = key_of(&s->trees[tree].cursor);
+
+    return from.len > 0 && move_cursor(s, tree, from, true, key, value);
+}
+
+bool store_here(struct store *s, enum store_tree tree, struct slice *key,
+                struct slice *value)
+{
+    struct tree_records *t = &s->trees[tree];
+    enum where where =
+        t->cursor.len > 0 ? find(s, tree, key_of(&t->cursor), value) : NOWHERE;
+
+    if (where != NOWHERE) {
+        *key = where == YOUNG ? young_key(young_here(&t->young)) : t->filed.key;
+    }
+    return where != NOWHERE;
+}
+
+void store_drop(struct store *s, enum store_tree tree)
+{
+    struct slice key = key_of(&s->trees[tree].cursor);
+
+    store_expect(s, key.len > 0 && store_delete(s, tree, key));
+}
+
+/* ---- filing ---- */
+
+/* File a run of neighbours. Runs go round the tree, so that every record has its turn. */
+static void file_run(struct store *s, enum store_tree tree)
+{
+    struct tree_records *t = &s->trees[tree];
+    uint64_t bytes_before = t->young.bytes;
+    bool exact;
+    const struct young_record *r =
+        young_seek(&t->young, key_of(&t->next_filed), &exact);
+    bool append = r != NULL && !ask_filed(s, tree, young_key(r)) && !t->filed.found;
+
+    for (uint32_t n = 0;
+         r != NULL && n < TRIM_RECORDS && bytes_before - t->young.bytes < TRIM_BYTES;
+         n++) {
+        if (put_filed(s, tree, young_key(r), young_value(r), append) == NULL) {
+            return;
+        }
+        drop_young(s, &t->young);
+        r = young_here(&t->young);
+    }
+    key_keep(&t->next_filed, r != NULL ? young_key(r) : slice_text(""));
+}
+
+static enum store_tree largest_tree(const struct store *s)
+{
+    enum store_tree largest = 0;
+
+    for (enum store_tree tree = 1; tree < STORE_TREES; tree++) {
+        if (s->trees[tree].young.bytes > s->trees[largest].young.bytes) {
+            largest = tree;
+        }
+    }
+    return largest;
+}
+
+static void file_down_to(struct store *s, uint32_t records, uint64_t bytes)
+{
+    for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
+        while (s->trees[tree].young.count > records && s->status == HF_OK) {
+            file_run(s, tree);
+        }
+    }
+    while (s->young_bytes > bytes && s->status == HF_OK) {
+        file_run(s, largest_tree(s));
+    }
+}
+
+static int commit_filed(struct store *s)
+{
+    for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
+        s->trees[tree].filed.known = false;
+    }
+    return filed_commit(s);
+}
+
+int store_trim(struct store *s)
+{
+    file_down_to(s, STORE_YOUNG_RECORDS, STORE_YOUNG_BYTES);
+    return s->txn_writes >= TXN_WRITES || s->txn_bytes >= TXN_BYTES ? commit_filed(s)
+                                                                    : s->status;
+}
+
+int store_commit(struct store *s)
+{
+    file_down_to(s, 0, 0);
+    return commit_filed(s);
+}

@@ -1,0 +1,69 @@
+/* store_inside.h: what store.c (LMDB) and records.c (reads and writes) share. */
+#ifndef HF_RAFTLOG_STORE_INSIDE_H
+#define HF_RAFTLOG_STORE_INSIDE_H
+
+#include "raftlog/store/roots.h"
+#include "raftlog/store/store.h"
+#include "raftlog/store/undo.h"
+#include "raftlog/store/young.h"
+
+#define STORE_PATH_BYTES 4096u
+
+struct key_copy {
+    uint32_t len;
+    uint8_t data[STORE_KEY_MAX + 1]; /* one byte more makes the next possible key */
+};
+
+/* The last answer of LMDB for a tree: `key` is its first record at or behind `from`, and
+ * its cursor stands there. That answers every seek between the two keys as well. */
+struct filed_answer {
+    bool known;
+    bool found; /* false: LMDB has nothing at or behind `from` */
+    struct slice key;
+    struct slice value;
+    struct key_copy from;
+};
+
+struct tree_records {
+    struct young young;
+    struct filed_answer filed;
+    struct key_copy cursor; /* the key of store_seek and store_next; len 0: the end */
+    struct key_copy next_filed; /* store_trim goes on from here */
+};
+
+struct store {
+    struct MDB_env *env;
+    struct MDB_txn *txn; /* the open write transaction, or NULL */
+    unsigned dbi[STORE_TREES];
+    struct MDB_cursor *cursor[STORE_TREES]; /* of txn; opened when needed */
+    int status;
+    void (*failed)(void *ctx, int status); /* may be NULL */
+    void *failed_ctx;
+    uint64_t map_bytes;
+    uint64_t writes_total;
+    uint64_t filed_writes_total;
+    uint64_t txn_writes;   /* records that txn has put or deleted */
+    uint64_t txn_bytes;    /* of those that it has put */
+    uint64_t young_bytes;  /* of all trees */
+    uint64_t free_pages;   /* all free pages when last counted */
+    uint64_t usable_pages; /* those no reader holds back */
+    struct store_pin *pin; /* of the newest durable checkpoint */
+    struct undo undo;
+    struct tree_records trees[STORE_TREES];
+    uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
+    char dir[STORE_PATH_BYTES];
+};
+
+/* The filed records alone (store.c), by LMDB's cursor of the tree. A failure fails the
+ * store. Keys and values are borrowed until the next write to that tree, or the commit. */
+bool filed_seek(struct store *s, enum store_tree tree, struct slice from,
+                struct slice *key, struct slice *value);
+bool filed_next(struct store *s, enum store_tree tree, struct slice *key,
+                struct slice *value);
+void filed_drop(struct store *s, enum store_tree tree);
+/* As store_put_space. It moves the cursor. */
+uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size_t len,
+                   bool append);
+int filed_commit(struct store *s);
+
+#endif

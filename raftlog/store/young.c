@@ -1,0 +1,306 @@
+/* young.c: see young.h.
+ *
+ * Two levels: an array of leaves, and in each leaf an array of records. That is enough
+ * because the store bounds the number of records. A full leaf is split, an empty leaf is
+ * freed, and leaves are never merged: each checkpoint empties the table. */
+#include "raftlog/store/young.h"
+
+#include "proto/check.h"
+#include "raftlog/store/key_order.h"
+
+#include <stdlib.h>
+
+#define LEAF_RECORDS 63u
+#define LOOK_AHEAD   3u /* records that are fetched into the cache before their turn */
+#if defined(__SANITIZE_ADDRESS__) /* it shall see each use of a removed record */
+#define UNUSED_BYTES_MAX 0u
+#else
+#define UNUSED_BYTES_MAX 512u
+#endif
+
+struct young_leaf {
+    uint32_t count;
+    struct young_record *records[LEAF_RECORDS];
+};
+
+/* The records of a tree mostly have one size, and come and go in batches that are too large
+ * for malloc's own cache. Each new record takes one of these, so they are bounded too. */
+struct young_unused {
+    struct young_unused *next;
+    size_t bytes;
+};
+
+static size_t record_bytes(uint32_t key_len, uint32_t value_len)
+{
+    return (sizeof(struct young_record) + key_len + value_len + 15) & ~(size_t)15;
+}
+
+static void give_memory(struct young *y, struct young_record *r)
+{
+    size_t bytes = record_bytes(r->key_len, r->value_len);
+    struct young_unused *unused = (void *)r;
+
+    if (bytes > UNUSED_BYTES_MAX) {
+        free(r);
+        return;
+    }
+    *unused = (struct young_unused){.next = y->unused, .bytes = bytes};
+    y->unused = unused;
+}
+
+static void *take_memory(struct young *y, size_t bytes)
+{
+    struct young_unused *unused = y->unused;
+
+    if (unused != NULL) {
+        y->unused = unused->next;
+        __builtin_prefetch(y->unused);
+        if (unused->bytes == bytes) {
+            return unused;
+        }
+        free(unused);
+    }
+    return malloc(bytes);
+}
+
+void young_done(struct young *y)
+{
+    while (y->unused != NULL) {
+        struct young_unused *unused = y->unused;
+
+        y->unused = unused->next;
+        free(unused);
+    }
+    for (uint32_t i = 0; i < y->leaf_count; i++) {
+        for (uint32_t slot = 0; slot < y->leaves[i]->count; slot++) {
+            free(y->leaves[i]->records[slot]);
+        }
+        free(y->leaves[i]);
+    }
+    free(y->leaves);
+    *y = (struct young){0};
+}
+
+/* ---- the position ---- */
+
+struct young_record *young_here(const struct young *y)
+{
+    if (y->count == 0 || y->slot == y->leaves[y->leaf]->count) {
+        return NULL;
+    }
+    return y->leaves[y->leaf]->records[y->slot];
+}
+
+/* After a step forward. The end of a leaf is the beginning of the next leaf. */
+static void arrive(struct young *y)
+{
+    const struct young_leaf *leaf = y->leaves[y->leaf];
+
+    if (y->slot + LOOK_AHEAD < leaf->count) {
+        __builtin_prefetch(leaf->records[y->slot + LOOK_AHEAD]);
+    } else if (y->slot == leaf->count && y->leaf + 1 < y->leaf_count) {
+        y->leaf++;
+        y->slot = 0;
+    }
+}
+
+struct young_record *young_next(struct young *y)
+{
+    y->slot++;
+    arrive(y);
+    return young_here(y);
+}
+
+static struct slice last_key(const struct young_leaf *leaf)
+{
+    return young_key(leaf->records[leaf->count - 1]);
+}
+
+/* The record at the position compared with `key`; the end is above every key. */
+static inline int order_here(const struct young *y, struct slice key)
+{
+    const struct young_record *r = young_here(y);
+
+    return r != NULL ? key_order(young_key(r), key) : 1;
+}
+
+static bool all_before_are_less(const struct young *y, struct slice key)
+{
+    if (y->slot > 0) {
+        return key_order(young_key(y->leaves[y->leaf]->records[y->slot - 1]), key) < 0;
+    }
+    return y->leaf == 0 || key_order(last_key(y->leaves[y->leaf - 1]), key) < 0;
+}
+
+static void search(struct young *y, struct slice from)
+{
+    uint32_t low = 0;
+    uint32_t high = y->leaf_count - 1;
+    const struct young_leaf *leaf = y->leaves[high];
+
+    if (key_order(last_key(leaf), from) < 0) { /* where most new records go */
+        y->leaf = high;
+        y->slot = leaf->count;
+        return;
+    }
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (key_order(last_key(y->leaves[middle]), from) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    y->leaf = low;
+    leaf = y->leaves[low];
+    for (low = 0, high = leaf->count; low < high;) {
+        uint32_t middle = (low + high) / 2;
+
+        if (key_order(young_key(leaf->records[middle]), from) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    y->slot = low;
+}
+
+struct young_record *young_seek(struct young *y, struct slice from, bool *exact)
+{
+    int order = order_here(y, from);
+    bool found;
+
+    if (order < 0) {
+        (void)young_next(y);
+        order = order_here(y, from);
+        found = order >= 0;
+    } else {
+        found = order == 0 || all_before_are_less(y, from);
+    }
+    if (!found) {
+        search(y, from);
+        order = order_here(y, from);
+    }
+    *exact = order == 0;
+    return young_here(y);
+}
+
+/* ---- changes ---- */
+
+struct young_record *young_record_new(struct young *y, struct slice key,
+                                      uint32_t value_len)
+{
+    struct young_record *r = take_memory(y, record_bytes(key.len, value_len));
+
+    if (r != NULL) {
+        r->key_len = key.len;
+        r->value_len = value_len;
+        memcpy(r->bytes, key.data, key.len);
+    }
+    return r;
+}
+
+/* Put an empty leaf at this index. NULL: no memory. */
+static struct young_leaf *add_leaf(struct young *y, uint32_t at)
+{
+    struct young_leaf *leaf;
+
+    if (y->leaf_count == y->leaf_capacity) {
+        uint32_t capacity = 2 * y->leaf_capacity + 4;
+        struct young_leaf **leaves = realloc(y->leaves, capacity * sizeof(void *));
+
+        if (leaves == NULL) {
+            return NULL;
+        }
+        y->leaves = leaves;
+        y->leaf_capacity = capacity;
+    }
+    leaf = malloc(sizeof *leaf);
+    if (leaf == NULL) {
+        return NULL;
+    }
+    leaf->count = 0;
+    memmove(y->leaves + at + 1, y->leaves + at, (y->leaf_count - at) * sizeof(void *));
+    y->leaves[at] = leaf;
+    y->leaf_count++;
+    return leaf;
+}
+
+/* Split the full leaf at the position. Rising keys leave full leaves behind. */
+static bool split(struct young *y)
+{
+    struct young_leaf *left = y->leaves[y->leaf];
+    struct young_leaf *right = add_leaf(y, y->leaf + 1);
+
+    if (right == NULL) {
+        return false;
+    }
+    right->count = y->slot == LEAF_RECORDS ? 0 : LEAF_RECORDS / 2;
+    left->count -= right->count;
+    memcpy(right->records, left->records + left->count, right->count * sizeof(void *));
+    if (y->slot >= left->count) {
+        y->slot -= left->count;
+        y->leaf++;
+    }
+    return true;
+}
+
+bool young_insert(struct young *y, struct young_record *r)
+{
+    struct young_leaf *leaf;
+
+    if (y->leaf_count == 0 && add_leaf(y, 0) == NULL) {
+        return false;
+    }
+    if (y->leaves[y->leaf]->count == LEAF_RECORDS && !split(y)) {
+        return false;
+    }
+    leaf = y->leaves[y->leaf];
+    if (y->slot < leaf->count) {
+        memmove(leaf->records + y->slot + 1, leaf->records + y->slot,
+                (leaf->count - y->slot) * sizeof(void *));
+    }
+    leaf->records[y->slot] = r;
+    leaf->count++;
+    y->count++;
+    y->bytes += r->key_len + r->value_len;
+    return true;
+}
+
+void young_replace(struct young *y, struct young_record *r)
+{
+    struct young_record *former = young_here(y);
+
+    CHECK(former != NULL);
+    y->bytes = y->bytes - former->value_len + r->value_len;
+    y->leaves[y->leaf]->records[y->slot] = r;
+    give_memory(y, former);
+}
+
+void young_remove(struct young *y)
+{
+    struct young_record *r = young_here(y);
+    struct young_leaf *leaf;
+
+    CHECK(r != NULL);
+    y->count--;
+    y->bytes -= r->key_len + r->value_len;
+    give_memory(y, r);
+    leaf = y->leaves[y->leaf];
+    leaf->count--;
+    memmove(leaf->records + y->slot, leaf->records + y->slot + 1,
+            (leaf->count - y->slot) * sizeof(void *));
+    if (leaf->count > 0 || y->leaf_count == 1) {
+        arrive(y);
+        return;
+    }
+    y->leaf_count--;
+    memmove(y->leaves + y->leaf, y->leaves + y->leaf + 1,
+            (y->leaf_count - y->leaf) * sizeof(void *));
+    if (y->leaf == y->leaf_count) {
+        y->leaf--;
+        y->slot = y->leaves[y->leaf]->count;
+    }
+    free(leaf);
+}

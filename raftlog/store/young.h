@@ -1,0 +1,60 @@
+/* young.h: the new records of one tree, in memory and in key order.
+ *
+ * The table has one position. young_seek sets it; the other functions work there. A seek
+ * looks beside the position first, because commands touch neighbouring keys.
+ *
+ * A zeroed struct is an empty table. */
+#ifndef HF_RAFTLOG_YOUNG_H
+#define HF_RAFTLOG_YOUNG_H
+
+#include "proto/slice.h"
+
+struct young_record {
+    uint32_t key_len;
+    uint32_t value_len;
+    uint8_t bytes[]; /* the key, then the value */
+};
+
+struct young {
+    struct young_leaf **leaves; /* in key order; only a sole leaf may be empty */
+    uint32_t leaf_count;
+    uint32_t leaf_capacity;
+    uint32_t leaf; /* the position: a record, or the end of the last leaf */
+    uint32_t slot;
+    uint32_t count;              /* of records */
+    uint64_t bytes;              /* of their keys and values */
+    struct young_unused *unused; /* memory of removed records, for the next ones */
+};
+
+static inline struct slice young_key(const struct young_record *r)
+{
+    return slice_of(r->bytes, r->key_len);
+}
+
+static inline struct slice young_value(const struct young_record *r)
+{
+    return slice_of(r->bytes + r->key_len, r->value_len);
+}
+
+void young_done(struct young *y);
+
+/* Go to the first record whose key is not less than `from`. NULL at the end. A record is
+ * borrowed until it is removed. `exact`: its key is `from`. */
+struct young_record *young_seek(struct young *y, struct slice from, bool *exact);
+/* The record at the position; NULL at the end. */
+struct young_record *young_here(const struct young *y);
+/* Move from a record to the record behind it, and return that; NULL at the end. */
+struct young_record *young_next(struct young *y);
+
+/* Gives a record whose value is still to be filled: free it, or insert it. NULL: no memory. */
+struct young_record *young_record_new(struct young *y, struct slice key,
+                                      uint32_t value_len);
+/* Takes a record, on success only. The position must be that of a seek for its key which
+ * was not exact. False: no memory. */
+bool young_insert(struct young *y, struct young_record *r);
+/* Takes a record in exchange for the record at the position, which has the same key. */
+void young_replace(struct young *y, struct young_record *r);
+/* Free the record at the position. The position is at the next record then. */
+void young_remove(struct young *y);
+
+#endif

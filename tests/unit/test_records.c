@@ -1,0 +1,224 @@
+/* test_records.c: a store answers alike wherever its records are, in memory or in LMDB. */
+#include "proto/bytes.h"
+#include "raftlog/store/store.h"
+#include "raftlog/store/undo.h"
+#include "tests/lib/probe.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define KEYS  (4 * STORE_YOUNG_RECORDS)
+#define RUNS  1500
+#define TREE  TREE_READY
+#define VALUE 3000u /* longest: more than half a page */
+
+struct shelf {
+    char *dir;
+    struct store *store;
+    uint64_t random;
+    uint32_t model[KEYS]; /* the version of each record; 0 = none */
+};
+
+static int setup(void **state)
+{
+    static struct shelf s;
+    char why[256];
+
+    s = (struct shelf){.dir = probe_dir("records"), .random = probe_seed()};
+    *state = &s;
+    return store_create(s.dir, 1u << 30, &s.store, why, sizeof why);
+}
+
+static int teardown(void **state)
+{
+    struct shelf *s = *state;
+
+    store_close(s->store);
+    probe_dir_remove(s->dir);
+    free(s->dir);
+    return 0;
+}
+
+static uint32_t draw(struct shelf *s, uint32_t below)
+{
+    return (uint32_t)(probe_random(&s->random) % below);
+}
+
+/* Keys rise with n. Among eight neighbours some begin with others, and some differ only in
+ * the last byte. */
+static struct slice key_of(uint32_t n)
+{
+    static const uint8_t lengths[8] = {4, 5, 8, 9, 21, 21, 21, STORE_KEY_MAX};
+    static uint8_t key[STORE_KEY_MAX];
+
+    bytes_put_u32(key, n / 8 + 1);
+    key[20] = (uint8_t)(n % 8);
+    return slice_of(key, lengths[n % 8]);
+}
+
+static struct slice value_of(uint32_t version)
+{
+    static uint8_t value[VALUE];
+
+    bytes_put_u32(value, version);
+    return slice_of(value, version % 97 == 0 ? VALUE : version % 60);
+}
+
+static void put(struct shelf *s, uint32_t n)
+{
+    s->model[n] = 1 + draw(s, 1000000);
+    store_put(s->store, TREE, key_of(n), value_of(s->model[n]));
+}
+
+static void get(struct shelf *s, uint32_t n)
+{
+    struct slice value;
+
+    assert_int_equal(store_get(s->store, TREE, key_of(n), &value), s->model[n] != 0);
+    assert_true(s->model[n] == 0 || slice_equal(value, value_of(s->model[n])));
+}
+
+static void erase(struct shelf *s, uint32_t n)
+{
+    assert_int_equal(store_delete(s->store, TREE, key_of(n)), s->model[n] != 0);
+    s->model[n] = 0;
+}
+
+/* Walk from n on. Of eight records `drops` are dropped, while their neighbours change. */
+static void walk(struct shelf *s, uint32_t n, uint32_t count, uint32_t drops)
+{
+    struct slice key;
+    struct slice value;
+    bool more = store_seek(s->store, TREE, key_of(n), &key, &value);
+
+    for (; n < KEYS && count > 0; n++) {
+        if (s->model[n] == 0) {
+            continue;
+        }
+        assert_true(more);
+        assert_true(slice_equal(key, key_of(n)));
+        assert_true(slice_equal(value, value_of(s->model[n])));
+        if (draw(s, 4) == 0) {
+            get(s, draw(s, KEYS));
+            assert_true(store_here(s->store, TREE, &key, &value));
+            assert_true(slice_equal(key, key_of(n)));
+        }
+        if (draw(s, 8) < drops) {
+            store_drop(s->store, TREE);
+            s->model[n] = 0;
+        }
+        if (drops > 0 && draw(s, 8) == 0) {
+            (draw(s, 2) == 0 ? put : erase)(s, (n + draw(s, 5) - 2) % KEYS);
+        }
+        more = store_next(s->store, TREE, &key, &value);
+        count--;
+    }
+    assert_true(count == 0 || !more);
+}
+
+static void run(struct shelf *s)
+{
+    static void (*const actions[])(struct shelf *, uint32_t) = {put, put, put, get,
+                                                                erase};
+    static const uint32_t strides[] = {1, 1, KEYS - 1, 7919};
+    uint32_t action = draw(s, 7);
+    uint32_t stride = strides[draw(s, 4)];
+    uint32_t n = draw(s, 10) == 0 ? KEYS - 1 - draw(s, 200) : draw(s, KEYS);
+    uint32_t count = draw(s, 800);
+
+    if (action >= 5) {
+        walk(s, n, count, draw(s, 3) * 4);
+        return;
+    }
+    for (; count > 0; count--, n = (n + stride) % KEYS) {
+        actions[action](s, n);
+    }
+}
+
+static void run_and_take_back(struct shelf *s)
+{
+    static uint32_t before[KEYS];
+
+    memcpy(before, s->model, sizeof before);
+    undo_begin(s->store);
+    run(s);
+    undo_end(s->store, false);
+    memcpy(s->model, before, sizeof before);
+}
+
+/* Random reads, writes, walks and undos between trims and commits agree with an array. */
+static void every_answer_is_the_models(void **state)
+{
+    struct shelf *s = *state;
+    uint64_t trimmed = 0;
+
+    for (int i = 1; i <= RUNS; i++) {
+        (draw(s, 10) == 0 ? run_and_take_back : run)(s);
+        trimmed -= store_filed_writes_total(s->store);
+        assert_int_equal(store_trim(s->store), HF_OK);
+        trimmed += store_filed_writes_total(s->store);
+        if (i % 500 == 0) {
+            assert_int_equal(store_commit(s->store), HF_OK);
+            walk(s, 0, KEYS, 0);
+        }
+    }
+    assert_true(trimmed > 0);
+}
+
+/* Records that come and go between two commits never reach LMDB. */
+static void only_what_lasts_is_filed(void **state)
+{
+    struct shelf *s = *state;
+
+    for (uint32_t n = 0; n < KEYS; n++) {
+        put(s, n);
+        if (n >= 1000) {
+            erase(s, n - 1000);
+        }
+        assert_int_equal(store_trim(s->store), HF_OK);
+    }
+    assert_int_equal(store_filed_writes_total(s->store), 0);
+    assert_int_equal(store_commit(s->store), HF_OK);
+    assert_int_equal(store_filed_writes_total(s->store), 1000);
+}
+
+static void expect_bound(struct shelf *s, uint32_t value_bytes, uint64_t records)
+{
+    static const uint8_t value[VALUE];
+
+    for (uint32_t n = 0; n < 2 * records; n++) {
+        store_put(s->store, TREE, key_of(n), slice_of(value, value_bytes));
+        assert_int_equal(store_trim(s->store), HF_OK);
+        assert_in_range(n + 1 - store_filed_writes_total(s->store), 0, records);
+        assert_true(store_used_bytes(s->store) > (uint64_t)n * value_bytes);
+    }
+}
+
+/* A trim leaves a bounded number of records in memory, and those count as used room. */
+static void small_records_are_bounded_by_number(void **state)
+{
+    expect_bound(*state, 10, STORE_YOUNG_RECORDS);
+}
+
+static void large_records_are_bounded_by_bytes(void **state)
+{
+    expect_bound(*state, VALUE, STORE_YOUNG_BYTES / VALUE);
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(every_answer_is_the_models),
+        T(only_what_lasts_is_filed),
+        T(small_records_are_bounded_by_number),
+        T(large_records_are_bounded_by_bytes),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
