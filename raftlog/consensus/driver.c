@@ -412,6 +412,11 @@ uint32_t driver_in_flight(const struct driver *d)
     return (uint32_t)d->pending.count;
 }
 
+bool driver_writing(const struct driver *d)
+{
+    return wal_stored(d->journal.wal) < wal_last(d->journal.wal);
+}
+
 /* ---- state ---- */
 
 enum driver_role driver_role(const struct driver *d)

@@ -126,6 +126,7 @@ int driver_receive(struct driver *d, uint64_t from, struct slice frame);
 int driver_submit(struct driver *d, struct slice data,
                   void (*done)(void *ctx, int status), void *ctx);
 uint32_t driver_in_flight(const struct driver *d); /* submitted and not done */
+bool driver_writing(const struct driver *d); /* some entry is not on the own disk yet */
 
 /* Entries wait to be applied because `enough` said so; apply more of them. */
 bool driver_behind(const struct driver *d);

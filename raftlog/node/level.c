@@ -148,3 +148,13 @@ void level_tick(struct raftlog *r, int64_t now)
                           NULL); /* tried again in the next tick */
     }
 }
+
+bool level_comes_first(struct raftlog *r, int64_t now)
+{
+    if (!machine_is_new(r->machine) || machine_level(r->machine) >= LEVEL_HIGHEST) {
+        return false;
+    }
+    level_tick(r, now);
+    return r->level_raising ||
+           (level_known(r).silent && now - r->opening_ms < NODE_LEVEL_WAIT_MS);
+}

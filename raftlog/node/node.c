@@ -305,7 +305,7 @@ static int64_t begin_time(struct raftlog *r, int64_t now)
 
 static void turn_serving(struct raftlog *r)
 {
-    bool serving = raftlog_serving(r);
+    bool serving = node_may_propose(r);
     uint64_t term = r->driver == NULL ? 0 : driver_term(r->driver);
     int64_t now = node_mono(r);
 
@@ -316,15 +316,22 @@ static void turn_serving(struct raftlog *r)
                            driver_transfer_age_ms(r->driver) < 2 * NODE_HANDOVER_MS);
         r->resigned_ms = now;
         cluster_time_end(&r->time, node_wall(r), now);
-        r->events->serving(r->ctx, false, r->serving_term, 0);
+        if (!r->opening) {
+            r->events->serving(r->ctx, false, r->serving_term, 0);
+        }
+        r->opening = false;
     }
     if (!r->serving && serving) {
-        int64_t outage = begin_time(r, now);
-
+        r->outage_ms = begin_time(r, now);
+        r->opening = true;
+        r->opening_ms = now;
         r->serving = true;
         r->serving_term = term;
         report_all(r); /* of the time, too: whoever leads next shall know it */
-        r->events->serving(r->ctx, true, term, outage);
+    }
+    if (r->opening && !level_comes_first(r, now)) {
+        r->opening = false;
+        r->events->serving(r->ctx, true, term, r->outage_ms);
     }
     if (!r->serving && r->propose.waiting != NULL) {
         propose_refuse(&r->propose,
@@ -377,7 +384,9 @@ static void node_turn(struct raftlog *r)
         r->due.applied = false;
         r->events->applied(r->ctx);
     }
-    if (r->serving) {
+    if (r->serving && driver_writing(r->driver)) {
+        propose_flush_closed(&r->propose);
+    } else if (r->serving) {
         propose_flush(&r->propose);
     }
 }
@@ -486,7 +495,7 @@ int raftlog_propose(struct raftlog *r, const struct command *command,
     if (r->failed || r->phase != NODE_RUNNING) {
         return HF_E_UNAVAILABLE;
     }
-    if (!raftlog_serving(r)) {
+    if (!node_may_propose(r)) {
         return r->leader_id != 0 && r->leader_id != r->raft_id ? HF_E_NOT_LEADER
                                                                : HF_E_NO_LEADER;
     }

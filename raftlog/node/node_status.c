@@ -7,10 +7,15 @@ struct machine *raftlog_machine(struct raftlog *r)
     return r->machine;
 }
 
-bool raftlog_serving(const struct raftlog *r)
+bool node_may_propose(const struct raftlog *r)
 {
     return !r->failed && !r->forgot && !r->damaged && r->phase == NODE_RUNNING && r->driver != NULL &&
            driver_serving(r->driver);
+}
+
+bool raftlog_serving(const struct raftlog *r)
+{
+    return node_may_propose(r) && !r->opening;
 }
 
 int64_t raftlog_clock_ms(const struct raftlog *r)
@@ -147,6 +152,10 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->level = r->machine == NULL ? 0 : machine_level(r->machine);
     out->level_highest = LEVEL_HIGHEST;
     out->quorum_age_ms = INT64_MAX;
+    if (r->machine != NULL) {
+        out->store_writes = machine_store_writes(r->machine);
+        out->filed_writes = machine_filed_writes(r->machine);
+    }
     if (r->disk != NULL) {
         out->log_writes = disk_posix_syncs(r->disk);
     }

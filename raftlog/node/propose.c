@@ -201,9 +201,10 @@ static void batch_answer(struct propose_batch *b, int status)
     }
 }
 
-void propose_flush(struct propose *p)
+static void flush(struct propose *p, bool open_too)
 {
-    while (p->waiting != NULL && p->in_flight < LIMIT_ENTRIES_IN_FLIGHT) {
+    while (p->waiting != NULL && (open_too || p->waiting != p->waiting_last) &&
+           p->in_flight < LIMIT_ENTRIES_IN_FLIGHT) {
         struct propose_batch *b = waiting_pop(p);
         struct slice bytes;
         int rc;
@@ -219,6 +220,16 @@ void propose_flush(struct propose *p)
         p->entries++;
         p->commands += b->count;
     }
+}
+
+void propose_flush(struct propose *p)
+{
+    flush(p, true);
+}
+
+void propose_flush_closed(struct propose *p)
+{
+    flush(p, false);
 }
 
 void propose_placed(struct propose_batch *batch, uint64_t index, uint64_t term)

@@ -54,6 +54,9 @@ int propose_add(struct propose *p, const struct command *command, raftlog_done_f
 
 /* Submit what waits while there is room in flight. Not from inside a callback. */
 void propose_flush(struct propose *p);
+/* The same while the disk is busy: the batch that can still grow stays. It would not be on
+ * disk any sooner, and each entry wakes all followers. */
+void propose_flush_closed(struct propose *p);
 
 /* The log accepted the batch as this entry: called from submit, or right after it. */
 void propose_placed(struct propose_batch *batch, uint64_t index, uint64_t term);

@@ -58,7 +58,6 @@ static void r07_rings_are_refused(void **state)
     struct caller k;
 
     cluster_caller(c, &k, "r07");
-    cluster_upgrade(c); /* at level 1 the one in use is InvalidArgument */
     assert_status(queue_create(&k, "r07", "dead_letter=r07"), HF_E_INVALID_ARGUMENT);
     assert_status(queue_create(&k, "r07-a", ""), HF_OK);
     assert_status(queue_create(&k, "r07-b", "dead_letter=r07-a"), HF_OK);

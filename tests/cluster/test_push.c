@@ -271,7 +271,6 @@ static void one_consumer_at_a_time_whoever_leads(void **state)
     uint64_t id;
     int leader;
 
-    cluster_upgrade(c);
     cluster_caller(c, &k, "single");
     assert_status(queue_create(&k, "single", "single_active_consumer=true"), HF_OK);
     leader = cluster_leader(c, 10000);

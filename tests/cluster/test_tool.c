@@ -957,7 +957,6 @@ static int setup_upgraded(void **state)
 {
     int rc = cluster_group_setup(state);
 
-    cluster_upgrade(*state);
     return rc;
 }
 

@@ -434,7 +434,6 @@ static void a_command_may_settle_its_message_itself(void **state)
              cluster_program("holdfast"), cluster_addresses(c));
     write_script(script, sizeof script, c, "itself", body);
     cluster_caller(c, &k, "itself");
-    cluster_upgrade(c);
     assert_status(queue_create(&k, "itself", "max_failures=2"), HF_OK);
     for (int i = 0; i < 4; i++) {
         put(&k, "itself", lines[i]);

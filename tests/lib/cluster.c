@@ -469,22 +469,6 @@ int cluster_follower(struct cluster *c)
     return 0;
 }
 
-void cluster_upgrade(struct cluster *c)
-{
-    struct op_request upgrade = {.op = OP_CLUSTER_UPGRADE};
-    struct answer a = {0};
-    struct caller k;
-    int rc;
-
-    cluster_caller(c, &k, "harness");
-    rc = caller_call(&k, &upgrade, true, &a);
-    if (rc != HF_OK) {
-        GIVE_UP(c, "the level of the cluster cannot be raised: %s", status_name(rc));
-    }
-    answer_done(&a);
-    caller_done(&k);
-}
-
 void cluster_transfer(struct cluster *c, int node)
 {
     int64_t end = probe_mono_ms() + START_MS;

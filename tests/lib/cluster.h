@@ -90,9 +90,6 @@ int cluster_leader(struct cluster *c, int timeout_ms);
 int cluster_leader_but(struct cluster *c, int but, int timeout_ms);
 /* A running node that does not lead. */
 int cluster_follower(struct cluster *c);
-/* The highest level that the nodes know, from now on. (A new cluster raises its level by
- * itself only if that comes before its first command.) */
-void cluster_upgrade(struct cluster *c);
 /* Ask for leadership to move to `node` and wait until it serves there. */
 void cluster_transfer(struct cluster *c, int node);
 uint64_t cluster_term(struct cluster *c);

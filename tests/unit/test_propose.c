@@ -194,6 +194,21 @@ static void what_comes_while_all_are_in_flight_waits(void **state)
     assert_int_equal(f->flights[LIMIT_ENTRIES_IN_FLIGHT].commands, 50);
 }
 
+/* While the disk is busy full entries go, and the last one goes on filling. */
+static void an_open_entry_waits_for_the_disk(void **state)
+{
+    struct fixture *f = *state;
+
+    for (uint32_t i = 0; i < LIMIT_ENTRY_COMMANDS + 3; i++) {
+        assert_int_equal(add(f, 10), HF_OK);
+        propose_flush_closed(&f->p);
+    }
+    assert_int_equal(f->submitted, 1);
+    propose_flush(&f->p);
+    assert_int_equal(f->submitted, 2);
+    assert_int_equal(f->flights[1].commands, 3);
+}
+
 /* An entry closes at the limit of commands, exactly. */
 static void an_entry_closes_at_the_limit_of_commands(void **state)
 {
@@ -351,6 +366,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         t(commands_of_one_turn_share_an_entry),
         t(what_comes_while_all_are_in_flight_waits),
+        t(an_open_entry_waits_for_the_disk),
         t(an_entry_closes_at_the_limit_of_commands),
         t(an_entry_closes_at_the_limit_of_bytes),
         t(an_entry_closes_at_the_limit_of_records),
