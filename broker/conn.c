@@ -730,6 +730,7 @@ bool conn_set_flush(struct conn_set *set)
 {
     uint32_t count = set->dirty_count; /* what is marked meanwhile has its turn after
                                           the next poll */
+    uint32_t paused = 0;
 
     set->again = dispatch_go_on(set->dispatch);
     set->handshakes = 0; /* first of those that may go on, then of those that do */
@@ -737,10 +738,15 @@ bool conn_set_flush(struct conn_set *set)
         struct conn *c = set->dirty;
 
         conn_unmark(c);
-        conn_flush(c);
+        if (dispatch_session_pauses(set->dispatch, &c->session)) {
+            conn_mark(c);
+            paused++;
+        } else {
+            conn_flush(c);
+        }
     }
     set->handshakes = 0;
-    return set->again || set->dirty != NULL;
+    return set->again || set->dirty_count > paused;
 }
 
 static void conn_sweep(struct conn *c, uint64_t now_ms)

@@ -442,6 +442,25 @@ void session_hold(struct dispatch_session *s,
     }
 }
 
+void session_pause_after_fire(struct dispatch *d, struct dispatch_session *s,
+                              const struct waiter *w)
+{
+    int64_t fired_ms = leader_just_fired(d->leader, w);
+
+    if (fired_ms != 0) {
+        s->paused_ms = fired_ms;
+    }
+}
+
+bool dispatch_session_pauses(const struct dispatch *d, struct dispatch_session *s)
+{
+    if (s->paused_ms != 0 &&
+        (!leader_active(d->leader) || raftlog_now_ms(d->log) != s->paused_ms)) {
+        s->paused_ms = 0;
+    }
+    return s->paused_ms != 0;
+}
+
 bool session_is_full(const struct dispatch_session *s)
 {
     return s->full != NULL && s->full(s->ctx);
@@ -720,6 +739,8 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
     }
     if (request->op == OP_SETTLE) {
         session_unhold(s, &request->settle);
+    } else if (request->op == OP_SEND) {
+        receive_behind_send(d, &request->send);
     }
 }
 

@@ -71,6 +71,7 @@ struct dispatch_session {
     uint32_t in_doubt;  /* and reads that wait until it is sure who leads; their owner
                            takes no more requests from it meanwhile: what they bring may
                            be large */
+    int64_t paused_ms; /* the millisecond of dispatch_session_pauses; 0 = none */
     struct request *requests;
     struct auth auth;     /* who it is */
     uint64_t rights_seen; /* auth.checked when its waiting requests were looked at */
@@ -142,5 +143,10 @@ uint64_t dispatch_in_flight(const struct dispatch *d);
  * loop. */
 void dispatch_node_status(struct dispatch *d, struct raftlog_status *status,
                           struct op_node_status_reply *reply);
+
+/* True: keep its answers back; the loop turns again within a millisecond. Stamps are whole
+ * milliseconds, so a delay or lease that began late in a millisecond ends late in one. A
+ * message leaves when the millisecond of its release is over, and is never early. */
+bool dispatch_session_pauses(const struct dispatch *d, struct dispatch_session *s);
 
 #endif

@@ -92,6 +92,9 @@ void session_refuse(struct dispatch *d, struct dispatch_session *s,
 bool session_is_full(const struct dispatch_session *s);
 /* It was handed these: what is to be released when it is closed, and what it uses. */
 void session_hold(struct dispatch_session *s, const struct op_receive_reply *receive);
+/* Before the messages of this waiter are sent: see dispatch_session_pauses. */
+void session_pause_after_fire(struct dispatch *d, struct dispatch_session *s,
+                              const struct waiter *w);
 
 void request_begin(struct dispatch *d, struct dispatch_session *s, struct request *r,
                    uint64_t id, enum op_code op, uint64_t start_ns);
@@ -166,6 +169,8 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
                    const struct op_request *request, struct slice fields,
                    uint64_t start_ns);
 void receive_on_offer(void *ctx, struct waiter *w, uint32_t max);
+/* A send has just been proposed: let waiting receives claim its messages in the same entry. */
+void receive_behind_send(struct dispatch *d, const struct op_send *send);
 void receive_on_timeout(void *ctx, struct waiter *w);
 void receive_on_gone(void *ctx, struct waiter *w, int status);
 void receive_answer_empty(struct request *r);

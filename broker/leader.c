@@ -19,6 +19,9 @@
  * here: in line, or aside. Else the next in line may take over. One claim at a time: it
  * decides who is active.
  *
+ * SWEEPS. Nobody waits for the messages of a deleted queue to go. While other queues are in
+ * use, and the disk has room, it is fired only every LEADER_SWEEP_MS.
+ *
  * Running out of memory for a queue's record would lose its deadline; then the whole
  * table is loaded again a little later (LEADER_RETRY_MS), until it is complete. */
 #include "broker/leader.h"
@@ -32,6 +35,8 @@
 #define LEADER_BUSY_MS      10 /* the log takes nothing at the moment: fire again after */
 #define LEADER_FIRE_PER_MS  50  /* messages of a full FIRE, for a round of 1 ms */
 #define LEADER_FIRE_MIN     256 /* but this many at least, and LIMIT_FIRE at most */
+#define LEADER_SWEEP_MS     5
+#define LEADER_IDLE_MS      100 /* no queue was used for so long: sweeps do not pause */
 #define LEADER_TOUCHED      64u
 #define LEADER_GRACE_MIN_MS 50 /* a shorter outage cost nobody a renewal */
 #define LEADER_TABLE_FIRST  256u
@@ -50,6 +55,7 @@ struct leader_queue {
     uint64_t claimed;
     int64_t next_due_ms;
     int64_t fired_ms; /* when it was put into a FIRE last */
+    int64_t released_ms; /* the stamp of its last FIRE that was applied */
     struct waiter_line line;
     struct waiter_line aside; /* they want nothing now */
     struct wheel_item due;
@@ -87,6 +93,8 @@ struct leader {
                                       offered something */
     int64_t timer_ms;      /* cluster time for which the timer is set */
     int64_t timer_wake_ms; /* when it runs, by the monotonic clock */
+    int64_t wake_ms;       /* cluster time at which paused answers may leave */
+    int64_t used_ms;       /* when a queue that is not deleted was touched last */
     struct wheel due;
     struct wheel timeouts;
     struct leader_fire fires[LEADER_FIRES];
@@ -254,6 +262,9 @@ static void leader_set_timer(struct leader *l)
     if (l->pending != NULL && now_ms + LEADER_BUSY_MS < next_ms) {
         next_ms = now_ms + LEADER_BUSY_MS;
     }
+    if (l->wake_ms != 0 && l->wake_ms < next_ms) {
+        next_ms = l->wake_ms;
+    }
     /* Cluster time that is drawn towards the wall clocks runs a little faster than timers:
      * wake early enough, and look again. */
     delay_ms = next_ms > now_ms ? next_ms - now_ms : 1;
@@ -274,8 +285,14 @@ static void leader_set_timer(struct leader *l)
 
 static void leader_arm(struct leader *l, struct leader_queue *q)
 {
+    int64_t due_ms = q->next_due_ms;
+
+    if (q->deleted && due_ms < q->fired_ms + LEADER_SWEEP_MS &&
+        q->fired_ms - l->used_ms < LEADER_IDLE_MS && !raftlog_disk_low(l->log)) {
+        due_ms = q->fired_ms + LEADER_SWEEP_MS;
+    }
     if (!q->firing) {
-        wheel_arm(&l->due, &q->due, q->next_due_ms);
+        wheel_arm(&l->due, &q->due, due_ms);
     }
 }
 
@@ -360,6 +377,19 @@ static struct waiter *leader_next_single(struct leader_queue *q, uint32_t *share
     return place->waiter;
 }
 
+static void leader_offer(struct leader *l, struct leader_queue *q, struct waiter *w,
+                         uint32_t share)
+{
+    waiter_leave(w);
+    wheel_disarm(&l->timeouts, &w->timeout);
+    leader_reserve(l, q, w, share);
+    share = leader_reserve_more(l, w, share);
+    if (w == l->newcomer) {
+        l->newcomer = NULL;
+    }
+    l->callbacks->offer(l->ctx, w, share);
+}
+
 static void leader_serve(struct leader *l, struct leader_queue *q)
 {
     while (q->line.count > 0 && q->ready > q->claimed) {
@@ -370,15 +400,43 @@ static void leader_serve(struct leader *l, struct leader_queue *q)
         if (w == NULL) {
             return;
         }
-        waiter_leave(w);
-        wheel_disarm(&l->timeouts, &w->timeout);
-        leader_reserve(l, q, w, share);
-        share = leader_reserve_more(l, w, share);
-        if (w == l->newcomer) {
-            l->newcomer = NULL;
-        }
-        l->callbacks->offer(l->ctx, w, share);
+        leader_offer(l, q, w, share);
     }
+}
+
+void leader_expect(struct leader *l, uint32_t queue, uint32_t count)
+{
+    struct leader_queue *q = leader_find(l, queue);
+
+    while (q != NULL && count > 0 && q->line.count > 0) {
+        uint32_t share;
+        struct waiter *w = waiter_next(&q->line, count, &share);
+
+        /* The oldest waiter keeps its turn: if it may refuse these messages, all wait. */
+        if (w == NULL || w != q->line.first->waiter || w->filters) {
+            return;
+        }
+        count -= share;
+        leader_offer(l, q, w, share);
+    }
+}
+
+int64_t leader_just_fired(struct leader *l, const struct waiter *w)
+{
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct leader_queue *q = leader_find(l, w->wants[i].queue);
+
+        if (q == NULL || q->released_ms == 0) {
+            continue;
+        }
+        if (q->released_ms == raftlog_now_ms(l->log)) {
+            l->wake_ms = q->released_ms + 1;
+            leader_set_timer(l);
+            return q->released_ms;
+        }
+        q->released_ms = 0;
+    }
+    return 0;
 }
 
 /* Is anything ready in its queues that it has not looked at? Then another waiter has
@@ -610,7 +668,6 @@ static void leader_fire_done(void *ctx, int status, const struct op_reply *reply
     struct leader *l = fire->leader;
     int64_t now_ms;
 
-    (void)reply; /* what it moved is seen by what it touched */
     fire->in_flight = false;
     if (fire->generation != l->generation || l->log == NULL) {
         return;
@@ -628,6 +685,7 @@ static void leader_fire_done(void *ctx, int status, const struct op_reply *reply
         }
         q->firing = false;
         if (status == HF_OK) {
+            q->released_ms = reply->stamp.cluster_ms;
             histogram_add(&l->metrics->lateness,
                           late_ms > 0 ? (uint64_t)late_ms * 1000 : 0);
             /* The list is last in, first out: the first of the FIRE is armed last. */
@@ -783,14 +841,19 @@ static void leader_look(struct leader *l)
 static void leader_follow(struct leader *l)
 {
     struct machine_queue touched[LEADER_TOUCHED];
+    bool used = false;
     size_t count;
 
     do {
         count = machine_take_touched(raftlog_machine(l->log), touched, LEADER_TOUCHED);
         for (size_t i = 0; i < count; i++) {
             leader_update(l, &touched[i], true);
+            used = used || !touched[i].deleted;
         }
     } while (count == LEADER_TOUCHED);
+    if (used) {
+        l->used_ms = raftlog_now_ms(l->log);
+    }
     leader_look(l);
 }
 
@@ -819,6 +882,7 @@ static void leader_on_timer(uv_timer_t *timer)
     }
     leader_follow(l);
     now_ms = raftlog_now_ms(l->log);
+    l->wake_ms = l->wake_ms > now_ms ? l->wake_ms : 0;
     while ((item = wheel_pop(&l->timeouts, now_ms)) != NULL) {
         (void)leader_time_over(l, OWNER(item, struct waiter, timeout));
     }

@@ -15,9 +15,9 @@
  * I2: claimed = the sum of what waiters have reserved; it is given back when their
  * claim is answered.
  *
- * I3: an offer is made only for messages that are ready and not
- * claimed, so an empty receive does not enter the log (unless another client was
- * quicker, or a filter matches nothing). */
+ * I3: an offer is made only for messages that are ready, or whose send is ahead in the
+ * log, and that are not claimed, so an empty receive does not enter the log (unless
+ * another client was quicker, that send stored nothing, or a filter matches nothing). */
 #ifndef HF_BROKER_LEADER_H
 #define HF_BROKER_LEADER_H
 
@@ -61,6 +61,14 @@ bool leader_active(const struct leader *l);
 /* What the machine says of a queue right now: fresher than leader_applied when both
  * happen in one turn. */
 void leader_see(struct leader *l, const struct machine_queue *seen);
+
+/* The command that was proposed last will make `count` messages of this queue ready: offer
+ * them now, which saves their receivers a round through the log. */
+void leader_expect(struct leader *l, uint32_t queue, uint32_t count);
+
+/* The present millisecond, if a queue of this waiter was fired in it; the loop is then woken
+ * in the next one. Else 0. */
+int64_t leader_just_fired(struct leader *l, const struct waiter *w);
 
 /* Let a waiter with its wants stand in line and offer it what is there. *parked: false
  * when `offer` or `timeout` was called for it (it may be answered and freed already); true

@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define RECEIVE_CALM_REQUESTS 32u /* in the log at once: see receive_behind_send */
+
 #define RECEIVE_OF(w) ((struct receive *)(void *)WAITING_OF(w))
 
 static void receive_park(struct receive *r, bool parked)
@@ -85,6 +87,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
     } else if (reply.error.status == HF_OK) {
         d->metrics->messages_delivered += reply.receive.count;
         receive_count_wait(r);
+        session_pause_after_fire(d, r->request.session, &r->waiter);
         session_hold(r->request.session, &reply.receive);
     }
     request_answer(&r->request, &reply);
@@ -162,6 +165,26 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
     r->repeat = false;
 }
 
+void receive_behind_send(struct dispatch *d, const struct op_send *send)
+{
+    size_t waiters = leader_waiters(d->leader);
+    struct machine_queue q;
+    uint32_t plain = 0;
+
+    /* Under load a round that is saved is worth less than the larger claims after it. */
+    if (waiters == 0 || d->in_flight > waiters + RECEIVE_CALM_REQUESTS ||
+        machine_find_queue(raftlog_machine(d->log), send->queue, &q) != HF_OK || !q.prompt) {
+        return;
+    }
+    for (uint32_t i = 0; i < send->count; i++) {
+        const struct op_send_entry *e = &send->entries[i];
+
+        plain += (!e->delay.set || e->delay.value == 0) && !e->deliver_at.set &&
+                 e->group.data == NULL && e->dedup_id.data == NULL;
+    }
+    leader_expect(d->leader, q.number, plain);
+}
+
 void receive_on_timeout(void *ctx, struct waiter *w)
 {
     (void)ctx;
@@ -197,6 +220,7 @@ static int receive_resolve(struct dispatch *d, const struct op_receive *op,
     }
     r->waiter.want_count = op->queue_count;
     r->waiter.max = op->max;
+    r->waiter.filters = op->filter.data != NULL;
     r->waiter.consumer = machine_receiver(op);
     return HF_OK;
 }

@@ -224,6 +224,7 @@ static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
         return;
     }
     d->metrics->messages_delivered += outcome->receive.count;
+    session_pause_after_fire(d, s, &sub->waiter);
     session_hold(s, &outcome->receive);
     CHECK(outcome->receive.count <= sub->credit);
     sub->credit -= outcome->receive.count;
@@ -352,6 +353,7 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
     sub->resuming = op->attempt.data != NULL;
     sub->waiter.wants[0].queue = q.number;
     sub->waiter.want_count = 1;
+    sub->waiter.filters = op->filter.data != NULL;
     receive = receive_of(&sub->wanted, &sub->wanted.queue, 1);
     sub->waiter.consumer = machine_receiver(&receive);
     request_begin(d, s, &sub->request, request->id, OP_SUBSCRIBE, start_ns);

@@ -57,6 +57,7 @@ struct waiter {
     uint32_t want_count;
     uint32_t place_count; /* 0 while it stands in no line */
     uint32_t max;         /* messages it can take */
+    bool filters;         /* it does not take every message */
     uint64_t consumer;    /* machine_receiver */
     uint64_t ticket;      /* its age; 0 = none drawn yet */
     uint64_t term;        /* of the leader (its own count) that reserved something */

@@ -35,6 +35,8 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->next_due_ms = due_next_ms(m, q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
+    out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
+                  !pause_holds(m, q, PAUSE_RECEIVE);
     out->held = out->single && q->leased > 0;
     out->active = q->active;
 }

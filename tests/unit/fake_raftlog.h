@@ -29,6 +29,7 @@ struct fake_queue {
     int64_t next_due_ms;
     bool deleted;
     bool touched;
+    bool prompt;
     bool single; /* one consumer at a time */
     uint64_t leased;
     uint64_t active;
@@ -113,6 +114,7 @@ static struct machine_queue fake_describe(uint32_t place)
                                   .ready = q->ready,
                                   .next_due_ms = q->next_due_ms,
                                   .deleted = q->deleted,
+                                  .prompt = q->prompt,
                                   .single = q->single,
                                   .held = q->single && q->leased > 0,
                                   .active = q->active};
