@@ -103,6 +103,14 @@ struct metrics {
     X(entries, "log_entries_total", "Entries proposed here")                           \
     X(commands, "log_commands_total", "Commands proposed here")                        \
     X(log_writes, "log_writes_total", "Synced writes of the log")                      \
+    X(store_writes, "store_writes_total",                                              \
+      "Records of the state put or deleted")                                           \
+    X(filed_writes, "store_file_writes_total",                                         \
+      "Records put into or deleted from the state's file")                             \
+    X(cpu_us, "cpu_microseconds_total",                                                \
+      "Processor time of the process")                                                 \
+    X(written_bytes, "disk_written_bytes_total",                                       \
+      "Bytes that the process gave to the disk, as the kernel counts")                 \
     X(in_flight, "log_in_flight", "Entries proposed and not yet applied")              \
     X(quorum_age_ms, "quorum_age_milliseconds",                                        \
       "Since a majority last confirmed this leader")                                   \

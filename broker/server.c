@@ -521,7 +521,9 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
     const struct clock_source *clock = clock_system();
     char queue[LIMIT_QUEUE_NAME + 1];
     uint64_t leader;
+    struct rusage used;
 
+    CHECK(getrusage(RUSAGE_SELF, &used) == 0);
     (void)raftlog_leader_address(s->log, &leader);
     *g = (struct metrics_gauges){
         .up_seconds = (int64_t)((uv_hrtime() - s->began_ns) / 1000000000u),
@@ -541,6 +543,11 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .entries = (int64_t)status->entries,
         .commands = (int64_t)status->commands,
         .log_writes = (int64_t)status->log_writes,
+        .store_writes = (int64_t)status->store_writes,
+        .filed_writes = (int64_t)status->filed_writes,
+        .cpu_us = (used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000000 +
+                  used.ru_utime.tv_usec + used.ru_stime.tv_usec,
+        .written_bytes = used.ru_oublock * 512,
         .in_flight = status->in_flight,
         .quorum_age_ms =
             status->quorum_age_ms == INT64_MAX ? -1 : status->quorum_age_ms,

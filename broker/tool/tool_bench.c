@@ -24,6 +24,8 @@
 #define SAMEDUE_SPARE   3000 /* between the last send and the due time */
 #define SAMEDUE_RATE    10   /* messages a millisecond that a drain is waited for */
 #define RELEASE_LOOK_MS 10
+#define SWEEP_LOOK_MS   50
+#define SWEEP_RATE      100 /* messages a millisecond that a sweep is waited for */
 #define NODES_MAX       16u
 
 struct bench {
@@ -31,6 +33,7 @@ struct bench {
     const char *scenario;
     int64_t producers, consumers, size, batch, inflight, duration_ms, count;
     struct load load;
+    struct scrape nodes[NODES_MAX]; /* those of --http, before the load */
 };
 
 static void sleep_ms(int64_t ms)
@@ -57,13 +60,36 @@ static bool make_queue(struct bench *b, char *name, size_t size, const char *suf
     return true;
 }
 
+/* The cluster removes the messages of a deleted queue in the background, and the next run
+ * would pay for that. Wait until the log rests; where others work it never does. */
+static void await_sweep(struct hf_client *client, uint64_t messages)
+{
+    struct hf_stamp before = {0, 0, 0};
+    struct hf_stamp now;
+
+    for (uint64_t ms = 0; ms < messages / SWEEP_RATE; ms += SWEEP_LOOK_MS) {
+        if (hf_ping(client, NULL) != HF_OK) {
+            return;
+        }
+        hf_last_stamp(client, &now);
+        if (now.index == before.index) {
+            return;
+        }
+        before = now;
+        sleep_ms(SWEEP_LOOK_MS);
+    }
+}
+
 static void drop_queue(struct bench *b, const char *name)
 {
     struct hf_error error;
+    uint64_t messages;
 
-    if (hf_queue_delete(tool_client(b->t), name, 1, NULL, &error) != HF_OK) {
+    if (hf_queue_delete(tool_client(b->t), name, 1, &messages, &error) != HF_OK) {
         (void)tool_refused(b->t, name, &error);
+        return;
     }
+    await_sweep(tool_client(b->t), messages);
 }
 
 /* Until everything sent is acked, or the time for that is over. */
@@ -78,6 +104,22 @@ static bool drained(struct load *load)
         sleep_ms(5);
     }
     return false;
+}
+
+/* The nodes' own view, if --http says where. */
+static bool look_at_nodes(struct bench *b, struct scrape *looks)
+{
+    const char *address;
+    char why[400];
+
+    for (unsigned n = 0; (address = tool_flag_at(b->t, "http", n)) != NULL; n++) {
+        if (n == NODES_MAX || !scrape_read(address, &looks[n], why, sizeof why)) {
+            (void)tool_failed(b->t, n == NODES_MAX ? "too many --http" : why,
+                              "give --http the http-listen address of each node");
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- printing ---- */
@@ -98,8 +140,37 @@ static json_t *begin_result(const struct bench *b, int64_t took_us)
                      (json_int_t)(took_us / 1000));
 }
 
-static void put_counts(json_t *object, struct load *load)
+/* What a message cost the nodes of --http together. */
+static void put_costs(json_t *object, struct bench *b)
 {
+    double sent = (double)atomic_load(&b->load.sent);
+    struct scrape after[NODES_MAX];
+    double cpu_us = 0;
+    double bytes = 0;
+    double syncs = 0;
+
+    if (tool_flag(b->t, "http") == NULL || sent == 0 || !look_at_nodes(b, after)) {
+        return;
+    }
+    for (unsigned n = 0; tool_flag_at(b->t, "http", n) != NULL; n++) {
+        if (!after[n].has_costs || after[n].cpu_us < b->nodes[n].cpu_us) {
+            return; /* an older node, or one that was started again */
+        }
+        cpu_us += (double)(after[n].cpu_us - b->nodes[n].cpu_us);
+        bytes += (double)(after[n].written_bytes - b->nodes[n].written_bytes);
+        syncs += (double)(after[n].log_writes - b->nodes[n].log_writes);
+    }
+    json_object_set_new(object, "per_message",
+                        json_pack("{s:f, s:f, s:f}", "cpu_us", cpu_us / sent,
+                                  "disk_bytes", round(bytes / sent), "log_syncs",
+                                  syncs / sent));
+}
+
+static void put_counts(json_t *object, struct bench *b)
+{
+    struct load *load = &b->load;
+
+    put_costs(object, b);
     json_object_set_new(object, "sent",
                         json_integer((json_int_t)atomic_load(&load->sent)));
     json_object_set_new(object, "received",
@@ -138,7 +209,7 @@ static int run_send(struct bench *b)
     result = begin_result(b, took_us);
     put_rate(result, "send_rate", atomic_load(&load->sent), took_us);
     json_object_set_new(result, "latency_us", tool_histogram_json(&load->send_us));
-    put_counts(result, load);
+    put_counts(result, b);
     tool_print(result);
     return exit_code(load);
 }
@@ -205,7 +276,7 @@ static int run_lifecycle(struct bench *b, bool backlog)
     json_object_set_new(result, "send_us", tool_histogram_json(&load->send_us));
     json_object_set_new(result, "receive_us", tool_histogram_json(&load->receive_us));
     json_object_set_new(result, "ack_us", tool_histogram_json(&load->ack_us));
-    put_counts(result, load);
+    put_counts(result, b);
     tool_print(result);
     return empty ? exit_code(load) : TOOL_REFUSED;
 }
@@ -215,6 +286,7 @@ static int run_lifecycle(struct bench *b, bool backlog)
 struct lateness {
     struct tool_histogram late_ms;
     uint64_t early;
+    uint64_t early_here; /* by this machine's clock, which may run at another pace */
     uint64_t missing;
 };
 
@@ -224,6 +296,7 @@ static void judge(const struct load *load, struct lateness *out)
     for (uint64_t i = 0; i < load->limit; i++) {
         const struct load_sight *s = &load->sights[i];
 
+        out->early_here += s->seen_us != 0 && s->seen_us < s->due_us;
         if (s->seen_ms == 0 || s->due_ms == 0) {
             out->missing++;
         } else if (s->seen_ms < s->due_ms) {
@@ -265,9 +338,11 @@ static int run_delayed(struct bench *b)
     judge(load, late);
     result = begin_result(b, load_now_us() - began_us);
     json_object_set_new(result, "early", json_integer((json_int_t)late->early));
+    json_object_set_new(result, "early_by_own_clock",
+                        json_integer((json_int_t)late->early_here));
     json_object_set_new(result, "missing", json_integer((json_int_t)late->missing));
     json_object_set_new(result, "late_ms", tool_histogram_json(&late->late_ms));
-    put_counts(result, load);
+    put_counts(result, b);
     tool_print(result);
     code = late->early == 0 && late->missing == 0 ? exit_code(load) : TOOL_REFUSED;
     free(load->sights);
@@ -348,22 +423,6 @@ static bool released(struct bench *b)
     all = queues->count == 1 && queues->items[0].scheduled == 0;
     hf_queues_free(queues);
     return all;
-}
-
-/* The nodes' own view, if --http says where. */
-static bool look_at_nodes(struct bench *b, struct scrape *looks)
-{
-    const char *address;
-    char why[400];
-
-    for (unsigned n = 0; (address = tool_flag_at(b->t, "http", n)) != NULL; n++) {
-        if (n == NODES_MAX || !scrape_read(address, &looks[n], why, sizeof why)) {
-            (void)tool_failed(b->t, n == NODES_MAX ? "too many --http" : why,
-                              "give --http the http-listen address of each node");
-            return false;
-        }
-    }
-    return true;
 }
 
 /* What the release of the many showed. */
@@ -475,7 +534,7 @@ static int print_samedue(struct bench *b, struct probe *p, const struct samedue 
     if (d->looked && tool_flag(b->t, "http") != NULL) {
         json_object_set_new(result, "nodes", nodes_json(b, d));
     }
-    put_counts(result, load);
+    put_counts(result, b);
     tool_print(result);
     whole = late->early == 0 && late->missing == 0 && p->errors == 0 && d->looked &&
             (b->consumers != 1 || atomic_load(&load->out_of_order) == 0);
@@ -501,9 +560,6 @@ static int run_samedue(struct bench *b)
     }
     p->b = b;
     hf_options_init(&options);
-    if (!look_at_nodes(b, d->before)) {
-        goto done;
-    }
     if (tool_open_client(b->t, &options, &p->client, &error) != HF_OK ||
         !make_queue(b, p->queue, sizeof p->queue, "-probe")) {
         goto done;
@@ -565,8 +621,12 @@ static int read_flags(struct tool *t, struct bench *b)
         !tool_flag_number(t, "batch", 1, HF_BATCH_MAX, &has, &b->batch) ||
         !tool_flag_number(t, "inflight", 1, 512, &has, &b->inflight) ||
         !tool_flag_number(t, "count", 1, 10000000, &has, &b->count) ||
+        !tool_flag_number(t, "rate", 1, 10000000, &has, &b->load.rate) ||
         !tool_flag_duration(t, "duration", &has, &b->duration_ms)) {
         return TOOL_USAGE;
+    }
+    if (b->load.rate > 0 && s->count > 0) {
+        return tool_usage(t, "%s takes no --rate: it sends its --count at once", s->name);
     }
     if (b->duration_ms < 1 || b->duration_ms > 86400000) {
         return tool_usage(t, "--duration must be from 1ms to 24h");
@@ -609,6 +669,9 @@ int tool_bench(struct tool *t)
     }
     b->t = t;
     rc = read_flags(t, b);
+    if (rc == TOOL_DONE && !look_at_nodes(b, b->nodes)) {
+        rc = TOOL_REFUSED;
+    }
     if (rc == TOOL_DONE) {
         rc = make_queue(b, b->load.queue, sizeof b->load.queue, "") ? TOOL_DONE
                                                                     : TOOL_UNREACHABLE;

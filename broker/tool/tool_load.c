@@ -3,9 +3,12 @@
 
 #include "proto/client/backoff.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/timerfd.h>
 #include <time.h>
+#include <unistd.h>
 
 #define INFLIGHT_MAX 512u
 #define PAUSE_MS     2   /* between looks at a counter that holds a thread back */
@@ -33,6 +36,9 @@ struct runner {
     char *body;
     uint64_t highest; /* number seen, plus one */
     bool sender;
+    int timer_fd;  /* of a sender with a rate; else -1 */
+    int64_t turn;  /* the number of its next request among those of all senders */
+    int64_t turns; /* how many senders take turns */
 };
 
 int64_t load_now_us(void)
@@ -149,6 +155,8 @@ static void fill_batch(struct runner *r, struct slot *slot,
         if (load->delay_max_ms > 0) {
             entries[i].has_delay = 1;
             entries[i].delay_ms = backoff_draw(&r->random, load->delay_max_ms);
+            load->sights[slot->first + i].due_us =
+                slot->began_us + entries[i].delay_ms * 1000;
         }
         if (load->deliver_at_ms > 0) {
             entries[i].has_deliver_at = 1;
@@ -169,6 +177,14 @@ static unsigned take_numbers(struct load *load, uint64_t *first)
     return at < load->limit ? (unsigned)(load->limit - at) : 0;
 }
 
+/* When the next request of a sender with a rate is due. */
+static int64_t due_us(const struct runner *r)
+{
+    const struct load *load = r->load;
+
+    return load->paced_from_us + r->turn * load->batch * 1000000 / load->rate;
+}
+
 static bool begin_send(struct runner *r)
 {
     struct hf_send_entry entries[HF_BATCH_MAX];
@@ -183,6 +199,10 @@ static bool begin_send(struct runner *r)
         return false;
     }
     slot = take_slot(r);
+    if (load->rate > 0) {
+        slot->began_us = due_us(r);
+        r->turn += r->turns;
+    }
     slot->first = first;
     slot->count = count;
     if (load->noop) {
@@ -230,6 +250,29 @@ static void produce(struct runner *r)
     }
 }
 
+static void produce_paced(struct runner *r)
+{
+    struct load *load = r->load;
+    struct pollfd timer = {.fd = r->timer_fd, .events = POLLIN};
+    bool more = true;
+
+    while (more || r->busy > 0) {
+        struct itimerspec next = {0}; /* never */
+
+        more = more && !atomic_load(&load->stop_sending);
+        while (more && r->busy < load->inflight && due_us(r) <= load_now_us()) {
+            more = begin_send(r);
+        }
+        if (more && r->busy < load->inflight) {
+            next.it_value.tv_sec = due_us(r) / 1000000;
+            next.it_value.tv_nsec = due_us(r) % 1000000 * 1000;
+        }
+        /* It fails only for a time that is none. */
+        (void)timerfd_settime(r->timer_fd, TFD_TIMER_ABSTIME, &next, NULL);
+        (void)hf_poll(r->client, &timer, 1, more || r->busy > 0 ? WAIT_MS : 0);
+    }
+}
+
 /* ---- receiving ---- */
 
 static void on_acked(void *ctx, const struct hf_error *error,
@@ -271,6 +314,7 @@ static void look_at(struct runner *r, const struct hf_message *m, int64_t seen_m
     tool_histogram_add(&r->whole_us, now_us - (int64_t)get_u64(body + 8));
     if (load->sights != NULL && number < load->limit) {
         load->sights[number].seen_ms = seen_ms;
+        load->sights[number].seen_us = now_us;
     }
     if (number + 1 < r->highest) {
         atomic_fetch_add(&load->out_of_order, 1);
@@ -284,7 +328,7 @@ static void ack(struct runner *r, struct slot *slot)
     struct hf_settle_entry entries[HF_BATCH_MAX];
     struct hf_error error;
 
-    memset(entries, 0, sizeof entries);
+    memset(entries, 0, slot->messages->count * sizeof *entries);
     for (size_t i = 0; i < slot->messages->count; i++) {
         entries[i].receipt = slot->messages->items[i].receipt;
     }
@@ -353,31 +397,45 @@ static void consume(struct runner *r)
 
 /* ---- threads ---- */
 
+static void runner_free(struct runner *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    hf_client_close(r->client);
+    if (r->timer_fd >= 0) {
+        (void)close(r->timer_fd); /* it holds nothing */
+    }
+    free(r->body);
+    free(r);
+}
+
 static void *run(void *arg)
 {
     struct runner *r = arg;
     struct load *load = r->load;
 
-    if (r->sender) {
+    if (r->timer_fd >= 0) {
+        produce_paced(r);
+    } else if (r->sender) {
         produce(r);
     } else {
         consume(r);
     }
-    hf_client_close(r->client);
     pthread_mutex_lock(&load->lock);
     tool_histogram_merge(&load->send_us, &r->send_us);
     tool_histogram_merge(&load->receive_us, &r->receive_us);
     tool_histogram_merge(&load->ack_us, &r->ack_us);
     tool_histogram_merge(&load->whole_us, &r->whole_us);
     pthread_mutex_unlock(&load->lock);
-    free(r->body);
-    free(r);
+    runner_free(r);
     return NULL;
 }
 
 static struct runner *runner_new(struct load *load, bool sender)
 {
     struct runner *r = calloc(1, sizeof *r);
+    bool paced = sender && load->rate > 0;
     struct hf_options options;
     struct hf_error error;
 
@@ -386,6 +444,7 @@ static struct runner *runner_new(struct load *load, bool sender)
     }
     r->load = load;
     r->sender = sender;
+    r->timer_fd = paced ? timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC) : -1;
     r->body = calloc(load->batch, load->size > 0 ? load->size : 1);
     backoff_init(&r->random,
                  (uint64_t)load_now_us() * 2654435761u + load->thread_count);
@@ -397,10 +456,9 @@ static struct runner *runner_new(struct load *load, bool sender)
     hf_options_init(&options);
     options.inflight_max = INFLIGHT_MAX;
     options.name = sender ? "bench producer" : "bench consumer";
-    if (r->body == NULL ||
+    if (r->body == NULL || (paced && r->timer_fd < 0) ||
         tool_open_client(load->t, &options, &r->client, &error) != HF_OK) {
-        free(r->body);
-        free(r);
+        runner_free(r);
         return NULL;
     }
     return r;
@@ -412,13 +470,13 @@ static bool start(struct load *load, unsigned count, bool sender)
         struct runner *r =
             load->thread_count < LOAD_THREADS_MAX ? runner_new(load, sender) : NULL;
 
+        if (r != NULL) {
+            r->turn = i;
+            r->turns = count;
+        }
         if (r == NULL ||
             pthread_create(&load->threads[load->thread_count], NULL, run, r) != 0) {
-            if (r != NULL) {
-                hf_client_close(r->client);
-                free(r->body);
-                free(r);
-            }
+            runner_free(r);
             (void)tool_failed(load->t, "a thread or client could not be started",
                               "use fewer, or free memory");
             return false;
@@ -430,6 +488,7 @@ static bool start(struct load *load, unsigned count, bool sender)
 
 bool load_start_producers(struct load *load, unsigned count)
 {
+    load->paced_from_us = load_now_us();
     return start(load, count, true);
 }
 

@@ -2,7 +2,10 @@
  *
  * Each thread has a client of its own. What they share are a few counters and the flags
  * that end them. A body begins with its number and the moment it was sent, when it is
- * long enough (LOAD_STAMP_BYTES). */
+ * long enough (LOAD_STAMP_BYTES).
+ *
+ * With a rate, each request has a moment at which it is due, and its time counts from that
+ * moment: a cluster that stalls is charged for the requests that it kept from starting. */
 #ifndef HF_BROKER_TOOL_LOAD_H
 #define HF_BROKER_TOOL_LOAD_H
 
@@ -20,6 +23,8 @@
 struct load_sight {
     int64_t due_ms;  /* from the answer to the send */
     int64_t seen_ms; /* 0 = not yet */
+    int64_t due_us;  /* both again by the clock of this machine; 0 = without a delay */
+    int64_t seen_us;
 };
 
 struct load {
@@ -31,6 +36,8 @@ struct load {
     bool noop;             /* send commands without effect instead */
     uint64_t limit;        /* messages in all; 0 = until stop_sending */
     uint64_t ahead;        /* unacked messages at which senders pause; 0 = no limit */
+    int64_t rate;          /* messages a second of all senders; 0 = as fast as it goes */
+    int64_t paced_from_us; /* when the first of them is due */
     int64_t delay_max_ms;  /* random delays 0..this; 0 = none */
     int64_t deliver_at_ms; /* the same for all; 0 = none */
     struct load_sight *sights; /* by number, or NULL */

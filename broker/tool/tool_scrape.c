@@ -97,23 +97,34 @@ static bool read_histogram(const char *page, const char *name,
     return h->count > 0;
 }
 
+static bool read_counter(const char *page, const char *name, uint64_t *out)
+{
+    char begin[80];
+    int len = snprintf(begin, sizeof begin, "\nholdfast_%s_total ", name);
+    const char *at = strstr(page, begin);
+
+    if (at != NULL) {
+        *out = strtoull(at + len, NULL, 10);
+    }
+    return at != NULL;
+}
+
 bool scrape_read(const char *address, struct scrape *out, char *why, size_t size)
 {
-    static const char served[] = "\nholdfast_terms_served_total ";
     char *page = get(address);
-    const char *at;
     bool fine;
 
     if (page == NULL) {
         snprintf(why, size, "%s does not answer GET /metrics", address);
         return false;
     }
-    at = strstr(page, served);
-    fine = at != NULL && read_histogram(page, "loop_turn_seconds", &out->turn) &&
+    out->has_costs = read_counter(page, "cpu_microseconds", &out->cpu_us) &&
+                     read_counter(page, "disk_written_bytes", &out->written_bytes) &&
+                     read_counter(page, "log_writes", &out->log_writes);
+    fine = read_counter(page, "terms_served", &out->terms_served) &&
+           read_histogram(page, "loop_turn_seconds", &out->turn) &&
            read_histogram(page, "loop_turn_cpu_seconds", &out->turn_cpu);
-    if (fine) {
-        out->terms_served = strtoull(at + sizeof served - 1, NULL, 10);
-    } else {
+    if (!fine) {
         snprintf(why, size, "what %s answers is not the metrics of a node", address);
     }
     free(page);
