@@ -121,7 +121,7 @@ class Peer(System):
 
     def __init__(self, name: str, work: Path, port: int) -> None:
         super().__init__(name, work, port)
-        server = shutil.which(f"{name}-server")
+        server = shutil.which(f"{name}-server") or shutil.which(f"/usr/sbin/{name}-server")
         if server is None:
             raise Failure(f"{name}-server is not in PATH")
         self.server = Path(server).absolute()
