@@ -53,7 +53,7 @@ struct waiter_want {
 /* Embedded in the request that waits. Zero-initialise. */
 struct waiter {
     struct waiter_want wants[LIMIT_RECEIVE_QUEUES]; /* in order of preference */
-    struct waiter_place places[LIMIT_RECEIVE_QUEUES + 1]; /* the last: leader.c, last_look */
+    struct waiter_place places[LIMIT_RECEIVE_QUEUES + 1]; /* the last: the leader's last_look */
     uint32_t want_count;
     uint32_t place_count; /* 0 while it stands in no line */
     uint32_t max;         /* messages it can take */

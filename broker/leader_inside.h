@@ -1,0 +1,96 @@
+/* leader_inside.h: what the files of the leader share. */
+#ifndef HF_BROKER_LEADER_INSIDE_H
+#define HF_BROKER_LEADER_INSIDE_H
+
+#include "broker/leader.h"
+
+#define LEADER_FIRES   4u
+#define LEADER_BUSY_MS 10 /* the log takes nothing at the moment: fire again after */
+
+#define OWNER(item, type, member)                                                      \
+    ((type *)(void *)((char *)(item)-offsetof(type, member)))
+
+struct leader_queue {
+    uint32_t number;
+    bool deleted;
+    bool firing;  /* in a FIRE that is not applied yet */
+    bool pending; /* in the list of queues to look at after the next apply */
+    bool single;  /* single, held and active: see machine_queue */
+    bool held;
+    bool kept; /* the active consumer is here: in line, or aside */
+    uint64_t active;
+    uint64_t ready;
+    uint64_t claimed;
+    int64_t next_due_ms;
+    int64_t fired_ms;    /* when it was put into a FIRE last */
+    int64_t released_ms; /* the stamp of its last FIRE that was applied */
+    struct waiter_line line;
+    struct waiter_line aside; /* they want nothing now */
+    struct wheel_item due;
+    struct leader_queue *hash_next;
+    struct leader_queue *pending_next;
+};
+
+struct leader_fire {
+    struct leader *leader;
+    uint64_t generation;
+    bool in_flight;
+    uint32_t limit; /* of the messages it moves */
+    uint32_t count;
+    uint32_t records;
+    uint32_t queues[LIMIT_FIRE];
+    int64_t due_ms[LIMIT_FIRE];
+};
+
+struct leader {
+    uv_timer_t timer;
+    struct raftlog *log; /* NULL between terms */
+    struct metrics *metrics;
+    const struct leader_callbacks *callbacks;
+    void *ctx;
+    struct random random;
+    uint64_t generation; /* of terms: what an older one proposed is ignored */
+    uint64_t tickets;
+    struct leader_queue **table;
+    size_t table_size; /* a power of two */
+    size_t queue_count;
+    struct leader_queue *pending;
+    struct waiter_line last_look;  /* their time is over: see leader_wake_receives.c */
+    bool incomplete;               /* a record could not be made */
+    const struct waiter *newcomer; /* whom leader_wait is about; NULL once it has been
+                                      offered something */
+    int64_t timer_ms;              /* cluster time for which the timer is set */
+    int64_t timer_wake_ms;         /* when it runs, by the monotonic clock */
+    int64_t wake_ms;               /* cluster time at which paused answers may leave */
+    int64_t used_ms; /* when a queue that is not deleted was touched last */
+    struct wheel due;
+    struct wheel timeouts;
+    struct leader_fire fires[LEADER_FIRES];
+};
+
+/* ---- leader.c ---- */
+
+/* NULL: the queue has no record. */
+struct leader_queue *leader_find(const struct leader *l, uint32_t number);
+/* Makes the record if there is none. NULL: no memory. */
+struct leader_queue *leader_get(struct leader *l, uint32_t number);
+/* Arm and serve the queue after the next apply. */
+void leader_look_later(struct leader *l, struct leader_queue *q);
+void leader_set_timer(struct leader *l);
+
+/* ---- leader_wake_receives.c ---- */
+
+/* Offer the ready messages of the queue to its line. */
+void leader_serve(struct leader *l, struct leader_queue *q);
+bool leader_time_over(struct leader *l, struct waiter *w);
+void leader_end_last_looks(struct leader *l);
+/* End every wait for the queue with this status. */
+void leader_dismiss(struct leader *l, struct leader_queue *q, int status);
+
+/* ---- leader_fire.c ---- */
+
+/* NULL: all FIREs are in flight. */
+struct leader_fire *leader_idle_fire(struct leader *l);
+void leader_fire_due(struct leader *l, int64_t now_ms);
+
+#endif
