@@ -16,7 +16,7 @@
 #endif
 
 #define INFLIGHT_ENTRIES_MAX                                                           \
-    16384u /* the real bound is outflow.h's window in bytes                            \
+    16384u /* the real bound is outflow_catch_up.h's window in bytes                            \
             */
 #define CATCH_UP_ROUNDS_MAX 1000u
 #define CATCH_UP_ROUND_MS   5000u

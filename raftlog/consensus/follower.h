@@ -8,7 +8,7 @@
 #define HF_RAFTLOG_FOLLOWER_H
 
 #include "raftlog/log/membership.h"
-#include "raftlog/consensus/outflow.h"
+#include "raftlog/consensus/outflow_catch_up.h"
 
 struct follower {
     void *owner; /* the driver, for reads that come back to a follower */

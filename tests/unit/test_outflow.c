@@ -1,5 +1,5 @@
 /* test_outflow.c: when entries that were sent are sent again. */
-#include "raftlog/consensus/outflow.h"
+#include "raftlog/consensus/outflow_catch_up.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

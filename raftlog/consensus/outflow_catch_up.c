@@ -1,5 +1,5 @@
-/* outflow.c: see outflow.h. */
-#include "raftlog/consensus/outflow.h"
+/* outflow_catch_up.c: see outflow_catch_up.h. */
+#include "raftlog/consensus/outflow_catch_up.h"
 
 #include "proto/check.h"
 

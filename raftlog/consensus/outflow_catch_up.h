@@ -1,4 +1,4 @@
-/* outflow.h: the entries one follower is being sent.
+/* outflow_catch_up.h: the entries one follower is being sent.
  *
  * The core says "send n entries after this one"; payloads may be many megabytes and
  * partly on disk only. An outflow turns such requests into frames of at most
