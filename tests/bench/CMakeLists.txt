@@ -10,6 +10,10 @@ target_link_libraries(bench_node PRIVATE testlib)
 add_executable(bench_sqs bench_sqs.c)
 target_link_libraries(bench_sqs PRIVATE proto)
 
+# Memory and restart of nodes with a large state.
+add_executable(bench_large bench_large.c)
+target_link_libraries(bench_large PRIVATE testlib)
+
 # How long clients wait when the leader has gone.
 add_executable(bench_failover bench_failover.c)
 target_link_libraries(bench_failover PRIVATE testlib)
