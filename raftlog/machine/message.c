@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/message_checksum.h"
 
 #define HEADER_BYTES 48u
 #define CUT_ABOVE    65536u
@@ -297,7 +298,7 @@ static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
     bytes_put_u32(header + 32, priority);
     bytes_put_u32(header + 36, e->body.len);
     bytes_put_u32(header + 40, fields_len);
-    crc = crc32c(0, header + 8, HEADER_BYTES - 8);
+    crc = message_checksum_begin(slice_of(header, HEADER_BYTES));
     if (cut) {
         crc = put_parts(s, id, fresh, field, e, payload, crc);
     }
@@ -364,7 +365,8 @@ void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent
     bytes_put_u32(at + 36, e->body.len);
     bytes_put_u32(at + 40, message_fields_bytes(e));
     bytes_put_u64(at + HEADER_BYTES, original);
-    bytes_put_u32(at, crc32c(0, at + 8, HEADER_BYTES - 8 + ORIGINAL_BYTES));
+    bytes_put_u32(at, crc32c(message_checksum_begin(slice_of(at, HEADER_BYTES)),
+                             at + HEADER_BYTES, ORIGINAL_BYTES));
 }
 
 static bool header_decode(struct slice value, struct message *m)
@@ -472,7 +474,6 @@ static int read_verified(struct store *s, uint64_t id, struct arena *arena,
 {
     struct slice value;
     uint8_t key[8];
-    uint32_t crc;
     int rc;
 
     if (!store_get(s, TREE_MSG, id_key(key, id), &value)) {
@@ -487,9 +488,9 @@ static int read_verified(struct store *s, uint64_t id, struct arena *arena,
             return rc;
         }
     }
-    crc = crc32c(0, value.data + 8, HEADER_BYTES - 8);
-    crc = crc32c(crc, m->payload.data, m->payload.len);
-    return crc == bytes_get_u32(value.data) ? HF_OK : HF_E_CORRUPT;
+    return message_checksum_holds(slice_of(value.data, HEADER_BYTES), m->payload)
+               ? HF_OK
+               : HF_E_CORRUPT;
 }
 
 int message_read(struct store *s, uint64_t id, struct arena *arena, struct message *m)
