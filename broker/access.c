@@ -36,6 +36,8 @@ static const struct {
     [OP_QUEUE_SET] = {RIGHT_MANAGE | ADMIN, OF(queue_set.queue)},
     [OP_QUEUE_SHOW] = {SEE, OF(queue_show.queue)},
     [OP_QUEUE_LIST] = {PREFIX, OF(queue_list.prefix)},
+    [OP_QUEUE_HISTORY] = {SEE | OR_ALL, OF(queue_history.queue)},
+    [OP_QUEUE_SEARCH] = {PREFIX, OF(queue_search.prefix)},
     [OP_QUEUE_DELETE] = {RIGHT_MANAGE | ADMIN, OF(queue_delete.queue)},
     [OP_QUEUE_PURGE] = {RIGHT_MANAGE | ADMIN, OF(queue_purge.queue)},
     [OP_PAUSE] = {RIGHT_MANAGE | ADMIN, OF(pause.queue)},

@@ -68,6 +68,14 @@ static bool describe(struct dispatch *d, const struct dispatch_session *s,
         return false;
     }
     out->use_count = usage_list(&s->usage, out->uses);
+    for (const struct request *r = s->requests; r != NULL; r = r->next) {
+        for (uint32_t i = 0;
+             r->op == OP_SUBSCRIBE && !r->in_doubt && i < out->use_count; i++) {
+            if (slice_equal(out->uses[i].queue, subscription_queue(r))) {
+                out->uses[i].credit += subscription_credit_left(r);
+            }
+        }
+    }
     return true;
 }
 

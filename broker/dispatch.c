@@ -62,6 +62,11 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
         free(d);
         return HF_E_IO;
     }
+    d->history = queue_history_open(HISTORY_BYTES);
+    if (d->history == NULL) {
+        free(d);
+        return HF_E_MEMORY_LOW;
+    }
     d->config = *config;
     d->metrics = metrics;
     d->in_doubt_end = &d->in_doubt;
@@ -77,6 +82,7 @@ void dispatch_close(struct dispatch *d)
     }
     read_forget(d);
     handover_forget(d);
+    queue_history_close(d->history);
     arena_done(&d->arena);
     op_buffer_done(&d->scratch);
     free(d);
@@ -853,6 +859,10 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         break;
     case OP_BACKUP_READ:
         backup_read(d, s, request, start_ns);
+        break;
+    case OP_QUEUE_HISTORY:
+    case OP_QUEUE_SEARCH:
+        sampling_answer(d, s, request, start_ns);
         break;
     case OP_CONNECTION_LIST:
         connections_list(d, s, request, start_ns);

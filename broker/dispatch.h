@@ -97,6 +97,11 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
 /* All sessions are closed and the log is stopped. Accepts NULL. */
 void dispatch_close(struct dispatch *d);
 
+/* Note some more queues in the history. Returns the ms until it wants to be called again,
+ * never 0. */
+#define DISPATCH_SAMPLE_RETRY_MS 1000u
+uint64_t dispatch_sample(struct dispatch *d);
+
 /* To be given to leader_open, with the dispatch as its ctx. */
 extern const struct leader_callbacks dispatch_leader_callbacks;
 /* Before the first request. */

@@ -1,10 +1,11 @@
 /* dispatch_inside.h: requests on their way, as the files of the dispatch see them:
  * dispatch.c, gate.c, read.c, receive.c, subscription.c, handover.c, connections.c,
- * backup.c. Nobody else includes this. */
+ * sampling.c, backup.c. Nobody else includes this. */
 #ifndef HF_BROKER_DISPATCH_INSIDE_H
 #define HF_BROKER_DISPATCH_INSIDE_H
 
 #include "broker/dispatch.h"
+#include "broker/queue_history.h"
 
 /* What one request may decode to: LIMIT_BATCH entries of a send are the largest. */
 #define DISPATCH_ARENA_BYTES (8u << 20)
@@ -70,6 +71,9 @@ struct dispatch {
     struct request **in_doubt_end;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
+    struct queue_history *history;
+    uint8_t sampled[LIMIT_QUEUE_NAME]; /* the last queue of the round; sampling.c */
+    uint32_t sampled_len;              /* 0 = no round is under way */
 };
 
 #define WAITING_OF(w)                                                                  \
@@ -138,6 +142,12 @@ void connections_list(struct dispatch *d, struct dispatch_session *s,
 void connections_close(struct dispatch *d, struct dispatch_session *s,
                        const struct op_request *request, uint64_t start_ns);
 
+/* ---- sampling.c ---- */
+
+/* QUEUE_HISTORY and QUEUE_SEARCH. */
+void sampling_answer(struct dispatch *d, struct dispatch_session *s,
+                     const struct op_request *request, uint64_t start_ns);
+
 /* ---- read.c ---- */
 
 /* At once, or when this node is sure that it leads. */
@@ -188,6 +198,8 @@ void subscription_on_timeout(struct dispatch *d, struct waiter *w);
 void subscription_on_gone(struct dispatch *d, struct waiter *w, int status);
 /* What it is of. */
 struct slice subscription_queue(const struct request *r);
+/* How many messages it would take now. */
+uint32_t subscription_credit_left(const struct request *r);
 /* Its session is closed. */
 void subscription_close(struct dispatch *d, struct request *r);
 

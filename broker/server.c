@@ -68,6 +68,7 @@ struct server {
     uv_prepare_t prepare;
     uv_idle_t idle;
     uv_timer_t sweep;
+    uv_timer_t sample;
     uv_timer_t stop_timer;
     uv_signal_t signals[3];
     uint64_t began_ns;
@@ -171,6 +172,7 @@ static void server_on_drained(void *ctx)
     s->conns.empty = NULL;
     uv_close((uv_handle_t *)&s->stop_timer, NULL);
     uv_close((uv_handle_t *)&s->sweep, NULL);
+    uv_close((uv_handle_t *)&s->sample, NULL);
     uv_close((uv_handle_t *)&s->prepare, NULL);
     uv_close((uv_handle_t *)&s->idle, NULL);
     for (size_t i = 0; i < 3; i++) {
@@ -473,6 +475,13 @@ static void server_on_sweep(uv_timer_t *timer)
     server_tell_deletions(s);
 }
 
+static void server_on_sample(uv_timer_t *timer)
+{
+    struct server *s = timer->data;
+
+    CHECK(uv_timer_start(timer, server_on_sample, dispatch_sample(s->dispatch), 0) == 0);
+}
+
 static void server_on_connection(uv_stream_t *listener, int status)
 {
     struct server *s = listener->data;
@@ -755,6 +764,9 @@ static void server_start_handles(struct server *s)
     CHECK(uv_prepare_start(&s->prepare, server_on_prepare) == 0);
     CHECK(uv_timer_start(&s->sweep, server_on_sweep, SERVER_SWEEP_MS,
                          SERVER_SWEEP_MS) == 0);
+    CHECK(uv_timer_init(&s->loop, &s->sample) == 0);
+    s->sample.data = s;
+    CHECK(uv_timer_start(&s->sample, server_on_sample, DISPATCH_SAMPLE_RETRY_MS, 0) == 0);
     for (size_t i = 0; i < 3; i++) {
         CHECK(uv_signal_init(&s->loop, &s->signals[i]) == 0);
         s->signals[i].data = s;

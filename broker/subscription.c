@@ -292,6 +292,11 @@ struct slice subscription_queue(const struct request *r)
     return ((const struct subscription *)(const void *)r)->wanted.queue;
 }
 
+uint32_t subscription_credit_left(const struct request *r)
+{
+    return ((const struct subscription *)(const void *)r)->credit;
+}
+
 /* ---- requests ---- */
 
 static struct slice keep(struct subscription *sub, size_t *at, struct slice from)

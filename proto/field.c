@@ -175,6 +175,25 @@ static const struct field queue_list[] = {
               "at most so many"),
 };
 
+static const struct field queue_history[] = {
+    QUEUE_FOR(op_queue_history, queue, 0, "this one; absent = all queues together"),
+};
+
+static const struct field queue_search[] = {
+    TEXT(PREFIX, op_queue_search, prefix, 0, LIMIT_QUEUE_NAME, 0,
+         "only names that begin with it"),
+    TEXT(CONTAINS, op_queue_search, contains, 0, LIMIT_QUEUE_NAME, 0,
+         "only names that contain it"),
+    TEXT(AFTER, op_queue_search, after, 0, LIMIT_QUEUE_NAME, 0,
+         "only names greater than it: for pages in the order of names"),
+    CHOICE(ORDER, op_queue_search, order, QUEUE_ORDER_NAME, QUEUE_ORDER_FAILED, 0, 0,
+           "name|ready|leased|scheduled|parked|bytes|oldest_ready|sent|acked|failed",
+           "0 or absent: by name. Else the greatest first: 1 ready, 2 leased, 3 scheduled, "
+           "4 parked, 5 bytes, 6 oldest_ready; the rate of 7 sends, 8 acks, 9 failures"),
+    DEFAULTED(LIMIT, op_queue_search, limit, 1, LIMIT_SEARCH, LIMIT_SEARCH,
+              "at most so many"),
+};
+
 static const struct field queue_delete[] = {
     QUEUE(op_queue_delete, queue, FIELD_REQUIRED),
     BOOL(FORCE, op_queue_delete, force, 0, "also when it holds messages"),
@@ -1221,6 +1240,29 @@ static const struct field recur_list_reply[] = {
          "there are further rules: ask again with `after`"),
 };
 
+static const struct field sample[] = {
+    TIME(CLUSTER_MS, op_sample, cluster_ms, "Unix ms when it was taken"),
+    ANY(READY, op_sample, ready, "messages that could be received"),
+    ANY(LEASED, op_sample, leased, "messages that a consumer held"),
+    ANY(SCHEDULED, op_sample, scheduled, "messages that waited for their time"),
+    ANY(PARKED, op_sample, parked, "messages that were put aside"),
+    ANY(OVERDUE, op_sample, overdue, "SCHEDULED messages whose time had come"),
+    TIME(OLDEST_READY, op_sample, oldest_ready_ms, "age in ms of the oldest READY message"),
+    ANY(SENT, op_sample, sent, "messages sent until then"),
+    ANY(RECEIVED, op_sample, received, "deliveries until then"),
+    ANY(ACKED_TOTAL, op_sample, acked_total, "acks until then"),
+    ANY(FAILED, op_sample, failed, "failed deliveries until then"),
+    ANY(DEAD_LETTERED, op_sample, dead_lettered, "messages given up until then"),
+};
+
+static const struct record sample_record = RECORD(op_sample, sample);
+
+static const struct field queue_history_reply[] = {
+    LIST(KIND_RECORDS, SAMPLES, op_queue_history_reply, samples, count, 0, LIMIT_LIST, 0,
+         &sample_record, "oldest first"),
+    ANY(TOTAL, op_queue_history_reply, queues, "how many queues they are about"),
+};
+
 static const struct field connection_use[] = {
     ANY_TEXT(QUEUE, op_connection_use, queue, "name of the queue; or:"),
     ANY_TEXT(TOPIC, op_connection_use, topic, "name of the topic"),
@@ -1228,6 +1270,8 @@ static const struct field connection_use[] = {
     ANY(RECEIVED, op_connection_use, received, "messages it was handed"),
     ANY(HELD, op_connection_use, held,
         "of these, those it has not settled; their leases may have ended since"),
+    ANY(CREDIT, op_connection_use, credit,
+        "messages that its subscriptions of the queue would take now"),
 };
 
 static const struct record connection_use_record =
@@ -1311,6 +1355,8 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_AUTH_START] = RECORD(op_auth_start, auth_start),
     [OP_AUTH_CONTINUE] = RECORD(op_auth_continue, auth_continue),
     [OP_AUTH_TOKEN] = RECORD(op_auth_token, auth_token),
+    [OP_QUEUE_HISTORY] = RECORD(op_queue_history, queue_history),
+    [OP_QUEUE_SEARCH] = RECORD(op_queue_search, queue_search),
     [OP_CONNECTION_LIST] = RECORD(op_connection_list, connection_list),
     [OP_CONNECTION_CLOSE] = RECORD(op_connection_close, connection_close),
     [OP_QUEUE_CREATE] = RECORD(op_queue_create, queue_create),
@@ -1376,6 +1422,8 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_AUTH_START] = RECORD(op_auth_reply, auth_reply),
     [OP_AUTH_CONTINUE] = RECORD(op_auth_reply, auth_reply),
     [OP_AUTH_TOKEN] = RECORD(op_auth_reply, auth_reply),
+    [OP_QUEUE_HISTORY] = RECORD(op_queue_history_reply, queue_history_reply),
+    [OP_QUEUE_SEARCH] = RECORD(op_queue_list_reply, queue_list_reply),
     [OP_CONNECTION_LIST] = RECORD(op_connection_list_reply, connection_list_reply),
     [OP_CONNECTION_CLOSE] = {.name = "nothing"},
     [OP_QUEUE_CREATE] = RECORD(op_queue_create_reply, queue_create_reply),

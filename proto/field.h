@@ -224,6 +224,9 @@
     X(LEVEL, 220, "level", "uint")                                                     \
     X(LEVEL_HIGHEST, 221, "level_highest", "uint")                                     \
     X(UNTOUCHED, 222, "untouched", "bool")                                             \
+    X(SAMPLES, 227, "samples", "maps")                                                 \
+    X(CONTAINS, 228, "contains", "text")                                               \
+    X(ORDER, 229, "order", "uint")                                                     \
     X(LABELS, 230, "labels", "map")                                                    \
     X(CHANGED_AT, 231, "changed_at", "int")
 

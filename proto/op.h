@@ -48,6 +48,8 @@
     X(QUEUE_DELETE, 14, LOGGED)                                                        \
     X(QUEUE_PURGE, 15, LOGGED)                                                         \
     X(PAUSE, 16, LOGGED)                                                               \
+    X(QUEUE_HISTORY, 17, OTHER)                                                        \
+    X(QUEUE_SEARCH, 18, OTHER)                                                         \
     X(SESSION_OPEN, 20, LOGGED)                                                        \
     X(SEND, 21, LOGGED)                                                                \
     X(RECEIVE, 22, LOGGED)                                                             \
@@ -192,6 +194,32 @@ struct op_queue_list {
     struct slice prefix;
     struct slice after; /* cursor: names greater than this */
     uint32_t limit;     /* 1..LIMIT_LIST, default LIMIT_LIST_DEFAULT */
+};
+
+struct op_queue_history {
+    struct slice queue; /* absent = all queues together */
+};
+
+/* By name, or the queue with the most of something first. The last three are rates. */
+enum queue_order {
+    QUEUE_ORDER_NAME = 0,
+    QUEUE_ORDER_READY = 1,
+    QUEUE_ORDER_LEASED = 2,
+    QUEUE_ORDER_SCHEDULED = 3,
+    QUEUE_ORDER_PARKED = 4,
+    QUEUE_ORDER_BYTES = 5,
+    QUEUE_ORDER_OLDEST_READY = 6,
+    QUEUE_ORDER_SENT = 7,
+    QUEUE_ORDER_ACKED = 8,
+    QUEUE_ORDER_FAILED = 9
+};
+
+struct op_queue_search {
+    struct slice prefix;
+    struct slice contains;
+    struct slice after; /* names greater than this */
+    enum queue_order order;
+    uint32_t limit; /* 1..LIMIT_SEARCH, which is the default */
 };
 
 struct op_queue_delete {
@@ -664,6 +692,8 @@ struct op_request {
         struct op_queue_set queue_set;
         struct op_queue_show queue_show;
         struct op_queue_list queue_list;
+        struct op_queue_history queue_history;
+        struct op_queue_search queue_search;
         struct op_queue_delete queue_delete;
         struct op_queue_purge queue_purge;
         struct op_pause pause;
@@ -769,6 +799,7 @@ struct op_connection_use {
     uint64_t sent; /* messages, refused ones among them */
     uint64_t received;
     uint64_t held; /* of these, not settled over this connection */
+    uint64_t credit; /* left to its subscriptions of the queue */
 };
 
 struct op_connection_info {
@@ -815,6 +846,20 @@ struct op_queue_list_reply {
         *queues; /* QUEUE_SHOW: one. STATS, QUEUE_LIST: a page in name order */
     uint32_t count;
     bool more;
+};
+
+/* Figures of op_queue_info at one time. */
+struct op_sample {
+    int64_t cluster_ms;
+    uint64_t ready, leased, scheduled, parked, overdue;
+    int64_t oldest_ready_ms;
+    uint64_t sent, received, acked_total, failed, dead_lettered;
+};
+
+struct op_queue_history_reply {
+    struct op_sample *samples; /* oldest first */
+    uint32_t count;
+    uint64_t queues; /* that they are about */
 };
 
 struct op_session_open_reply {
@@ -1188,6 +1233,7 @@ struct op_reply {
         struct op_recur_list_reply recur_list;
         struct op_auth_reply auth;
         struct op_connection_list_reply connection_list;
+        struct op_queue_history_reply queue_history;
         struct op_user_list_reply user_list;
         struct op_token_list_reply token_list;
         struct op_grant_list_reply grant_list;

@@ -85,7 +85,9 @@ int client_forward(struct hf_client *c, const struct op_request *request,
         break;
     default:
         call->read = op_is_read(request->op) || request->op == OP_PING ||
-                     request->op == OP_NODE_STATUS || request->op == OP_CONNECTION_LIST;
+                     request->op == OP_QUEUE_HISTORY ||
+                     request->op == OP_QUEUE_SEARCH || request->op == OP_NODE_STATUS ||
+                     request->op == OP_CONNECTION_LIST;
         call->safe = call->read || may_repeat(request);
         break;
     }
