@@ -31,10 +31,19 @@ done < <(sed -n 's/.*- alert: //p' deploy/monitoring/alerts.yml)
 export PATH=$PATH:$build/prometheus/usr/bin
 command -v promtool >/dev/null || {
     mkdir -p "$build/prometheus"
-    (cd "$build/prometheus" && apt-get download -qq prometheus && dpkg -x prometheus_*.deb .) >/dev/null 2>&1 || true
+    for package in promtool prometheus; do # Debian 13, Debian 12
+        (cd "$build/prometheus" && apt-get download -qq $package && dpkg -x "$package"_*.deb .) >/dev/null 2>&1 && break
+    done
 }
 if command -v promtool >/dev/null; then
     promtool test rules deploy/monitoring/alerts_test.yml >"$work/said" 2>&1 || fail "$(cat "$work/said")"
+    { # The queries of the dashboard must be PromQL too.
+        echo 'groups: [{name: dashboard, rules: ['
+        sed -nE 's/\$__rate_interval/1m/g; s/^ *"expr": (".*"),?$/  {record: panel, expr: \1},/p' \
+            deploy/monitoring/dashboard.json | grep . || fail 'the dashboard has no query'
+        echo '  ]}]'
+    } >"$work/panels.yml"
+    promtool check rules --lint=none "$work/panels.yml" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
     echo 'monitoring: the metrics are there, and what should raise an alarm does'
 else
     echo 'monitoring: the metrics are there; skipped: there is no promtool to try the alarms'

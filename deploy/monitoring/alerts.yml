@@ -7,7 +7,7 @@ groups:
         for: 10s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes of the cluster do not work"
+          summary: "Nodes that do not work: {{ $value }}"
       - alert: HoldfastNoNodeMayFail
         expr: min(holdfast_may_fail) == 0 and count(holdfast_may_fail) > 1 # a single node never has another
         for: 10s
@@ -15,7 +15,7 @@ groups:
         annotations:
           summary: "The next node that fails stops the service"
       - alert: HoldfastNoLeader
-        expr: sum(holdfast_leader) != 1
+        expr: (sum(holdfast_leader) or vector(0)) != 1 # also when no node answers at all
         for: 10s
         labels: {severity: critical}
         annotations:

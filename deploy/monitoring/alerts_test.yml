@@ -14,7 +14,7 @@ tests:
       - {eval_time: 20s, alertname: HoldfastNodeSilent, exp_alerts: []}
       - eval_time: 60s
         alertname: HoldfastNodeSilent
-        exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: {summary: "1 nodes of the cluster do not work"}}]
+        exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: {summary: "Nodes that do not work: 1"}}]
       - eval_time: 60s
         alertname: HoldfastNoNodeMayFail
         exp_alerts:
@@ -58,3 +58,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "The certificate of a ends within two weeks"}
+  - name: all nodes are gone
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_leader{instance="a"}', values: "1x5 stale"}
+    alert_rule_test:
+      - {eval_time: 20s, alertname: HoldfastNoLeader, exp_alerts: []}
+      - eval_time: 60s
+        alertname: HoldfastNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "0 nodes serve as leader, not one: programs are not served"}
