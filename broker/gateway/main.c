@@ -125,6 +125,12 @@ static void on_request(void *ctx, struct http_request *request)
         return;
     }
     request->door = DOOR_api;
+    if (console_is_forged(request)) {
+        http_answer_text(request, 403,
+                         "a page of another site must send a token, or "
+                         "Content-Type: application/json");
+        return;
+    }
     client = logins_find(g->logins, token_of(g, request), &error);
     if (client == NULL) {
         api_refuse(request, &error);
@@ -395,7 +401,7 @@ int main(int argc, char **argv)
         log_fatal(unfit.what, unfit.why, unfit.remedy);
         return 2;
     }
-    g.console = console_open(g.logins);
+    g.console = console_open(g.logins, g.options.key_secret);
     if (g.console == NULL) {
         log_fatal("the gateway cannot start", "out of memory", "free some");
         return 1;

@@ -137,6 +137,10 @@ enum login_result login_step(struct login *l, struct login_exchange *x,
         return LOGIN_FAILED;
     }
     if (x->op == OP_AUTH_TOKEN) {
+        if (reply->auth.user.len > 0) {
+            snprintf(l->token_user, sizeof l->token_user, "%.*s",
+                     (int)reply->auth.user.len, (const char *)reply->auth.user.data);
+        }
         return LOGIN_DONE;
     }
     if (x->op == OP_AUTH_CONTINUE) {

@@ -89,6 +89,8 @@ add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/sqs/behaviour.sh cluste
 add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/sqs/clients.sh cluster 300)
 # The console: what people do in it, and who gets in.
 add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/console/console.sh cluster 300)
+add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/console/console.sh "cluster;slow" 1800 HOLDFAST_LONG=1)
+set_tests_properties(console console_long PROPERTIES SKIP_RETURN_CODE 77)
 add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/console/sign_in.sh cluster 120)
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/beanstalk/compare.sh cluster 180)
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/beanstalk/clients.sh cluster 300)

@@ -3,13 +3,20 @@
  *     GET    /                   the page; its files are below /console/
  *     GET    /console/session    who is signed in, and must one be
  *     POST   /console/session    sign in: {"user", "password"} or {"token"}
- *     DELETE /console/session    sign out */
+ *     DELETE /console/session    sign out
+ *     GET    /console/settings   the attributes of queues: types, defaults, meanings
+ *     POST   /console/nodes      what each node says of itself; ?digest=1: with a new digest
+ *     POST   /console/key        make an access key */
 #include "broker/gateway/console/console.h"
 
 #include "broker/gateway/console/files.h"
+#include "broker/gateway/console/keys.h"
+#include "broker/gateway/console/nodes.h"
 #include "broker/gateway/console/sessions.h"
 #include "broker/gateway/forward.h"
 #include "broker/gateway/logins.h"
+#include "proto/client/client.h"
+#include "proto/queue_attributes.h"
 #include "proto/secret.h"
 
 #include <jansson.h>
@@ -22,22 +29,27 @@
 #define SESSION "/console/session"
 #define COOKIE  "holdfast="
 #define CODE    "X-Holdfast-Code"
-/* Nothing from elsewhere, no script in the page itself, and no other page around it. */
+/* Nothing from elsewhere, no script in the page itself, no other page around it, and no text
+ * that becomes markup. */
 #define POLICY                                                                         \
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "  \
-    "connect-src 'self'; form-action 'none'; frame-ancestors 'none'; base-uri 'none'"
+    "connect-src 'self'; form-action 'none'; frame-ancestors 'none'; base-uri "        \
+    "'none'; "                                                                         \
+    "require-trusted-types-for 'script'"
 
 struct console {
     struct logins *logins;
+    const char *key_secret;
     struct sessions sessions;
 };
 
-struct console *console_open(struct logins *logins)
+struct console *console_open(struct logins *logins, const char *key_secret)
 {
     struct console *c = calloc(1, sizeof *c);
 
     if (c != NULL) {
         c->logins = logins;
+        c->key_secret = key_secret;
     }
     return c;
 }
@@ -51,25 +63,6 @@ void console_close(struct console *c)
 }
 
 /* ---- answers ---- */
-
-static int append(const char *data, size_t len, void *ctx)
-{
-    op_buffer_append(ctx, data, len);
-    return 0;
-}
-
-/* Takes json; NULL: out of memory. */
-static void answer_json(struct http_request *http, unsigned code, json_t *json)
-{
-    struct op_buffer body = {0};
-
-    if (json == NULL || json_dump_callback(json, append, &body, JSON_COMPACT) != 0) {
-        op_buffer_done(&body);
-        body.failed = true;
-    }
-    json_decref(json);
-    http_answer(http, code, "application/json", &body);
-}
 
 static const char *type_of(const char *name)
 {
@@ -98,6 +91,42 @@ static void answer_file(struct http_request *http, const char *name)
     http_add_header(http, "Content-Security-Policy", POLICY);
     http_add_header(http, "Referrer-Policy", "no-referrer");
     http_answer(http, 200, type_of(name), &body);
+}
+
+static void answer_settings(struct http_request *http)
+{
+    static const struct {
+        const char *name, *type, *choices, *help;
+        json_int_t usual;
+    } rows[] = {
+#define X(name, number, type, usual, low, high, choices, level, help)                  \
+    {#name, #type, choices, help, usual},
+        QUEUE_ATTRIBUTE_MAP(X)
+#undef X
+    };
+    json_t *list = json_array();
+
+    for (size_t i = 0; list != NULL && i < sizeof rows / sizeof rows[0]; i++) {
+        json_t *row = json_pack("{s:s, s:s, s:s, s:s, s:I}", "name", rows[i].name,
+                                "type", rows[i].type, "choices", rows[i].choices,
+                                "help", rows[i].help, "usual", rows[i].usual);
+
+        if (json_array_append_new(list, row) != 0) {
+            json_decref(list);
+            list = NULL;
+        }
+    }
+    console_answer(http, 200, list);
+}
+
+static void on_nodes(void *ctx, int status, const char *why, json_t *nodes)
+{
+    if (status == HF_OK) {
+        console_answer(ctx, 200, nodes);
+    } else {
+        json_decref(nodes);
+        console_refuse(ctx, status, slice_text(why));
+    }
 }
 
 /* ---- sessions ---- */
@@ -143,9 +172,9 @@ static void on_open(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
     (void)error;
-    answer_json(ctx, 200,
-                json_pack("{s:b, s:b}", "signed_in", 0, "open",
-                          reply != NULL || error->status != HF_E_AUTH_FAILED));
+    console_answer(ctx, 200,
+                   json_pack("{s:b, s:b}", "signed_in", 0, "open",
+                             reply != NULL || error->status != HF_E_AUTH_FAILED));
 }
 
 static void answer_session(struct console *c, struct http_request *http)
@@ -156,12 +185,12 @@ static void answer_session(struct console *c, struct http_request *http)
     struct hf_error error;
 
     if (session != NULL) {
-        answer_json(http, 200, describe(session));
+        console_answer(http, 200, describe(session));
         return;
     }
     client = logins_find(c->logins, NULL, &error);
     if (client == NULL) {
-        answer_json(http, 200, json_pack("{s:b, s:b}", "signed_in", 0, "open", 0));
+        console_answer(http, 200, json_pack("{s:b, s:b}", "signed_in", 0, "open", 0));
     } else {
         forward(http, client, &status, on_open, http);
     }
@@ -169,30 +198,24 @@ static void answer_session(struct console *c, struct http_request *http)
 
 struct signing {
     struct console *console;
+    struct hf_client *client;
     struct http_request *http;
     char user[sizeof((struct session *)0)->user];
     char login[sizeof((struct session *)0)->login];
 };
 
-static void refuse(struct http_request *http, unsigned code, struct slice message)
+static void end_signing(struct signing *s, int status, struct slice why)
 {
-    answer_json(http, code,
-                json_pack("{s:s%}", "message", message.data, (size_t)message.len));
-}
-
-static void on_signed_in(void *ctx, const struct op_error *error,
-                         const struct op_reply *reply)
-{
-    struct signing *s = ctx;
     struct session *session =
-        reply != NULL ? session_begin(&s->console->sessions) : NULL;
+        status == HF_OK ? session_begin(&s->console->sessions) : NULL;
 
-    if (session == NULL) {
-        refuse(s->http, reply != NULL ? 503 : 401,
-               reply != NULL ? slice_text("the system has no random bytes")
-                             : error->message);
+    if (status != HF_OK) {
+        console_refuse(s->http, status, why);
+    } else if (session == NULL) {
+        console_refuse(s->http, HF_E_IO, slice_text("the system has no random bytes"));
     } else {
-        memcpy(session->user, s->user, sizeof session->user);
+        (void)snprintf(session->user, sizeof session->user, "%s",
+                       s->user[0] != '\0' ? s->user : s->client->login.token_user);
         memcpy(session->login, s->login, sizeof session->login);
         http_add_header(
             s->http, "Set-Cookie",
@@ -200,9 +223,30 @@ static void on_signed_in(void *ctx, const struct op_error *error,
                         COOKIE "%s; Path=/; HttpOnly; SameSite=Strict%s", session->id,
                         strncmp(http_base(s->http), "https", 5) == 0 ? "; Secure"
                                                                      : ""));
-        answer_json(s->http, 200, describe(session));
+        console_answer(s->http, 200, describe(session));
     }
     secret_wipe(s->login, sizeof s->login);
+}
+
+static void on_signed_in_anywhere(void *ctx, int status, const char *why, json_t *nodes)
+{
+    json_decref(nodes);
+    end_signing(ctx, status, slice_text(why));
+}
+
+/* Without a leader any member may check the login, so that an operator can see why. */
+static void on_signed_in(void *ctx, const struct op_error *error,
+                         const struct op_reply *reply)
+{
+    struct signing *s = ctx;
+
+    if (reply != NULL) {
+        end_signing(s, HF_OK, slice_text(""));
+    } else if (error->status == HF_E_NO_LEADER || error->status == HF_E_TIMEOUT) {
+        console_nodes_ask(s->client, &s->http->arena, false, on_signed_in_anywhere, s);
+    } else {
+        end_signing(s, error->status, error->message);
+    }
 }
 
 /* A line feed parts user and password for logins_find, so neither may have one. */
@@ -244,14 +288,16 @@ static void sign_in(struct console *c, struct http_request *http)
     struct hf_error error;
 
     if (s == NULL || !is_json(http) || !read_login(given, s)) {
-        refuse(http, 400, slice_text("give a user with a password, or a token"));
+        console_refuse(http, HF_E_INVALID_ARGUMENT,
+                       slice_text("give a user with a password, or a token"));
     } else {
         s->console = c;
         s->http = http;
         client = logins_find(c->logins, s->login, &error);
         if (client == NULL) {
-            refuse(http, 401, slice_text(error.sentence));
+            end_signing(s, HF_E_AUTH_FAILED, slice_text(error.sentence));
         } else {
+            s->client = client;
             forward(http, client, &status, on_signed_in, s);
         }
     }
@@ -267,10 +313,37 @@ static void sign_out(struct console *c, struct http_request *http)
     }
     http_add_header(http, "Set-Cookie",
                     COOKIE "; Path=/; HttpOnly; SameSite=Strict; Max-Age=0");
-    answer_json(http, 200, json_pack("{s:b}", "signed_in", 0));
+    console_answer(http, 200, json_pack("{s:b}", "signed_in", 0));
 }
 
 /* ---- which request ---- */
+
+bool console_is_forged(const struct http_request *http)
+{
+    const char *site = http_header(http, "Sec-Fetch-Site");
+
+    return site != NULL && strcmp(site, "same-origin") != 0 &&
+           strcmp(site, "none") != 0 && strcmp(http->method, "POST") == 0 &&
+           !is_json(http) && http_header(http, "Authorization") == NULL;
+}
+
+/* The two requests that act with the rights of the session. */
+static void ask_cluster(struct console *c, struct http_request *http)
+{
+    struct hf_error error;
+    struct hf_client *client = logins_find(c->logins, console_login(c, http), &error);
+
+    if (strcmp(http->method, "POST") != 0 || !is_json(http)) {
+        console_refuse(http, HF_E_INVALID_ARGUMENT, slice_text("POST a JSON object"));
+    } else if (client == NULL) {
+        console_refuse(http, error.status, slice_text(error.sentence));
+    } else if (strcmp(http->path, FOLDER "key") == 0) {
+        console_key_make(client, c->key_secret, http);
+    } else {
+        console_nodes_ask(client, &http->arena, http_parameter(http, "digest") != NULL,
+                          on_nodes, http);
+    }
+}
 
 bool console_claims(const struct http_request *http)
 {
@@ -281,7 +354,12 @@ bool console_claims(const struct http_request *http)
 
 void console_handle(struct console *c, struct http_request *http)
 {
-    if (strcmp(http->path, SESSION) != 0) {
+    if (strcmp(http->path, FOLDER "nodes") == 0 ||
+        strcmp(http->path, FOLDER "key") == 0) {
+        ask_cluster(c, http);
+    } else if (strcmp(http->path, FOLDER "settings") == 0) {
+        answer_settings(http);
+    } else if (strcmp(http->path, SESSION) != 0) {
         answer_file(http, strcmp(http->path, "/") == 0 ? "index.html"
                                                        : http->path + strlen(FOLDER));
     } else if (strcmp(http->method, "POST") == 0) {

@@ -12,8 +12,8 @@
 struct console;
 struct logins;
 
-/* NULL: out of memory. */
-struct console *console_open(struct logins *logins);
+/* Borrows both. `key_secret`: "" = no access keys can be made. NULL: out of memory. */
+struct console *console_open(struct logins *logins, const char *key_secret);
 void console_close(struct console *c);
 
 /* Is this a request for the page, or about who is signed in? */
@@ -22,5 +22,9 @@ void console_handle(struct console *c, struct http_request *http);
 
 /* The login of whoever sent this from the page, for logins_find. NULL: nobody is signed in. */
 const char *console_login(struct console *c, const struct http_request *http);
+
+/* Did a page of another site make a browser send this, without the browser asking first? Such
+ * a request must not act with the rights that the gateway gives to requests without a login. */
+bool console_is_forged(const struct http_request *http);
 
 #endif

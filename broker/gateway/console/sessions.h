@@ -14,7 +14,7 @@
 struct session {
     char id[SESSION_TEXT];   /* in the cookie */
     char code[SESSION_TEXT]; /* for the page alone */
-    char user[130];          /* "": it signed in with a token */
+    char user[130];          /* "": the cluster asks nobody who they are */
     char login[260];         /* for logins_find; "" = this place is free */
     int64_t used_ms;
 };

@@ -1,37 +1,115 @@
-// Calls to the gateway: operations of the HTTP API, and who is signed in.
+// Calls to the gateway, and who is signed in.
 
+export const RIGHTS = { send: 1, receive: 2, manage: 4, cluster: 8 };
+export const ROOT = "@root";
+const EVERYTHING = [{ scope: "*", rights: 15 }];
+const ANSWER_MS = 45000; // longer than the gateway waits for anything
+
+export const me = { user: "", grants: EVERYTHING };
 let code = "";
 
-export class Refusal extends Error {
-  constructor(answer, http) {
-    super(answer.message || answer.status || `HTTP ${http}`);
-    this.status = answer.status;
-    this.http = http;
+/** Throws an Error with the fields of the refusal and `http`, which is 0 when no answer came. */
+export async function request(method, path, body) {
+  let answer;
+  try {
+    answer = await fetch(path, {
+      method,
+      headers: { "Content-Type": "application/json", ...(code && { "X-Holdfast-Code": code }) },
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(ANSWER_MS),
+    });
+    if (answer.ok) {
+      return await answer.json();
+    }
+  } catch {
+    throw Object.assign(new Error("The gateway does not answer"), { http: 0 });
   }
+  const refusal = await answer.json().catch(() => ({}));
+  throw Object.assign(new Error(refusal.status ?? `HTTP ${answer.status}`), refusal, { http: answer.status });
 }
 
-async function send(method, path, body) {
-  const answer = await fetch(path, {
-    method,
-    credentials: "same-origin",
-    headers: { "Content-Type": "application/json", ...(code && { "X-Holdfast-Code": code }) },
-    body: body === undefined ? undefined : JSON.stringify(body),
-  });
-  const output = await answer.json();
-  if (!answer.ok) {
-    throw new Refusal(output, answer.status);
+/** call("queue-list", {limit: 10}). Of a batch, the first entry that failed is thrown. */
+export async function call(operation, fields = {}) {
+  const answer = await request("POST", `/v1/${operation}`, fields);
+  const failed = answer.results?.find((result) => result.status);
+  if (failed) {
+    throw new Error(failed.message ?? failed.status);
   }
-  return output;
-}
-
-/** call("queue-list", {limit: 10}) */
-export const call = (operation, fields = {}) => send("POST", `/v1/${operation}`, fields);
-
-async function session(method, body) {
-  const answer = await send(method, "/console/session", body);
-  code = answer.code ?? "";
   return answer;
 }
-export const whoAmI = () => session("GET");
-export const signIn = (login) => session("POST", login);
-export const signOut = () => session("DELETE");
+
+/** For .catch: refusals with these statuses give `value`. */
+export const when = (statuses, value) => (error) => {
+  if (!statuses.includes(error.status)) {
+    throw error;
+  }
+  return value;
+};
+
+/** Every page of a list. The `key` of the last item goes into the field `cursor` of the next request. */
+export async function everything(operation, fields, list, key, cursor = "after") {
+  const items = [];
+  for (let more = true; more; ) {
+    const page = await call(operation, { ...fields, limit: 500, [cursor]: items.at(-1)?.[key] });
+    items.push(...(page[list] ?? []));
+    more = page.more;
+  }
+  return items;
+}
+
+/** An operation that goes in steps, to its end. Gives the number of messages. */
+export async function inSteps(operation, fields) {
+  let total = 0;
+  for (let step = { more: true }; step.more; ) {
+    step = await call(operation, { ...fields, cursor: step.cursor });
+    total += step.count ?? 0;
+  }
+  return total;
+}
+
+/** Like map, a few at a time: a browser refuses thousands of requests at once. */
+export async function gradually(items, work, progress) {
+  const results = [];
+  while (results.length < items.length) {
+    results.push(...(await Promise.all(items.slice(results.length, results.length + 6).map(work))));
+    progress?.(results.length, items.length);
+  }
+  return results;
+}
+
+export async function session(method, login) {
+  const answer = await request(method, "/console/session", login);
+  code = answer.code ?? "";
+  Object.assign(me, { user: answer.user ?? "", grants: EVERYTHING });
+  return answer;
+}
+
+/** Without a leader the rights are not known, and everything is offered. */
+export async function learnRights() {
+  if (me.user && me.user !== ROOT) {
+    me.grants = await everything("grant-list", { user: me.user }, "grants", "scope").catch(() => me.grants);
+  }
+}
+
+const covers = (scope, name) => (scope.endsWith("*") ? name.startsWith(scope.slice(0, -1)) : scope === name);
+
+/** Only decides what is offered: the cluster checks every call. Without a name: on anything. */
+export const may = (right, name) =>
+  me.grants.some(({ scope, rights }) => rights & RIGHTS[right] && (name === undefined || covers(scope, name)));
+export const seesAll = () => me.grants.some(({ scope }) => scope === "*");
+
+/**
+ * One page of the queues or topics that the user may see, from all of the user's scopes.
+ * `list(prefix)` gives answers of list operations; `show(name)` one answer for a scope that is a single name.
+ */
+export async function visible(field, list, show) {
+  const scopes = seesAll() ? ["*"] : me.grants.map(({ scope }) => scope);
+  const ask = (scope) =>
+    scope.endsWith("*") ? list(scope.slice(0, -1)) : show(scope).catch(when(["QueueNotFound", "NotFound"], {}));
+  const answers = (await gradually(scopes, ask)).flat();
+  const items = new Map(answers.flatMap((answer) => answer[field] ?? []).map((item) => [item.name, item]));
+  return { items: [...items.values()], more: answers.some((answer) => answer.more) };
+}
+
+export const byName = (a, b) => (a.name < b.name ? -1 : 1);
+export const queueNow = async (queue) => (await call("queue-show", { queue })).queue_infos[0];

@@ -1,86 +1,171 @@
-// The nodes: who leads, who is behind or silent; leadership is handed over here.
-import { bytes, button, card, count, node, table } from "./build.js";
-import { call } from "./call.js";
-import { ask } from "./dialog.js";
+// The first page: is the cluster well, what do all queues do, and the nodes with what can be done to them.
+import { call, may, request, seesAll, when } from "./call.js";
+import { exportDefinitions, importDefinitions } from "./definitions.js";
+import { ask, show } from "./dialog.js";
+import { node } from "./dom.js";
+import { bytes, count, some } from "./format.js";
+import { judge, VOTER } from "./health.js";
+import { historyOf, plots, withRates } from "./history.js";
+import { badge, button, card, cards, facts, notice, section, soft, table } from "./parts.js";
+import { queueTable } from "./queues.js";
 
-const ROLES = ["blank", "spare", "standby", "voter"];
+const ROLES = ["none", "spare", "standby", "voter"];
 
-function state(status, member) {
-  if (member.node === status.leader_id) {
-    return node("span", { class: "good" }, "leads");
-  }
-  if (!member.reachable) {
-    return node("span", { class: "bad" }, "does not answer");
-  }
-  const behind = status.last_index - (member.match ?? 0);
-  return behind > 1000 ? node("span", { class: "warn" }, `${count(behind)} entries behind`) : "follows";
-}
-
-function transfer(member, refresh) {
+function transfer(member) {
   ask({
-    title: `Hand leadership to node ${member.node}?`,
-    text: "Programs notice nothing: their requests go to the new leader.",
+    title: `Let node ${member.node} lead?`,
+    text: "Requests wait for a moment, then go to the new leader. No message is lost.",
     action: "Hand over",
-    act: () => call("transfer", { node: member.node }).then(refresh),
+    act: () => call("transfer", { node: member.node }).then(() => `Leadership went to node ${member.node}.`),
   });
 }
 
-function remove(member, refresh) {
+function remove(member, members) {
+  const left = members.filter((one) => one !== member && one.role === VOTER);
+  const working = left.filter(({ works }) => works).length;
   ask({
-    title: `Take node ${member.node} out of the cluster?`,
-    text: "For a node that is gone for good. It is not taken in again by itself.",
-    fields: [{ name: "node", label: "Type its number", must: String(member.node) }],
-    action: "Take it out",
-    danger: true,
-    act: () => call("member-remove", { node: member.node }).then(refresh),
+    title: `Remove node ${member.node}?`,
+    text: `That leaves ${some(left.length, "voting node")}, ${working} working; the service needs ${Math.floor(left.length / 2) + 1}. The node does not come back by itself.`,
+    confirm: String(member.node),
+    action: "Remove the node",
+    act: () => call("member-remove", { node: member.node }).then(() => `Node ${member.node} is removed.`),
   });
 }
 
-function actions(status, member, refresh) {
-  const labelled = (text, press, more) => button(text, press, { "aria-label": `${text}: node ${member.node}`, ...more });
-  if (member.node === status.leader_id) {
-    return "";
-  }
-  return [
-    member.role === 3 && member.reachable ? labelled("Let it lead", () => transfer(member, refresh)) : "",
-    member.role ? "" : labelled("Take it in", () => call("member-add", { node: member.node }).then(refresh)),
-    labelled("Take it out", () => remove(member, refresh), { class: "danger" }),
-  ];
+function add(number) {
+  ask({
+    title: "Add a node",
+    text: "Start it first, with an empty data directory and the other nodes as its peers. It gets the state, and votes when it has caught up.",
+    fields: [{ name: "node", label: "Its number (node-id)", type: "number", value: number, required: true }],
+    action: "Add the node",
+    act: (given) => call("member-add", given).then(() => `Node ${given.node} is added.`),
+  });
 }
 
-function members(status, refresh) {
-  return table(
+function upgrade({ level_highest }) {
+  ask({
+    title: `Raise the cluster to level ${level_highest}?`,
+    text: "All nodes use what the new version brought. Older versions cannot take part any more, and there is no way back.",
+    action: "Raise the level",
+    danger: true,
+    act: () => call("cluster-upgrade").then(() => "The level is raised."),
+  });
+}
+
+function compare() {
+  ask({
+    title: "Compare the states of the nodes?",
+    text: "Each node reads all of its state and hashes it. That may take some seconds; the service goes on.",
+    action: "Compare",
+    act: async () => {
+      const answers = await request("POST", "/console/nodes?digest=1", {});
+      const equal = (field) => answers.every((one) => one[field] === answers[0][field]);
+      const verdict = equal("digest")
+        ? notice("good", "The nodes below hold the same state.")
+        : notice("bad", "The states differ. Run holdfast cluster status.");
+      show(
+        "States of the nodes",
+        equal("digest_index")
+          ? verdict
+          : notice("warn", "The state changed meanwhile. Only hashes at the same entry can be compared."),
+        facts(
+          Object.fromEntries(
+            answers.map((one) => [`Node ${one.node}`, `${one.digest} at entry ${count(one.digest_index)}`]).sort(),
+          ),
+        ),
+      );
+    },
+  });
+}
+
+function nodes({ leader, members }) {
+  const acts = leader && may("cluster");
+  const actions = (member) =>
+    member.node !== leader.node && [
+      member.role === VOTER && member.works && button("Let it lead", () => transfer(member)),
+      member.role ? button("Remove", () => remove(member, members), "danger") : button("Add", () => add(member.node)),
+    ];
+  return section(
     "Nodes",
-    ["Node", "State", "Role", "Clients connect to", "Nodes connect to", ""],
-    (status.members ?? []).map((member) => [
-      String(member.node),
-      state(status, member),
-      ROLES[member.role ?? 0],
-      member.client_address,
-      member.peer_address,
-      actions(status, member, refresh),
-    ]),
+    acts && [
+      leader.level < leader.level_highest && button("Raise the level", () => upgrade(leader)),
+      button("Compare states", compare),
+      button("Add a node", () => add()),
+    ],
+    table({
+      label: "Nodes",
+      items: members,
+      key: "node",
+      none: "This node knows of no members yet.",
+      columns: [
+        ["Node", (member) => [node("b", {}, `Node ${member.node} `), badge(...member.state)]],
+        ["Role", ({ role }) => ROLES[role]],
+        ["Version", ({ own }) => own?.program ?? "–"],
+        ["Free disk", ({ own, full }) => (own ? node("span", { class: full && "bad" }, bytes(own.disk_free)) : "–")],
+        ["For clients", (member) => member.client_address, "half"],
+        ["For nodes", (member) => member.peer_address, "half"],
+        acts && ["Actions", actions],
+      ],
+    }),
   );
 }
 
-export async function cluster(_, refresh) {
-  const status = await call("node-status");
-  const silent = (status.members ?? []).filter((member) => !member.reachable).length;
+async function allQueues() {
+  const [history, { queue_infos = [] }] = await Promise.all([
+    historyOf(),
+    call("queue-search", { order: "oldest_ready", limit: 5 }).catch(when(["Unsupported"], {})),
+  ]);
+  const last = history.points.at(-1);
+  const waiting = withRates(
+    "queue",
+    queue_infos.filter(({ ready }) => ready),
+  );
   return {
-    title: `Cluster ${status.cluster}`,
+    totals:
+      last &&
+      cards(
+        card("Queues", count(history.total)),
+        card("Ready", count(last.ready)),
+        card("Leased", count(last.leased)),
+        card("Scheduled", count(last.scheduled)),
+        card("Parked", count(last.parked), last.parked && "warn"),
+        card("Overdue", count(last.overdue), last.overdue && "warn"),
+      ),
+    history: plots(history),
+    waiting: waiting.length > 0 && section("Longest waits", [], queueTable(waiting)),
+  };
+}
+
+export async function cluster() {
+  const health = judge(await request("POST", "/console/nodes", {}));
+  const { leader, view, spare, findings } = health;
+  const { totals, history, waiting } =
+    leader && spare >= 0 && seesAll() ? await allQueues().catch(when(["AccessDenied"], {})) : {};
+  return {
+    title: `Cluster ${view.cluster}`,
     content: [
       node(
         "div",
-        { class: "cards" },
-        card("nodes that answer", `${(status.members ?? []).length - silent} of ${(status.members ?? []).length}`, silent ? "bad" : "good"),
-        card("leader", status.leader_id ? `node ${status.leader_id}` : "none", status.leader_id ? undefined : "bad"),
-        card("free disk of the leader", bytes(status.disk_free), status.disk_low ? "bad" : undefined),
-        card("version", status.program),
-        card("level", status.level),
+        { role: "status", id: "findings" },
+        findings.length > 0
+          ? findings.map((finding) => notice(...finding))
+          : notice(
+              "good",
+              "All nodes work.",
+              spare > 0 && ` The service would survive the loss of ${some(spare, "node")}.`,
+            ),
       ),
-      status.disk_low ? node("p", { class: "bad", role: "alert" }, `Sends are refused: ${status.disk_low}`) : "",
-      node("h2", {}, "Nodes"),
-      members(status, refresh),
+      totals,
+      nodes(health),
+      history,
+      waiting,
+      leader &&
+        may("manage") &&
+        section(
+          "Definitions",
+          [button("Export", exportDefinitions), button("Import", importDefinitions)],
+          soft("Queues, topics and users as a file, to set up another cluster alike."),
+        ),
     ],
   };
 }

@@ -1,39 +1,122 @@
-// Who is connected to the leader, what they do, and an end to it.
-import { button, count, node, table, time } from "./build.js";
+// Who is connected to the leader, and what each connection does: all of them, or those of one queue.
 import { call } from "./call.js";
 import { ask } from "./dialog.js";
+import { node } from "./dom.js";
+import { count, some, time } from "./format.js";
+import { withRates } from "./history.js";
+import { button, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
 
-function close(connection, refresh) {
+function close({ connection, actor, client_address, uses = [] }) {
+  const held = uses.reduce((sum, use) => sum + (use.held ?? 0), 0);
   ask({
-    title: `Close the connection of ${connection.actor || connection.client_address}?`,
-    text: "Most programs connect again by themselves.",
-    action: "Close it",
+    title: `Disconnect ${actor || client_address}?`,
+    text: `It holds ${some(held, "message")}; such messages come back when their leases end, or sooner. Most programs connect again at once: to keep one out, disable its user.`,
+    action: "Disconnect",
     danger: true,
-    act: () => call("connection-close", { connection: connection.connection }).then(refresh),
+    act: async () => {
+      // Each node numbers its own: under another leader this number is another program's.
+      const { connections: [now] = [] } = await call("connection-list", { connection: connection - 1, limit: 1 });
+      if (now?.connection !== connection || now.client_address !== client_address) {
+        return "That connection has ended already.";
+      }
+      await call("connection-close", { connection });
+      return "Disconnected.";
+    },
   });
 }
 
-const use = ({ queue, topic, sent, received, held }) =>
-  node("div", {}, `${queue ?? topic}: ${count(sent)} sent, ${count(received)} received, ${count(held)} held`);
+/** One page of the connections that pass `wanted`; of all without it. */
+async function pageOf(after, wanted) {
+  const found = [];
+  let connection = Number(after) || 0;
+  for (let more = true; more && found.length <= PAGE_ROWS; ) {
+    const page = await call("connection-list", { connection, limit: wanted ? 500 : PAGE_ROWS + 1 });
+    found.push(...(page.connections ?? []).filter(wanted || Boolean));
+    connection = page.connections?.at(-1).connection;
+    more = page.more;
+  }
+  return { items: found.slice(0, PAGE_ROWS), next: found.length > PAGE_ROWS && found[PAGE_ROWS - 1].connection };
+}
 
-export async function connections(_, refresh) {
-  const { connections: list = [] } = await call("connection-list", { limit: 200 });
+const connectionTable = (items, none, columns) =>
+  table({
+    label: "Connections",
+    items,
+    key: "client_address",
+    none,
+    columns: [
+      [
+        "Program",
+        ({ actor, client_address }) => [
+          node("b", {}, actor || "no name"),
+          node("div", { class: "soft" }, client_address),
+        ],
+        "long",
+      ],
+      ["User", ({ user }) => user ?? "–"],
+      ["Since", ({ created_at }) => time(created_at)],
+      ["Last request", ({ used_at }) => time(used_at)],
+      ...columns,
+      ["Actions", (one) => button("Disconnect", () => close(one), "danger")],
+    ],
+  });
+
+/** The tab of a queue: its senders and consumers. */
+export async function clients({ name }, { after }) {
+  const useOf = ({ uses }) => uses?.find(({ queue }) => queue === name);
+  const { items, next } = await pageOf(after, useOf);
+  const traffic = (field) => (one) => [
+    count(one[field]),
+    one.rates?.[field] && node("div", { class: "soft" }, `${count(one.rates[field])}/s`),
+  ];
+  return [
+    connectionTable(
+      withRates(
+        "client",
+        items.map((one) => ({ ...one, ...useOf(one), use: `${name} ${one.client_address}` })),
+        "use",
+      ),
+      [
+        "No connected program uses this queue. Start a consumer, such as ",
+        node("code", {}, `holdfast worker ${name} -- COMMAND`),
+      ],
+      [
+        ["Sent", traffic("sent"), "number"],
+        ["Received", traffic("received"), "number"],
+        ["Holds", ({ held }) => count(held), "number"],
+        ["Has room for", ({ credit }) => (credit ? count(credit) : "–"), "number"],
+      ],
+    ),
+    pager(next),
+  ];
+}
+
+export async function connections(_, { find, after }) {
+  const texts = ({ actor, user, client_address, uses = [] }) => [
+    actor,
+    user,
+    client_address,
+    ...uses.map(({ queue, topic }) => queue ?? topic),
+  ];
+  const { items, next } = await pageOf(after, find && ((one) => texts(one).some((text) => text?.includes(find))));
+  const use = ({ queue, topic, sent, received, held }) => {
+    const figures = Object.entries({ sent, received, held })
+      .filter(([, number]) => number)
+      .map(([what, number]) => `${count(number)} ${what}`);
+    return node(
+      "div",
+      {},
+      queue ? link("queue", queue) : link("topic", topic),
+      `: ${figures.join(", ") || "nothing yet"}`,
+    );
+  };
   return {
     title: "Connections",
     content: [
-      node("p", { class: "soft" }, "Of the leader, where programs send to and receive from. Gateways connect for all their clients."),
-      table(
-        "Connections",
-        ["Who", "From", "Since", "Last request", "What for", ""],
-        list.map((connection) => [
-          node("td", { class: "long" }, [connection.actor, connection.user].filter(Boolean).join(", as ") || "no name"),
-          connection.client_address,
-          time(connection.created_at),
-          time(connection.used_at),
-          node("td", { class: "long" }, (connection.uses ?? []).map(use)),
-          button("Close", () => close(connection, refresh), { class: "danger" }),
-        ]),
-      ),
+      node("div", { class: "row filters", id: "filters" }, filter("Program, user, address or queue", "find")),
+      connectionTable(items, "No connection matches.", [["Uses", ({ uses }) => uses?.map(use), "long"]]),
+      pager(next),
+      soft("These are the leader's, which serves all messages. A gateway connects for all of its clients."),
     ],
   };
 }

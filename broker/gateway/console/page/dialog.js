@@ -1,67 +1,142 @@
-// Questions to the reader.
-import { button, node } from "./build.js";
+// Questions before something is done, and the word that it was.
+import { node } from "./dom.js";
+import { count, sentence } from "./format.js";
+import { button, options } from "./parts.js";
+import { refresh } from "./route.js";
 
+const OUTCOME_MS = 8000;
 const dialog = document.getElementById("dialog");
+const outcome = document.getElementById("outcome");
+let outcomeTimer;
+
+/** Say what was done, and show its effect. */
+export function done(text) {
+  dialog.close();
+  outcome.textContent = text;
+  clearTimeout(outcomeTimer);
+  outcomeTimer = setTimeout(() => outcome.replaceChildren(), OUTCOME_MS);
+  refresh();
+}
+
+export function explain(error) {
+  const doubt = error.http === 0 || error.http === 504;
+  return sentence(error.message) + (doubt ? ". It may or may not have been done: look before you try again." : "");
+}
+
+function open(title, ...content) {
+  dialog.close();
+  dialog.replaceChildren(node("div", {}, node("h2", { id: "dialog-title" }, title), content));
+  dialog.showModal();
+}
+
+export function field({ name, label, hint, type = "text", value, choices, required, autocomplete = "off" }) {
+  const common = { name, required, autocomplete, autocapitalize: "off", spellcheck: "false" };
+  const help = hint && node("small", {}, hint);
+  if (type === "checkbox") {
+    return node("label", { class: "check" }, node("input", { name, type, checked: Boolean(value) }), label, help);
+  }
+  if (choices) {
+    return node("label", {}, label, node("select", { name }, options(choices, value)), help);
+  }
+  return node(
+    "label",
+    {},
+    label,
+    type === "area" ? node("textarea", common, value) : node("input", { ...common, type, value }),
+    help,
+  );
+}
+
+/** An empty field is undefined, and so is left out of a request. */
+function read(input) {
+  if (input.type === "checkbox") {
+    return input.checked;
+  }
+  if (input.value === "") {
+    return undefined;
+  }
+  const typed = {
+    number: Number(input.value),
+    "datetime-local": new Date(input.value).getTime(),
+    file: input.files?.[0],
+  };
+  return typed[input.type] ?? input.value;
+}
 
 /**
- * Ask for some fields, then run `act` with them; its refusal stays in the dialog.
- * A field: {name, label, value, type, options, required, must: the only text that is right}.
+ * Ask for `fields` (and for `more`, which are folded away), then run act(values, progress). It gives the sentence
+ * that says what was done, or nothing when it has opened another dialog. A refusal stays in the dialog.
+ * `confirm` is a name that must be typed first.
  */
-export function ask({ title, text, fields = [], action, danger = false, act }) {
-  const error = node("p", { class: "bad", role: "alert" });
-  const inputs = fields.map((field) => {
-    const properties = { name: field.name, required: field.required || field.must !== undefined, autocomplete: "off" };
-    let input;
-    if (field.options) {
-      input = node("select", properties, field.options.map((option) => node("option", { value: option }, option)));
-    } else if (field.type === "area") {
-      input = node("textarea", properties);
-    } else {
-      input = node("input", { ...properties, type: field.type ?? "text" });
-    }
-    input.value = field.value ?? input.value;
-    return node("label", {}, field.label, input);
-  });
-  const send = async (event) => {
+export function ask({ title, text, fields = [], more, confirm, action, danger = Boolean(confirm), act }) {
+  const error = node("p", { class: "notice bad", role: "alert" });
+  const submit = node("button", { class: danger ? "primary danger" : "primary" }, action);
+  const leave = button("Close", () => dialog.close());
+  const progress = (ready, total) => submit.replaceChildren(`${count(ready)} of ${count(total)}…`);
+  const onsubmit = async (event) => {
     event.preventDefault();
-    const given = Object.fromEntries(new FormData(event.target));
-    const wrong = fields.find((field) => field.must !== undefined && given[field.name] !== field.must);
-    if (wrong) {
-      error.textContent = `This is not ${wrong.must}.`;
+    const inputs = [...event.target.querySelectorAll("[name]")];
+    const { confirmed, ...given } = Object.fromEntries(inputs.map((input) => [input.name, read(input)]));
+    error.textContent = confirmed === confirm ? "" : `This is not ${confirm}.`;
+    if (error.textContent || submit.ariaDisabled) {
       return;
     }
+    submit.ariaDisabled = "true";
     try {
-      await act(given);
-      dialog.close();
+      const said = await act(given, progress);
+      if (said) {
+        done(said);
+      }
     } catch (refusal) {
-      error.textContent = refusal.message;
+      if (!dialog.open || !error.isConnected) {
+        throw refusal; // the reader has left the dialog: main.js tells
+      }
+      error.textContent = explain(refusal);
+      error.scrollIntoView({ block: "nearest" });
     }
+    submit.ariaDisabled = null;
+    submit.textContent = action;
   };
-  dialog.replaceChildren(
+  leave.autofocus = danger && !confirm && fields.length === 0; // a second Enter destroys nothing
+  open(
+    title,
     node(
       "form",
-      { onsubmit: send },
-      node("h2", { id: "dialog-title" }, title),
-      text ? node("p", {}, text) : "",
-      inputs,
+      { onsubmit },
+      text && node("p", {}, text),
+      fields.filter(Boolean).map(field),
+      more && node("details", {}, node("summary", {}, "More"), node("div", {}, more.map(field))),
+      confirm && field({ name: "confirmed", label: `Type ${confirm} to confirm`, required: true }),
       error,
-      node(
-        "div",
-        { class: "row" },
-        node("button", { class: danger ? "danger" : undefined }, action),
-        button("Cancel", () => dialog.close()),
-      ),
+      node("div", { class: "row end" }, leave, submit),
     ),
   );
-  dialog.showModal();
 }
 
 /** Show something, with a way back. */
 export function show(title, ...content) {
-  dialog.replaceChildren(
-    node("h2", { id: "dialog-title" }, title),
-    ...content,
-    node("div", { class: "row" }, button("Close", () => dialog.close())),
+  open(
+    title,
+    content,
+    node(
+      "div",
+      { class: "row end" },
+      button("Close", () => dialog.close()),
+    ),
   );
-  dialog.showModal();
+}
+
+/** Lines of name=value as an object. */
+export function readPairs(text = "", convert = (value) => value) {
+  const pairs = text
+    .split("\n")
+    .filter((line) => line.trim())
+    .map((line) => {
+      const at = line.indexOf("=");
+      if (at < 1) {
+        throw new Error(`“${line}” is not name=value.`);
+      }
+      return [line.slice(0, at).trim(), convert(line.slice(at + 1).trim())];
+    });
+  return Object.fromEntries(pairs);
 }

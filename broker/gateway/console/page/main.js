@@ -1,154 +1,156 @@
-// Which page is shown, who is signed in, and when it is asked again.
-import { button, node } from "./build.js";
-import { signIn, signOut, whoAmI } from "./call.js";
+// Which page is shown, when it is asked for again, and how old its figures are.
+import { learnRights, may, me, ROOT, session } from "./call.js";
 import { cluster } from "./cluster.js";
 import { connections } from "./connections.js";
-import { show } from "./dialog.js";
+import { explain, show } from "./dialog.js";
+import { node, patch } from "./dom.js";
+import { sentence, time } from "./format.js";
+import { button, link, notice, row, soft } from "./parts.js";
 import { queue } from "./queue.js";
 import { queues } from "./queues.js";
-import { topics } from "./topics.js";
-import { users } from "./users.js";
+import { address, here } from "./route.js";
+import { signInForm } from "./sign_in.js";
+import { topic, topics } from "./topics.js";
+import { user, users } from "./users.js";
 
-const AGAIN_MS = 2000;
-const main = document.getElementById("main");
-const lost = document.getElementById("connection");
-const who = document.getElementById("who");
+/** A page is a function of (name, view) that gives {title, actions, content, still: it is not asked for again}. */
+const PAGES = new Map(Object.entries({ cluster, queues, queue, topics, topic, connections, users, user }));
+const SLOW_MS = 4000;
+const RETRY_MS = 2000;
+const part = (id) => document.getElementById(id);
+const main = part("main");
 
-const pages = { cluster, connections, queues, queue, topics, users };
-let turn = 0; // grows with each page, so that what was asked for another one is dropped
+let admitted = false;
+let turn = 0; // grows with each request for a page, so that late answers are dropped
+let shown = {}; // {place, at} of the figures on the screen
 let timer;
 
-/** A page is a function of what stands behind its name; it gives {title, content, live}. */
-async function draw(mine, first) {
-  const [name, ...rest] = decodeHash();
-  try {
-    const page = await (pages[name] ?? cluster)(rest, refresh);
-    if (mine !== turn) {
-      return;
-    }
-    lost.hidden = true;
-    document.title = `${page.title} – Holdfast`;
-    const focus = document.activeElement?.id;
-    main.replaceChildren(node("h1", {}, page.title), ...page.content.filter(Boolean));
-    if (first) {
-      main.focus({ preventScroll: true });
-      scrollTo(0, 0);
-    } else if (focus) {
-      document.getElementById(focus)?.focus();
-    }
-  } catch (error) {
-    if (mine !== turn) {
-      return;
-    }
-    if (error.http === 401) {
-      signInPage();
-      return;
-    }
-    if (error.http === undefined) {
-      lost.textContent = `The gateway does not answer. What you see is of ${new Date(lastGood).toLocaleTimeString()}.`;
-      lost.hidden = false;
-    } else {
-      main.replaceChildren(node("h1", {}, "That did not work"), node("p", { role: "alert" }, error.message));
-    }
-  }
-  if (lost.hidden) {
-    lastGood = Date.now();
-  }
-  timer = setTimeout(() => again(mine), AGAIN_MS);
-}
-let lastGood = Date.now();
-
-/** Nothing is asked for a page that nobody sees, or while somebody writes in it. */
-function again(mine) {
-  if (mine !== turn) {
-    return;
-  }
-  const writing = document.querySelector("dialog[open]") || /^(INPUT|TEXTAREA|SELECT)$/.test(document.activeElement?.tagName);
-  if (document.hidden || writing) {
-    timer = setTimeout(() => again(mine), AGAIN_MS);
-  } else {
-    draw(mine, false);
+function present({ title, actions, content }, place) {
+  const moved = place !== shown.place;
+  shown = { place };
+  document.title = `${title} – Holdfast`;
+  patch(
+    main,
+    node("div", { "data-key": place }, node("div", { class: "head" }, node("h1", {}, title), row(actions)), content),
+  );
+  if (moved) {
+    main.focus({ preventScroll: true });
+    scrollTo(0, 0);
   }
 }
 
-function decodeHash() {
-  const parts = location.hash.replace(/^#\/?/, "").split("/").filter(Boolean);
-  return parts.length ? parts.map(decodeURIComponent) : ["cluster"];
-}
-
-function refresh() {
-  clearTimeout(timer);
-  draw(++turn, false);
-}
-
-function go() {
-  const [name] = decodeHash();
-  for (const link of document.querySelectorAll("nav a")) {
-    const here = link.hash === `#/${name}` || (name === "queue" && link.hash === "#/queues");
-    link.toggleAttribute("aria-current", here);
-    if (here) {
-      link.setAttribute("aria-current", "page");
-    }
-  }
-  clearTimeout(timer);
-  draw(++turn, true);
-}
-
-function signInPage() {
-  const error = node("p", { class: "bad", role: "alert" });
-  const field = (label, name, type, complete) =>
-    node("label", {}, label, node("input", { name, type, autocomplete: complete }));
-  const send = async (event) => {
-    event.preventDefault();
-    const { user, password, token } = Object.fromEntries(new FormData(event.target));
-    try {
-      await signIn(token ? { token } : { user, password });
-      begin();
-    } catch (refusal) {
-      error.textContent = refusal.message;
-    }
-  };
-  turn++;
-  clearTimeout(timer);
-  who.replaceChildren();
-  document.title = "Sign in – Holdfast";
-  main.replaceChildren(
-    node("h1", {}, "Sign in"),
-    node("p", { class: "soft" }, "With a user of the cluster and a password, or with a token. What you may do here is what that user may."),
-    node(
-      "form",
-      { onsubmit: send },
-      field("User", "user", "text", "username"),
-      field("Password", "password", "password", "current-password"),
-      field("or token", "token", "password", "off"),
-      error,
-      node("div", { class: "row" }, node("button", {}, "Sign in")),
-    ),
+function warn(text) {
+  patch(
+    part("connection"),
+    text && [`${sentence(text)}. `, shown.at && ["What you see is of ", time(shown.at), ". "], "Trying again."],
   );
 }
 
-async function begin() {
-  try {
-    const me = await whoAmI();
-    if (!me.signed_in && !me.open) {
-      signInPage();
-      return;
-    }
-    who.replaceChildren(
-      ...(me.signed_in ? [`${me.user || "token"} `, button("Sign out", () => signOut().then(begin))] : []),
-    );
-    go();
-  } catch {
-    lost.textContent = "The gateway does not answer.";
-    lost.hidden = false;
-    setTimeout(begin, AGAIN_MS);
+function navigation() {
+  const { page } = here();
+  const names = ["cluster", "queues", "topics", ...(may("cluster") ? ["connections", "users"] : [])];
+  const entry = (name) =>
+    node("a", { href: address(name), "aria-current": name.startsWith(page) && "page" }, sentence(name));
+  const signOut = () => session("DELETE").then(() => location.reload());
+  patch(part("pages"), admitted && names.map(entry));
+  patch(
+    part("who"),
+    admitted && me.user && [me.user === ROOT ? "root" : link("user", me.user), button("Sign out", signOut)],
+  );
+  part("freshness").hidden = !admitted;
+}
+
+function askForLogin() {
+  admitted = false;
+  warn("");
+  navigation();
+  present({ title: "Sign in", content: signInForm(draw) }, "sign-in");
+}
+
+/** Nothing is asked for a page that nobody sees: in a hidden tab, or behind a dialog. */
+function later(ms) {
+  if (ms > 0) {
+    timer = setTimeout(() => (document.hidden || part("dialog").open ? later(ms) : draw()), ms);
   }
+}
+
+async function load({ page, name, view }) {
+  if (!admitted) {
+    const { signed_in, open } = await session("GET");
+    if (!signed_in && !open) {
+      throw Object.assign(new Error("nobody is signed in"), { http: 401 });
+    }
+    await learnRights();
+    admitted = true;
+  }
+  navigation();
+  return (PAGES.get(page) ?? cluster)(name, view);
+}
+
+function failed(error, place) {
+  if (error.http === 401) {
+    askForLogin();
+    return;
+  }
+  const passing = error.http === 0 || error.http === 429 || error.http >= 500;
+  if (!passing || place !== shown.place) {
+    const title = { 403: "No right to see this", 404: "Not found" }[error.http] ?? "This cannot be shown now";
+    const onward = soft(
+      "See ",
+      node("a", { href: address("cluster") }, "how the cluster is"),
+      " or ",
+      node("a", { href: address("queues") }, "its queues"),
+      ".",
+    );
+    present({ title, content: [!passing && notice("bad", sentence(error.message)), onward] }, place);
+    patch(part("as-of"));
+  }
+  warn(passing && error.message);
+  later(RETRY_MS);
+}
+
+async function draw() {
+  const mine = ++turn;
+  const route = here();
+  const place = `${route.page}/${route.name}`;
+  clearTimeout(timer);
+  timer = setTimeout(() => warn("no answer yet"), SLOW_MS);
+  const page = await load(route).catch((error) => ({ error }));
+  if (mine !== turn) {
+    return;
+  }
+  clearTimeout(timer);
+  main.removeAttribute("aria-busy");
+  if (page.error) {
+    failed(page.error, place);
+    return;
+  }
+  present(page, place);
+  shown.at = Date.now();
+  patch(part("as-of"), "as of ", time(shown.at));
+  warn("");
+  later(page.still ? 0 : Number(part("pace").value));
+}
+
+/** The reader has changed something: what is on the screen is known to be out of date. */
+function redraw() {
+  main.setAttribute("aria-busy", "true");
+  draw();
 }
 
 // A button without a dialog of its own was refused.
 addEventListener("unhandledrejection", (event) => {
   event.preventDefault();
-  show("That did not work", node("p", { role: "alert" }, event.reason.message));
+  show("That did not work", notice("bad", explain(event.reason)));
 });
-addEventListener("hashchange", go);
-begin();
+addEventListener("hashchange", () => {
+  part("dialog").close();
+  redraw();
+});
+addEventListener("refresh", redraw);
+part("pace").onchange = redraw;
+part("skip").onclick = (event) => {
+  event.preventDefault();
+  main.focus();
+};
+redraw();

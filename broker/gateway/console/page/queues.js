@@ -1,71 +1,124 @@
-// All queues, a page at a time.
-import { button, count, node, span, table } from "./build.js";
-import { call } from "./call.js";
+// All queues that the user may see, a page at a time: by name, or those with the most of something.
+import { byName, call, may, seesAll, visible, when } from "./call.js";
 import { ask } from "./dialog.js";
+import { node } from "./dom.js";
+import { bytes, count, span } from "./format.js";
+import { withRates } from "./history.js";
+import { badge, button, choice, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+import { go } from "./route.js";
+import { changeMany, readSettings } from "./settings.js";
 
-const PAGE = 50;
-let prefix = "";
-let pages = [undefined]; // the name before each page
+const ORDERS = {
+  "": "name",
+  oldest_ready: "longest wait",
+  ready: "most ready",
+  leased: "most leased",
+  scheduled: "most scheduled",
+  parked: "most parked",
+  bytes: "largest",
+  sent: "most sends a second",
+  acked: "most acks a second",
+  failed: "most failures a second",
+};
+const RATE_OF_ORDER = { sent: "sent", acked: "acked_total", failed: "failed" };
 
-function link(name) {
-  return node("a", { href: `#/queue/${encodeURIComponent(name)}` }, name);
-}
-
-function create(refresh) {
+function create() {
   ask({
     title: "Make a queue",
-    fields: [{ name: "queue", label: "Name", required: true }],
-    action: "Make it",
-    act: async ({ queue }) => {
-      await call("queue-create", { queue });
-      location.hash = `#/queue/${encodeURIComponent(queue)}`;
-      refresh();
+    fields: [{ name: "queue", label: "Name", hint: "Letters, digits and . _ - : /", required: true }],
+    more: [
+      {
+        name: "settings",
+        label: "Settings",
+        type: "area",
+        hint: "One a line, as lease=2m or max_failures=5. All can be changed later.",
+      },
+    ],
+    action: "Make the queue",
+    act: async ({ queue, settings }) => {
+      const { existed } = await call("queue-create", { queue, attributes: await readSettings(settings) });
+      go("queue", queue);
+      return existed ? `${queue} was there already.` : `Made ${queue}.`;
     },
   });
 }
 
-export async function queues(_, refresh) {
-  const { queue_infos: list = [], more } = await call("queue-list", { prefix, after: pages.at(-1), limit: PAGE });
-  const find = node("input", {
-    id: "prefix",
-    type: "search",
-    value: prefix,
-    onchange: (event) => {
-      prefix = event.target.value;
-      pages = [undefined];
-      event.target.blur();
-      refresh();
-    },
+export function queueTable(items, none) {
+  const figure = (value, text = count, kind = "") =>
+    node("span", { class: value ? kind : "zero" }, value ? text(value) : "0");
+  const rate =
+    (field) =>
+    ({ rates }) =>
+      rates ? figure(rates[field]) : node("span", { class: "zero" }, "…");
+  return table({
+    label: "Queues",
+    items,
+    key: "name",
+    none,
+    columns: [
+      ["Queue", ({ name, paused }) => [link("queue", name), paused && [" ", badge("paused", "warn")]], "long"],
+      ["Ready", ({ ready }) => count(ready), "number"],
+      ["Leased", ({ leased }) => figure(leased), "number"],
+      ["Scheduled", ({ scheduled }) => figure(scheduled), "number"],
+      ["Parked", ({ parked }) => figure(parked, count, "warn"), "number"],
+      ["Oldest waits", ({ oldest_ready }) => figure(oldest_ready, span), "number"],
+      ["Size", (queue) => figure(queue.bytes, bytes), "number"],
+      ["Sent/s", rate("sent"), "number"],
+      ["Acked/s", rate("acked_total"), "number"],
+      ["Failed/s", rate("failed"), "number"],
+    ],
   });
-  const turn = (change) => () => {
-    change();
-    refresh();
-  };
+}
+
+/** A search knows a new queue only after the next sample, so names that begin with the text are also listed. */
+function lists(prefix, { find = "", order, after }) {
+  const page = { after, limit: PAGE_ROWS };
+  const search = () => call("queue-search", { ...page, prefix, contains: find, order });
+  const list = (beginning) => call("queue-list", { ...page, prefix: beginning });
+  if (order) {
+    return search();
+  }
+  return find
+    ? Promise.all([search().catch(when(["Unsupported"], {})), find.startsWith(prefix) ? list(find) : {}])
+    : list(prefix);
+}
+
+export async function queues(_, view) {
+  const { find = "", order, after = "" } = view;
+  const { items, more } = await visible(
+    "queue_infos",
+    (prefix) => lists(prefix, view),
+    (queue) => call("queue-show", { queue }),
+  );
+  const score = (queue) => (RATE_OF_ORDER[order] ? queue.rates?.[RATE_OF_ORDER[order]] : queue[order]) ?? 0;
+  const found = withRates(
+    "queue",
+    items.filter(({ name }) => name > after && name.includes(find)),
+  ).sort(order ? (a, b) => score(b) - score(a) : byName);
+  const page = found.slice(0, PAGE_ROWS);
+  const further = more || found.length > PAGE_ROWS;
+  const none = seesAll()
+    ? "There is no queue yet. Begin with “Make a queue”."
+    : "You have rights on no queue that exists. Ask an administrator for some.";
   return {
     title: "Queues",
+    actions: may("manage") && [button("Change many", changeMany), button("Make a queue", create, "primary")],
     content: [
-      node("div", { class: "row" }, node("label", {}, "Names that begin with", find), button("Make a queue", () => create(refresh), { id: "create" })),
-      list.length === 0
-        ? node("p", {}, prefix ? "No queue has such a name." : "There is no queue yet. Make one here, or let a program do it.")
-        : table(
-            "Queues",
-            ["Queue", ...["Ready", "Leased", "Scheduled", "Parked"].map((text) => ({ text, number: true })), "Oldest waits", ""],
-            list.map((queue) => [
-              node("td", { class: "long" }, link(queue.name)),
-              count(queue.ready),
-              count(queue.leased),
-              count(queue.scheduled),
-              count(queue.parked),
-              queue.oldest_ready ? span(queue.oldest_ready) : "",
-              queue.paused ? node("span", { class: "warn" }, "paused") : "",
-            ]),
-          ),
       node(
         "div",
-        { class: "row" },
-        pages.length > 1 ? button("Page before", turn(() => pages.pop()), { id: "before" }) : "",
-        more ? button("Next page", turn(() => pages.push(list.at(-1).name)), { id: "next" }) : "",
+        { class: "row filters", id: "filters" },
+        filter("Name contains", "find"),
+        choice("Order", "order", ORDERS),
       ),
+      queueTable(
+        page,
+        find || order || after
+          ? "No queue matches. Upper and lower case differ, and a new queue may take 10 seconds to be found."
+          : none,
+      ),
+      order
+        ? further && soft(`The first ${PAGE_ROWS}, chosen from all queues every 10 seconds.`)
+        : pager(further && page.at(-1)?.name),
     ],
   };
 }

@@ -1,71 +1,169 @@
-// Topics and the queues that subscribe to them.
-import { button, count, node, table, time } from "./build.js";
-import { call } from "./call.js";
+// Topics, and the queues that subscribe to them.
+import { byName, call, gradually, may, visible, when } from "./call.js";
+import { send } from "./compose.js";
 import { ask } from "./dialog.js";
+import { node } from "./dom.js";
+import { count, some, time } from "./format.js";
+import { withRates } from "./history.js";
+import { button, card, cards, filter, link, PAGE_ROWS, pager, section, soft, table } from "./parts.js";
+import { go } from "./route.js";
+import { labelSection } from "./settings.js";
 
-function create(refresh) {
+const SEARCHED_TOPICS = 200; // for one page of a queue's subscriptions
+const show = (name) => call("topic-show", { topic: name });
+const rate = ({ rates }) => (rates ? count(rates.published) : "…");
+
+function create() {
   ask({
     title: "Make a topic",
-    fields: [{ name: "topic", label: "Name", required: true }],
-    action: "Make it",
-    act: ({ topic }) => call("topic-create", { topic }).then(refresh),
+    fields: [{ name: "topic", label: "Name", hint: "Letters, digits and . _ - : /", required: true }],
+    action: "Make the topic",
+    act: async (given) => {
+      const { existed } = await call("topic-create", given);
+      go("topic", given.topic);
+      return existed ? `${given.topic} was there already.` : `Made ${given.topic}.`;
+    },
   });
 }
 
-function subscribe(topic, refresh) {
+function subscribe(known) {
   ask({
-    title: `Subscribe a queue to ${topic}`,
+    title: "Subscribe a queue to a topic",
+    text: "The queue gets a copy of what is published from now on. If it subscribes already, its filter is replaced.",
     fields: [
-      { name: "queue", label: "Queue", required: true },
-      { name: "filter", label: "Only these tags: a, or a || b (empty: every message)" },
+      known.topic
+        ? { name: "queue", label: "Queue", required: true }
+        : { name: "topic", label: "Topic", required: true },
+      { name: "filter", label: "Only these tags", hint: "As a, or a || b. Empty: every message." },
     ],
     action: "Subscribe",
-    act: ({ queue, filter }) => call("topic-subscribe", { topic, queue, ...(filter && { filter }) }).then(refresh),
+    act: (given) => call("topic-subscribe", { ...known, ...given }).then(() => "Subscribed."),
   });
 }
 
-function remove(topic, refresh) {
+function unsubscribe({ topic, queue }) {
   ask({
-    title: `Delete the topic ${topic}?`,
-    text: "Programs that publish to it are refused. The queues keep what they have.",
-    fields: [{ name: "name", label: "Type its name", must: topic }],
-    action: "Delete the topic",
+    title: `Unsubscribe ${queue} from ${topic}?`,
+    text: "The queue misses what is published from now on. It keeps the messages that it has.",
+    action: "Unsubscribe",
     danger: true,
-    act: () => call("topic-delete", { topic, force: true }).then(refresh),
+    act: () => call("topic-unsubscribe", { topic, queue }).then(() => "Unsubscribed."),
   });
 }
 
-export async function topics(_, refresh) {
-  const { topics: list = [] } = await call("topic-list", { limit: 100 });
-  const whole = await Promise.all(list.map(async ({ name }) => (await call("topic-show", { topic: name })).topics[0]));
+function remove({ name, subscribers }) {
+  ask({
+    title: `Delete the topic ${name}?`,
+    text: `It goes with ${some(subscribers, "subscription")}. Programs that publish to it are refused. The queues keep their messages.`,
+    confirm: name,
+    action: "Delete the topic",
+    act: async () => {
+      await call("topic-delete", { topic: name, force: true });
+      go("topics");
+      return `Deleted ${name}.`;
+    },
+  });
+}
+
+const subscriptionsOf = ({ name, subscriptions = [] }) => subscriptions.map((one) => ({ ...one, topic: name }));
+
+/** `side` is "queue" or "topic": the one that the rows differ in. */
+const subscriptionTable = (items, side, none) =>
+  table({
+    label: "Subscriptions",
+    items,
+    key: side,
+    none,
+    columns: [
+      [side === "queue" ? "Queue" : "Topic", (one) => link(side, one[side]), "long"],
+      ["Tags", (one) => (one.filter && one.filter !== "*" ? one.filter : "every message"), "long"],
+      ["Actions", (one) => may("manage", one.topic) && button("Unsubscribe", () => unsubscribe(one), "danger")],
+    ],
+  });
+
+async function pageOfTopics({ find = "", after = "" }, limit) {
+  const list = (scope) =>
+    scope.startsWith(find) || find.startsWith(scope)
+      ? call("topic-list", { prefix: find.length > scope.length ? find : scope, after, limit })
+      : {};
+  const { items, more } = await visible("topics", list, show);
+  const found = items.filter(({ name }) => name > after && name.startsWith(find)).sort(byName);
+  return { items: found.slice(0, limit), next: (more || found.length > limit) && found[limit - 1].name };
+}
+
+/** The tab of a queue. Only topics know their subscriptions, so each is asked. */
+export async function topicsOf({ name: queue }, { after }) {
+  const { items, next } = await pageOfTopics({ after }, SEARCHED_TOPICS);
+  const answers = await gradually(
+    items.filter(({ subscribers }) => subscribers),
+    ({ name }) => show(name).catch(when(["NotFound", "AccessDenied"], { topics: [] })),
+  );
+  const own = answers.flatMap((answer) => answer.topics.flatMap(subscriptionsOf)).filter((one) => one.queue === queue);
+  return [
+    may("manage", queue) &&
+      node(
+        "div",
+        { class: "row filters" },
+        button("Subscribe to a topic", () => subscribe({ queue })),
+      ),
+    subscriptionTable(own, "topic", "No subscription. Subscribe to get a copy of what is published to a topic."),
+    soft(`Looked through ${some(items.length, "topic")}. The page does not refresh while this tab is open.`),
+    pager(next),
+  ];
+}
+
+export async function topic(name) {
+  const [one] = withRates("topic", (await show(name)).topics);
+  const manages = may("manage", name);
   return {
-    title: "Topics",
+    title: `Topic ${name}`,
+    actions: [
+      may("send", name) && button("Publish", () => send({ topic: name }), "primary"),
+      manages && button("Delete", () => remove(one), "danger"),
+    ],
     content: [
-      node("div", { class: "row" }, button("Make a topic", () => create(refresh), { id: "create" })),
-      whole.length === 0 ? node("p", {}, "There is no topic. What is published to one goes to every queue that subscribes to it.") : "",
-      ...whole.map((topic) =>
-        node(
-          "section",
-          {},
-          node("h2", {}, topic.name),
-          node("p", { class: "soft" }, `${count(topic.published)} published since `, time(topic.created_at)),
-          table(
-            `Subscriptions of ${topic.name}`,
-            ["Queue", "Filter", ""],
-            (topic.subscriptions ?? []).map(({ queue, filter }) => [
-              node("a", { href: `#/queue/${encodeURIComponent(queue)}` }, queue),
-              filter === "*" ? "every message" : filter,
-              button("End", () => call("topic-unsubscribe", { topic: topic.name, queue }).then(refresh), { "aria-label": `End the subscription of ${queue}` }),
-            ]),
-          ),
-          node(
-            "div",
-            { class: "row" },
-            button("Subscribe a queue", () => subscribe(topic.name, refresh)),
-            button("Delete the topic", () => remove(topic.name, refresh), { class: "danger" }),
-          ),
+      cards(
+        card("Queues", count(one.subscribers)),
+        card("Published", count(one.published)),
+        card("Published/s", rate(one)),
+      ),
+      section(
+        "Subscriptions",
+        manages && button("Subscribe a queue", () => subscribe({ topic: name })),
+        subscriptionTable(
+          subscriptionsOf(one),
+          "queue",
+          "No queue subscribes, so published messages reach nobody. Subscribe one.",
         ),
       ),
+      labelSection(one.labels, manages && ((labels) => call("topic-label", { topic: name, labels }))),
+    ],
+  };
+}
+
+export async function topics(_, view) {
+  const { items, next } = await pageOfTopics(view, PAGE_ROWS);
+  return {
+    title: "Topics",
+    actions: may("manage") && button("Make a topic", create, "primary"),
+    content: [
+      node("div", { class: "row filters", id: "filters" }, filter("Name begins with", "find")),
+      table({
+        label: "Topics",
+        items: withRates("topic", items),
+        key: "name",
+        none: view.find
+          ? "No topic begins so."
+          : "There is no topic. Make one to give several queues a copy of each message.",
+        columns: [
+          ["Topic", ({ name }) => link("topic", name), "long"],
+          ["Queues", ({ subscribers }) => count(subscribers), "number"],
+          ["Published", ({ published }) => count(published), "number"],
+          ["Published/s", rate, "number"],
+          ["Made", ({ created_at }) => time(created_at), "number"],
+        ],
+      }),
+      pager(next),
     ],
   };
 }

@@ -1,95 +1,266 @@
-// Users, their rights and tokens. Passwords are set with the tool, which never sends them.
-import { button, node, table, time } from "./build.js";
-import { call } from "./call.js";
-import { ask, show } from "./dialog.js";
+// Users with their passwords, rights, tokens and access keys.
+import { call, everything, learnRights, may, me, RIGHTS, request } from "./call.js";
+import { ask, done, show } from "./dialog.js";
+import { node } from "./dom.js";
+import { some, time } from "./format.js";
+import { badge, button, link, notice, PAGE_ROWS, pager, section, table } from "./parts.js";
+import { go, refresh } from "./route.js";
+import { newToken, verifierOf } from "./secrets.js";
 
-const RIGHTS = [
-  [1, "send"],
-  [2, "receive"],
-  [4, "manage"],
-  [8, "cluster"],
+const MEANINGS = {
+  send: "send and publish",
+  receive: "receive, ack and look at messages",
+  manage: "make, change, purge and delete",
+  cluster: "nodes, connections and users; with * only",
+};
+
+/** No operation shows one user: list from just before its name. Every sign of a name sorts before "~". */
+async function lookUp(name) {
+  const after = `${name.slice(0, -1)}${String.fromCharCode(name.charCodeAt(name.length - 1) - 1)}~`.slice(0, 64);
+  return (await call("user-list", { after, limit: 1 })).users?.find((one) => one.user === name);
+}
+
+const passwordFields = (required) => [
+  {
+    name: "password",
+    label: "Password",
+    type: "password",
+    autocomplete: "new-password",
+    required,
+    hint: !required && "Empty: the user logs in with tokens only.",
+  },
+  { name: "again", label: "The password again", type: "password", autocomplete: "new-password", required },
 ];
 
-const names = (rights) => RIGHTS.filter(([bit]) => rights & bit).map(([, name]) => name).join(", ");
-
-function grant(user, refresh) {
-  ask({
-    title: `Rights of ${user}`,
-    fields: [
-      { name: "scope", label: "On the queue or topic; orders/* is all that begin so, * is all", required: true },
-      { name: "rights", label: "Right", options: ["send", "receive", "manage", "cluster", "none"] },
-    ],
-    action: "Set",
-    act: async ({ scope, rights }) => {
-      const { grants = [] } = await call("grant-list", { user });
-      const there = grants.find((one) => one.scope === scope)?.rights ?? 0;
-      const bit = RIGHTS.find(([, name]) => name === rights)?.[0];
-      await call("grant-set", { user, scope, rights: bit ? there | bit : 0 });
-      refresh();
-    },
-  });
+function verifier({ password, again }) {
+  if (password !== again) {
+    throw new Error("The two passwords differ.");
+  }
+  return password && verifierOf(password);
 }
 
-const hex = (bytes) => [...new Uint8Array(bytes)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
-
-/** The token is drawn here; only its hash goes to the cluster. */
-function token(user, refresh) {
-  ask({
-    title: `A token for ${user}`,
-    fields: [{ name: "name", label: "Its name, as of the program that will use it", required: true }],
-    action: "Make it",
-    act: async ({ name }) => {
-      if (!crypto.subtle) {
-        throw new Error("A browser does this only over https. The tool does it, too: holdfast user token.");
-      }
-      const secret = hex(crypto.getRandomValues(new Uint8Array(32)));
-      const hash = hex(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(secret)));
-      await call("token-create", { user, name, hash });
-      refresh();
-      setTimeout(() => show("The token", node("p", {}, "Copy it now: nobody can show it again."), node("pre", { tabindex: "0" }, secret)));
-    },
-  });
-}
-
-function create(refresh) {
+function create() {
   ask({
     title: "Make a user",
-    text: "It may do nothing until it has rights. A password is set with holdfast user password.",
-    fields: [{ name: "user", label: "Name", required: true }],
-    action: "Make it",
-    act: ({ user }) => call("user-set", { user }).then(refresh),
+    fields: [{ name: "user", label: "Name", required: true }, ...passwordFields(false)],
+    action: "Make the user",
+    act: async (given) => {
+      if (await lookUp(given.user)) {
+        throw new Error(`There is a user ${given.user} already.`);
+      }
+      await call("user-set", { user: given.user, ...(await verifier(given)) });
+      go("user", given.user);
+      return `Made ${given.user}.`;
+    },
   });
 }
 
-async function about(user, refresh) {
-  const [{ grants = [] }, { tokens = [] }] = await Promise.all([call("grant-list", { user: user.user }), call("token-list", { user: user.user })]);
-  return node(
-    "section",
-    {},
-    node("h2", {}, user.user, user.disabled ? " (disabled)" : ""),
-    table("Rights", ["On", "May"], grants.map((one) => [one.scope, names(one.rights)])),
-    table(
-      "Tokens",
-      ["Token", "Made", "Ends", ""],
-      tokens.map((token) => [
-        token.name,
-        time(token.created_at),
-        token.expires_at ? time(token.expires_at) : "never",
-        button("Revoke", () => call("token-revoke", { user: user.user, name: token.name }).then(refresh), { "aria-label": `Revoke ${token.name}` }),
-      ]),
-    ),
-    node("div", { class: "row" }, button("Give a right", () => grant(user.user, refresh)), button("Make a token", () => token(user.user, refresh))),
-  );
+function setPassword(user) {
+  ask({
+    title: `A new password for ${user}`,
+    text: "Connections and console sessions that used the old password end.",
+    fields: passwordFields(true),
+    action: "Set the password",
+    act: async (given) => {
+      const disabled = may("cluster") && (await lookUp(user))?.disabled;
+      await call("user-set", { user, disabled, ...(await verifier(given)) });
+      return "The password is set.";
+    },
+  });
 }
 
-export async function users(_, refresh) {
-  const { users: list = [] } = await call("user-list", { limit: 100 });
+const ownWarning = (user) => user === me.user && node("b", {}, " This is you: you may lock yourself out.");
+
+function disable(user) {
+  ask({
+    title: `Disable ${user}?`,
+    text: [
+      "Its connections end, and it cannot log in until it is enabled. Its rights and tokens are kept.",
+      ownWarning(user),
+    ],
+    action: "Disable",
+    danger: true,
+    act: () => call("user-set", { user, disabled: true }).then(() => `Disabled ${user}.`),
+  });
+}
+
+function remove(user, tokens) {
+  ask({
+    title: `Delete the user ${user}?`,
+    text: [`It goes with its rights and ${some(tokens.length, "token")}. Its connections end.`, ownWarning(user)],
+    confirm: user,
+    action: "Delete the user",
+    act: async () => {
+      await call("user-remove", { user });
+      go("users");
+      return `Deleted ${user}.`;
+    },
+  });
+}
+
+function grant(user, old) {
+  ask({
+    title: old ? `Rights of ${user} on ${old.scope}` : `Give ${user} rights`,
+    text: [
+      "They replace the rights on the same names, at once. With none ticked, those are taken back.",
+      ownWarning(user),
+    ],
+    fields: [
+      !old && {
+        name: "scope",
+        label: "On queues and topics",
+        hint: "A name; orders/* for all that begin so; * for all.",
+        required: true,
+      },
+      ...Object.entries(RIGHTS).map(([name, bit]) => ({
+        name,
+        label: name,
+        hint: MEANINGS[name],
+        type: "checkbox",
+        value: old && old.rights & bit,
+      })),
+    ],
+    action: "Set the rights",
+    act: async (given) => {
+      const rights = Object.entries(RIGHTS).reduce((sum, [name, bit]) => sum + (given[name] ? bit : 0), 0);
+      await call("grant-set", { user, scope: old?.scope ?? given.scope, rights });
+      await learnRights();
+      return "The rights are set.";
+    },
+  });
+}
+
+async function storeToken(fields) {
+  const { secret, hash } = await newToken();
+  await call("token-create", { ...fields, hash });
+  return secret;
+}
+
+async function storeKey(fields) {
+  const { id, secret } = await request("POST", "/console/key", fields);
+  return `AWS_ACCESS_KEY_ID=${id}\nAWS_SECRET_ACCESS_KEY=${secret}`;
+}
+
+function makeSecret(user, tokens, noun, store) {
+  ask({
+    title: `A new ${noun} for ${user}`,
+    fields: [
+      { name: "label", label: "Name", hint: "Of the program that will use it.", required: true },
+      { name: "expires_at", label: "Expires", type: "datetime-local", hint: "Empty: never." },
+    ],
+    action: `Make the ${noun}`,
+    act: async ({ label, expires_at }) => {
+      if (tokens.some(({ name }) => name === label)) {
+        throw new Error("This name is in use. Choose another, or revoke the old one first.");
+      }
+      const secret = await store({ user, name: label, expires_at });
+      refresh();
+      show(
+        `The ${noun} ${label}`,
+        node("p", {}, "Copy it now: it is not shown again."),
+        node("pre", { tabindex: "0", class: "secret" }, secret),
+      );
+    },
+  });
+}
+
+function revoke(user, name) {
+  ask({
+    title: `Revoke ${name}?`,
+    text: "Programs that use it are disconnected and cannot log in again.",
+    action: "Revoke",
+    danger: true,
+    act: () => call("token-revoke", { user, name }).then(() => `Revoked ${name}.`),
+  });
+}
+
+export async function user(name) {
+  const admin = may("cluster");
+  const [grants, tokens, about] = await Promise.all([
+    everything("grant-list", { user: name }, "grants", "scope"),
+    everything("token-list", { user: name }, "tokens", "name"),
+    admin && lookUp(name),
+  ]);
+  const enable = () => call("user-set", { user: name }).then(() => done(`Enabled ${name}.`));
+  return {
+    title: `User ${name}`,
+    actions: [
+      button("Set a password", () => setPassword(name)),
+      admin && [
+        about?.disabled ? button("Enable", enable) : button("Disable", () => disable(name), "danger"),
+        button("Delete", () => remove(name, tokens), "danger"),
+      ],
+    ],
+    content: [
+      about?.disabled && notice("warn", "This user is disabled and cannot log in."),
+      section(
+        "Rights",
+        admin && button("Give rights", () => grant(name)),
+        table({
+          label: "Rights",
+          items: grants,
+          key: "scope",
+          none: "No rights: this user can do nothing until it is given some.",
+          columns: [
+            ["On", ({ scope }) => node("code", {}, scope), "long"],
+            [
+              "May",
+              ({ rights }) =>
+                Object.keys(RIGHTS)
+                  .filter((right) => rights & RIGHTS[right])
+                  .join(", "),
+              "long",
+            ],
+            admin && ["Actions", (old) => button("Change", () => grant(name, old))],
+          ],
+        }),
+      ),
+      section(
+        "Tokens and keys",
+        [
+          button("Make a token", () => makeSecret(name, tokens, "token", storeToken)),
+          button("Make an access key", () => makeSecret(name, tokens, "key", storeKey)),
+        ],
+        table({
+          label: "Tokens and keys",
+          items: tokens,
+          key: "name",
+          none: "None. Make a token for a program, or an access key for one that speaks SQS, MNS or RocketMQ.",
+          columns: [
+            ["Name", (token) => token.name, "long"],
+            ["Made", ({ created_at }) => time(created_at), "half"],
+            ["Expires", ({ expires_at }) => time(expires_at) || "never", "half"],
+            ["Actions", (token) => button("Revoke", () => revoke(name, token.name), "danger")],
+          ],
+        }),
+      ),
+    ],
+  };
+}
+
+export async function users(_, { after }) {
+  const { users: items, more } = await call("user-list", { after, limit: PAGE_ROWS });
   return {
     title: "Users",
+    actions: button("Make a user", create, "primary"),
     content: [
-      node("div", { class: "row" }, button("Make a user", () => create(refresh), { id: "create" })),
-      list.length === 0 ? node("p", {}, "There are no users: everybody who reaches the cluster may do everything. ", node("code", {}, "holdfast user create NAME"), " makes one.") : "",
-      ...(await Promise.all(list.map((user) => about(user, refresh)))),
+      !me.user &&
+        notice(
+          "warn",
+          "Nobody had to sign in to see this page. Start nodes and gateway with the option auth to make rights count.",
+        ),
+      table({
+        label: "Users",
+        items,
+        key: "user",
+        none: "There are no users. Make one for each person and each program.",
+        columns: [
+          ["User", (one) => [link("user", one.user), one.disabled && [" ", badge("disabled", "warn")]], "long"],
+          ["Logs in with", ({ password }) => (password ? "password or token" : "token only"), "half"],
+          ["Made", ({ created_at }) => time(created_at), "half"],
+        ],
+      }),
+      pager(more && items.at(-1).user),
     ],
   };
 }

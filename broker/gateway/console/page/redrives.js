@@ -1,0 +1,95 @@
+// Messages on their way to another queue: dead letters that go back, or a queue that moves.
+import { call, may, queueNow } from "./call.js";
+import { ask, done } from "./dialog.js";
+import { node } from "./dom.js";
+import { count, some, time } from "./format.js";
+import { badge, button, link, section, table } from "./parts.js";
+
+const STATES = [[], ["running", "good"], ["paused", "warn"], ["done"], ["cancelled"], ["failed", "bad"]];
+const [RUNNING, PAUSED] = [1, 2];
+const CONTROLS = { Pause: [1, "paused"], Resume: [2, "running"], Stop: [3, "stopped; moved messages stay moved"] };
+const ENDED_SHOWN = 2;
+const RATE = { name: "rate", label: "Messages a second", type: "number", hint: "Empty: as fast as it goes." };
+const MORE = [
+  { name: "filter", label: "Only these tags", hint: "As a, or a || b." },
+  { name: "limit", label: "At most so many messages", type: "number" },
+  { name: "dry_run", label: "Only count, move nothing", type: "checkbox" },
+];
+
+const start = (fields) => call("redrive-start", fields).then(() => "Started. It goes on when you leave this page.");
+
+export async function redrive(queue) {
+  const { ready } = await queueNow(queue);
+  ask({
+    title: `Redrive the dead letters in ${queue}?`,
+    text: `Sends back up to ${some(ready, "ready message")}, in order and with failures forgotten.`,
+    fields: [{ name: "target", label: "To the queue", hint: "Empty: each to the queue that it came from." }, RATE],
+    more: MORE,
+    action: "Redrive",
+    act: (given) => start({ ...given, queue }),
+  });
+}
+
+export async function move(queue) {
+  const { ready, scheduled } = await queueNow(queue);
+  ask({
+    title: `Move the messages of ${queue}?`,
+    text: `Moves ${count(ready)} ready and ${some(scheduled, "scheduled message")}, and the recurring rules. Leased and parked messages stay.`,
+    fields: [{ name: "target", label: "To the queue", required: true }, RATE],
+    more: MORE,
+    action: "Move",
+    danger: true,
+    act: (given) => start({ ...given, queue, whole: true }),
+  });
+}
+
+/** The cluster does not know the end beforehand: at most what the queue still has will follow. */
+function progress(queue, { state, moved = 0, failed, matched, limit = Infinity, whole, dry_run, last_error }) {
+  if (dry_run) {
+    return `${count(matched)} would be moved`;
+  }
+  const most = Math.min(limit, moved + (queue.ready ?? 0) + ((whole && queue.scheduled) || 0));
+  return [
+    state <= PAUSED
+      ? [
+          node("progress", { value: moved, max: most, "aria-label": "Moved" }),
+          `${count(moved)} of at most ${count(most)} moved`,
+        ]
+      : `${count(moved)} moved`,
+    failed && `, ${count(failed)} stayed`,
+    last_error && `: ${last_error}`,
+  ];
+}
+
+function controls(task) {
+  return [task.state === RUNNING ? "Pause" : "Resume", "Stop"].map((name) => {
+    const [kind, said] = CONTROLS[name];
+    return button(name, () =>
+      call("redrive-control", { redrive: task.redrive, kind }).then(() => done(`The redrive is ${said}.`)),
+    );
+  });
+}
+
+export async function redrives(queue) {
+  const { redrives: all = [] } = await call("redrive-list", { queue: queue.name });
+  const items = all.reverse().filter(({ state }, i) => state <= PAUSED || i < ENDED_SHOWN);
+  return (
+    items.length > 0 &&
+    section(
+      "Redrives",
+      [],
+      table({
+        label: "Redrives",
+        items,
+        key: "redrive",
+        columns: [
+          ["Redrive", (task) => [`No. ${task.redrive} `, badge(...STATES[task.state])]],
+          ["To", ({ target }) => (target ? link("queue", target) : "where each came from"), "half"],
+          ["Started", ({ started_at }) => time(started_at), "half"],
+          ["Progress", (task) => progress(queue, task), "long"],
+          ["Actions", (task) => task.state <= PAUSED && may("manage", queue.name) && controls(task)],
+        ],
+      }),
+    )
+  );
+}

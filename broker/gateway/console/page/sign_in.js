@@ -1,0 +1,27 @@
+// The form for a user's password or a token.
+import { session } from "./call.js";
+import { field } from "./dialog.js";
+import { node } from "./dom.js";
+import { sentence } from "./format.js";
+import { soft } from "./parts.js";
+
+export function signInForm(then) {
+  const onsubmit = (event) => {
+    const error = event.target.querySelector("[role=alert]");
+    event.preventDefault();
+    error.replaceChildren();
+    session("POST", Object.fromEntries(new FormData(event.target))).then(then, (refusal) =>
+      error.replaceChildren(sentence(refusal.message)),
+    );
+  };
+  return node(
+    "form",
+    { onsubmit },
+    soft("As a user of the cluster. You can do here what that user may."),
+    field({ name: "user", label: "User", autocomplete: "username" }),
+    field({ name: "password", label: "Password", type: "password", autocomplete: "current-password" }),
+    field({ name: "token", label: "Or a token", type: "password" }),
+    node("p", { class: "notice bad", role: "alert" }),
+    node("button", { class: "primary" }, "Sign in"),
+  );
+}

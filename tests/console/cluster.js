@@ -1,0 +1,116 @@
+// Three nodes that want logins, a gateway that can make keys, and ways to them that go past the browser.
+const { execFile, spawn } = require("node:child_process");
+const { once } = require("node:events");
+const fs = require("node:fs");
+const http = require("node:http");
+const net = require("node:net");
+const { json } = require("node:stream/consumers");
+const { setTimeout: pause } = require("node:timers/promises");
+const { promisify } = require("node:util");
+
+const { HOLDFAST_BUILD: BUILD, WORK, HOLDFAST_LONG: LONG } = process.env;
+const ROOT_TOKEN = "a-token-of-the-root-of-this-test";
+const PATIENCE_MS = 90000; // only ends a test that hangs
+const agent = new http.Agent({ keepAlive: true });
+const gateway = {}; // {url, process}
+
+const run = async (program, words) => (await promisify(execFile)(program, words)).stdout.trim();
+const local = (command, ...words) => run("deploy/local-cluster", [command, "--dir", `${WORK}/cluster`, ...words]);
+const tool = (...words) => run(`${BUILD}/holdfast`, words);
+
+/** A program that ends with this one at the latest. */
+function launch(program, ...words) {
+  const child = spawn(`${BUILD}/${program}`, words, { stdio: ["ignore", "pipe", "ignore"] });
+  process.on("exit", () => child.kill("SIGKILL"));
+  return child;
+}
+
+async function call(operation, fields = {}, token = ROOT_TOKEN) {
+  const request = http.request(`${gateway.url}/v1/${operation}`, {
+    method: "POST",
+    agent,
+    headers: { Authorization: `Bearer ${token}` },
+  });
+  const [answer] = await once(request.end(JSON.stringify(fields)), "response");
+  const output = await json(answer);
+  if (answer.statusCode !== 200) {
+    throw new Error(`${operation}: ${JSON.stringify(output)}`);
+  }
+  return output;
+}
+
+/** Ask until the answer is true, and give it. */
+async function until(condition) {
+  for (const end = Date.now() + PATIENCE_MS; Date.now() < end; await pause(100)) {
+    const answer = await condition();
+    if (answer) {
+      return answer;
+    }
+  }
+  throw new Error(`it never came true: ${condition}`);
+}
+
+async function startGateway() {
+  if (!gateway.url) {
+    const probe = net.createServer().listen(0, "127.0.0.1");
+    await once(probe, "listening");
+    gateway.url = `http://127.0.0.1:${probe.address().port}`;
+    await once(probe.close(), "close");
+  }
+  const flags = `--http-listen ${new URL(gateway.url).host} --grpc-listen off --beanstalk-listen off --auth --hints`;
+  gateway.process = launch("holdfast-gateway", ...flags.split(" "), "--key-secret-file", `${WORK}/key-secret`);
+  await once(gateway.process.stdout, "data", { signal: AbortSignal.timeout(PATIENCE_MS) });
+}
+
+async function start() {
+  fs.writeFileSync(`${WORK}/root`, `${ROOT_TOKEN}\n`, { mode: 0o600 });
+  fs.writeFileSync(`${WORK}/key-secret`, "the-secret-that-keys-of-this-test-are-made-with\n", { mode: 0o600 });
+  process.env.HOLDFAST_TOKEN = ROOT_TOKEN;
+  await local("start", "--build", BUILD, "--", "--auth", "yes", "--root-token-file", `${WORK}/root`);
+  process.env.HOLDFAST_CLUSTER = await local("addresses");
+  await startGateway();
+  await until(async () => (await call("node-status")).level > 1);
+}
+
+/** work(0) to work(count - 1), many at a time, so that they share syncs of the disk. */
+async function many(count, work) {
+  let next = 0;
+  await Promise.all(
+    Array.from({ length: 32 }, async () => {
+      while (next < count) {
+        await work(next++);
+      }
+    }),
+  );
+}
+
+const stats = async (queue) => (await call("queue-show", { queue })).queue_infos[0];
+const peek = async (queue, state) => (await call("peek", { queue, state })).messages ?? [];
+const fill = (queue, count, entry = {}) =>
+  call("send", { queue, entries: Array(count).fill({ body: "work", ...entry }) });
+
+/** Receive up to `max` messages and settle them. */
+async function consume(queue, max, kind, reason) {
+  const { messages } = await call("receive", { queues: [queue], max });
+  return messages && call("settle", { queue, kind, entries: messages.map(({ receipt }) => ({ receipt, reason })) });
+}
+
+module.exports = {
+  LONG,
+  PATIENCE_MS,
+  ROOT_TOKEN,
+  WORK,
+  call,
+  consume,
+  fill,
+  gateway,
+  launch,
+  local,
+  many,
+  peek,
+  start,
+  startGateway,
+  stats,
+  tool,
+  until,
+};

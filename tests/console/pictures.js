@@ -1,0 +1,76 @@
+// Takes the pictures of docs/console/: a small shop whose mailer stops for a while. Its plots need four minutes.
+const { setTimeout: pause } = require("node:timers/promises");
+const { ROOT_TOKEN, call, consume, fill, start } = require("./cluster.js");
+const { Reader } = require("./reader.js");
+
+const SECONDS = 240;
+const PAGES = { cluster: "cluster", queues: "queues", queue: "queue/mail" };
+const mail = (i) => ({
+  body: `{"order": ${48100 + i}, "template": "shipped", "to": "ann@example.org"}`,
+  keys: [`order-${48100 + i}`],
+  attributes: { shop: "north" },
+});
+
+async function openShop() {
+  for (const queue of [
+    "billing/invoices",
+    "billing/reminders",
+    "mail-dead",
+    "search/index",
+    "thumbnails",
+    "webhooks",
+  ]) {
+    await call("queue-create", { queue });
+  }
+  await call("queue-create", { queue: "mail", attributes: { dead_letter: "mail-dead", max_failures: 1 } });
+  await fill("billing/reminders", 214, { delay: "3d" });
+  await fill("webhooks", 40);
+  await consume("webhooks", 3, "park", "410 Gone");
+  await call("pause", { queue: "webhooks", mode: "receive", reason: "the partner is down" });
+}
+
+async function trade(from, to) {
+  for (let second = from; second < to; second++) {
+    const orders = Math.round(30 + 10 * Math.sin(second / 17));
+    await call("send", { queue: "mail", entries: Array.from({ length: orders }, (_, i) => mail(second * 40 + i)) });
+    if (second < 90 || second > 160) {
+      await consume("mail", 1, ...(second % 9 ? ["ack"] : ["fail", "550 mailbox unavailable"]));
+      await consume("mail", 42, "ack");
+    }
+    await fill("thumbnails", 12);
+    await consume("thumbnails", 12, "ack");
+    await pause(1000);
+  }
+}
+
+async function main(folder) {
+  const reader = new Reader();
+  const take = async (name, size, scheme) => {
+    await reader.screen(size, scheme);
+    await reader.page.mouse.move(0, 0);
+    await reader.page.screenshot({ path: `${folder}/${name}-${size}-${scheme}.png` });
+  };
+  await start();
+  await openShop();
+  await trade(0, SECONDS);
+  trade(SECONDS, Infinity);
+  await reader.start();
+  await reader.signIn({ token: ROOT_TOKEN });
+  await reader.sees("root", "#who");
+  for (const [name, path] of Object.entries(PAGES)) {
+    await reader.open(path);
+    await reader.sees("…", "main", false);
+    for (const size of ["phone", "desktop"]) {
+      await take(name, size, "light");
+      await take(name, size, "dark");
+    }
+  }
+  await reader.open("queue/mail-dead");
+  await reader.page.click("button.text");
+  await take("message", "desktop", "light");
+  await take("message", "phone", "dark");
+  await reader.browser.close();
+  process.exit();
+}
+
+main(process.argv[2]);

@@ -1,0 +1,73 @@
+// Users are made in the console, and the console is what their rights allow.
+const assert = require("node:assert/strict");
+const { ROOT_TOKEN, WORK, call, tool } = require("../cluster.js");
+
+const passwords = (password) => ({ password, again: password });
+
+async function secret(reader, button, label) {
+  await reader.does(button, { label }, "Copy it now", "dialog");
+  const [text] = await reader.texts("dialog pre");
+  await reader.press("Close");
+  return text.split("=").at(-1);
+}
+
+exports.tokens_and_keys_work_until_they_are_taken_away = async (reader) => {
+  const look = (token) => call("peek", { queue: "many/0030" }, token);
+  await reader.open("users");
+  await reader.does("Make a user", { user: "bob" }, "Made bob");
+  await reader.does("Give rights", { scope: "many/*", receive: true }, "are set");
+  const token = await secret(reader, "Make a token", "mailer");
+  const key = await secret(reader, "Make an access key", "celery");
+  await Promise.all([look(token), look(key)]);
+  assert.ok(
+    (await tool("user", "key", "bob", "celery", "--key-secret-file", `${WORK}/key-secret`)).endsWith(`=${key}`),
+  );
+  await reader.inspect();
+  await reader.does(["Revoke", "mailer"], {}, "Revoked");
+  await assert.rejects(look(token), /AuthFailed/);
+  await reader.does("Change", { receive: false }, "are set");
+  await assert.rejects(look(key), /AccessDenied/);
+  await reader.does("Disable", {}, "Disabled");
+  await reader.does("Set a password", passwords("does not enable"), "is set");
+  await assert.rejects(look(key), /AuthFailed/);
+  await reader.press("Enable");
+  await reader.sees("is disabled", "main", false);
+  await reader.does("Delete", { confirmed: "bob" }, "Deleted bob");
+  await reader.sees("bob", "main", false);
+};
+
+exports.a_user_sees_and_does_only_what_it_may = async (reader) => {
+  await reader.open("users");
+  await reader.does("Make a user", { user: "ann", password: "a", again: "b" }, "differ", "dialog");
+  await reader.answer(passwords("correct hörse"), "Made ann");
+  await reader.does("Give rights", { scope: "many/004*", receive: true }, "are set");
+  await reader.does("Give rights", { scope: "many/0077", send: true }, "are set");
+  await reader.open("users");
+  await reader.does("Make a user", { user: "ann" }, "already", "dialog");
+  await reader.press("Close");
+  await reader.signOut();
+  await reader.signIn({ user: "ann", password: "wrong" });
+  await reader.page.waitForSelector("form [role=alert]:not(:empty)");
+  await reader.inspect();
+  await reader.signIn({ user: "ann", password: "correct hörse" });
+  await reader.sees("No right to see this");
+  await reader.open("queues", "many/0077");
+  assert.equal((await reader.texts("tbody tr")).length, 11);
+  await reader.open("queue/many/0077", "Lateness");
+  assert.deepEqual(await reader.texts("main button"), ["Send"]);
+  await reader.open("queue/many/0001", "No right to see this");
+  await reader.open("cluster", "leads");
+  assert.deepEqual(await reader.texts("main button, figure"), []);
+  const foreignKey = await reader.page.evaluate(async () => {
+    const { request } = await import("/console/call.js");
+    return request("POST", "/console/key", { user: "bob", name: "celery" }).catch(({ http }) => http);
+  });
+  assert.equal(foreignKey, 403);
+  await reader.press("ann");
+  await reader.does("Set a password", passwords("battery staple"), "Sign in", "h1");
+  await reader.signIn({ user: "ann", password: "battery staple" });
+  await reader.sees("User ann");
+  await reader.signOut();
+  await reader.signIn({ token: ROOT_TOKEN });
+  await reader.sees("root", "#who");
+};
