@@ -19,8 +19,14 @@ const main = async () => {
       handleMessage: async (message) => {
         const before = done.size;
         done.add(message.Body);
-        if (before < TASKS / 2 && done.size >= TASKS / 2) console.log("half");
-        if (done.size === TASKS) consumers.forEach((consumer) => consumer.stop());
+        if (before < TASKS / 2 && done.size >= TASKS / 2) {
+          console.log("half");
+        }
+        if (done.size === TASKS) {
+          for (const one of consumers) {
+            one.stop();
+          }
+        }
         return message;
       },
     }),
@@ -33,7 +39,9 @@ const main = async () => {
     }
     consumer.start();
   }
-  for (let i = 0; i < TASKS; i++) await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: `task ${i}` }));
+  for (let i = 0; i < TASKS; i++) {
+    await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: `task ${i}` }));
+  }
   await Promise.all(consumers.map((c) => c.status.isRunning && new Promise((stopped) => c.on("stopped", stopped))));
   console.log(`${done.size} tasks with sqs-consumer`);
 };

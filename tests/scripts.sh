@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Refuse JavaScript or CSS that is not formatted, or in which the linter finds a mistake: both by Biome, as biome.json
+# says. Debian has no formatter for them, so Biome comes from npm; a machine without npm skips it and says so.
+#
+# usage: tests/scripts.sh [--write]      --write: format the files first
+set -euo pipefail
+cd "$(dirname "$0")/.."
+case "${1:-}" in
+    ''|--write) write=${1:-} ;;
+    *) echo "scripts: unknown argument '$1'" >&2; exit 2 ;;
+esac
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+bad=0
+refuse() { printf 'scripts: %s\n' "$*" >&2; bad=1; }
+
+# bites CHECK FILE TEXT WORDS: the check can fail. In a tree of this one file it does, in these words.
+bites()
+{
+    local tree said
+    tree=$(mktemp -d -p "$work")
+    mkdir "$tree"/{broker,deploy,docs,tests}
+    cp biome.json "$tree/"
+    printf '%s\n' "$3" >"$tree/tests/$2"
+    if said=$(cd "$tree" && write='' "$1" 2>&1) || [[ $said != *"$4"* ]]; then
+        refuse "$1 accepts '$3': $said"
+    fi
+}
+
+check_javascript()
+{
+    "$modules/.bin/biome" check --error-on-warnings --colors=off ${write:+"$write"} broker deploy docs tests
+}
+
+if command -v npm >/dev/null; then
+    modules=$(tests/npm_packages.sh @biomejs/biome@2.6.11) || { refuse 'npm cannot fetch Biome'; exit 1; }
+    check_javascript || refuse 'Biome found what stands above; tests/scripts.sh --write formats'
+    bites check_javascript a.js 'console.log( 1 );' 'Formatter would'
+    bites check_javascript a.js 'console.log(nothing);' noUndeclaredVariables
+else
+    echo 'scripts: skipped: JavaScript and CSS, for there is no npm here'
+fi
+exit $bad
