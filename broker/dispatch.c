@@ -448,16 +448,6 @@ void session_hold(struct dispatch_session *s,
     }
 }
 
-void session_pause_after_fire(struct dispatch *d, struct dispatch_session *s,
-                              const struct waiter *w)
-{
-    int64_t fired_ms = leader_just_fired(d->leader, w);
-
-    if (fired_ms != 0) {
-        s->paused_ms = fired_ms;
-    }
-}
-
 bool dispatch_session_pauses(const struct dispatch *d, struct dispatch_session *s)
 {
     if (s->paused_ms != 0 &&

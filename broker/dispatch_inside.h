@@ -96,9 +96,6 @@ void session_refuse(struct dispatch *d, struct dispatch_session *s,
 bool session_is_full(const struct dispatch_session *s);
 /* It was handed these: what is to be released when it is closed, and what it uses. */
 void session_hold(struct dispatch_session *s, const struct op_receive_reply *receive);
-/* Before the messages of this waiter are sent: see dispatch_session_pauses. */
-void session_pause_after_fire(struct dispatch *d, struct dispatch_session *s,
-                              const struct waiter *w);
 
 void request_begin(struct dispatch *d, struct dispatch_session *s, struct request *r,
                    uint64_t id, enum op_code op, uint64_t start_ns);

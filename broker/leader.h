@@ -66,9 +66,9 @@ void leader_see(struct leader *l, const struct machine_queue *seen);
  * them now, which saves their receivers a round through the log. */
 void leader_expect(struct leader *l, uint32_t queue, uint32_t count);
 
-/* The present millisecond, if a queue of this waiter was fired in it; the loop is then woken
- * in the next one. Else 0. */
-int64_t leader_just_fired(struct leader *l, const struct waiter *w);
+/* The present millisecond, if a FIRE was applied that has it for its stamp; the loop is then
+ * woken in the next one. Else 0. Any queue counts: its messages may have moved to another. */
+int64_t leader_just_fired(struct leader *l);
 
 /* Let a waiter with its wants stand in line and offer it what is there. *parked: false
  * when `offer` or `timeout` was called for it (it may be answered and freed already); true

@@ -46,7 +46,7 @@ static void leader_fire_done(void *ctx, int status, const struct op_reply *reply
         }
         q->firing = false;
         if (status == HF_OK) {
-            q->released_ms = reply->stamp.cluster_ms;
+            l->released_ms = q->deleted ? l->released_ms : reply->stamp.cluster_ms;
             histogram_add(&l->metrics->lateness,
                           late_ms > 0 ? (uint64_t)late_ms * 1000 : 0);
             /* The list is last in, first out: the first of the FIRE is armed last. */
@@ -124,4 +124,16 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
             return;
         }
     }
+}
+
+int64_t leader_just_fired(struct leader *l)
+{
+    if (l->released_ms == 0 || l->log == NULL ||
+        l->released_ms != raftlog_now_ms(l->log)) {
+        l->released_ms = 0;
+        return 0;
+    }
+    l->wake_ms = l->released_ms + 1;
+    leader_set_timer(l);
+    return l->released_ms;
 }

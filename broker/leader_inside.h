@@ -22,8 +22,7 @@ struct leader_queue {
     uint64_t ready;
     uint64_t claimed;
     int64_t next_due_ms;
-    int64_t fired_ms;    /* when it was put into a FIRE last */
-    int64_t released_ms; /* the stamp of its last FIRE that was applied */
+    int64_t fired_ms; /* when it was put into a FIRE last */
     struct waiter_line line;
     struct waiter_line aside; /* they want nothing now */
     struct wheel_item due;
@@ -61,8 +60,9 @@ struct leader {
                                       offered something */
     int64_t timer_ms;              /* cluster time for which the timer is set */
     int64_t timer_wake_ms;         /* when it runs, by the monotonic clock */
-    int64_t wake_ms;               /* cluster time at which paused answers may leave */
-    int64_t used_ms; /* when a queue that is not deleted was touched last */
+    int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
+    int64_t wake_ms;     /* cluster time at which paused answers may leave */
+    int64_t used_ms;     /* when a queue that is not deleted was touched last */
     struct wheel due;
     struct wheel timeouts;
     struct leader_fire fires[LEADER_FIRES];

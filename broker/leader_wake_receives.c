@@ -139,24 +139,6 @@ void leader_expect(struct leader *l, uint32_t queue, uint32_t count)
     }
 }
 
-int64_t leader_just_fired(struct leader *l, const struct waiter *w)
-{
-    for (uint32_t i = 0; i < w->want_count; i++) {
-        struct leader_queue *q = leader_find(l, w->wants[i].queue);
-
-        if (q == NULL || q->released_ms == 0) {
-            continue;
-        }
-        if (q->released_ms == raftlog_now_ms(l->log)) {
-            l->wake_ms = q->released_ms + 1;
-            leader_set_timer(l);
-            return q->released_ms;
-        }
-        q->released_ms = 0;
-    }
-    return 0;
-}
-
 /* Is anything ready in its queues that it has not looked at? Then another waiter has
  * reserved it. */
 static bool leader_may_find(const struct leader *l, const struct waiter *w)

@@ -87,7 +87,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
     } else if (reply.error.status == HF_OK) {
         d->metrics->messages_delivered += reply.receive.count;
         receive_count_wait(r);
-        session_pause_after_fire(d, r->request.session, &r->waiter);
+        r->request.session->paused_ms = leader_just_fired(d->leader);
         session_hold(r->request.session, &reply.receive);
     }
     request_answer(&r->request, &reply);

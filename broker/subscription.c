@@ -224,7 +224,7 @@ static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
         return;
     }
     d->metrics->messages_delivered += outcome->receive.count;
-    session_pause_after_fire(d, s, &sub->waiter);
+    s->paused_ms = leader_just_fired(d->leader);
     session_hold(s, &outcome->receive);
     CHECK(outcome->receive.count <= sub->credit);
     sub->credit -= outcome->receive.count;

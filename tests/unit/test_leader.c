@@ -76,7 +76,8 @@ static void make_due(struct fake_queue *q)
     assert_int_equal(fake.count, 1);
 }
 
-/* A message does not leave in the millisecond of its release; other queues do not wait. */
+/* A message does not leave in the millisecond of its release, also where it has moved to another
+ * queue as a dead letter. Senders do not wait. */
 static void a_released_message_waits_for_the_next_millisecond(void **state)
 {
     (void)state;
@@ -89,7 +90,8 @@ static void a_released_message_waits_for_the_next_millisecond(void **state)
     settle();
     assert_int_equal(clients[1].count + clients[2].count, 2);
     assert_true(dispatch_session_pauses(dispatch, &clients[1].session));
-    assert_false(dispatch_session_pauses(dispatch, &clients[2].session));
+    assert_true(dispatch_session_pauses(dispatch, &clients[2].session));
+    assert_false(dispatch_session_pauses(dispatch, &clients[0].session));
     (void)uv_run(&loop, UV_RUN_NOWAIT);
     assert_in_range(uv_backend_timeout(&loop), 0, 1);
     fake.now_ms++;
