@@ -533,6 +533,9 @@ int machine_commit(struct machine *m)
         queue_table_flush(&m->queues, m->store);
         gone_flush(m);
         plan_flush(m);
+        /* A checkpoint holds back the pages that its own commit freed: let that be a small
+         * one. A failure sticks. */
+        (void)store_commit(m->store);
         meta_store(m);
     }
     rc = store_commit(m->store);

@@ -565,7 +565,7 @@ uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size
         fail_lmdb(s, rc == MDB_KEYEXIST ? MDB_CORRUPTED : rc);
         return NULL;
     }
-    count_write(s, key.len + len);
+    count_write(s, young_room(key.len + len));
     return v.mv_data;
 }
 
@@ -865,6 +865,7 @@ void store_pin_keep(struct store *s, struct store_pin *p)
     if (p->free_pages != 0) {
         s->free_pages = p->free_pages;
     }
+    recount_free(s); /* the former pin held pages back, and no commit may follow */
 }
 
 void store_pin_drop(struct store_pin *p)

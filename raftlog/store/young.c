@@ -188,6 +188,11 @@ struct young_record *young_seek(struct young *y, struct slice from, bool *exact)
 
 /* ---- changes ---- */
 
+static uint64_t room_of(const struct young_record *r)
+{
+    return young_room(r->key_len + r->value_len);
+}
+
 struct young_record *young_record_new(struct young *y, struct slice key,
                                       uint32_t value_len)
 {
@@ -264,7 +269,7 @@ bool young_insert(struct young *y, struct young_record *r)
     leaf->records[y->slot] = r;
     leaf->count++;
     y->count++;
-    y->bytes += r->key_len + r->value_len;
+    y->bytes += room_of(r);
     return true;
 }
 
@@ -273,7 +278,7 @@ void young_replace(struct young *y, struct young_record *r)
     struct young_record *former = young_here(y);
 
     CHECK(former != NULL);
-    y->bytes = y->bytes - former->value_len + r->value_len;
+    y->bytes = y->bytes - room_of(former) + room_of(r);
     y->leaves[y->leaf]->records[y->slot] = r;
     give_memory(y, former);
 }
@@ -285,7 +290,7 @@ void young_remove(struct young *y)
 
     CHECK(r != NULL);
     y->count--;
-    y->bytes -= r->key_len + r->value_len;
+    y->bytes -= room_of(r);
     give_memory(y, r);
     leaf = y->leaves[y->leaf];
     leaf->count--;

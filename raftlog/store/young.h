@@ -7,7 +7,7 @@
 #ifndef HF_RAFTLOG_YOUNG_H
 #define HF_RAFTLOG_YOUNG_H
 
-#include "proto/slice.h"
+#include "raftlog/store/store.h"
 
 struct young_record {
     uint32_t key_len;
@@ -22,7 +22,7 @@ struct young {
     uint32_t leaf; /* the position: a record, or the end of the last leaf */
     uint32_t slot;
     uint32_t count;              /* of records */
-    uint64_t bytes;              /* of their keys and values */
+    uint64_t bytes;              /* young_room of all */
     struct young_unused *unused; /* memory of removed records, for the next ones */
 };
 
@@ -34,6 +34,21 @@ static inline struct slice young_key(const struct young_record *r)
 static inline struct slice young_value(const struct young_record *r)
 {
     return slice_of(r->bytes + r->key_len, r->value_len);
+}
+
+/* The room that a key and value of `len` bytes will take in the file. In LMDB they have 10 bytes
+ * more, and large ones fill a third or half of a page, or whole pages. */
+static inline uint64_t young_room(uint64_t len)
+{
+    const uint64_t header = 32;
+
+    if (len + header <= STORE_PAGE / 4) {
+        return len + 10;
+    }
+    if (len + header <= STORE_PAGE / 2) {
+        return len + header <= STORE_PAGE / 3 ? STORE_PAGE / 3 : STORE_PAGE / 2;
+    }
+    return (len + STORE_PAGE - 1) / STORE_PAGE * STORE_PAGE;
 }
 
 void young_done(struct young *y);

@@ -209,14 +209,34 @@ static void large_records_are_bounded_by_bytes(void **state)
     expect_bound(*state, VALUE, STORE_YOUNG_BYTES / VALUE);
 }
 
+/* A quota can be kept: records count with about the room that they take once they are filed. */
+static void room_is_known_before_the_commit(void **state)
+{
+    static const uint32_t sizes[] = {100, 1000, 1400, 2030, VALUE};
+    static const uint8_t value[VALUE];
+    struct shelf *s = *state;
+
+    for (uint32_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+        uint64_t before = store_used_bytes(s->store);
+        uint64_t expected;
+
+        for (uint32_t n = 0; n < 2000; n++) {
+            store_put(s->store, TREE, key_of(i * 2000 + n), slice_of(value, sizes[i]));
+        }
+        expected = store_used_bytes(s->store) - before;
+        assert_int_equal(store_commit(s->store), HF_OK);
+        assert_in_range(store_used_bytes(s->store) - before, expected * 2 / 3,
+                        expected * 5 / 4);
+    }
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(every_answer_is_the_models),
-        T(only_what_lasts_is_filed),
-        T(small_records_are_bounded_by_number),
+        T(every_answer_is_the_models),         T(room_is_known_before_the_commit),
+        T(only_what_lasts_is_filed),           T(small_records_are_bounded_by_number),
         T(large_records_are_bounded_by_bytes),
     };
 

@@ -307,6 +307,26 @@ static void checkpoints_let_pages_be_used_again(void **state)
     assert_true(store_used_bytes(p->store) < (1u << 20));
 }
 
+/* The room of a full store comes back with the checkpoint, although nobody writes any more. */
+static void a_checkpoint_gives_room_back_at_once(void **state)
+{
+    static uint8_t block[60000];
+    struct place_on_disk *p = *state;
+
+    for (uint64_t i = 1; i <= 1000; i++) {
+        store_put(p->store, TREE_MSG, key_of(i), slice_of(block, sizeof block));
+    }
+    checkpoint(p, 1);
+    assert_true(store_room_bytes(p->store) < (8u << 20));
+    for (uint64_t i = 1; i <= 1000; i++) {
+        assert_true(store_delete(p->store, TREE_MSG, key_of(i)));
+    }
+    assert_int_equal(store_commit(p->store), HF_OK);
+    store_put(p->store, TREE_META, slice_text("m"), slice_text("as machine_commit does"));
+    checkpoint(p, 2);
+    assert_true(store_room_bytes(p->store) > (48u << 20));
+}
+
 /* The first two pages of the file, which every open writes. */
 static void read_roots(const struct place_on_disk *p, uint8_t roots[2 * STORE_PAGE])
 {
@@ -571,6 +591,7 @@ int main(void)
         T(damaged_checkpoint_is_refused),
         T(missing_data_file_is_refused),
         T(checkpoints_let_pages_be_used_again),
+        T(a_checkpoint_gives_room_back_at_once),
         T(a_later_version_is_left_alone),
         T(strange_names_alone_are_no_later_version),
         T(another_kernel_is_told),
