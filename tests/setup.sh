@@ -24,7 +24,7 @@ mkdir -p "$work"/{1,2,3}
 cd "$work"
 on 1 "$setup" begin --no-start 127.0.99.1 127.0.99.2 127.0.99.3 >said
 for i in 2 3; do
-    grep -q "holdfast-setup join holdfast-$i.tar" said || fail "it does not say what to do on host $i"
+    grep -q "holdfast-setup join --no-start holdfast-$i.tar" said || fail "it does not say what to do on host $i"
     on $i "$setup" join --no-start holdfast-$i.tar >/dev/null
     [ ! -e holdfast-$i.tar ] || fail 'a file with secrets is left behind'
 done
@@ -42,11 +42,28 @@ until curl -fsS http://127.0.99.1:7402/readyz >/dev/null 2>&1; do
     sleep 0.1
 done
 # The lines for the first user; the password is not typed here.
-eval "$(grep '^  export' said)"
 while IFS= read -r line; do
     eval "${line/user create ann/user create ann --no-password}" >/dev/null || fail "refused: $line"
-done < <(grep '^  holdfast --token' said)
-holdfast --token-file 1/etc/root-token user list | grep -q ann || fail 'there is no first user'
+done < <(grep -E '^  (\.|holdfast) ' said)
+holdfast user list | grep -q ann || fail 'there is no first user'
+
+mkdir 1/backups
+touch 1/backups/2001-01-0{1..7}-000000 1/backups/{0-mine,zz-mine}
 on 1 "$setup" backup >said || fail "$(cat said)"
-[ "$(find 1/backups -type f | wc -l)" = 1 ] || fail 'there is no backup'
-echo 'setup: three hosts with TLS, logins, a user and a backup'
+holdfast cluster check-backup "$(cut -d' ' -f1 said)" >/dev/null || fail 'there is no backup'
+[ "$(find 1/backups -mindepth 1 | wc -l)" = 9 ] && [ ! -e 1/backups/2001-01-01-000000 ] && [ -e 1/backups/0-mine ] ||
+    fail "not just the oldest backup was removed: $(ls -A 1/backups)"
+
+# refused WORDS HOST ARGUMENT...
+refused() { ! on "$2" "$setup" "${@:3}" 2>err && grep -q "$1" err || fail "${*:3}: not refused with '$1': $(cat err)"; }
+refused 'named twice' 4 begin --no-start a b a
+refused 'without a port' 4 begin --no-start a:7400 b c
+refused 'no number of a node' 1 invite 65536 a
+refused 'on the first host' 2 invite 4 a
+on 1 "$setup" invite 3 127.0.99.3 >/dev/null
+refused 'is for node 3' 2 renew --no-start holdfast-3.tar
+cp 3/etc/clients.crt before.crt
+on 3 "$setup" renew --no-start holdfast-3.tar >/dev/null
+! cmp -s 3/etc/clients.crt before.crt || fail 'the certificate was not renewed'
+holdfastd --config 3/etc/holdfastd.conf --check-config >/dev/null
+echo 'setup: three hosts with TLS, logins, a user, a backup and a renewed certificate'
