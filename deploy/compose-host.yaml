@@ -1,0 +1,26 @@
+# One node of three, on a machine of its own. The file is the same on all: holdfast-setup has put this node's
+# configuration, certificates and secrets into /etc/holdfast. See containers.md.
+services:
+  node:
+    image: holdfast
+    command: [--config, /etc/holdfast/holdfastd.conf]
+    # The node has the address of its machine, and sees the true addresses of its clients.
+    network_mode: host
+    # Only this group of the machine may read the keys and secrets.
+    group_add: ["${HOLDFAST_GID:?write it into deploy/.env, as deploy/containers.md says}"]
+    volumes:
+      - /etc/holdfast:/etc/holdfast:ro
+      - holdfast-data:/var/lib/holdfast
+      - holdfast-member:/var/lib/holdfast-member
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    restart: unless-stopped
+    stop_grace_period: 20s
+    ulimits:
+      nofile: 65536
+
+# With names of their own: the data is found again when this file moves to another folder.
+volumes:
+  holdfast-data: {name: holdfast-data}
+  holdfast-member: {name: holdfast-member}
