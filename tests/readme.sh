@@ -61,6 +61,7 @@ while IFS= read -r line <&3; do
     count=$((count + 1))
     printf '\n$ %s\n' "$line"
     case $line in
+        'apt install '*|'holdfastd --dev &') continue ;; # tests/packages goes that way
         *RECEIPT*) line=${line/RECEIPT/$receipt} ;;
         'holdfast worker '*) line="work_once $line" ;;
     esac

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The files of a node, made as the documents say: the secrets of deploy/README.md, "Secrets", and the
+# The files of a node, made as the documents say: the secrets of deploy/README.md, "By hand", and the
 # certificates of docs/operations.md, "TLS". holdfastd takes the sample configuration with each, and the service, which
 # runs with the group holdfast, may read them.
 #
@@ -32,7 +32,7 @@ use_scratch()
 mkdir "$scratch/var"
 cd "$scratch"
 
-lines=$(sed -n '/^## Secrets/,/^## /s/^    //p; /^## Install from source/,/^## /s/^    //p' "$home/deploy/README.md" |
+lines=$(sed -n '/^## By hand/,/^## /s/^    //p' "$home/deploy/README.md" |
     grep -E 'openssl|install -|--check-config')
 grep -v -- --check-config <<<"$lines" | run_lines "deploy/README.md"
 use_scratch
