@@ -127,6 +127,16 @@ foreach(release bookworm trixie)
                          SKIP_RETURN_CODE 77)
 endforeach()
 
+# Every command of the operator's pages has its place in a story; with `slow` that story is typed on machines.
+add_cluster_test(manual "${CMAKE_SOURCE_DIR}/tests/manual/story.py;all_named" cluster 60)
+foreach(release bookworm trixie)
+    add_cluster_test(manual_${release} "${CMAKE_SOURCE_DIR}/tests/manual/run;${CMAKE_BINARY_DIR};${release}"
+                     "cluster;slow" 3600)
+endforeach()
+# The image, and the compose files.
+add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/image/run;${CMAKE_BINARY_DIR}" "cluster;slow" 3600)
+set_tests_properties(manual_bookworm manual_trixie image PROPERTIES SKIP_RETURN_CODE 77)
+
 # The first minutes of a newcomer. It builds all of Holdfast.
 add_test(NAME readme COMMAND ${CMAKE_SOURCE_DIR}/tests/readme.sh)
 set_tests_properties(readme PROPERTIES LABELS cluster TIMEOUT 600 PROCESSORS 3 COST 100)
