@@ -1,8 +1,9 @@
 /* http.c: see http.h. libmicrohttpd reads and writes; it is turned by our loop. */
-#include "broker/gateway/http_inside.h"
+#include "broker/gateway/http_socket.h"
 #include "broker/gateway/http_tls.h"
 
 #include "proto/check.h"
+#include "proto/clock.h"
 #include "proto/limits.h"
 #include "proto/status.h"
 
@@ -21,7 +22,6 @@
 #define HTTP_CONNECTIONS 16384u
 /* Open files that are left for the cluster and all else. */
 #define HTTP_FILES_LEFT 1024u
-#define HTTP_TIMEOUT_S  60u
 /* Headers of one request, and what is read of its body at once. */
 #define HTTP_CONNECTION_BYTES (16u << 10)
 /* Base64 takes a third more. */
@@ -35,7 +35,9 @@
 #define HTTP_KEEP_INTERVAL_S 5
 #define HTTP_KEEP_COUNT      3
 #define HTTP_ARENA_BYTES     (64u << 20)
-#define EVENTS_AT_ONCE       64
+/* Receives that wait inside the library. Further ones are parked, which costs each of them
+ * a dozen system calls. */
+#define HTTP_UNPARKED_MAX 64u
 
 static uint64_t now_us(void)
 {
@@ -45,12 +47,19 @@ static uint64_t now_us(void)
     return (uint64_t)t.tv_sec * 1000000u + (uint64_t)t.tv_nsec / 1000u;
 }
 
-static void exchange_free(struct exchange *x)
+static void drop_body(struct exchange *x)
 {
     x->http->body_bytes -= x->body.len;
+    op_buffer_done(&x->body);
+    x->request.body = (struct slice){0};
+}
+
+void exchange_free(struct exchange *x)
+{
+    x->socket->exchange = NULL;
     x->http->owed -= x->handed;
     x->http->answer_bytes -= x->answer_len;
-    op_buffer_done(&x->body);
+    drop_body(x);
     op_buffer_done(&x->out);
     arena_done(&x->request.arena);
     if (x->response != NULL) {
@@ -61,26 +70,25 @@ static void exchange_free(struct exchange *x)
 
 /* ---- waiting connections ---- */
 
+void exchange_lose_client(struct exchange *x)
+{
+    x->request.gone = true;
+    if (x->answered) {
+        exchange_resume(x); /* a stream, which ends now */
+    }
+}
+
 void exchange_suspend(struct exchange *x)
 {
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(x->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = x};
-
     x->suspended = true;
-    x->socket = info != NULL ? info->connect_fd : -1;
     MHD_suspend_connection(x->connection);
-    if (x->socket >= 0 &&
-        epoll_ctl(x->http->epoll_fd, EPOLL_CTL_ADD, x->socket, &event) != 0) {
-        x->socket = -1; /* that it goes is noticed when it is answered */
+    if (x->socket->hung_up) {
+        exchange_lose_client(x);
     }
 }
 
 void exchange_resume(struct exchange *x)
 {
-    if (x->socket >= 0) {
-        (void)epoll_ctl(x->http->epoll_fd, EPOLL_CTL_DEL, x->socket, NULL);
-    }
     x->suspended = false;
     x->http->resumed = true;
     MHD_resume_connection(x->connection);
@@ -91,14 +99,18 @@ void exchange_resume(struct exchange *x)
 /* A request begins with its target, before anything of it is decoded. */
 static void *on_target(void *ctx, const char *target, struct MHD_Connection *connection)
 {
-    struct exchange *x = calloc(1, sizeof *x);
+    struct http_socket *socket =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+            ->socket_context;
+    struct exchange *x = socket != NULL ? calloc(1, sizeof *x) : NULL;
 
     if (x == NULL) {
         return NULL;
     }
     x->http = ctx;
     x->connection = connection;
-    x->socket = -1;
+    x->socket = socket;
+    socket->exchange = x;
     arena_init(&x->request.arena, HTTP_ARENA_BYTES);
     x->request.target = arena_copy(&x->request.arena, target, strlen(target) + 1);
     return x;
@@ -140,8 +152,7 @@ static bool take_body(struct exchange *x, const char *data, size_t len)
     x->too_large = x->too_large || len > HTTP_BODY_BYTES - x->body.len;
     x->too_many = x->too_many || h->body_bytes + len > HTTP_BODIES_BYTES;
     if (x->too_large || x->too_many) {
-        h->body_bytes -= x->body.len;
-        op_buffer_done(&x->body);
+        drop_body(x);
         return true;
     }
     op_buffer_append(&x->body, data, len);
@@ -157,6 +168,31 @@ static bool has_parameters(const struct exchange *x)
                                   x->connection, MHD_GET_ARGUMENT_KIND, NULL, NULL) > 0;
 }
 
+/* The request is whole. */
+static void hand_over(struct exchange *x)
+{
+    const union MHD_ConnectionInfo *head =
+        MHD_get_connection_info(x->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
+    struct http *h = x->http;
+
+    x->socket->request_bytes += (head != NULL ? head->header_size : 0) + x->body.len;
+    x->handed = true;
+    x->handed_us = now_us();
+    h->owed++;
+    h->pending++;
+    x->request.body = slice_of(x->body.data, x->body.len);
+    x->too_many =
+        x->too_many || (h->answer_bytes > HTTP_ANSWERS_BYTES && has_parameters(x));
+    if (x->too_large || x->too_many) {
+        refuse_body(x);
+    } else {
+        h->config.handle(h->config.ctx, &x->request);
+    }
+    if (x->request.waits) {
+        drop_body(x);
+    }
+}
+
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
                                   const char *path, const char *method,
                                   const char *version, const char *data, size_t *len,
@@ -165,7 +201,6 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
     struct http *h = ctx;
     struct exchange *x = *state;
 
-    (void)version;
     (void)connection;
     if (x == NULL) {
         return MHD_NO; /* out of memory */
@@ -180,24 +215,21 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
         return take_body(x, data, came) ? MHD_YES : MHD_NO;
     }
     if (!x->handed) {
-        x->handed = true;
-        x->handed_us = now_us();
-        h->owed++;
-        h->pending++;
-        x->request.body = slice_of(x->body.data, x->body.len);
-        x->too_many =
-            x->too_many || (h->answer_bytes > HTTP_ANSWERS_BYTES && has_parameters(x));
-        if (x->too_large || x->too_many) {
-            refuse_body(x);
-        } else {
-            h->config.handle(h->config.ctx, &x->request);
-        }
-        if (!x->answered) {
-            exchange_suspend(x);
-            return MHD_YES;
-        }
+        hand_over(x);
     }
-    return x->answered ? exchange_send(x) : MHD_YES;
+    if (x->answered) {
+        return exchange_send(x);
+    }
+    if (x->suspended) {
+        return MHD_YES;
+    }
+    if (x->request.waits && h->waiting - h->parked > HTTP_UNPARKED_MAX &&
+        http_socket_park(x, version)) {
+        *state = NULL;
+        return MHD_NO; /* the library closes its descriptor without a word */
+    }
+    exchange_suspend(x);
+    return MHD_YES;
 }
 
 /* A request that was handed out has been answered by now: until then its connection is
@@ -219,21 +251,21 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
     }
 }
 
-/* The library does not look at connections that wait, and nobody writes to them. */
-static void watch_for_silence(struct MHD_Connection *connection)
+/* Connections inherit these from the socket that listens. The probes find a client that
+ * vanished while it waits: nobody writes to it. */
+static void set_socket_options(int listen_fd)
 {
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     const struct {
         int level, name, value;
-    } options[] = {{SOL_SOCKET, SO_KEEPALIVE, 1},
+    } options[] = {{IPPROTO_TCP, TCP_NODELAY, 1},
+                   {SOL_SOCKET, SO_KEEPALIVE, 1},
                    {IPPROTO_TCP, TCP_KEEPIDLE, HTTP_KEEP_IDLE_S},
                    {IPPROTO_TCP, TCP_KEEPINTVL, HTTP_KEEP_INTERVAL_S},
                    {IPPROTO_TCP, TCP_KEEPCNT, HTTP_KEEP_COUNT}};
 
-    for (size_t i = 0; info != NULL && i < sizeof options / sizeof options[0]; i++) {
+    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
         /* A socket without them works. */
-        (void)setsockopt(info->connect_fd, options[i].level, options[i].name,
+        (void)setsockopt(listen_fd, options[i].level, options[i].name,
                          &options[i].value, sizeof options[i].value);
     }
 }
@@ -241,13 +273,25 @@ static void watch_for_silence(struct MHD_Connection *connection)
 static void on_connection(void *ctx, struct MHD_Connection *connection, void **state,
                           enum MHD_ConnectionNotificationCode what)
 {
-    struct http *h = ctx;
-
-    (void)state;
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
-        watch_for_silence(connection);
+        const union MHD_ConnectionInfo *info =
+            MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+
+        *state = http_socket_open(ctx, info->connect_fd);
+    } else {
+        http_socket_close(*state);
     }
-    h->connections += what == MHD_CONNECTION_NOTIFY_STARTED ? 1 : (size_t)-1;
+}
+
+/* The library's own bound does not count parked connections. */
+static enum MHD_Result on_accept(void *ctx, const struct sockaddr *address,
+                                 socklen_t len)
+{
+    const struct http *h = ctx;
+
+    (void)address;
+    (void)len;
+    return h->connections < h->connections_max ? MHD_YES : MHD_NO;
 }
 
 static void on_error(void *ctx, const char *format, va_list args)
@@ -279,7 +323,6 @@ static unsigned connections_max(void)
 
 int http_open(const struct http_config *config, struct http **out)
 {
-    struct epoll_event event = {.events = EPOLLIN};
     struct MHD_OptionItem tls[HTTP_TLS_OPTIONS] = {{MHD_OPTION_END, 0, NULL}};
     const union MHD_DaemonInfo *info;
     struct http *h = calloc(1, sizeof *h);
@@ -288,16 +331,20 @@ int http_open(const struct http_config *config, struct http **out)
         return HF_E_MEMORY_LOW;
     }
     h->config = *config;
+    h->connections_max = connections_max();
+    TAILQ_INIT(&h->timed);
+    set_socket_options(config->listen_fd);
     h->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (config->tls) {
         http_tls_options(tls);
     }
+    /* Without TURBO the library calls shutdown(2), which would end a parked copy, too. */
     h->daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
-            (config->tls ? MHD_USE_TLS : MHD_NO_FLAG),
-        0, NULL, NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_error, NULL,
+            (config->tls ? MHD_USE_TLS : MHD_USE_TURBO),
+        0, on_accept, h, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_error, NULL,
         MHD_OPTION_LISTEN_SOCKET, config->listen_fd, MHD_OPTION_CONNECTION_LIMIT,
-        connections_max(), MHD_OPTION_CONNECTION_TIMEOUT, HTTP_TIMEOUT_S,
+        h->connections_max, MHD_OPTION_CONNECTION_TIMEOUT, HTTP_TIMEOUT_S,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONNECTION_BYTES,
         MHD_OPTION_URI_LOG_CALLBACK, on_target, h, MHD_OPTION_NOTIFY_COMPLETED,
         on_completed, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h,
@@ -305,8 +352,7 @@ int http_open(const struct http_config *config, struct http **out)
     info = h->daemon == NULL ? NULL
                              : MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD);
     h->library_fd = info == NULL ? -1 : info->epoll_fd;
-    if (h->epoll_fd < 0 || h->library_fd < 0 ||
-        epoll_ctl(h->epoll_fd, EPOLL_CTL_ADD, h->library_fd, &event) != 0) {
+    if (h->epoll_fd < 0 || h->library_fd < 0) {
         http_close(h);
         return HF_E_IO;
     }
@@ -320,6 +366,7 @@ void http_close(struct http *h)
         return;
     }
     CHECK(h->pending == 0);
+    http_sockets_expire(h, INT64_MAX);
     if (h->daemon != NULL) {
         MHD_stop_daemon(h->daemon);
     }
@@ -357,6 +404,11 @@ size_t http_waiting(const struct http *h)
     return h->waiting;
 }
 
+size_t http_parked(const struct http *h)
+{
+    return h->parked;
+}
+
 size_t http_streams(const struct http *h)
 {
     return h->stream_count;
@@ -367,12 +419,7 @@ size_t http_connections(const struct http *h)
     return h->connections;
 }
 
-int http_descriptor(const struct http *h)
-{
-    return h->epoll_fd;
-}
-
-int http_timeout_ms(struct http *h)
+static int library_timeout_ms(struct http *h)
 {
     MHD_UNSIGNED_LONG_LONG timeout_ms;
 
@@ -385,23 +432,36 @@ int http_timeout_ms(struct http *h)
     return timeout_ms < 60000 ? (int)timeout_ms : 60000;
 }
 
-void http_turn(struct http *h)
+int http_watch(struct http *h, struct pollfd fds[HTTP_DESCRIPTORS])
 {
-    struct epoll_event events[EVENTS_AT_ONCE];
-    int n = epoll_wait(h->epoll_fd, events, EVENTS_AT_ONCE, 0);
+    int timeout_ms = library_timeout_ms(h);
 
-    for (int i = 0; i < n; i++) {
-        struct exchange *x = events[i].data.ptr;
+    fds[0] = (struct pollfd){.fd = h->library_fd, .events = POLLIN};
+    fds[1] = (struct pollfd){.fd = h->epoll_fd, .events = POLLIN};
+    /* A parked socket may expire a second late. */
+    return !TAILQ_EMPTY(&h->timed) && (timeout_ms < 0 || timeout_ms > 1000)
+               ? 1000
+               : timeout_ms;
+}
 
-        if (x != NULL) {
-            x->request.gone = true;
-        }
-        if (x != NULL && x->answered && x->suspended) {
-            exchange_resume(x); /* a stream, which ends now */
-        }
+void http_notice(struct http *h, const struct pollfd fds[HTTP_DESCRIPTORS])
+{
+    if (fds[1].revents != 0) {
+        http_sockets_turn(h);
     }
-    h->resumed = false;
-    (void)MHD_run(h->daemon); /* fails only without epoll */
+    http_sockets_expire(h, clock_mono_ms());
+}
+
+void http_turn(struct http *h, const struct pollfd fds[HTTP_DESCRIPTORS])
+{
+    /* At its bound the library stops listening, and begins again only when it runs. */
+    bool crowded = h->connections >= h->connections_max;
+
+    if (fds[0].revents != 0 || library_timeout_ms(h) == 0) {
+        h->resumed = false;
+        (void)MHD_run(h->daemon); /* fails only without epoll */
+        h->resumed = h->resumed || (crowded && h->connections < h->connections_max);
+    }
 }
 
 /* ---- for whoever answers ---- */
@@ -418,13 +478,21 @@ const char *http_parameter(const struct http_request *request, const char *name)
                                        MHD_GET_ARGUMENT_KIND, name);
 }
 
-void http_add_header(struct http_request *request, const char *name, const char *value)
+/* Borrows both texts until the answer. */
+static void add_header(struct exchange *x, const char *name, const char *value)
 {
-    struct exchange *x = exchange_of(request);
-
     CHECK(x->headers < HTTP_HEADERS);
     x->names[x->headers] = name;
-    x->values[x->headers++] = arena_print(&request->arena, "%s", value);
+    x->values[x->headers++] = value;
+}
+
+void http_add_header(struct http_request *request, const char *name, const char *value)
+{
+    const char *copy = arena_copy(&request->arena, value, strlen(value) + 1);
+
+    if (copy != NULL) { /* a header that finds no memory is left out */
+        add_header(exchange_of(request), name, copy);
+    }
 }
 
 void http_wait(struct http_request *request)
@@ -447,24 +515,29 @@ void http_answer_text(struct http_request *request, unsigned code, const char *t
     http_answer(request, code, "text/plain; charset=utf-8", &body);
 }
 
-void exchange_answer(struct exchange *x, unsigned code, const char *type,
-                     struct MHD_Response *response)
+static void note_answer(struct exchange *x, unsigned code, const char *type)
 {
-    CHECK(response != NULL); /* some hundred bytes: the process is at its end */
+    add_header(x, "Content-Type", type);
+    add_header(x, "Cache-Control", "no-store");
+    add_header(x, "X-Content-Type-Options", "nosniff");
     x->code = code;
-    x->response = response;
-    /* A header that finds no memory is left out. */
-    (void)MHD_add_response_header(response, "Content-Type", type);
-    (void)MHD_add_response_header(response, "Cache-Control", "no-store");
-    (void)MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
-    for (unsigned i = 0; i < x->headers; i++) {
-        (void)MHD_add_response_header(response, x->names[i], x->values[i]);
-    }
     x->answered = true;
     x->http->pending--;
     x->http->waiting -= x->request.waits;
     x->http->config.answered(x->http->config.ctx, &x->request, x->code,
                              now_us() - x->handed_us);
+}
+
+void exchange_answer(struct exchange *x, unsigned code, const char *type,
+                     struct MHD_Response *response)
+{
+    CHECK(response != NULL); /* some hundred bytes: the process is at its end */
+    note_answer(x, code, type);
+    x->response = response;
+    for (unsigned i = 0; i < x->headers; i++) {
+        /* A header that finds no memory is left out. */
+        (void)MHD_add_response_header(response, x->names[i], x->values[i]);
+    }
     if (x->suspended) {
         exchange_resume(x);
     }
@@ -475,20 +548,23 @@ void http_answer(struct http_request *request, unsigned code, const char *type,
 {
     static const char busy[] = "{\"status\":\"MemoryLow\"}\n";
     struct exchange *x = exchange_of(request);
-    bool failed = body->failed;
-    struct MHD_Response *response;
 
     CHECK(x->handed && !x->answered);
-    response = failed ? MHD_create_response_from_buffer(sizeof busy - 1,
-                                                        (void *)(uintptr_t)busy,
-                                                        MHD_RESPMEM_PERSISTENT)
-                      : MHD_create_response_from_buffer(body->len, body->data,
-                                                        MHD_RESPMEM_MUST_FREE);
-    if (failed) {
+    if (body->failed) {
         op_buffer_done(body);
+        op_buffer_append(body, busy, sizeof busy - 1); /* or the code says it alone */
+        code = MHD_HTTP_SERVICE_UNAVAILABLE;
     }
     x->answer_len = body->len;
     x->http->answer_bytes += body->len;
-    *body = (struct op_buffer){0};
-    exchange_answer(x, failed ? MHD_HTTP_SERVICE_UNAVAILABLE : code, type, response);
+    if (x->connection == NULL) {
+        note_answer(x, code, type);
+        http_socket_answer(x, slice_of(body->data, body->len));
+        op_buffer_done(body);
+    } else {
+        exchange_answer(x, code, type,
+                        MHD_create_response_from_buffer(body->len, body->data,
+                                                        MHD_RESPMEM_MUST_FREE));
+        *body = (struct op_buffer){0};
+    }
 }

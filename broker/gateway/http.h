@@ -1,7 +1,7 @@
 /* http.h: the gateway's HTTP port: requests come whole, answers go whole.
  *
  * One thread, no callback of a library's own: http_turn does what is to do, and
- * http_descriptor says when. A request that waits for the cluster is suspended and costs
+ * http_watch says when. A request that waits for the cluster is suspended and costs
  * its memory alone; what is heard of its client meanwhile is that it went away.
  *
  *     reading --whole--> handed to `handle` --http_answer--> written --> freed
@@ -13,6 +13,10 @@
 #include "proto/arena.h"
 #include "proto/buffer.h"
 #include "proto/slice.h"
+
+#include <poll.h>
+
+#define HTTP_DESCRIPTORS 2u
 
 struct http;
 
@@ -64,14 +68,17 @@ size_t http_owed(const struct http *h);
  * that are open. */
 size_t http_pending(const struct http *h);
 size_t http_waiting(const struct http *h);
+size_t http_parked(const struct http *h); /* of those that wait: see http_socket.h */
 size_t http_streams(const struct http *h);
 size_t http_connections(const struct http *h);
 
-/* For poll(2): readable when http_turn has something to do. */
-int http_descriptor(const struct http *h);
-/* Milliseconds until http_turn must be called, whatever the descriptor says; -1: none. */
-int http_timeout_ms(struct http *h);
-void http_turn(struct http *h);
+/* What to give to poll(2). Returns the milliseconds until http_turn must be called,
+ * whatever the descriptors say; -1: none. */
+int http_watch(struct http *h, struct pollfd fds[HTTP_DESCRIPTORS]);
+/* Both take these descriptors after poll(2). The first notes which clients have gone, and
+ * belongs before the answers of the cluster are read; the second reads and writes. */
+void http_notice(struct http *h, const struct pollfd fds[HTTP_DESCRIPTORS]);
+void http_turn(struct http *h, const struct pollfd fds[HTTP_DESCRIPTORS]);
 
 /* A header of the request, or NULL. Borrowed until it is answered. */
 const char *http_header(const struct http_request *request, const char *name);
@@ -88,7 +95,8 @@ void http_query(const struct http_request *request, http_form_fn visit, void *ct
 bool http_form(const struct http_request *request, http_form_fn visit, void *ctx);
 /* "https://HOST:PORT", as the client called this port. Lives until the answer. */
 const char *http_base(struct http_request *request);
-/* The answer may take as long as nobody sends a message. */
+/* The answer may take as long as nobody sends a message. The body, headers and
+ * parameters of such a request are gone when `handle` returns; http_base stays. */
 void http_wait(struct http_request *request);
 /* Was http_stop called? Borrowed until the answer. */
 const bool *http_stops(const struct http_request *request);

@@ -29,7 +29,7 @@ void http_headers(const struct http_request *request,
                                     on_header, &h);
 }
 
-const char *http_base(struct http_request *request)
+static const char *read_base(struct http_request *request)
 {
     const char *host = http_header(request, "Host");
     const char *scheme = http_header(request, "X-Forwarded-Proto");
@@ -42,4 +42,14 @@ const char *http_base(struct http_request *request)
         host = "localhost"; /* what was sent cannot stand in a URL */
     }
     return arena_print(&request->arena, "http%s://%s", secure ? "s" : "", host);
+}
+
+const char *http_base(struct http_request *request)
+{
+    struct exchange *x = exchange_of(request);
+
+    if (x->base == NULL) {
+        x->base = read_base(request);
+    }
+    return x->base;
 }

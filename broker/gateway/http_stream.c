@@ -1,5 +1,5 @@
 /* http_stream.c: answers that go on: lines are added, and sent as the client reads. */
-#include "broker/gateway/http_inside.h"
+#include "broker/gateway/http_socket.h"
 
 #include "proto/check.h"
 
@@ -90,14 +90,10 @@ void http_stream(struct http_request *request, const char *type,
                  const struct http_writer *writer)
 {
     struct exchange *x = exchange_of(request);
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(x->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     const int sent = STREAM_SENT_BYTES;
 
     CHECK(x->handed && !x->answered);
-    if (info != NULL) {
-        (void)setsockopt(info->connect_fd, SOL_SOCKET, SO_SNDBUF, &sent, sizeof sent);
-    }
+    (void)setsockopt(x->socket->fd, SOL_SOCKET, SO_SNDBUF, &sent, sizeof sent);
     x->streaming = true;
     x->writer = *writer;
     stream_link(x);

@@ -246,7 +246,16 @@ void logins_stop_waiting(struct logins *l)
     l->stopping = true;
 }
 
-void logins_turn(struct logins *l)
+void logins_read(struct logins *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        const struct login_client *c = &l->clients[i];
+
+        client_read(c->client, l->fds + c->first_fd, c->fds);
+    }
+}
+
+void logins_write(struct logins *l)
 {
     int64_t now_ms = client_now_ms();
 
@@ -260,7 +269,7 @@ void logins_turn(struct logins *l)
 
         if (is_due(l, c, now_ms)) {
             c->turned_id = c->client->next_id;
-            (void)hf_poll(c->client, NULL, 0, 0); /* calls have their own ends */
+            client_write(c->client);
         }
     }
 }

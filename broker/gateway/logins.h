@@ -43,8 +43,10 @@ struct hf_client *logins_find(struct logins *l, const char *token,
  * The nodes take back what was on its way to it. */
 void logins_stop_waiting(struct logins *l);
 
-/* Move on every call that can move, without waiting. */
-void logins_turn(struct logins *l);
+/* A turn, after logins_watch and poll(2): end the calls whose answers came; then, when the
+ * ports have begun their calls, write these. Neither waits. */
+void logins_read(struct logins *l);
+void logins_write(struct logins *l);
 /* What to wait for until the next turn, which looks at the answers of poll(2) in `fds`.
  * Returns how many descriptors were written; *timeout_ms falls to what the clients want,
  * -1 = for ever. */

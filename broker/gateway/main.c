@@ -67,6 +67,7 @@ static void answer_metrics(const struct gateway *g, struct http_request *request
             g->beanstalk != NULL ? (int64_t)beanstalk_connections(g->beanstalk) : 0,
         .pending = (int64_t)http_pending(g->http) - 1, /* this one */
         .waiting = (int64_t)http_waiting(g->http),
+        .parked = (int64_t)http_parked(g->http),
         .streams = (int64_t)http_streams(g->http),
         .logins = (int64_t)logins_count(g->logins),
         .certificate_expires_s = http_tls_expires()};
@@ -320,48 +321,67 @@ static int sooner(int a_ms, int b_ms)
     return a_ms < 0 || (b_ms >= 0 && b_ms < a_ms) ? b_ms : a_ms;
 }
 
+/* Places in the array for poll(2). */
+enum {
+    FD_SIGNALS,
+    FD_GRPC,
+    FD_BEANSTALK,
+    FD_HTTP,
+    FD_LOGINS = FD_HTTP + HTTP_DESCRIPTORS
+};
+
+static void wait_for_work(struct gateway *g, struct pollfd *fds)
+{
+    int timeout_ms = sooner(http_watch(g->http, fds + FD_HTTP), g->stopping ? 100 : -1);
+    size_t count = FD_LOGINS + logins_watch(g->logins, fds + FD_LOGINS, &timeout_ms);
+
+    fds[FD_SIGNALS] = (struct pollfd){.fd = g->signals, .events = POLLIN};
+    fds[FD_GRPC] = (struct pollfd){.fd = -1, .events = POLLIN};
+    fds[FD_BEANSTALK] = (struct pollfd){.fd = -1, .events = POLLIN};
+    if (g->rocketmq != NULL) {
+        fds[FD_GRPC].fd = grpc_descriptor(rocketmq_port(g->rocketmq));
+        timeout_ms = sooner(timeout_ms, grpc_timeout_ms(rocketmq_port(g->rocketmq)));
+    }
+    if (g->beanstalk != NULL) {
+        fds[FD_BEANSTALK].fd = beanstalk_descriptor(g->beanstalk);
+    }
+    (void)poll(fds, count, timeout_ms); /* cut short by a signal is fine */
+}
+
+/* In this order a client that left is noticed before a message is handed to it, and both a
+ * request and an answer cross the gateway in the turn in which they came. */
+static void turn(struct gateway *g, const struct pollfd *fds)
+{
+    if (fds[FD_SIGNALS].revents != 0) {
+        on_signal(g);
+    }
+    http_notice(g->http, fds + FD_HTTP);
+    if (g->rocketmq != NULL) {
+        rocketmq_turn(g->rocketmq, fds[FD_GRPC].revents != 0);
+    }
+    if (g->beanstalk != NULL) {
+        beanstalk_turn(g->beanstalk, fds[FD_BEANSTALK].revents != 0);
+    }
+    logins_read(g->logins);
+    http_turn(g->http, fds + FD_HTTP);
+    logins_write(g->logins);
+    if (g->rocketmq != NULL) {
+        grpc_flush(rocketmq_port(g->rocketmq));
+    }
+}
+
 static void run(struct gateway *g)
 {
-    struct grpc *grpc = g->rocketmq != NULL ? rocketmq_port(g->rocketmq) : NULL;
-    static struct pollfd fds[LOGINS_POLL_MAX + 4];
+    static struct pollfd fds[FD_LOGINS + LOGINS_POLL_MAX];
 
     while (!g->stopping || (is_owed(g) && clock_mono_ms() < g->until_ms)) {
-        int timeout_ms;
-        size_t count;
-
-        http_turn(g->http);
-        if (grpc != NULL) {
-            rocketmq_turn(g->rocketmq);
-        }
-        if (g->beanstalk != NULL) {
-            beanstalk_turn(g->beanstalk);
-        }
-        logins_turn(g->logins);
-        timeout_ms = http_timeout_ms(g->http);
-        if (grpc != NULL) {
-            grpc_flush(grpc);
-            timeout_ms = sooner(timeout_ms, grpc_timeout_ms(grpc));
-        }
-        count = logins_watch(g->logins, fds + 4, &timeout_ms);
-        fds[0] = (struct pollfd){.fd = http_descriptor(g->http), .events = POLLIN};
-        fds[1] = (struct pollfd){.fd = g->signals, .events = POLLIN};
-        fds[2] = (struct pollfd){.fd = grpc != NULL ? grpc_descriptor(grpc) : -1,
-                                 .events = POLLIN};
-        fds[3] = (struct pollfd){
-            .fd = g->beanstalk != NULL ? beanstalk_descriptor(g->beanstalk) : -1,
-            .events = POLLIN};
-        if (g->stopping && (timeout_ms < 0 || timeout_ms > 100)) {
-            timeout_ms = 100;
-        }
-        (void)poll(fds, count + 4, timeout_ms); /* cut short by a signal is fine */
-        if (fds[1].revents != 0) {
-            on_signal(g);
-        }
+        wait_for_work(g, fds);
+        turn(g, fds);
     }
     /* What is still owed ends with its client, and is answered before the port closes. */
     http_drop_streams(g->http);
     logins_close(g->logins);
-    http_turn(g->http);
+    http_turn(g->http, fds + FD_HTTP);
 }
 
 int main(int argc, char **argv)

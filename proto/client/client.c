@@ -360,6 +360,38 @@ static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
     return HF_OK;
 }
 
+void client_read(struct hf_client *c, const struct pollfd *fds, size_t count)
+{
+    for (size_t k = 0; k < count; k++) {
+        for (unsigned i = 0; fds[k].revents != 0 && i < FINDER_NODES_MAX; i++) {
+            const struct link *l = &c->finder.nodes[i].link;
+
+            if (l->state != LINK_CLOSED && l->fd == fds[k].fd) {
+                on_readable(c, i, fds[k].revents, client_now_ms());
+                break;
+            }
+        }
+    }
+}
+
+static void step_calls(struct hf_client *c, int64_t now_ms)
+{
+    scan_calls(c, now_ms);
+    step_finder(c, now_ms);
+    write_waiting(c, now_ms);
+    /* What was written is flushed, and its silence is watched from now. */
+    step_finder(c, now_ms);
+}
+
+void client_write(struct hf_client *c)
+{
+    int64_t now_ms = client_now_ms();
+
+    CHECK(c->consumers == NULL);
+    client_subscriptions_step(c, now_ms);
+    step_calls(c, now_ms);
+}
+
 static int client_turn(struct hf_client *c, struct pollfd *fds, size_t count,
                        int64_t until_ms)
 {
@@ -377,12 +409,7 @@ static int client_turn(struct hf_client *c, struct pollfd *fds, size_t count,
             return rc;
         }
     }
-    scan_calls(c, now_ms);
-    step_finder(c, now_ms);
-    write_waiting(c, now_ms);
-    step_finder(
-        c,
-        now_ms); /* what was written is flushed, and its silence is watched from now */
+    step_calls(c, now_ms);
     return wait_for_links(c, fds, count, c->ended != ended ? 0 : until_ms);
 }
 

@@ -355,6 +355,11 @@ int client_begin_for(struct hf_client *c, struct client_call *call,
  * descriptors, and in how many ms hf_poll must be called all the same (-1: not). To be
  * asked after hf_poll. */
 size_t client_watch(const struct hf_client *c, struct pollfd *fds, int *timeout_ms);
+/* The two halves of hf_poll for such a program, without a poll(2) of their own; not for a
+ * client with consumers. The first takes the descriptors of client_watch after poll(2), and
+ * ends the calls whose answers came. The second must follow: it writes what waits. */
+void client_read(struct hf_client *c, const struct pollfd *fds, size_t count);
+void client_write(struct hf_client *c);
 
 /* ---- blocking calls and their answers (client_ending.c) ---- */
 

@@ -290,7 +290,9 @@ static void watch_leader(struct finder *f, const struct finder_want *want,
     unsigned leader = (unsigned)f->leader;
     struct finder_node *n = &f->nodes[leader];
     int64_t since = n->link.heard_ms > f->owed_ms ? n->link.heard_ms : f->owed_ms;
-    int64_t quiet_ms = want->only_waiting ? FINDER_QUIET_WAIT_MS : FINDER_QUIET_MS;
+    /* Clients that only wait ping on a common beat: a process with many wakes once for all. */
+    int64_t quiet_ms = want->only_waiting ? FINDER_QUIET_WAIT_MS - since % FINDER_BEAT_MS
+                                          : FINDER_QUIET_MS;
 
     if (n->ping_id != 0 && n->link.heard_ms > n->ping_ms) {
         n->ping_id = 0; /* it speaks: whatever it was, it is not silence */

@@ -31,6 +31,7 @@
 #define FINDER_QUIET_MS      150
 /* The same when only long polls are out: they are silent by nature. */
 #define FINDER_QUIET_WAIT_MS 1000
+#define FINDER_BEAT_MS       250 /* that wait is shortened to end on a multiple of this */
 #define FINDER_PING_MS       100
 #define FINDER_GIVE_UP_MS    2000
 #define FINDER_HELLO_MS      2000 /* a node that does not greet by then is tried anew */

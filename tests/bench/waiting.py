@@ -1,6 +1,6 @@
 """Receives that wait over HTTP: what they cost a gateway, and what other calls notice of them.
 
-usage: HOLDFAST_BUILD=build python3 tests/bench/waiting.py [RECEIVES] [SECONDS]
+usage: HOLDFAST_BUILD=build python3 tests/bench/waiting.py [RECEIVES] [SECONDS] [api|sqs|mns]
        (HOLDFAST_BASE_PORT chooses the ports of the cluster)
 
 It starts three nodes and a gateway, and prints a line of JSON: memory and CPU of the gateway while nothing but waiting
@@ -34,8 +34,7 @@ def memory(pid):
 
 def cpu(pid):
     """Seconds."""
-    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    return int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9
 
 
 class Gateway:
@@ -54,18 +53,39 @@ class Gateway:
         text = self.connection.getresponse().read().decode()
         return int(float(re.search(r"^holdfast_gateway_receives_waiting (\S+)", text, re.MULTILINE)[1]))
 
-    def wait_for(self, count):
-        """Their sockets."""
+    def receive_request(self, door):
+        """A receive that waits as long as this door allows."""
+        line, header, fields = {
+            "api": ("POST /v1/receive", "Accept: */*", {"queues": ["crowd"], "wait": "1m"}),
+            "mns": ("GET /queues/crowd/messages?waitseconds=30", "x-mns-version: 2015-06-06", None),
+            "sqs": (
+                "POST /",
+                "X-Amz-Target: AmazonSQS.ReceiveMessage",
+                {
+                    "QueueUrl": f"http://{self.host}/000000000000/crowd",
+                    "AttributeNames": ["All"],
+                    "MessageAttributeNames": ["All"],
+                    "MaxNumberOfMessages": 10,
+                    "WaitTimeSeconds": 20,
+                },
+            ),
+        }[door]
+        body = json.dumps(fields) if fields else ""
+        return f"{line} HTTP/1.1\r\nHost: {self.host}\r\n{header}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+    def wait_for(self, count, door):
+        """Their sockets. Each has had a request before, as those of real programs have."""
         host, port = self.host.split(":")
-        body = json.dumps({"queues": ["crowd"], "wait": "1m"})
-        request = (
-            f"POST /v1/receive HTTP/1.1\r\nHost: {self.host}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
-        )
+        request = self.receive_request(door)
         sockets = []
         for _ in range(count):
             sockets.append(socket.create_connection((host, int(port))))
+            sockets[-1].sendall(b"GET /healthz HTTP/1.1\r\nHost: bench\r\n\r\n")
+            sockets[-1].recv(4096)
             sockets[-1].sendall(request)
+        end = time.monotonic() + 20
         while self.waiting() < count:
+            assert time.monotonic() < end, "the first receives ended before the last began"
             time.sleep(0.1)
         return sockets
 
@@ -81,7 +101,7 @@ class Gateway:
         return [round(taken[int(len(taken) * part)] * 1e6) for part in (0.5, 0.99)]
 
 
-def main(count=10000, seconds=10.0):
+def main(count=10000, seconds=5.0, door="api"):
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with tempfile.TemporaryDirectory() as folder:
@@ -96,14 +116,16 @@ def main(count=10000, seconds=10.0):
                 gateway.call("queue-create", queue=queue)
             alone = gateway.latencies(seconds)
             bytes_before = memory(pid)
-            sockets = gateway.wait_for(count)
+            sockets = gateway.wait_for(count, door)
             grown, cpu_before = memory(pid) - bytes_before, cpu(pid)
             time.sleep(seconds)  # nothing but waiting
             busy = (cpu(pid) - cpu_before) / seconds
             meanwhile = gateway.latencies(seconds)
             result = {
                 "scenario": "waiting",
+                "door": door,
                 "receives": len(sockets),
+                "waiting_at_end": gateway.waiting(),
                 "memory_mib": round(grown / 2**20, 1),
                 "core_percent": round(busy * 100, 2),
                 "send_us": dict(zip(("p50", "p99"), alone)),
@@ -115,4 +137,4 @@ def main(count=10000, seconds=10.0):
 
 
 if __name__ == "__main__":
-    main(*(kind(given) for kind, given in zip((int, float), sys.argv[1:])))
+    main(*(kind(given) for kind, given in zip((int, float, str), sys.argv[1:])))

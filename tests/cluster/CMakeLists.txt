@@ -84,6 +84,7 @@ endforeach()
 
 # The examples of docs/http.md, typed.
 add_cluster_test(http ${CMAKE_SOURCE_DIR}/tests/http.sh cluster 120)
+add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_connections.sh cluster 120)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/sqs/behaviour.sh cluster 180)
 add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/sqs/clients.sh cluster 300)

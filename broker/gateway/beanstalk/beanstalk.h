@@ -32,6 +32,6 @@ size_t beanstalk_connections(const struct beanstalk *b);
 
 /* For poll(2): readable when beanstalk_turn has something to do. */
 int beanstalk_descriptor(const struct beanstalk *b);
-void beanstalk_turn(struct beanstalk *b);
+void beanstalk_turn(struct beanstalk *b, bool readable);
 
 #endif

@@ -26,6 +26,7 @@ struct beanstalk {
     struct beanstalk_config config;
     int epoll_fd;
     bool stopping;
+    bool any_over; /* a link is to be freed */
     struct link *links;
     size_t count;
     struct statistics statistics;
@@ -103,6 +104,7 @@ static void leave(struct link *l)
     entry = arena_get(&c->arena, sizeof *entry);
     if (c->held_count == 0 || entry == NULL) {
         l->over = true;
+        c->port->any_over = true;
         return;
     }
     c->held_count--;
@@ -424,7 +426,8 @@ void each_connection(const struct connection *c,
 
 /* ---- reading ---- */
 
-static void read_all(struct link *l)
+/* A short read has emptied the socket; only its end may follow, if the client hung up. */
+static void read_all(struct link *l, bool hung_up)
 {
     while (l->fd >= 0 && !l->connection.ended &&
            l->in.len - l->in_taken < UNREAD_BYTES) {
@@ -433,6 +436,9 @@ static void read_all(struct link *l)
 
         if (n > 0) {
             l->in.len += (size_t)n;
+            if ((size_t)n < READ_BYTES && !hung_up) {
+                return;
+            }
         } else if (n < 0 && errno == EINTR) {
             continue;
         } else {
@@ -502,10 +508,10 @@ static void free_left(struct beanstalk *b)
     }
 }
 
-void beanstalk_turn(struct beanstalk *b)
+void beanstalk_turn(struct beanstalk *b, bool readable)
 {
     struct epoll_event events[EVENTS_AT_ONCE];
-    int count = epoll_wait(b->epoll_fd, events, EVENTS_AT_ONCE, 0);
+    int count = readable ? epoll_wait(b->epoll_fd, events, EVENTS_AT_ONCE, 0) : 0;
 
     for (int i = 0; i < count; i++) {
         struct link *l = events[i].data.ptr;
@@ -515,13 +521,16 @@ void beanstalk_turn(struct beanstalk *b)
             continue;
         }
         if ((events[i].events & ~(uint32_t)EPOLLOUT) != 0) {
-            read_all(l);
+            read_all(l, (events[i].events & EPOLLRDHUP) != 0);
         }
         if (!l->connection.gone) {
             take_commands(l);
         }
     }
-    free_left(b);
+    if (b->any_over) {
+        b->any_over = false;
+        free_left(b);
+    }
 }
 
 /* ---- the port ---- */

@@ -355,10 +355,10 @@ int grpc_timeout_ms(const struct grpc *g)
     return g->touched != NULL ? 0 : g->count > 0 || g->deaf ? SWEEP_MS : -1;
 }
 
-void grpc_turn(struct grpc *g)
+void grpc_turn(struct grpc *g, bool readable)
 {
     struct epoll_event events[EVENTS_AT_ONCE];
-    int n = epoll_wait(g->epoll_fd, events, EVENTS_AT_ONCE, 0);
+    int n = readable ? epoll_wait(g->epoll_fd, events, EVENTS_AT_ONCE, 0) : 0;
 
     for (int i = 0; i < n; i++) {
         struct connection *c = events[i].data.ptr;

@@ -64,7 +64,7 @@ size_t grpc_connections(const struct grpc *g);
 int grpc_descriptor(const struct grpc *g);
 /* Milliseconds until grpc_turn must be called, whatever the descriptor says. */
 int grpc_timeout_ms(const struct grpc *g);
-void grpc_turn(struct grpc *g);
+void grpc_turn(struct grpc *g, bool readable);
 /* Write what was answered since. */
 void grpc_flush(struct grpc *g);
 

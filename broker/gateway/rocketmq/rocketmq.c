@@ -101,9 +101,9 @@ void rocketmq_close(struct rocketmq *r)
     }
 }
 
-void rocketmq_turn(struct rocketmq *r)
+void rocketmq_turn(struct rocketmq *r, bool readable)
 {
-    grpc_turn(r->port);
+    grpc_turn(r->port, readable);
     rocketmq_send_gathered();
 }
 

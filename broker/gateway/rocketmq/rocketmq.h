@@ -32,7 +32,7 @@ void rocketmq_close(struct rocketmq *r);
 /* Read the certificate again. On an error that in use stays. */
 int rocketmq_reload(struct rocketmq *r, struct config_error *error);
 /* Instead of grpc_turn. */
-void rocketmq_turn(struct rocketmq *r);
+void rocketmq_turn(struct rocketmq *r, bool readable);
 /* For the other functions of grpc.h. */
 struct grpc *rocketmq_port(const struct rocketmq *r);
 
