@@ -1,6 +1,8 @@
 /* encode.c: see encode.h. */
 #include "broker/gateway/encode.h"
 
+#include "proto/secret.h"
+
 #include <limits.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -76,15 +78,32 @@ void md5_write(struct slice bytes, char out[MD5_TEXT_BYTES])
 {
     unsigned char digest[EVP_MAX_MD_SIZE];
     static EVP_MD *md5; /* finding it takes longer than using it */
+    static EVP_MD_CTX *state;
 
+    if (state == NULL) {
+        state = EVP_MD_CTX_new();
+    }
     if (md5 == NULL) {
         md5 = EVP_MD_fetch(NULL, "MD5", NULL);
     }
     out[0] = '\0';
-    if (md5 != NULL &&
-        EVP_Digest(bytes.data, bytes.len, digest, NULL, md5, NULL) == 1) {
+    if (md5 != NULL && state != NULL && EVP_DigestInit_ex(state, md5, NULL) == 1 &&
+        EVP_DigestUpdate(state, bytes.data, bytes.len) == 1 &&
+        EVP_DigestFinal_ex(state, digest, NULL) == 1) {
         (void)hex_write(slice_of(digest, 16), out);
     }
+}
+
+void unique_number(uint64_t out[2])
+{
+    static uint64_t last[2];
+
+    if (last[0] == 0) {
+        /* Without a random start they still differ within this process. */
+        (void)secret_random((uint8_t *)last, sizeof last);
+    }
+    out[0] = last[0];
+    out[1] = ++last[1];
 }
 
 void hmac_sha1_write(struct slice key, struct slice text, char out[HMAC_SHA1_BYTES])

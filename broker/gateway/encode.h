@@ -28,4 +28,7 @@ void md5_write(struct slice bytes, char out[MD5_TEXT_BYTES]);
 #define HMAC_SHA1_BYTES BASE64_BYTES(20)
 void hmac_sha1_write(struct slice key, struct slice text, char out[HMAC_SHA1_BYTES]);
 
+/* 128 bits that name a request: no two are equal, but they can be guessed. */
+void unique_number(uint64_t out[2]);
+
 #endif

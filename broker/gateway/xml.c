@@ -129,9 +129,23 @@ struct slice xml_find_text(const struct xml *in, const char *name)
 
 /* ---- writing ---- */
 
+/* How far the text is surely ASCII without control characters, in steps of eight bytes. */
+static uint32_t printable_bytes(struct slice text)
+{
+    uint32_t at = 0;
+
+    for (uint64_t word; text.len - at >= 8; at += 8) {
+        memcpy(&word, text.data + at, 8);
+        if (((word | (word - 0x2020202020202020u)) & 0x8080808080808080u) != 0) {
+            break;
+        }
+    }
+    return at;
+}
+
 bool xml_holds(struct slice text)
 {
-    for (uint32_t i = 0; i < text.len; i++) {
+    for (uint32_t i = printable_bytes(text); i < text.len; i++) {
         uint8_t at = text.data[i];
 
         if (at < 0x20 && at != '\t' && at != '\n' && at != '\r') {
@@ -159,6 +173,9 @@ static unsigned character(struct slice s)
                                   : 0;
     uint32_t code = len == 1 ? first : first & (0x7fu >> len);
 
+    if (first >= ' ' && first < 0x80) {
+        return 1;
+    }
     if (len == 0 || len > s.len) {
         return 0;
     }
@@ -176,7 +193,7 @@ static unsigned character(struct slice s)
 
 bool xml_takes(struct slice bytes)
 {
-    for (uint32_t i = 0; i < bytes.len;) {
+    for (uint32_t i = printable_bytes(bytes); i < bytes.len;) {
         unsigned len = character(slice_of(bytes.data + i, bytes.len - i));
 
         if (len == 0) {

@@ -5,6 +5,7 @@
 #include "broker/gateway/api/openapi.h"
 #include "broker/gateway/api/subscribe.h"
 #include "broker/gateway/forward.h"
+#include "broker/gateway/json_write.h"
 #include "proto/check.h"
 #include "proto/field.h"
 
@@ -57,21 +58,12 @@ static unsigned http_code(int status)
     }
 }
 
-static int append(const char *data, size_t len, void *ctx)
-{
-    op_buffer_append(ctx, data, len);
-    return 0;
-}
-
 /* Takes json; NULL: out of memory. */
 static void answer_json(struct http_request *http, unsigned code, json_t *json)
 {
     struct op_buffer body = {0};
 
-    if (json == NULL || json_dump_callback(json, append, &body, JSON_COMPACT) != 0) {
-        op_buffer_done(&body);
-        body.failed = true;
-    }
+    json_write(&body, json);
     op_buffer_append(&body, "\n", 1);
     json_decref(json);
     http_answer(http, code, "application/json", &body);

@@ -13,6 +13,7 @@
 
 #include "broker/gateway/api/api.h"
 #include "broker/gateway/api/json_fields.h"
+#include "broker/gateway/json_write.h"
 #include "proto/check.h"
 #include "proto/limits.h"
 
@@ -196,21 +197,15 @@ static void give_credit(struct stream *s)
 
 /* ---- lines ---- */
 
-static int append(const char *data, size_t len, void *ctx)
-{
-    op_buffer_append(ctx, data, len);
-    return 0;
-}
-
 /* Takes json; NULL: out of memory. False: it could not be written. */
 static bool add_line(struct stream *s, json_t *json)
 {
     struct op_buffer line = {0};
-    bool whole =
-        json != NULL && json_dump_callback(json, append, &line, JSON_COMPACT) == 0;
+    bool whole;
 
+    json_write(&line, json);
     op_buffer_append(&line, "\n", 1);
-    whole = whole && !line.failed;
+    whole = !line.failed;
     if (whole) {
         http_stream_add(s->http, line.data, line.len);
         s->line_bytes = line.len > s->line_bytes ? line.len : s->line_bytes;

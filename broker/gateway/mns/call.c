@@ -2,7 +2,6 @@
 #include "broker/gateway/mns/call.h"
 
 #include "broker/gateway/encode.h"
-#include "proto/secret.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -20,10 +19,9 @@
 
 static void add_headers(const struct mns_call *c, char id[MNS_ID_BYTES])
 {
-    uint64_t number[2] = {0};
+    uint64_t number[2];
 
-    /* An id that is all zeros names the request as well as none. */
-    (void)secret_random((uint8_t *)number, sizeof number);
+    unique_number(number);
     mns_id((struct message_id){.high = number[0], .low = number[1]}, id);
     http_add_header(c->http, "x-mns-request-id", id);
     http_add_header(c->http, "x-mns-version", VERSION);

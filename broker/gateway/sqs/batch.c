@@ -115,13 +115,8 @@ static json_t *failure_of(const struct batch_entry *e)
 
 static json_t *success_of(const struct batch_entry *e)
 {
-    json_t *success = json_pack("{s:s}", "Id", e->id);
-
-    if (json_object_update(success, e->output) != 0 && e->output != NULL) {
-        json_decref(success);
-        success = NULL;
-    }
-    return success;
+    return sqs_with_ascii(e->output != NULL ? json_incref(e->output) : json_object(),
+                          "Id", e->id);
 }
 
 void batch_answer(struct sqs_call *c, struct batch *b)

@@ -1,12 +1,14 @@
 /* call.c: see call.h. */
 #include "broker/gateway/sqs/call.h"
 
+#include "broker/gateway/encode.h"
+#include "broker/gateway/json_write.h"
 #include "broker/gateway/sqs/operations.h"
 #include "broker/gateway/sqs/shape.h"
 #include "broker/gateway/xml.h"
 #include "proto/limits.h"
-#include "proto/secret.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,18 +19,11 @@
 
 /* ---- answers ---- */
 
-static int append(const char *data, size_t len, void *ctx)
-{
-    op_buffer_append(ctx, data, len);
-    return 0;
-}
-
 static void request_id(char out[UUID_BYTES])
 {
-    uint64_t number[2] = {0};
+    uint64_t number[2];
 
-    /* An id that is all zeros names the request as well as none. */
-    (void)secret_random((uint8_t *)number, sizeof number);
+    unique_number(number);
     sqs_uuid(number[0], number[1], out);
 }
 
@@ -75,9 +70,8 @@ void sqs_answer(struct sqs_call *c, json_t *output)
         body.failed = true;
     } else if (c->form) {
         write_xml(c, output, id, &body);
-    } else if (json_dump_callback(output, append, &body, JSON_COMPACT) != 0) {
-        op_buffer_done(&body);
-        body.failed = true;
+    } else {
+        json_write(&body, output);
     }
     json_decref(output);
     end(c, 200, &body);
@@ -108,11 +102,7 @@ void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
         http_add_header(c->http, "x-amzn-query-error", text);
         (void)snprintf(text, sizeof text, "com.amazonaws.sqs#%s", fault_type(r->fault));
         output = json_pack("{s:s, s:s}", "__type", text, "message", r->message);
-        if (output == NULL ||
-            json_dump_callback(output, append, &body, JSON_COMPACT) != 0) {
-            op_buffer_done(&body);
-            body.failed = true;
-        }
+        json_write(&body, output);
         json_decref(output);
     }
     end(c, fault_http(r->fault), &body);
@@ -241,6 +231,20 @@ bool sqs_number(const json_t *object, const char *name, int64_t low, int64_t hig
     return true;
 }
 
+json_t *sqs_with(json_t *object, const char *name, json_t *value)
+{
+    if (json_object_set_new_nocheck(object, name, value) != 0) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
+}
+
+json_t *sqs_with_ascii(json_t *object, const char *name, const char *text)
+{
+    return sqs_with(object, name, json_string_nocheck(text));
+}
+
 /* ---- names ---- */
 
 json_t *sqs_url(const struct sqs_call *c, struct slice queue)
@@ -311,8 +315,14 @@ bool sqs_is_fifo(struct slice queue)
 
 void sqs_uuid(uint64_t high, uint64_t low, char out[UUID_BYTES])
 {
-    (void)snprintf(out, UUID_BYTES, "%08x-%04x-%04x-%04x-%012" PRIx64,
-                   (unsigned)(high >> 32), (unsigned)(high >> 16 & 0xffff),
-                   (unsigned)(high & 0xffff), (unsigned)(low >> 48),
-                   low & 0xffffffffffff);
+    static const uint8_t groups[] = {4, 2, 2, 2, 6};
+    const uint64_t number[2] = {htobe64(high), htobe64(low)};
+    const uint8_t *at = (const uint8_t *)number;
+
+    for (size_t i = 0; i < sizeof groups; at += groups[i++]) {
+        if (i > 0) {
+            *out++ = '-';
+        }
+        out += hex_write(slice_of(at, groups[i]), out);
+    }
 }

@@ -55,6 +55,11 @@ bool sqs_whole(const json_t *value, int64_t *out);
 bool sqs_number(const json_t *object, const char *name, int64_t low, int64_t high,
                 int64_t *out, struct sqs_refusal *refusal);
 
+/* Add a member to an answer. Takes both values, and gives the object; NULL stands for a lack
+ * of memory, in and out. */
+json_t *sqs_with(json_t *object, const char *name, json_t *value);
+json_t *sqs_with_ascii(json_t *object, const char *name, const char *text);
+
 /* ---- names ---- */
 
 /* The URL of a queue, on the host that the client called. Gives a text, or NULL. */

@@ -107,8 +107,9 @@ static json_t *show_system(const struct sqs_call *c, const struct op_message *m,
 /* A body of a native producer may be no text: then it is shown in base64. */
 static json_t *show_body(struct slice body, char digest[MD5_TEXT_BYTES])
 {
-    json_t *text =
-        xml_holds(body) ? json_stringn((const char *)body.data, body.len) : NULL;
+    json_t *text = xml_takes(body)
+                       ? json_stringn_nocheck((const char *)body.data, body.len)
+                       : NULL;
     char *base64;
 
     if (text == NULL && (base64 = malloc(BASE64_BYTES(body.len))) != NULL) {
@@ -129,8 +130,10 @@ static json_t *show_message(const struct sqs_call *c, const struct op_message *m
 
     sqs_uuid(m->id.high, m->id.low, id);
     (void)hex_write(m->receipt, receipt);
-    shown = json_pack("{s:s, s:s, s:s, s:o}", "MessageId", id, "ReceiptHandle", receipt,
-                      "MD5OfBody", digest, "Body", body);
+    shown = sqs_with_ascii(json_object(), "MessageId", id);
+    shown = sqs_with_ascii(shown, "ReceiptHandle", receipt);
+    shown = sqs_with_ascii(shown, "MD5OfBody", digest);
+    shown = sqs_with(shown, "Body", body);
     if (asked->names != NULL || asked->newer_names != NULL) {
         attributes = show_system(c, m, asked);
         if (json_object_size(attributes) > 0) {

@@ -123,7 +123,8 @@ static json_t *output_of(const struct sqs_call *c, const struct batch_entry *e,
 
     sqs_uuid(r->id.high, r->id.low, id);
     md5_write(sqs_text(e->input, "MessageBody"), body);
-    output = json_pack("{s:s, s:s}", "MessageId", id, "MD5OfMessageBody", body);
+    output = sqs_with_ascii(json_object(), "MessageId", id);
+    output = sqs_with_ascii(output, "MD5OfMessageBody", body);
     if (contents->digest[0] != '\0') {
         (void)json_object_set_new(output, "MD5OfMessageAttributes",
                                   json_string(contents->digest));
