@@ -165,6 +165,21 @@ def both_protocols_say_the_same(sqs):
 
 
 @rule
+def forms_carry_empty_values(sqs):
+    queue = Queue(sqs, "empties", Policy="{}")
+    sqs.form("TagQueue", QueueUrl=queue.url, Tag__1__Key="a", Tag__1__Value="", Tag__2__Key="A", Tag__2__Value="")
+    assert queue("ListQueueTags") == {"Tags": {"a": "", "A": ""}}
+    sqs.form("SetQueueAttributes", QueueUrl=queue.url, Attribute__1__Name="Policy", Attribute__1__Value="")
+    assert queue.get("Policy") == {}
+    refused("InvalidParameterValue", sqs.form, "SendMessage", QueueUrl=queue.url, MessageBody="x", MessageGroupId="")
+    # An SDK writes an empty list as its name without a value.
+    for name in ("Entries", "SendMessageBatchRequestEntry"):
+        empty = "AWS.SimpleQueueService.EmptyBatchRequest"
+        refused(empty, sqs.form, "SendMessageBatch", QueueUrl=queue.url, **{name: ""})
+    assert len(sqs.form("GetQueueAttributes", QueueUrl=queue.url, AttributeName="")) == 0
+
+
+@rule
 def lists_need_no_numbers(sqs):
     url = Queue(sqs, "unnumbered").url
     sqs.form("TagQueue", QueueUrl=url, Tags__1__Key="a", Tags__1__Value="b")
@@ -422,6 +437,14 @@ def wrong_message_attributes_are_refused(sqs):
 
 
 @rule
+def names_of_attributes_have_letters_of_any_script(sqs):
+    queue, value = Queue(sqs, "scripts"), {"DataType": "String", "StringValue": "x"}
+    queue.send("x", MessageAttributes={"größe": value, "名前": value})
+    for name in ("a§", "€", "\U0001f600"):
+        refused("InvalidParameterValueException", queue.send, "x", MessageAttributes={name: value})
+
+
+@rule
 def system_attributes(sqs):
     queue = Queue(sqs, "system-attributes")
     trace = {"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=1-5759e988"}}
@@ -516,6 +539,29 @@ def visibility(sqs):
     queue.delete(first)
     for operation in ("DeleteMessage", "ChangeMessageVisibility"):
         refused("ReceiptHandleIsInvalid", queue, operation, ReceiptHandle="nonsense", VisibilityTimeout=1)
+
+
+@rule
+def a_queue_may_hide_nothing(sqs):
+    queue = Queue(sqs, "unhidden", VisibilityTimeout="0")
+    assert queue.get("VisibilityTimeout") == {"VisibilityTimeout": "0"}
+    queue.send("x")
+    for count in "123":
+        [message] = queue.receive(AttributeNames=["All"])
+        assert message["Attributes"]["ApproximateReceiveCount"] == count
+    queue.delete(message)
+    assert queue.receive() == []
+    queue("SetQueueAttributes", Attributes={"VisibilityTimeout": "1"})
+    assert queue.get("VisibilityTimeout") == {"VisibilityTimeout": "1"}
+
+
+@rule
+def a_late_change_hides_again(sqs):
+    queue = Queue(sqs, "hidden-again")
+    queue.send("x")
+    [message] = queue.receive(VisibilityTimeout=0)
+    queue("ChangeMessageVisibility", ReceiptHandle=message["ReceiptHandle"], VisibilityTimeout=600)
+    assert queue.receive() == []
 
 
 @rule
@@ -616,6 +662,24 @@ def a_failed_message_comes_first_again(sqs):
     first = queue.receive(1)[0]
     queue("ChangeMessageVisibility", ReceiptHandle=first["ReceiptHandle"], VisibilityTimeout=0)
     assert queue.bodies() == ["a1", "a2"]
+
+
+def filled_fifo(sqs, name, bodies, **attributes):
+    """The first letter of a body is its group."""
+    queue = Queue(sqs, name + ".fifo", ContentBasedDeduplication="true", **attributes)
+    for body in bodies.split():
+        queue.send(body, MessageGroupId=body[0])
+    return queue
+
+
+@rule
+def the_group_with_the_oldest_message_goes_first(sqs):
+    queue = filled_fifo(sqs, "turns", "a1 a2 b1 a3 b2")
+    for left, body in zip("43210", ("a1", "a2", "b1", "a3", "b2")):
+        [message] = queue.receive(1)
+        assert message["Body"] == body, (message, body)
+        assert queue.get()["ApproximateNumberOfMessages"] == left
+        queue.delete(message)
 
 
 @rule
@@ -728,6 +792,41 @@ def a_move_can_be_cancelled(sqs):
     moved = sqs("CancelMessageMoveTask", TaskHandle=handle)["ApproximateNumberOfMessagesMoved"]
     assert moved < 20
     assert sqs("ListMessageMoveTasks", SourceArn=dead.arn)["Results"][0]["Status"] == "CANCELLED"
+
+
+@rule
+def a_move_fails_without_its_destination(sqs):
+    _, dead = with_dead_letters(sqs, "orphans")
+    target = Queue(sqs, "orphans-target")
+    for _ in range(6):
+        dead("SendMessageBatch", Entries=[{"Id": str(i), "MessageBody": "x"} for i in range(10)])
+    given = {"SourceArn": dead.arn, "DestinationArn": target.arn, "MaxNumberOfMessagesPerSecond": 1}
+    handle = sqs("StartMessageMoveTask", **given)["TaskHandle"]
+    target("DeleteQueue")
+    end = time.monotonic() + 30
+    while (task := sqs("ListMessageMoveTasks", SourceArn=dead.arn)["Results"][0])["Status"] == "RUNNING":
+        assert time.monotonic() < end, task
+        time.sleep(0.05)
+    assert (task["Status"], task["FailureReason"]) == ("FAILED", "AWS.SimpleQueueService.NonExistentQueue"), task
+    assert given.items() <= task.items() and "TaskHandle" not in task, task
+    assert task["ApproximateNumberOfMessagesToMove"] == 60, task
+    for strange in ("x" * 36, "1"):
+        text = base64.b64encode(json.dumps({"taskId": strange, "sourceArn": dead.arn}).encode()).decode()
+        refused("ResourceNotFoundException", sqs, "CancelMessageMoveTask", TaskHandle=text)
+    dead("DeleteQueue")
+    assert "SourceArn" in str(refused("ResourceNotFoundException", sqs, "CancelMessageMoveTask", TaskHandle=handle))
+
+
+@rule
+def a_fifo_group_goes_on_behind_a_dead_letter(sqs):
+    dead = Queue(sqs, "behind-dead.fifo")
+    policy = json.dumps({"deadLetterTargetArn": dead.arn, "maxReceiveCount": 1})
+    queue = filled_fifo(sqs, "behind", "a1 a2", RedrivePolicy=policy)
+    [before] = queue.receive(1, VisibilityTimeout=0, AttributeNames=["All"])
+    assert queue.bodies() == ["a2"]
+    [after] = dead.receive(AttributeNames=["All"])
+    for name in ("SentTimestamp", "MessageGroupId"):
+        assert after["Attributes"][name] == before["Attributes"][name], (before, after)
 
 
 def main(url, names):

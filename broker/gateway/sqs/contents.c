@@ -5,10 +5,13 @@
 #include "broker/gateway/xml.h"
 #include "proto/limits.h"
 
+#include <ctype.h>
+#include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <wctype.h>
 
 #define TYPES      "AWS.Types"
 #define LONG_NAME  "AWS.Name."
@@ -79,6 +82,23 @@ static size_t characters_of(const char *text)
     return count;
 }
 
+/* A letter or digit of any script, at the start of sound UTF-8 of several bytes. A system
+ * without the tables of Unicode takes every character. */
+static bool is_letter(const char *text)
+{
+    static locale_t unicode;
+    uint8_t first = (uint8_t)*text++;
+    wint_t code = first & (first < 0xe0 ? 0x1fu : first < 0xf0 ? 0x0fu : 0x07u);
+
+    for (; ((uint8_t)*text & 0xc0) == 0x80; text++) {
+        code = code << 6 | ((uint8_t)*text & 0x3fu);
+    }
+    if (unicode == NULL) {
+        unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    }
+    return unicode == NULL || iswalnum_l(code, unicode) != 0;
+}
+
 static bool check_name(const char *name, struct sqs_refusal *refusal)
 {
     size_t len = strlen(name);
@@ -97,8 +117,8 @@ static bool check_name(const char *name, struct sqs_refusal *refusal)
     for (size_t i = 0; i < len; i++) {
         unsigned char at = (unsigned char)name[i];
 
-        if (at < 0x80 && strchr("_-.", at) == NULL && !(at >= '0' && at <= '9') &&
-            !((at | 0x20) >= 'a' && (at | 0x20) <= 'z')) {
+        if ((at < 0x80 && strchr("_-.", at) == NULL && isalnum(at) == 0) ||
+            (at >= 0xc0 && !is_letter(name + i))) {
             return wrong(refusal, name,
                          "may have letters, digits, _ - and . in its name");
         }
@@ -152,8 +172,8 @@ static bool read_item(struct sqs_call *c, const char *name, const json_t *value,
         return fault_set(
             refusal, FAULT_VALUE,
             "Message (user) attribute '%.64s' must contain a non-empty value "
-            "of type '%s'.",
-            name, item->binary ? "Binary" : "String");
+            "of type '%.6s'.",
+            name, (const char *)item->type.data);
     }
     if (!item->binary && !xml_holds(item->value)) {
         return wrong(refusal, name,

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define VALUE_SHOWN 80u /* bytes of a wrong value */
+#define VALUE_SHOWN 200u /* bytes of a wrong value */
 
 static const struct {
     const char *type, *code;

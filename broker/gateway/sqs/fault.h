@@ -48,7 +48,7 @@ enum sqs_fault {
 
 struct sqs_refusal {
     enum sqs_fault fault; /* FAULT_NONE: it is not refused */
-    char message[256];
+    char message[384];
 };
 
 const char *fault_type(enum sqs_fault fault);

@@ -15,12 +15,18 @@
 #define RATE_MAX    500
 #define RESULTS_MAX 10
 
+#define NO_RESOURCE(name)                                                              \
+    "The resource that you specified for the " name " parameter doesn't exist."
+#define NO_SOURCE NO_RESOURCE("SourceArn")
+#define NO_TASK   "Task does not exist."
+
 struct move {
     struct slice source, target;
     struct slice after; /* the last queue that was asked for its dead letters */
     int64_t rate;
     int64_t max;
-    uint64_t ready; /* messages in the source */
+    uint64_t redrive; /* to cancel; 0: the handle names none of ours */
+    uint64_t ready;   /* messages in the source */
 };
 
 /* ---- handles ----
@@ -47,23 +53,26 @@ static json_t *handle_of(const struct sqs_call *c, const struct op_redrive_info 
     return handle;
 }
 
-static bool read_handle(struct sqs_call *c, struct slice handle, uint64_t *redrive)
+static bool read_handle(struct sqs_call *c, struct slice handle, struct move *m)
 {
-    struct slice text;
+    char ours[UUID_BYTES];
+    struct slice text, id;
     json_t *inner;
-    const char *id;
-    char *end = NULL;
 
     if (!base64_read(handle, &c->http->arena, &text)) {
         return false;
     }
     inner = json_loadb((const char *)text.data, text.len, 0, NULL);
-    id = json_string_value(json_object_get(inner, "taskId"));
-    if (id != NULL && strlen(id) == UUID_BYTES - 1) {
-        *redrive = strtoull(strrchr(id, '-') + 1, &end, 16);
+    id = sqs_text(inner, "taskId");
+    m->source = sqs_keep(c, sqs_queue_of_arn(sqs_text(inner, "sourceArn")));
+    if (id.len == UUID_BYTES - 1) {
+        uint64_t number = strtoull((const char *)id.data + id.len - 12, NULL, 16);
+
+        sqs_uuid(0, number, ours);
+        m->redrive = slice_equal(id, slice_text(ours)) ? number : 0;
     }
     json_decref(inner);
-    return end != NULL && *redrive != 0;
+    return id.len > 0;
 }
 
 /* ---- start ---- */
@@ -77,14 +86,14 @@ static void refuse(struct sqs_call *c, enum sqs_fault fault, const char *message
 }
 
 /* A queue that is missing is a resource here. */
-static bool is_missing(struct sqs_call *c, const struct op_error *error)
+static bool is_missing(struct sqs_call *c, const struct op_error *error,
+                       const char *message)
 {
     if (error == NULL) {
         return false;
     }
     if (error->status == HF_E_QUEUE_NOT_FOUND || error->status == HF_E_NOT_FOUND) {
-        refuse(c, FAULT_RESOURCE_MISSING,
-               "The resource that you specified doesn't exist.");
+        refuse(c, FAULT_RESOURCE_MISSING, message);
     } else {
         sqs_refuse_error(c, error);
     }
@@ -96,7 +105,7 @@ static void on_started(void *ctx, const struct op_error *error,
 {
     struct sqs_call *c = ctx;
 
-    if (!is_missing(c, error)) {
+    if (!is_missing(c, error, NO_SOURCE)) {
         sqs_answer(c, json_pack("{s:o}", "TaskHandle",
                                 handle_of(c, &reply->redrive_list.redrives[0])));
     }
@@ -166,7 +175,7 @@ static void on_target(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
 {
     (void)reply;
-    if (!is_missing(ctx, error)) {
+    if (!is_missing(ctx, error, NO_RESOURCE("DestinationArn"))) {
         ask_sources(ctx);
     }
 }
@@ -179,7 +188,7 @@ static void on_source(void *ctx, const struct op_error *error,
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = m->target};
 
     (void)reply;
-    if (is_missing(c, error)) {
+    if (is_missing(c, error, NO_SOURCE)) {
         return;
     }
     if (m->target.data != NULL) {
@@ -252,7 +261,8 @@ static const char *status_of(enum redrive_state state)
 static json_t *show_task(const struct sqs_call *c, const struct op_redrive_info *r,
                          uint64_t ready)
 {
-    uint64_t all = r->matched + (is_running(r) ? ready : 0);
+    /* The count at the start is not kept: it is what was taken, and what is left. */
+    uint64_t all = r->state == REDRIVE_DONE ? r->matched : r->moved + ready;
     json_t *task = json_pack("{s:s, s:o, s:I, s:I, s:I}", "Status", status_of(r->state),
                              "SourceArn", sqs_arn(c, r->source),
                              "ApproximateNumberOfMessagesToMove", (json_int_t)all,
@@ -296,7 +306,7 @@ static void on_list_source(void *ctx, const struct op_error *error,
     struct move *m = c->state;
     struct op_request list = {.op = OP_REDRIVE_LIST, .redrive_list.queue = m->source};
 
-    if (!is_missing(c, error)) {
+    if (!is_missing(c, error, NO_SOURCE)) {
         m->ready = reply->queue_list.queues[0].ready;
         sqs_forward(c, &list, on_listed);
     }
@@ -325,23 +335,50 @@ static void on_cancelled(void *ctx, const struct op_error *error,
 {
     struct sqs_call *c = ctx;
 
-    if (!is_missing(c, error)) {
+    if (!is_missing(c, error, NO_TASK)) {
         sqs_answer(c, json_pack("{s:I}", "ApproximateNumberOfMessagesMoved",
                                 (json_int_t)reply->redrive_list.redrives[0].moved));
     }
 }
 
-void sqs_cancel_message_move_task(struct sqs_call *c)
+static void on_cancel_source(void *ctx, const struct op_error *error,
+                             const struct op_reply *reply)
 {
-    struct op_request cancel = {.op = OP_REDRIVE_CONTROL,
-                                .redrive_control.kind = REDRIVE_CANCEL};
-    struct slice handle = sqs_text(c->input, "TaskHandle");
+    struct sqs_call *c = ctx;
+    const struct move *m = c->state;
+    struct op_request cancel = {
+        .op = OP_REDRIVE_CONTROL,
+        .redrive_control = {.redrive = m->redrive, .kind = REDRIVE_CANCEL}};
 
-    if (handle.len == 0) {
-        refuse(c, FAULT_MISSING, "The request must contain the parameter TaskHandle.");
-    } else if (!read_handle(c, handle, &cancel.redrive_control.redrive)) {
-        refuse(c, FAULT_VALUE, "Value for parameter TaskHandle is invalid.");
+    (void)reply;
+    if (is_missing(c, error, NO_SOURCE)) {
+        return;
+    }
+    if (m->redrive == 0) {
+        refuse(c, FAULT_RESOURCE_MISSING, NO_TASK);
     } else {
         forward(c->http, c->cluster, &cancel, on_cancelled, c);
+    }
+}
+
+void sqs_cancel_message_move_task(struct sqs_call *c)
+{
+    struct slice handle = sqs_text(c->input, "TaskHandle");
+    struct op_request show = {.op = OP_QUEUE_SHOW};
+    struct move *m = sqs_memory(c, sizeof *m);
+
+    if (m == NULL) {
+        return;
+    }
+    c->state = m;
+    if (handle.len == 0) {
+        refuse(c, FAULT_MISSING, "The request must contain the parameter TaskHandle.");
+    } else if (!read_handle(c, handle, m)) {
+        refuse(c, FAULT_VALUE, "Value for parameter TaskHandle is invalid.");
+    } else if (m->source.data == NULL || !op_queue_name_valid(m->source)) {
+        refuse(c, FAULT_RESOURCE_MISSING, NO_SOURCE);
+    } else {
+        show.queue_show.queue = m->source;
+        forward(c->http, c->cluster, &show, on_cancel_source, c);
     }
 }

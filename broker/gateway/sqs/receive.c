@@ -149,39 +149,82 @@ static json_t *show_message(const struct sqs_call *c, const struct op_message *m
     return shown;
 }
 
+/* ---- a VisibilityTimeout of 0 ----
+ *
+ * The messages are ready again when the program has its answer: their leases are ended
+ * first. If the receive named no time, the queue is asked whether it has this one. */
+
+struct giving_back {
+    struct op_request settle;
+    json_t *output;
+    struct op_settle_entry entries[];
+};
+
 static void on_given_back(void *ctx, const struct op_error *error,
                           const struct op_reply *reply)
 {
     struct sqs_call *c = ctx;
+    const struct giving_back *g = c->state;
 
-    (void)error; /* their leases ended by themselves */
+    (void)error; /* their leases end by themselves */
     (void)reply;
-    sqs_answer(c, c->state);
+    sqs_answer(c, g->output);
 }
 
-/* With a VisibilityTimeout of 0 messages are ready again when the program has its answer:
- * end the leases, rather than wait until the cluster has noticed that they are over. */
+static void on_queue_shown(void *ctx, const struct op_error *error,
+                           const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    const struct giving_back *g = c->state;
+
+    if (error == NULL && settings_has_no_lease(&reply->queue_list.queues[0])) {
+        forward(c->http, c->cluster, &g->settle, on_given_back, c);
+    } else {
+        sqs_answer(c, g->output);
+    }
+}
+
 static void give_back(struct sqs_call *c, const struct op_receive_reply *received,
                       json_t *output)
 {
-    struct op_request request = {.op = OP_SETTLE};
-    struct op_settle_entry *entries = sqs_memory(c, received->count * sizeof *entries);
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+    struct giving_back *g =
+        sqs_memory(c, sizeof *g + received->count * sizeof *g->entries);
 
-    if (entries == NULL) {
+    if (g == NULL) {
         json_decref(output);
         return;
     }
     for (uint32_t i = 0; i < received->count; i++) {
-        entries[i] = (struct op_settle_entry){
+        g->entries[i] = (struct op_settle_entry){
             .receipt = sqs_keep(c, received->messages[i].receipt), .delay.set = true};
     }
-    request.settle = (struct op_settle){.queue = c->queue,
-                                        .kind = SETTLE_EXTEND,
-                                        .entries = entries,
-                                        .count = received->count};
-    c->state = output;
-    forward(c->http, c->cluster, &request, on_given_back, c);
+    g->settle = (struct op_request){.op = OP_SETTLE,
+                                    .settle = {.queue = c->queue,
+                                               .kind = SETTLE_EXTEND,
+                                               .entries = g->entries,
+                                               .count = received->count}};
+    g->output = output;
+    c->state = g;
+    if (sqs_member(c->input, "VisibilityTimeout") == NULL) {
+        forward(c->http, c->cluster, &show, on_queue_shown, c);
+    } else {
+        forward(c->http, c->cluster, &g->settle, on_given_back, c);
+    }
 }
+
+static bool may_have_no_lease(const struct sqs_call *c, const struct op_reply *reply)
+{
+    int64_t left_ms =
+        reply->receive.messages[0].next_visible_at - reply->stamp.cluster_ms;
+    int64_t seconds;
+
+    return sqs_whole(json_object_get(c->input, "VisibilityTimeout"), &seconds)
+               ? seconds == 0
+               : left_ms <= SETTINGS_NO_LEASE_MS;
+}
+
+/* ---- the call ---- */
 
 static void on_received(struct sqs_call *c, const struct op_reply *reply)
 {
@@ -190,7 +233,6 @@ static void on_received(struct sqs_call *c, const struct op_reply *reply)
                           sqs_member(c->input, "MessageSystemAttributeNames")};
     json_t *messages = json_array();
     bool whole = messages != NULL;
-    int64_t lease = -1;
 
     for (uint32_t i = 0; i < reply->receive.count && whole; i++) {
         whole =
@@ -203,8 +245,7 @@ static void on_received(struct sqs_call *c, const struct op_reply *reply)
     } else if (json_array_size(messages) == 0) {
         json_decref(messages);
         sqs_answer(c, json_object());
-    } else if (sqs_whole(json_object_get(c->input, "VisibilityTimeout"), &lease) &&
-               lease == 0) {
+    } else if (may_have_no_lease(c, reply)) {
         give_back(c, &reply->receive, json_pack("{s:o}", "Messages", messages));
     } else {
         sqs_answer(c, json_pack("{s:o}", "Messages", messages));

@@ -18,7 +18,7 @@
 #define TOKEN_MAX 128u /* characters of a group id and of a dedup id */
 
 #define NOT_OF_THIS_QUEUE                                                              \
-    "The request include parameter that is not valid for this queue type"
+    "The request include parameter that is not valid for this queue type."
 
 struct sending {
     struct batch *batch;
@@ -36,15 +36,20 @@ static bool read_token(const json_t *entry, const char *name, struct slice *out,
     const json_t *value = sqs_member(entry, name);
     struct slice text = sqs_slice(value);
     bool sound = text.len > 0 && text.len <= TOKEN_MAX;
+    char reason[128];
 
     for (uint32_t i = 0; i < text.len && sound; i++) {
         sound = text.data[i] > ' ' && text.data[i] < 0x7f;
     }
     *out = text;
-    return value == NULL || sound ||
-           fault_value(refusal, text, name,
-                       "it can only include alphanumeric and punctuation characters. 1 "
-                       "to 128 in length");
+    if (value == NULL || sound) {
+        return true;
+    }
+    (void)snprintf(reason, sizeof reason,
+                   "%s can only include alphanumeric and punctuation characters. 1 to "
+                   "128 in length.",
+                   name);
+    return fault_value(refusal, text, name, reason);
 }
 
 static bool read_delay(const struct sqs_call *c, const json_t *entry,

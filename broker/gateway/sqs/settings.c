@@ -1,6 +1,7 @@
 /* settings.c: see settings.h. */
 #include "broker/gateway/sqs/settings.h"
 
+#include "broker/gateway/sqs/operations.h"
 #include "broker/gateway/sqs/redrive.h"
 
 #include <inttypes.h>
@@ -12,9 +13,7 @@
 /* Attributes take some bytes more here than SQS counts. At the largest size the door counts
  * by itself, and the queue leaves it this room. */
 #define ROOM_BYTES 4096
-/* The lease of a queue is a second at least. A VisibilityTimeout of 0 is that, with a label
- * that remembers the 0. */
-#define NO_LEASE "VisibilityTimeout"
+#define NO_LEASE   "VisibilityTimeout"
 
 enum setting_kind {
     SETTING_SECONDS, /* an attribute in ms */
@@ -80,6 +79,14 @@ static const struct setting *setting_named(const char *name)
 bool settings_known(const char *name)
 {
     return setting_named(name) != NULL;
+}
+
+bool settings_has_no_lease(const struct op_queue_info *queue)
+{
+    struct pack_scalar label;
+
+    return pairs_find_number(queue->attributes, "lease") == SETTINGS_NO_LEASE_MS &&
+           pairs_find(queue->labels, SETTINGS_LABEL NO_LEASE, &label);
 }
 
 /* ---- from SQS ---- */
@@ -156,8 +163,13 @@ static bool write_number(const struct sqs_call *c, const struct setting *s,
         return wrong_value(refusal, s->name);
     }
     if (number == 0 && strcmp(s->name, NO_LEASE) == 0) {
-        pairs_number(attributes, s->native, 1000);
+        pairs_number(attributes, s->native, SETTINGS_NO_LEASE_MS);
         pairs_text(labels, label, slice_text("0"));
+    } else if (number == 1 && strcmp(s->name, NO_LEASE) == 0 &&
+               c->operation->of_queue) {
+        /* The label of an earlier 0 may be there, and a cluster of level 1 refuses to
+         * remove a label. One millisecond more makes it void. */
+        pairs_number(attributes, s->native, SETTINGS_NO_LEASE_MS + 1);
     } else if (s->kind == SETTING_SECONDS) {
         pairs_number(attributes, s->native, number * 1000);
     } else if (s->kind == SETTING_BYTES) {
@@ -240,7 +252,9 @@ static bool write_setting(const struct sqs_call *c, const struct setting *s,
     case SETTING_FIFO:
         flag = flag_of(value);
         return (flag != NULL && strcmp(flag, "true") == 0) ||
-               wrong_value(refusal, s->name);
+               fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
+                         "Invalid value for the parameter FifoQueue. Reason: "
+                         "Modifying queue type is not supported.");
     case SETTING_FLAG:
     case SETTING_TEXT:
     case SETTING_JSON:
@@ -384,8 +398,7 @@ static void show_setting(const struct sqs_call *c, const struct setting *s,
     switch (s->kind) {
     case SETTING_SECONDS:
         number = pairs_find_number(queue->attributes, s->native) / 1000;
-        if (number == 1 && strcmp(s->name, NO_LEASE) == 0 &&
-            pairs_find(queue->labels, SETTINGS_LABEL NO_LEASE, &value)) {
+        if (strcmp(s->name, NO_LEASE) == 0 && settings_has_no_lease(queue)) {
             number = 0;
         }
         /* Without a retention messages stay: that is the longest there is to say. */

@@ -30,4 +30,9 @@ bool settings_known(const char *name);
 /* The first member of `given` that is otherwise in `shown`; NULL: none is. */
 const char *settings_difference(const json_t *shown, const json_t *given);
 
+/* The lease of a queue is a second at least. A VisibilityTimeout of 0 is stored as this
+ * lease, with a label. */
+#define SETTINGS_NO_LEASE_MS 1000
+bool settings_has_no_lease(const struct op_queue_info *queue);
+
 #endif

@@ -186,7 +186,10 @@ static json_t *reshape(const json_t *flat)
             rc = json_object_set_new(object, shape->json, gather(value, shape));
         } else if (shape != NULL && shape->key == NULL &&
                    strcmp(name, "QueueUrl") != 0) {
-            rc = json_object_set_new(object, shape->json, json_pack("[O]", value));
+            /* An empty list is written as its name without a value. */
+            rc = json_object_set_new(
+                object, shape->json,
+                json_string_length(value) > 0 ? json_pack("[O]", value) : json_array());
         } else if (json_is_object(value)) {
             rc = json_object_set_new(object, name, reshape(value));
         } else {
