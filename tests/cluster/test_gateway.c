@@ -77,9 +77,12 @@ static void a_cluster_without_logins_is_refused(void **state)
 {
     static const char *const flags[] = {"--auth", NULL};
     struct gateway strict = {0};
+    char body[1024];
 
     gateway_start(&strict, *state, flags);
     gateway_expect(&strict, "stats", "{}", 401, "log in");
+    assert_int_equal(probe_http(strict.port, "/queues", body, sizeof body), 400);
+    assert_non_null(strstr(body, "MissingAuthorizationHeader"));
     strict.token = "0123456789abcdef";
     gateway_expect(&strict, "stats", "{}", 401, "it takes everybody");
     gateway_kill(&strict);

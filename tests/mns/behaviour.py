@@ -411,6 +411,39 @@ def the_account_has_no_settings(mns):
     assert mns("PUT", "/?accountmeta=true", "Account", {"LoggingBucket": "b"})[0] == 204
 
 
+@rule
+def a_wrong_receipt_of_several_fails_alone(mns):
+    queue = Queue(mns, "wrong-receipts")
+    queue.send("x")
+    for receipts in (["nonsense"], ["nonsense", queue.receive()["ReceiptHandle"]]):
+        status, [error] = mns("DELETE", queue.path + "/messages", "ReceiptHandles", [("ReceiptHandle", r) for r in receipts])
+        assert (status, error["ErrorCode"], error["ReceiptHandle"]) == (404, "ReceiptHandleError", "nonsense"), error
+    assert mns("GET", queue.path)[1]["InactiveMessages"] == "0"
+
+
+@rule
+def an_endpoint_may_have_a_path(mns):
+    Queue(mns, "below").send("x")
+    assert mns("GET", "/mns/queues/below/messages")[1]["MessageBody"] == "x"
+    queue = mns("GET", "/mns/queues/below")[1]
+    assert queue["LastModifyTime"] == queue["CreateTime"], queue
+    assert mns("GET", "/mns/?accountMeta=true")[0] == 200
+
+
+@rule
+def a_change_keeps_what_it_does_not_name(mns):
+    Queue(mns, "unchanged")
+    topic = "/topics/unchanged"
+    mns("PUT", topic, "Topic", {"MaximumMessageSize": 2048})
+    mns("PUT", topic + "?metaoverride=true", "Topic", {"LoggingEnabled": "True"})
+    assert mns("GET", topic)[1]["MaximumMessageSize"] == "2048"
+    assert mns("GET", topic + "/subscriptions") == (200, None)
+    fields = {"Endpoint": "acs:mns:cn-hangzhou:1234:queues/unchanged", "FilterTag": "订" * 16}
+    mns("PUT", topic + "/subscriptions/s", "Subscription", fields)
+    mns("PUT", topic + "/subscriptions/s?metaoverride=true", "Subscription", {"NotifyStrategy": "BACKOFF_RETRY"})
+    assert fields.items() <= mns("GET", topic + "/subscriptions/s")[1].items()
+
+
 def main(url, names):
     failed = 0
     for name in names or RULES:

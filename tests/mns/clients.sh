@@ -32,6 +32,10 @@ POM
     (cd "$installed/java" && mvn -q -B dependency:copy-dependencies -DoutputDirectory=jars) && touch "$installed/java/made"
 }
 
+eval "$("$build/holdfast" user key worker former --key-secret-file "$work/keys")"
+"$build/holdfast" user revoke-token worker former >/dev/null
+python3 tests/mns/keys.py "$url" "$key_id" "$key_secret" "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY"
+
 if python python aliyun-mns-sdk >"$work/install" 2>&1; then
     day 'Python client' "$installed/python/bin/python" tests/mns/day.py "$url" "$key_id" "$key_secret"
 else skip 'Python client'; fi

@@ -60,6 +60,7 @@ static enum mns_fault fault_of(const struct op_error *error)
     case HF_E_PAUSED:
         return MNS_FAULT_THROTTLED;
     case HF_E_AUTH_FAILED:
+        return MNS_FAULT_KEY;
     case HF_E_ACCESS_DENIED:
         return MNS_FAULT_ACCESS;
     default:

@@ -26,6 +26,7 @@
     X(DIGEST, "InvalidDegist", 400)                                                    \
     X(NO_RECEIPT, "MissingReceiptHandle", 400)                                         \
     X(NO_VISIBILITY, "MissingVisibilityTimeout", 400)                                  \
+    X(NO_AUTHORIZATION, "MissingAuthorizationHeader", 400)                             \
     X(AUTHORIZATION, "InvalidAuthorizationHeader", 400)                                \
     X(NO_DATE, "MissingDateHeader", 400)                                               \
     X(DATE, "InvalidDateHeader", 400)                                                  \

@@ -110,18 +110,27 @@ static enum place place_in_topic(struct mns_call *c)
     return PLACE_SUBSCRIPTION;
 }
 
+/* The endpoint of a program may have a path of its own, which is passed over. NULL: neither
+ * /queues nor /topics is a part of the path. */
+static const char *below_endpoint(const char *path)
+{
+    for (path = strchr(path, '/'); path != NULL; path = strchr(path + 1, '/')) {
+        if ((strncmp(path, "/queues", 7) == 0 || strncmp(path, "/topics", 7) == 0) &&
+            (path[7] == '\0' || path[7] == '/')) {
+            break;
+        }
+    }
+    return path;
+}
+
 static enum place place_of(struct mns_call *c)
 {
-    const char *path = c->http->path;
-    bool topic = strncmp(path, "/topics", 7) == 0;
+    const char *path = below_endpoint(c->http->path);
+    bool topic = path != NULL && strncmp(path, "/topics", 7) == 0;
 
-    if (strcmp(path, "/") == 0) {
-        return http_parameter(c->http, "accountmeta") != NULL ? PLACE_ACCOUNT
-                                                              : PLACE_NONE;
-    }
-    if ((!topic && strncmp(path, "/queues", 7) != 0) ||
-        (path[7] != '\0' && path[7] != '/')) {
-        return PLACE_NONE;
+    if (path == NULL) {
+        return mns_parameter(c, "accountmeta").data != NULL ? PLACE_ACCOUNT
+                                                            : PLACE_NONE;
     }
     if (path[7] == '\0' || path[8] == '\0') {
         return topic ? PLACE_TOPICS : PLACE_QUEUES;
@@ -218,6 +227,13 @@ static bool sign_in(struct mns_call *c, struct logins *logins, const char *key_s
         return false;
     }
     c->cluster = logins_find(logins, secret[0] != '\0' ? secret : token, &error);
+    if (c->cluster == NULL && secret[0] == '\0' && token == NULL) {
+        return mns_fault_set(
+            refusal,
+            http_header(c->http, "Authorization") == NULL ? MNS_FAULT_NO_AUTHORIZATION
+                                                          : MNS_FAULT_AUTHORIZATION,
+            "this gateway wants requests that are signed with an access key");
+    }
     if (c->cluster == NULL) {
         refused = forward_error(&error);
         return mns_fault_from(refusal, &refused);

@@ -14,6 +14,8 @@ struct settling {
     struct slice texts[BATCH_MAX]; /* receipts as they came */
     struct op_settle_entry entries[BATCH_MAX];
     uint32_t count;
+    struct slice unreadable[BATCH_MAX]; /* of a batch: they fail alone */
+    uint32_t unreadable_count;
 };
 
 static bool read_receipt(struct mns_call *c, struct slice text, struct settling *s,
@@ -58,24 +60,32 @@ static void one_deleted(struct mns_call *c, const struct op_reply *reply)
     }
 }
 
+static void write_error(struct op_buffer *body, const struct mns_refusal *refusal,
+                        struct slice receipt)
+{
+    xml_open(body, "Error");
+    xml_text(body, "ErrorCode", slice_text(mns_fault_code(refusal->fault)));
+    xml_text(body, "ErrorMessage", slice_text(refusal->message));
+    xml_text(body, "ReceiptHandle", receipt.len > 0 ? receipt : slice_text(""));
+    xml_close(body, "Error");
+}
+
 static void several_deleted(struct mns_call *c, const struct op_reply *reply)
 {
     const struct settling *s = c->state;
     struct op_buffer body = {0};
-    struct mns_refusal refusal;
-    bool failed = false;
+    struct mns_refusal refusal = {MNS_FAULT_RECEIPT, "this is no receipt of a message"};
+    bool failed = s->unreadable_count > 0;
 
     mns_open(&body, "Errors");
+    for (uint32_t i = 0; i < s->unreadable_count; i++) {
+        write_error(&body, &refusal, s->unreadable[i]);
+    }
     for (uint32_t i = 0; i < reply->settle.count; i++) {
-        if (judge(&reply->settle.results[i], &refusal)) {
-            continue;
+        if (!judge(&reply->settle.results[i], &refusal)) {
+            failed = true;
+            write_error(&body, &refusal, s->texts[i]);
         }
-        failed = true;
-        xml_open(&body, "Error");
-        xml_text(&body, "ErrorCode", slice_text(mns_fault_code(refusal.fault)));
-        xml_text(&body, "ErrorMessage", slice_text(refusal.message));
-        xml_text(&body, "ReceiptHandle", s->texts[i]);
-        xml_close(&body, "Error");
     }
     xml_close(&body, "Errors");
     if (failed) {
@@ -95,16 +105,16 @@ static bool read_receipts(struct mns_call *c, struct settling *s,
         return read_receipt(c, mns_parameter(c, "ReceiptHandle"), s, refusal);
     }
     for (; one != NULL; one = one->next) {
-        if (s->count == BATCH_MAX) {
+        if (s->count + s->unreadable_count == BATCH_MAX) {
             return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
                                  "up to %u messages can be deleted at once", BATCH_MAX);
         }
         if (!read_receipt(c, one->text, s, refusal)) {
-            return false;
+            s->unreadable[s->unreadable_count++] = one->text;
         }
     }
-    return s->count > 0 || mns_fault_set(refusal, MNS_FAULT_NO_RECEIPT,
-                                         "the body has no ReceiptHandle");
+    return c->input->first != NULL || mns_fault_set(refusal, MNS_FAULT_NO_RECEIPT,
+                                                    "the body has no ReceiptHandle");
 }
 
 void mns_delete(struct mns_call *c)
@@ -121,6 +131,10 @@ void mns_delete(struct mns_call *c)
         return;
     }
     c->state = s;
+    if (s->count == 0) {
+        several_deleted(c, &(struct op_reply){.settle.count = 0});
+        return;
+    }
     request.settle = (struct op_settle){
         .queue = c->name, .kind = SETTLE_ACK, .entries = s->entries, .count = s->count};
     mns_forward(c, &request, c->input == NULL ? one_deleted : several_deleted);

@@ -214,12 +214,13 @@ static bool check_2(struct mns_call *c, const char *header, const struct tm *dat
 }
 
 static bool check_1(struct mns_call *c, const char *header, const char *key_secret,
-                    char token[ACCESS_KEY_SECRET_BYTES])
+                    char token[ACCESS_KEY_SECRET_BYTES], struct mns_refusal *refusal)
 {
     const char *colon = strrchr(header, ':'); /* base64 has none */
 
     if (colon == NULL) {
-        return false;
+        return mns_fault_set(refusal, MNS_FAULT_AUTHORIZATION,
+                             "Authorization must be MNS KEY:SIGNATURE");
     }
     access_key_secret(key_secret, slice_of(header, (size_t)(colon - header)), token);
     return is_signed_1(c, token, slice_text(colon + 1));
@@ -242,7 +243,7 @@ bool mns_signature_check(struct mns_call *c, const char *key_secret,
     }
     refusal->fault = MNS_FAULT_NONE;
     if (second ? check_2(c, header + strlen(FORM_2), &date, key_secret, token, refusal)
-               : check_1(c, header + strlen(FORM_1), key_secret, token)) {
+               : check_1(c, header + strlen(FORM_1), key_secret, token, refusal)) {
         return true;
     }
     token[0] = '\0';

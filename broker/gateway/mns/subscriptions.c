@@ -16,14 +16,16 @@
 #include <string.h>
 #include <time.h>
 
-#define QUEUES  ":queues/" /* "acs:mns:REGION:ACCOUNT:queues/NAME" */
-#define TAG_MAX 16u
+#define QUEUES         ":queues/" /* "acs:mns:REGION:ACCOUNT:queues/NAME" */
+#define TAG_MAX        16u        /* characters */
+#define ENDPOINT_LABEL "mns.endpoint"
 
 struct subscription {
     struct slice queue;
     struct slice filter;
     struct slice format;   /* XML, JSON or SIMPLIFIED */
     struct slice strategy; /* kept, and told again */
+    struct slice endpoint; /* the same; empty: made without this door */
     int64_t since_ms;
 };
 
@@ -42,6 +44,7 @@ static struct subscription read_stored(const struct op_subscription *s)
     struct subscription out = {
         .queue = s->queue,
         .filter = s->filter,
+        .endpoint = label_of(s, ENDPOINT_LABEL, slice_text("")),
         .format = label_of(s, NOTICE_FORMAT, slice_text("SIMPLIFIED")),
         .strategy = label_of(s, NOTICE_STRATEGY, slice_text("BACKOFF_RETRY"))};
     struct mns_refusal ignored;
@@ -109,6 +112,16 @@ static bool is_one_of(struct slice text, const char *const *words)
     return text.len == 0;
 }
 
+static uint32_t characters_of(struct slice text)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < text.len; i++) {
+        count += (text.data[i] & 0xc0) != 0x80;
+    }
+    return count;
+}
+
 /* Fields that the request has replace those of `s`. */
 static bool read_fields(const struct mns_call *c, struct subscription *s,
                         struct mns_refusal *refusal)
@@ -125,7 +138,7 @@ static bool read_fields(const struct mns_call *c, struct subscription *s,
                              "NotifyContentFormat is XML, JSON or SIMPLIFIED; "
                              "NotifyStrategy BACKOFF_RETRY or EXPONENTIAL_DECAY_RETRY");
     }
-    if (tag.len > TAG_MAX ||
+    if (characters_of(tag) > TAG_MAX ||
         (tag.len > 0 && (memchr(tag.data, '|', tag.len) != NULL ||
                          memchr(tag.data, '*', tag.len) != NULL))) {
         return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
@@ -171,6 +184,7 @@ static void store_labels(struct mns_call *c,
     pairs_text(&labels, NOTICE_NAME, c->subscription);
     pairs_text(&labels, NOTICE_FORMAT, s->format);
     pairs_text(&labels, NOTICE_STRATEGY, s->strategy);
+    pairs_text(&labels, ENDPOINT_LABEL, s->endpoint);
     pairs_text(&labels, NOTICE_SINCE,
                slice_text(arena_print(&c->http->arena, "%" PRId64, s->since_ms)));
     request.topic_label.labels = pairs_close(&labels, &c->http->arena, &failed);
@@ -208,6 +222,7 @@ static void store(struct mns_call *c, const struct subscription *s,
     kept->filter = mns_keep(c, s->filter);
     kept->format = mns_keep(c, s->format);
     kept->strategy = mns_keep(c, s->strategy);
+    kept->endpoint = mns_keep(c, s->endpoint);
     c->state = kept;
     request.topic_subscribe = (struct op_topic_subscribe){
         .topic = c->name, .queue = kept->queue, .filter = kept->filter};
@@ -222,6 +237,7 @@ static void topic_shown(struct mns_call *c, const struct op_reply *reply)
     const struct op_subscription *there = find(topic, c->subscription);
     struct subscription wanted = {.queue =
                                       queue_of(xml_find_text(c->input, "Endpoint")),
+                                  .endpoint = xml_find_text(c->input, "Endpoint"),
                                   .filter = slice_text("*"),
                                   .format = slice_text("XML"),
                                   .strategy = slice_text("BACKOFF_RETRY"),
@@ -329,9 +345,12 @@ static void write_subscription(struct mns_call *c, const struct op_subscription 
     xml_text(body, "SubscriptionName", label_of(there, NOTICE_NAME, there->queue));
     xml_text(body, "TopicName", c->name);
     xml_text(body, "TopicOwner", slice_text("holdfast"));
-    xml_text(body, "Endpoint",
-             slice_text(arena_print(&c->http->arena, "acs:mns:0:0" QUEUES "%.*s",
-                                    (int)s.queue.len, (const char *)s.queue.data)));
+    if (s.endpoint.len == 0) {
+        s.endpoint =
+            slice_text(arena_print(&c->http->arena, "acs:mns:0:0" QUEUES "%.*s",
+                                   (int)s.queue.len, (const char *)s.queue.data));
+    }
+    xml_text(body, "Endpoint", s.endpoint);
     xml_text(body, "NotifyStrategy", s.strategy);
     xml_text(body, "NotifyContentFormat", s.format);
     if (!slice_equal(s.filter, slice_text("*"))) {
@@ -389,8 +408,10 @@ static void all_shown(struct mns_call *c, const struct op_reply *reply)
     struct slice last = {0};
     int64_t count = 0;
 
-    qsort(topic->subscriptions, topic->subscription_count, sizeof *topic->subscriptions,
-          by_name);
+    if (topic->subscription_count > 0) {
+        qsort(topic->subscriptions, topic->subscription_count,
+              sizeof *topic->subscriptions, by_name);
+    }
     mns_open(&body, "Subscriptions");
     for (uint32_t i = 0; i < topic->subscription_count; i++) {
         const struct op_subscription *s = &topic->subscriptions[i];

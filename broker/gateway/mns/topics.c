@@ -117,11 +117,14 @@ void mns_topic_create(struct mns_call *c)
 
 void mns_topic_change(struct mns_call *c)
 {
+    struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
     struct mns_refusal refusal;
     int64_t size;
 
-    if (!read_size(c, SIZE, &size, &refusal)) {
+    if (!read_size(c, 0, &size, &refusal)) {
         mns_refuse(c, &refusal);
+    } else if (size == 0) {
+        mns_forward(c, &show, changed); /* nothing changes, but it must be there */
     } else {
         set_size(c, size, changed);
     }
