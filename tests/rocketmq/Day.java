@@ -34,14 +34,21 @@ public class Day {
     static final Map<String, Integer> pushed = new ConcurrentHashMap<>(); // attempts of those that are done
     static final Map<String, Boolean> fetched = new ConcurrentHashMap<>();
     static final Map<String, Integer> last = new ConcurrentHashMap<>(); // of each message group
-    static final List<Long> late = Collections.synchronizedList(new ArrayList<>());
+    static final List<Long> latePushed = Collections.synchronizedList(new ArrayList<>());
+    static final List<Long> lateFetched = Collections.synchronizedList(new ArrayList<>());
     static volatile String wrong;
 
     static String text(MessageView message) {
         return StandardCharsets.UTF_8.decode(message.getBody()).toString();
     }
 
-    static void see(MessageView message) {
+    static long median(List<Long> late) {
+        List<Long> sorted = new ArrayList<>(late);
+        Collections.sort(sorted);
+        return sorted.get(sorted.size() / 2);
+    }
+
+    static void see(MessageView message, List<Long> late) {
         String body = text(message);
         long ms = System.currentTimeMillis() - due.getOrDefault(body, 0L);
         if (!due.containsKey(body)) {
@@ -58,7 +65,7 @@ public class Day {
     static ConsumeResult consume(MessageView message) {
         String body = text(message);
         int number = Integer.parseInt(body);
-        see(message);
+        see(message, latePushed);
         if (number % 10 == 0 && message.getDeliveryAttempt() == 1) {
             return ConsumeResult.FAILURE;
         }
@@ -75,8 +82,9 @@ public class Day {
     static void fetch(SimpleConsumer consumer) {
         try {
             while (true) {
-                for (MessageView message : consumer.receive(32, Duration.ofSeconds(3))) {
-                    see(message);
+                List<MessageView> messages = consumer.receive(32, Duration.ofSeconds(3));
+                messages.forEach(message -> see(message, lateFetched)); // all have come before the first ack
+                for (MessageView message : messages) {
                     if (Integer.parseInt(text(message)) % 10 != 1 || message.getDeliveryAttempt() > 1) {
                         consumer.ack(message);
                         fetched.put(text(message), true);
@@ -146,10 +154,8 @@ public class Day {
             System.err.println(wrong);
             Runtime.getRuntime().halt(1);
         }
-        List<Long> sorted = new ArrayList<>(late);
-        Collections.sort(sorted);
-        System.out.println(MESSAGES + " messages came to both groups, half of the scheduled ones at most "
-            + sorted.get(sorted.size() / 2) + " ms late");
+        System.out.println(MESSAGES + " messages came to both groups, none early; median lateness "
+            + median(latePushed) + " ms pushed, " + median(lateFetched) + " ms fetched");
         System.out.flush();
         Runtime.getRuntime().halt(0); // closing would wait for the long polls
     }

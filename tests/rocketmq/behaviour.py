@@ -13,6 +13,7 @@ import time
 import traceback
 import urllib.request
 
+from frames import DATA, END_STREAM, Connection, framed
 from wire import Call, encode
 
 OK, MANY, BAD = 20000, 30000, 40000
@@ -196,6 +197,8 @@ def settings_have_all_that_clients_need():
     assert push["subscription"]["max"] == 32 and push["subscription"]["wait"]["seconds"] == 20, push
     assert push["retry"]["attempts"] == 17, push
     assert [s["seconds"] for s in push["retry"]["steps"]["next"]][:3] == [10, 30, 60], push
+    idle = ask("Telemetry", "Command", "Command", settings={"client": PUSH, "subscription": {"group": t.group}})
+    assert idle["settings"]["retry"] == push["retry"], idle
     holdfast("queue", "set", "settings:readers", "retry=exponential", "retry_initial=2s", "max_failures=5")
     push = t.settings(PUSH)["settings"]
     assert push["retry"]["attempts"] == 5 and push["retry"]["exponential"]["initial"]["seconds"] == 2, push
@@ -421,7 +424,8 @@ def the_invisible_time_is_changed():
     changed = t.invisible(message, 60)
     assert changed["status"]["code"] == OK and changed["receipt"] == message["properties"]["receipt"], changed
     assert t.bodies(wait=2) == []
-    assert t.invisible(message, 13 * 3600)["status"]["code"] == INVISIBLE
+    refused = t.invisible(message, 13 * 3600)
+    assert refused["status"]["code"] == INVISIBLE and refused["receipt"] == changed["receipt"], refused
     assert t.invisible(message, 0)["status"]["code"] == OK
     assert t.bodies(wait=5) == ["work"]
     for seconds in (0, 13 * 3600):
@@ -508,6 +512,8 @@ def what_fails_too_often_is_a_dead_letter():
     assert ask("QueryRoute", "RouteRequest", "RouteAnswer", topic=letters)["status"]["code"] == OK
     messages = t.receive(topic=letters)
     assert sorted(m["body"] for m in messages) == [b"given up", b"poison"], messages
+    first = messages[0]["properties"]
+    assert first["dead_letter"] == {"topic": "dead", "message_id": first["message_id"]}, first
     assert t.ack(*messages, topic=letters)["status"]["code"] == OK
 
 
@@ -563,6 +569,45 @@ def what_is_no_message_is_refused():
         assert call.wait() == [] and call.status == status, (raw, call.status)
     call = begin("QueryRoute", "RouteRequest", "RouteAnswer", {}, raw=b"\0\0\0\0\2\x0a\x7f")
     assert call.wait()[0]["status"]["code"] == BAD
+
+
+@rule
+def a_reset_long_poll_takes_no_message():
+    t, c = Topic("reset"), Connection(address)
+    t.settings()
+    poll = framed("ReceiveRequest", t.request(wait=20))
+    streams = [c.begin("ReceiveMessage", poll, end) for end in (True, False)]
+    until_waiting(2)
+    for stream in streams:
+        c.reset(stream)
+    c.ping()
+    t.send("for others")
+    message = c.call("Receive", t.request(wait=10))[1]["message"]
+    assert message["properties"]["attempt"] == 1, message
+
+
+@rule
+def half_open_streams_cost_no_message():
+    t, c = Topic("halves"), Connection(address)
+    t.settings()
+    sends = {body: framed("SendRequest", {"messages": [t.message(body)]}) for body in ("slow", "cut", "reset", "open")}
+    slow, cut, reset = (c.begin("SendMessage", sends[body][:-1], end=False) for body in ("slow", "cut", "reset"))
+    c.write(DATA, END_STREAM, cut)
+    c.reset(reset)
+    assert c.answer(cut, "SendAnswer") == []
+    assert c.answer(c.begin("SendMessage", sends["open"], end=False), "SendAnswer")[0]["status"]["code"] == OK
+    c.write(DATA, END_STREAM, slow, sends["slow"][-1:])
+    assert c.answer(slow, "SendAnswer")[0]["status"]["code"] == OK
+    assert t.bodies() == ["open", "slow"]
+
+
+@rule
+def a_long_poll_ends_before_its_deadline():
+    t, c = Topic("deadline"), Connection(address)
+    poll = framed("ReceiveRequest", t.request(wait=60))  # longer than the connection waits
+    for timeout in ("600m", "600000u"):
+        stream = c.begin("ReceiveMessage", poll, headers={"grpc-timeout": timeout})
+        assert c.answer(stream, "ReceiveAnswer")[0]["status"]["code"] == NO_MESSAGE
 
 
 @rule

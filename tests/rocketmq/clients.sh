@@ -35,7 +35,9 @@ if curl --version 2>/dev/null | grep -q HTTP2; then
 else skip 'keys, for want of a curl with HTTP/2'; fi
 # Both write their logs to the home folder.
 if command -v java >/dev/null && command -v mvn >/dev/null && client_of_java >"$work/install" 2>&1; then
-    day Java java -Duser.home="$work" -cp "$installed/java/*" tests/rocketmq/Day.java "$endpoints" "$key_id" "$key_secret"
+    # In so short a run the second compiler of Java only takes the processor from the consumers.
+    day Java java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$installed/java/*" \
+        tests/rocketmq/Day.java "$endpoints" "$key_id" "$key_secret"
 else skip Java; fi
 if python python rocketmq-python-client==5.1.2 >"$work/install" 2>&1; then
     day Python env HOME="$work" "$installed/python/bin/python" tests/rocketmq/day.py "$endpoints" "$key_id" "$key_secret"

@@ -9,16 +9,18 @@ import random
 import sys
 import threading
 import time
+from statistics import median
 
 from rocketmq import (ClientConfiguration, ConsumeResult, Credentials, FilterExpression, Message, MessageListener, Producer,
                       PushConsumer, SimpleConsumer)
 
 MESSAGES = 300
 TOPIC = "tage"
-due, pushed, fetched, late, wrong = {}, {}, set(), [], []
+due, pushed, fetched, wrong = {}, {}, set(), []
+late_pushed, late_fetched = [], []
 
 
-def see(message):
+def see(message, late):
     body = message.body.decode()
     ms = time.time() * 1000 - due[body]
     if ms < 0:
@@ -30,7 +32,7 @@ def see(message):
 
 class Listener(MessageListener):
     def consume(self, message):
-        body = see(message)
+        body = see(message, late_pushed)
         if int(body) % 10 == 0 and message.delivery_attempt == 1:
             return ConsumeResult.FAILURE
         pushed[body] = message.delivery_attempt
@@ -40,8 +42,9 @@ class Listener(MessageListener):
 def fetch(consumer):
     try:
         while len(fetched) < MESSAGES:
-            for message in consumer.receive(32, 3):
-                body = see(message)
+            messages = consumer.receive(32, 3)
+            bodies = [see(message, late_fetched) for message in messages]  # all have come before the first ack
+            for message, body in zip(messages, bodies):
                 if int(body) % 10 != 1 or message.delivery_attempt > 1:
                     consumer.ack(message)
                     fetched.add(body)
@@ -82,8 +85,8 @@ def main(endpoints, key="", secret=""):
     if wrong:
         print(wrong[0], file=sys.stderr, flush=True)
         os._exit(1)
-    print(f"{MESSAGES} messages came to both groups, half of the scheduled ones at most "
-          f"{sorted(late)[len(late) // 2]:.0f} ms late", flush=True)
+    print(f"{MESSAGES} messages came to both groups, none early; median lateness "
+          f"{median(late_pushed):.0f} ms pushed, {median(late_fetched):.0f} ms fetched", flush=True)
     os._exit(0)  # closing would wait for the long polls
 
 

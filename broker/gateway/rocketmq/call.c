@@ -41,11 +41,17 @@ void rocketmq_answer(struct rocketmq_call *c, const ProtobufCMessage *answer)
 static void refuse(struct rocketmq_call *c, enum code code, char *message)
 {
     Rmq__Status status = RMQ__STATUS__INIT;
-    Rmq__Answer answer = RMQ__ANSWER__INIT;
+    Rmq__InvisibleAnswer answer =
+        RMQ__INVISIBLE_ANSWER__INIT; /* a status, as all begin */
 
     status.code = code;
     status.message = message;
     answer.status = &status;
+    /* A client replaces its handle by that of the answer, also after a refusal. */
+    if (c->input != NULL &&
+        c->input->descriptor == &rmq__invisible_request__descriptor) {
+        answer.receipt = ((const Rmq__InvisibleRequest *)c->input)->receipt;
+    }
     c->code = code;
     rocketmq_answer(c, &answer.base);
 }

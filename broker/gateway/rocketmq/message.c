@@ -307,6 +307,25 @@ static Rmq__Digest *digest_of(struct rocketmq_call *c, struct slice body)
     return digest;
 }
 
+/* A dead letter names the topic that it was sent to: its queue was NAMESPACE/TOPIC:GROUP. */
+static Rmq__DeadLetter *origin_of(struct rocketmq_call *c, const struct op_message *m,
+                                  char *message_id)
+{
+    Rmq__DeadLetter *origin = arena_get(c->asker.arena, sizeof *origin);
+    char *topic = sound_text(c, m->dead_letters[m->dead_letter_count - 1].queue);
+    char *slash;
+
+    if (origin == NULL) {
+        return NULL;
+    }
+    topic[strcspn(topic, ":")] = '\0';
+    slash = strrchr(topic, '/');
+    rmq__dead_letter__init(origin);
+    origin->topic = slash != NULL ? slash + 1 : topic;
+    origin->message_id = message_id;
+    return origin;
+}
+
 Rmq__Message *message_show(struct rocketmq_call *c, const struct op_message *m,
                            Rmq__Resource *topic)
 {
@@ -344,6 +363,7 @@ Rmq__Message *message_show(struct rocketmq_call *c, const struct op_message *m,
     p->stored = rocketmq_time(c, m->sent_at);
     p->attempt = (int32_t)m->deliveries;
     p->offset = (int64_t)(m->id.low & INT64_MAX);
+    p->dead_letter = m->dead_letter_count > 0 ? origin_of(c, m, p->message_id) : NULL;
     out->topic = topic;
     out->properties = p;
     out->body = (ProtobufCBinaryData){m->body.len, (uint8_t *)(uintptr_t)m->body.data};

@@ -64,44 +64,24 @@ static void add_time(struct rocketmq_call *c)
     rocketmq_end(c);
 }
 
-static void on_given_back(void *ctx, const struct op_error *error,
-                          const struct op_reply *reply)
-{
-    (void)error; /* then their leases run out */
-    (void)reply;
-    add_time(ctx);
-}
-
 /* Clients of a group that is not in order work on all messages of an answer at once: of a
  * message group they get one, and the others go back. */
-static bool give_back(struct rocketmq_call *c, const struct op_receive_reply *received)
+static void add_messages(struct rocketmq_call *c,
+                         const struct op_receive_reply *received)
 {
     const struct receiving *r = c->state;
-    struct op_request release = {.op = OP_SETTLE};
-    struct op_settle_entry *entries =
-        arena_get(c->asker.arena, received->count * sizeof *entries);
-    uint32_t count = 0;
+    bool left_out = false;
 
-    for (uint32_t i = 0; i < received->count && !r->group.fifo; i++) {
-        if (received->messages[i].follows && entries != NULL) {
-            struct slice receipt = received->messages[i].receipt;
-
-            entries[count++].receipt = slice_of(
-                arena_copy(c->asker.arena, receipt.data, receipt.len), receipt.len);
+    for (uint32_t i = 0; i < received->count; i++) {
+        if (r->group.fifo || !received->messages[i].follows) {
+            add_message(c, &received->messages[i]);
+        } else {
+            left_out = true;
         }
     }
-    if (count == 0) {
-        return false;
+    if (left_out) {
+        forward_release_followers(c->cluster, received);
     }
-    release.settle = (struct op_settle){
-        .queue = slice_equal(received->messages[0].queue, r->queues[0]) ? r->queues[0]
-                                                                        : r->queues[1],
-        .kind = SETTLE_RELEASE,
-        .entries = entries,
-        .count = count,
-        .untouched = true};
-    forward_for(&c->asker, c->cluster, &release, on_given_back, c);
-    return true;
 }
 
 /* A queue is gone: look for the group once more; and without the one that held its first
@@ -127,7 +107,6 @@ static void on_received(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
-    struct receiving *r = c->state;
 
     if (reply == NULL && error->status == HF_E_QUEUE_NOT_FOUND && ask_again(c)) {
         return;
@@ -142,14 +121,8 @@ static void on_received(void *ctx, const struct op_error *error,
         return;
     }
     add_status(c, CODE_OK, "OK");
-    for (uint32_t i = 0; i < reply->receive.count; i++) {
-        if (r->group.fifo || !reply->receive.messages[i].follows) {
-            add_message(c, &reply->receive.messages[i]);
-        }
-    }
-    if (!give_back(c, &reply->receive)) {
-        add_time(c);
-    }
+    add_messages(c, &reply->receive);
+    add_time(c);
 }
 
 /* ---- the request ---- */

@@ -160,6 +160,8 @@ static void set_up_consumer(struct rocketmq_call *c, Rmq__Settings *settings)
     if (settings->client == PUSH_CONSUMER) {
         subscription->max = PUSH_BATCH;
         subscription->wait = rocketmq_time(c, PUSH_WAIT_MS);
+        /* It does not start without a backoff, even before it has a topic. */
+        settings->retry = steps(c, GROUP_ATTEMPTS, slice_text(GROUP_RETRIES));
     }
     subscribe_next(c);
 }

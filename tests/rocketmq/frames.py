@@ -1,0 +1,84 @@
+"""One connection of HTTP/2, frame by frame: for what curl does not do, such as streams that stay half open or are reset,
+and calls without the start of a process. Headers of answers are not read."""
+
+import socket
+import struct
+
+from wire import SERVICE, decode, encode
+
+DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW = 0, 1, 3, 4, 6, 7, 8
+END_STREAM = ACK = 1
+END_HEADERS = 4
+CANCEL = 8
+
+
+def framed(kind, values):
+    """A message as gRPC sends it."""
+    body = encode(kind, values)
+    return b"\0" + struct.pack(">I", len(body)) + body
+
+
+class Connection:
+    def __init__(self, address):
+        host, port = address.rsplit(":", 1)
+        self.address = address
+        self.socket = socket.create_connection((host, int(port)), 30)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.file = self.socket.makefile("rb")
+        self.data, self.ended = {}, set()
+        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        self.write(SETTINGS, 0, 0)
+        self.write(WINDOW, 0, 0, struct.pack(">I", 1 << 30))
+
+    def write(self, kind, flags, stream, payload=b""):
+        self.socket.sendall(len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload)
+
+    def read(self):
+        """Take one frame; its kind."""
+        head = self.file.read(9)
+        if len(head) < 9:
+            raise ConnectionError("the server closed the connection")
+        kind, flags, stream = struct.unpack(">BBI", head[3:])
+        payload = self.file.read(int.from_bytes(head[:3], "big"))
+        if kind in (SETTINGS, PING) and not flags & ACK:
+            self.write(kind, ACK, 0, payload if kind == PING else b"")
+        if kind == DATA:
+            self.data[stream] += payload
+        if kind == RESET or (kind in (DATA, HEADERS) and flags & END_STREAM):
+            self.ended.add(stream)
+        return kind
+
+    def begin(self, name, data, end=True, headers=None):
+        """A call with up to 16 KiB of data; its stream."""
+        stream = 2 * len(self.data) + 1
+        self.data[stream] = b""
+        fields = {":method": "POST", ":scheme": "http", ":path": SERVICE + name, ":authority": self.address}
+        fields |= {"content-type": "application/grpc", "te": "trailers", "x-mq-client-id": "frames", **(headers or {})}
+        block = "".join(f"\0{chr(len(field))}{field}{chr(len(value))}{value}" for field, value in fields.items())
+        self.write(HEADERS, END_HEADERS, stream, block.encode("ascii"))
+        self.write(DATA, END_STREAM if end else 0, stream, data)
+        return stream
+
+    def answer(self, stream, kind):
+        """Wait for the end of a call; its messages."""
+        while stream not in self.ended:
+            self.read()
+        messages, data = [], self.data[stream]
+        while data:
+            end = 5 + int.from_bytes(data[1:5], "big")
+            messages.append(decode(kind, data[5:end]))
+            data = data[end:]
+        return messages
+
+    def call(self, verb, values):
+        """Send, Receive or Ack."""
+        return self.answer(self.begin(verb + "Message", framed(verb + "Request", values)), verb + "Answer")
+
+    def reset(self, stream):
+        self.write(RESET, 0, stream, struct.pack(">I", CANCEL))
+
+    def ping(self):
+        """Wait until the server has read all that was written."""
+        self.write(PING, 0, 0, bytes(8))
+        while self.read() != PING:
+            pass
