@@ -84,6 +84,10 @@ CONVERSATIONS = {
         ("a", "kick 10\r\n"), ("a", "kick 10\r\n"), ("a", "reserve\r\n"), ("a", "touch %2\r\n"), ("a", "touch %1\r\n"),
         ("a", "release %1 1 0\r\n"),
     ],
+    "each_of_many_tubes_is_asked": [
+        *[("a", f"watch @many{i}\r\n") for i in range(20)], ("a", "reserve-with-timeout 0\r\n"),
+        ("a", "use @many19\r\n"), ("a", put("x")), ("a", "reserve-with-timeout 0\r\n"),
+    ],
     "delays": [
         ("a", "use @delay\r\n"), ("a", "watch @delay\r\n"), ("a", put("later", delay=100)), ("a", "reserve-with-timeout 0\r\n"),
         ("a", "peek-delayed\r\n"), ("a", "peek-ready\r\n"), ("a", "kick-job %1\r\n"), ("a", "kick-job %1\r\n"), ("a", "reserve\r\n"),

@@ -26,3 +26,8 @@ beanstalkd -l 127.0.0.1 -p $((port + 1)) &
 theirs=$!
 until (exec 3<>"/dev/tcp/127.0.0.1/$((port + 1))") 2>/dev/null; do kill -0 $theirs; done
 python3 tests/beanstalk/compare.py "127.0.0.1:$((port + 1))" "127.0.0.1:$port" "$@"
+
+# The commands of the page, typed.
+said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/beanstalk.md | sed "s/11300/$port/" |
+    HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") PATH=$build:$PATH bash -e)
+[[ $said == *hello* ]] || { echo "beanstalk: the commands of the page say: $said" >&2; exit 1; }

@@ -18,6 +18,7 @@ struct held {
     char queue[LIMIT_QUEUE_NAME + 1];
     uint8_t receipt[LIMIT_RECEIPT];
     uint32_t receipt_len;
+    uint32_t priority; /* of the message */
     int64_t ttr_ms;
     int64_t until_ms; /* of this machine's clock */
 };
@@ -40,6 +41,7 @@ struct connection {
     unsigned watched_count;
     struct held *held;
     unsigned held_count, held_room;
+    int64_t last_ttr_ms; /* of the last job that it reserved; 0: none yet */
     bool gone;
     bool busy;     /* a command runs */
     bool producer; /* it has put a job */

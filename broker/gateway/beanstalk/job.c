@@ -138,6 +138,10 @@ static void look_on(struct connection *c)
     struct finding *f = c->state;
     unsigned tube = f->tube++;
 
+    if (tube > 0 && tube <= c->watched_count &&
+        strcmp(c->watched[tube - 1], c->used) == 0) {
+        tube = f->tube++; /* it was asked first */
+    }
     if (tube == 0) {
         get(c, tube_queue(c, c->used));
     } else if (tube <= c->watched_count) {

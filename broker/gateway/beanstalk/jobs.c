@@ -134,7 +134,7 @@ static void settle(struct connection *c, const struct held *held, enum settle_ki
         .id = held->id,
         .queue = slice_of(arena_copy(&c->arena, held->queue, sizeof held->queue),
                           strlen(held->queue)),
-        .priority = priority};
+        .priority = priority != held->priority ? priority : 0};
     *entry = (struct op_settle_entry){
         .receipt = slice_of(arena_copy(&c->arena, held->receipt, sizeof held->receipt),
                             held->receipt_len),

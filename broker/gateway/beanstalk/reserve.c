@@ -25,6 +25,7 @@ struct reserving {
     const struct op_message *message;
 };
 
+/* Of the last job of any connection: the guess for the first job of a new one. */
 static int64_t usual_lease_ms = JOB_TTR_USUAL * 1000;
 
 static void try_again(struct connection *c);
@@ -63,6 +64,7 @@ static void on_reserved(struct connection *c, const struct op_message *m)
     struct op_request request = {.op = OP_SETTLE};
     struct op_settle_entry *entry;
 
+    c->last_ttr_ms = ttr_ms;
     if (ttr_ms == r->lease_ms) {
         give(c, m, ttr_ms);
         return;
@@ -96,6 +98,7 @@ static void on_made(struct connection *c, const struct op_error *error,
     } else if (++r->made < r->count) {
         tube_make(c, r->queues[r->made], on_made);
     } else {
+        r->at = 0;
         try_again(c);
     }
 }
@@ -112,9 +115,11 @@ static void on_received(struct connection *c, const struct op_error *error,
         answer_error(c, error);
     } else if (reply->receive.count > 0) {
         on_reserved(c, &reply->receive.messages[0]);
+    } else if (!c->waiting && r->at != 0) {
+        try_again(c); /* each tube is asked once before any wait or time-out */
     } else if (held_until(c) - MARGIN_MS <= now_ms) {
         answer(c, "DEADLINE_SOON");
-    } else if (now_ms >= r->until_ms || c->ended || is_draining(c)) {
+    } else if (now_ms >= r->until_ms || c->ended || c->gone || is_draining(c)) {
         answer(c, "TIMED_OUT");
     } else {
         c->waiting = true;
@@ -137,7 +142,7 @@ static void try_again(struct connection *c)
         left_ms = TURN_MS;
     }
     count = count > LIMIT_RECEIVE_QUEUES ? LIMIT_RECEIVE_QUEUES : count;
-    r->lease_ms = usual_lease_ms;
+    r->lease_ms = c->last_ttr_ms != 0 ? c->last_ttr_ms : usual_lease_ms;
     request.receive =
         (struct op_receive){.queues = &r->queues[r->at],
                             .queue_count = count,
