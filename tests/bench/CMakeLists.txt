@@ -6,9 +6,13 @@ target_link_libraries(bench_machine PRIVATE testlib raftlog)
 add_executable(bench_node bench_node.c)
 target_link_libraries(bench_node PRIVATE testlib)
 
-# An SQS endpoint, ours or another one.
-add_executable(bench_sqs bench_sqs.c)
-target_link_libraries(bench_sqs PRIVATE proto)
+# One load by three protocols; doors.py runs them beside other servers.
+add_library(bench_lives STATIC lives.c http_line.c)
+target_link_libraries(bench_lives PUBLIC proto)
+foreach(protocol sqs mns native)
+    add_executable(bench_${protocol} bench_${protocol}.c)
+    target_link_libraries(bench_${protocol} PRIVATE bench_lives)
+endforeach()
 
 # Memory and restart of nodes with a large state.
 add_executable(bench_large bench_large.c)

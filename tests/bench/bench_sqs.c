@@ -1,221 +1,93 @@
-/* bench_sqs.c: how many messages live a whole life through an SQS endpoint, ours or another
- * one: each connection sends a batch of 10, receives up to 10, and deletes these.
+/* bench_sqs.c: the load of lives.h at an SQS endpoint, ours or another one that speaks the
+ * JSON protocol (goaws does from 0.5 on).
  *
  * usage: bench_sqs HOST:PORT [CONNECTIONS] [SECONDS] [BYTES] */
 #include "proto/check.h"
+#include "tests/bench/http_line.h"
+#include "tests/bench/lives.h"
 
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <pthread.h>
-#include <stdbool.h>
-#include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
 
-#define ANSWER_BYTES (1u << 20)
-#define BATCH        10
-
-struct line {
-    pthread_t thread;
-    int fd;
-    char *answer; /* the last one, with its headers, ended by a zero */
-    uint64_t lives;
+struct connection {
+    struct http_line line;
+    const char *body;
+    char url[512];
 };
 
-static const char *host;
-static char address[256];
-static const char *port;
-static int body_bytes = 100;
-static volatile bool over;
-
-static void fail(const char *what, const char *text)
+static const char *call(struct http_line *l, const char *operation)
 {
-    fprintf(stderr, "bench_sqs: %s: %s\n", what, text);
-    exit(1);
+    char headers[512];
+
+    (void)snprintf(headers, sizeof headers,
+                   "Content-Type: application/x-amz-json-1.0\r\n"
+                   "X-Amz-Target: AmazonSQS.%s\r\nAuthorization: AWS4-HMAC-SHA256 "
+                   "Credential=any/20260101/us-east-1/sqs/aws4_request, "
+                   "SignedHeaders=host, Signature=0\r\n",
+                   operation);
+    /* Only a failed entry of a batch has a SenderFault. */
+    if (http_line_call(l, "POST /", headers) != 200 ||
+        strstr(l->answer, "SenderFault") != NULL) {
+        lives_fail(operation, l->answer);
+    }
+    return l->answer;
 }
 
-static int dial(void)
+/* Where the text of the next member with this quoted name begins; NULL: there is none. */
+static const char *find_text(const char *at, const char *name)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *found;
-    int one = 1;
-    int fd;
-
-    if (getaddrinfo(address, port, &hints, &found) != 0) {
-        fail("no such host", address);
-    }
-    fd = socket(found->ai_family, SOCK_STREAM, 0);
-    if (fd < 0 || connect(fd, found->ai_addr, found->ai_addrlen) != 0) {
-        fail("nobody listens", host);
-    }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    freeaddrinfo(found);
-    return fd;
+    at = strstr(at, name);
+    at = at != NULL ? strchr(at + strlen(name), '"') : NULL;
+    return at != NULL ? at + 1 : NULL;
 }
 
-/* Is the answer whole? `body` is what follows its headers. */
-static bool is_whole(const char *answer, size_t len, const char *body)
+static void *open_connection(const char *address, const char *body)
 {
-    const char *length = strcasestr(answer, "\r\ncontent-length:");
+    struct connection *c = calloc(1, sizeof *c);
+    const char *url;
 
-    if (body == NULL) {
-        return false;
+    CHECK(c != NULL);
+    c->line.address = address;
+    c->body = body;
+    http_line_add(&c->line, "{\"QueueName\":\"bench\"}");
+    url = find_text(call(&c->line, "CreateQueue"), "\"QueueUrl\"");
+    if (url == NULL) {
+        lives_fail("CreateQueue", c->line.answer);
     }
-    if (length != NULL && length < body) {
-        return len >= (size_t)(body - answer) + strtoul(length + 17, NULL, 10);
-    }
-    return len >= 5 && memcmp(answer + len - 5, "0\r\n\r\n", 5) == 0; /* in chunks */
+    (void)snprintf(c->url, sizeof c->url, "%.*s", (int)strcspn(url, "\""), url);
+    return c;
 }
 
-static const char *call(struct line *l, const char *operation, const char *members)
+static unsigned one_round(void *connection)
 {
-    char head[512];
-    const char *body = NULL;
-    size_t len = 0;
-    int n = snprintf(head, sizeof head,
-                     "POST / HTTP/1.1\r\nHost: %s\r\n"
-                     "Content-Type: application/x-amz-json-1.0\r\n"
-                     "X-Amz-Target: AmazonSQS.%s\r\nAuthorization: AWS4-HMAC-SHA256 "
-                     "Credential=any/20260101/us-east-1/sqs/aws4_request, "
-                     "SignedHeaders=host, Signature=0\r\nContent-Length: %zu\r\n\r\n",
-                     host, operation, strlen(members));
+    struct connection *c = connection;
+    struct http_line *l = &c->line;
+    unsigned count = 0;
+    const char *at;
 
-    if (send(l->fd, head, (size_t)n, MSG_MORE | MSG_NOSIGNAL) != n ||
-        send(l->fd, members, strlen(members), MSG_NOSIGNAL) !=
-            (ssize_t)strlen(members)) {
-        fail(operation, "the connection ended");
+    http_line_add(l, "{\"QueueUrl\":\"%s\",\"Entries\":", c->url);
+    for (unsigned i = 0; i < LIVES_BATCH; i++) {
+        http_line_add(l, "%c{\"Id\":\"%u\",\"MessageBody\":\"%s\"}", i > 0 ? ',' : '[',
+                      i, c->body);
     }
-    while (!is_whole(l->answer, len, body)) {
-        ssize_t got = recv(l->fd, l->answer + len, ANSWER_BYTES - 1 - len, 0);
-
-        if (got <= 0) {
-            fail(operation, "no answer");
-        }
-        len += (size_t)got;
-        l->answer[len] = '\0';
-        body = strstr(l->answer, "\r\n\r\n");
-        body = body != NULL ? body + 4 : NULL;
+    http_line_add(l, "]}");
+    (void)call(l, "SendMessageBatch");
+    http_line_add(l, "{\"QueueUrl\":\"%s\",\"MaxNumberOfMessages\":%u}", c->url,
+                  LIVES_BATCH);
+    at = call(l, "ReceiveMessage");
+    for (; (at = find_text(at, "\"ReceiptHandle\"")) != NULL; count++) {
+        http_line_add(l, "%s{\"Id\":\"%u\",\"ReceiptHandle\":\"%.*s\"}",
+                      count > 0 ? "," : "{\"Entries\":[", count, (int)strcspn(at, "\""),
+                      at);
     }
-    if (strncmp(l->answer, "HTTP/1.1 200", 12) != 0) {
-        fail(operation, l->answer);
-    }
-    return body;
-}
-
-/* The entries of a DeleteMessageBatch for what was received; gives their number. */
-static int entries_of(const char *received, char *out, size_t size)
-{
-    const char *at = received;
-    int count = 0;
-    size_t len = 0;
-
-    while ((at = strstr(at, "\"ReceiptHandle\"")) != NULL) {
-        const char *begin = strchr(at + 15, '"') + 1;
-        const char *end = strchr(begin, '"');
-
-        len += (size_t)snprintf(out + len, size - len,
-                                "%s{\"Id\":\"%d\",\"ReceiptHandle\":\"%.*s\"}",
-                                count > 0 ? "," : "", count, (int)(end - begin), begin);
-        CHECK(len < size);
-        count++;
-        at = end;
+    if (count > 0) {
+        http_line_add(l, "],\"QueueUrl\":\"%s\"}", c->url);
+        (void)call(l, "DeleteMessageBatch");
     }
     return count;
 }
 
-static void *run(void *line)
-{
-    struct line *l = line;
-    size_t size = (size_t)BATCH * ((size_t)body_bytes + 64) + 4096;
-    char *members = malloc(size);
-    char *sends = malloc(size);
-    char *text = malloc((size_t)body_bytes + 1);
-    char entries[BATCH * 1100];
-    size_t len;
-
-    CHECK(members != NULL && sends != NULL && text != NULL);
-    memset(text, 'x', (size_t)body_bytes);
-    text[body_bytes] = '\0';
-    len = (size_t)snprintf(sends, size,
-                           "{\"QueueUrl\":\"http://%s/000000000000/bench\","
-                           "\"Entries\":[",
-                           host);
-    for (int i = 0; i < BATCH; i++) {
-        len += (size_t)snprintf(sends + len, size - len,
-                                "%s{\"Id\":\"%d\",\"MessageBody\":\"%s\"}",
-                                i > 0 ? "," : "", i, text);
-    }
-    (void)snprintf(sends + len, size - len, "]}");
-    while (!over) {
-        int count;
-
-        (void)call(l, "SendMessageBatch", sends);
-        (void)snprintf(members, size,
-                       "{\"QueueUrl\":\"http://%s/000000000000/bench\","
-                       "\"MaxNumberOfMessages\":10}",
-                       host);
-        count = entries_of(call(l, "ReceiveMessage", members), entries, sizeof entries);
-        if (count > 0) {
-            char *delete = malloc(sizeof entries + 256);
-
-            CHECK(delete != NULL);
-            (void)snprintf(delete, sizeof entries + 256,
-                           "{\"QueueUrl\":\"http://%s/000000000000/bench\","
-                           "\"Entries\":[%s]}",
-                           host, entries);
-            (void)call(l, "DeleteMessageBatch", delete);
-            free(delete);
-        }
-        l->lives += (uint64_t)count;
-    }
-    free(text);
-    free(sends);
-    free(members);
-    return NULL;
-}
-
 int main(int argc, char **argv)
 {
-    int count = argc > 2 ? atoi(argv[2]) : 8;
-    int seconds = argc > 3 ? atoi(argv[3]) : 5;
-    struct line *lines = calloc((size_t)count, sizeof *lines);
-    uint64_t lives = 0;
-    char *colon;
-
-    if (argc < 2 || lines == NULL || (colon = strrchr(argv[1], ':')) == NULL) {
-        fprintf(stderr, "usage: bench_sqs HOST:PORT [CONNECTIONS] [SECONDS] [BYTES]\n");
-        return 2;
-    }
-    host = argv[1];
-    port = colon + 1;
-    (void)snprintf(address, sizeof address, "%.*s", (int)(colon - argv[1]), argv[1]);
-    body_bytes = argc > 4 ? atoi(argv[4]) : body_bytes;
-    for (int i = 0; i < count; i++) {
-        lines[i].fd = dial();
-        lines[i].answer = malloc(ANSWER_BYTES);
-        CHECK(lines[i].answer != NULL);
-    }
-    (void)call(&lines[0], "CreateQueue", "{\"QueueName\":\"bench\"}");
-    for (int i = 0; i < count; i++) {
-        CHECK(pthread_create(&lines[i].thread, NULL, run, &lines[i]) == 0);
-    }
-    sleep((unsigned)seconds);
-    over = true;
-    for (int i = 0; i < count; i++) {
-        (void)pthread_join(lines[i].thread, NULL);
-        lives += lines[i].lives;
-        (void)close(lines[i].fd);
-        free(lines[i].answer);
-    }
-    printf("{\"connections\":%d,\"seconds\":%d,\"body_bytes\":%d,\"lives_per_second\":%"
-           "llu}\n",
-           count, seconds, body_bytes, (unsigned long long)lives / (unsigned)seconds);
-    free(lines);
-    return 0;
+    return lives_main(argc, argv, &(struct lives_protocol){open_connection, one_round});
 }

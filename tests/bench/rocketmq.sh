@@ -2,7 +2,7 @@
 # Sends a second through an endpoint of RocketMQ 5: a gateway, or RocketMQ's own proxy, to compare. 100 bytes each, one
 # at a time and with 128 under way on one connection.
 #
-# usage: tests/bench/rocketmq.sh HOST:PORT TOPIC [SECONDS]      needs h2load (Debian's nghttp2-client)
+# usage: tests/bench/rocketmq.sh HOST:PORT TOPIC [SECONDS] [UNDER_WAY]      needs h2load (Debian's nghttp2-client)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 message=$(mktemp)
@@ -17,7 +17,7 @@ properties = {"message_id": "01" + "0" * 32, "encoding": 1, "type": 1, "born": {
 body = encode("SendRequest", {"messages": [{"topic": {"name": sys.argv[1]}, "body": b"x" * 100, "properties": properties}]})
 sys.stdout.buffer.write(b"\0" + struct.pack(">I", len(body)) + body)
 PYTHON
-for under_way in 1 128; do
+for under_way in ${4:-1 128}; do
     printf '%4d under way: ' $under_way
     h2load -D "${3:-10}" -c 1 -m $under_way -d "$message" -H 'content-type: application/grpc' -H 'te: trailers' \
         -H 'x-mq-client-id: bench' -H 'x-mq-language: JAVA' -H 'x-mq-client-version: 5.2.2' -H 'x-mq-protocol: v2' \
