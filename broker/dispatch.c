@@ -68,6 +68,7 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
         return HF_E_MEMORY_LOW;
     }
     d->config = *config;
+    d->opened_ns = uv_hrtime();
     d->metrics = metrics;
     d->in_doubt_end = &d->in_doubt;
     arena_init(&d->arena, DISPATCH_ARENA_BYTES);
@@ -597,6 +598,9 @@ static void node_status(struct dispatch *d, struct dispatch_session *s,
     if (!request->node_status.digest && request->node_status.after_term == 0) {
         reply = reply_begin(d, request->id, OP_NODE_STATUS);
         dispatch_node_status(d, &status, &reply.node_status);
+        if (request->node_status.process) {
+            process_status_add(d, &reply.node_status);
+        }
         session_send(d, s, &reply, start_ns);
         return;
     }

@@ -1,6 +1,6 @@
 /* dispatch_inside.h: requests on their way, as the files of the dispatch see them:
  * dispatch.c, gate.c, read.c, receive.c, subscription.c, handover.c, connections.c,
- * sampling.c, backup.c. Nobody else includes this. */
+ * sampling.c, process_status.c, backup.c. Nobody else includes this. */
 #ifndef HF_BROKER_DISPATCH_INSIDE_H
 #define HF_BROKER_DISPATCH_INSIDE_H
 
@@ -71,6 +71,7 @@ struct dispatch {
     struct request **in_doubt_end;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
+    uint64_t opened_ns;
     struct queue_history *history;
     uint8_t sampled[LIMIT_QUEUE_NAME]; /* the last queue of the round; sampling.c */
     uint32_t sampled_len;              /* 0 = no round is under way */
@@ -138,6 +139,11 @@ void connections_list(struct dispatch *d, struct dispatch_session *s,
                       const struct op_request *request, uint64_t start_ns);
 void connections_close(struct dispatch *d, struct dispatch_session *s,
                        const struct op_request *request, uint64_t start_ns);
+
+/* ---- process_status.c ---- */
+
+/* Add start time, memory and connections to a status that has its cluster time. */
+void process_status_add(const struct dispatch *d, struct op_node_status_reply *status);
 
 /* ---- sampling.c ---- */
 

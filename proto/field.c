@@ -114,6 +114,8 @@ static const struct field node_status[] = {
     U64(AFTER_TERM, op_node_status, after_term, 0, INT64_MAX, 0,
         "above 0: the leader of this term was lost. The answer comes when the node leads, or "
         "knows who leads in a later term; after a second in any case"),
+    BOOL(WANT_PROCESS, op_node_status, process, 0,
+         "also tell `started_at`, `memory` and `count`; not in an answer that waits"),
 };
 
 static const struct field auth_start[] = {
@@ -827,6 +829,12 @@ static const struct field node_status_reply[] = {
           "level of the cluster, as this node has applied it"),
     ANY32(LEVEL_HIGHEST, op_node_status_reply, level_highest,
           "the highest level that the node's program knows"),
+    TIME(STARTED_AT, op_node_status_reply, started_at,
+         "with `want_process`: Unix ms when the node started"),
+    ANY(MEMORY, op_node_status_reply, memory_bytes,
+        "with `want_process`: resident bytes, without mapped files"),
+    ANY(COUNT, op_node_status_reply, connections,
+        "with `want_process`: connections of clients"),
 };
 
 static const struct field backup_reply[] = {

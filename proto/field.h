@@ -224,6 +224,8 @@
     X(LEVEL, 220, "level", "uint")                                                     \
     X(LEVEL_HIGHEST, 221, "level_highest", "uint")                                     \
     X(UNTOUCHED, 222, "untouched", "bool")                                             \
+    X(WANT_PROCESS, 225, "want_process", "bool")                                       \
+    X(MEMORY, 226, "memory", "uint")                                                   \
     X(SAMPLES, 227, "samples", "maps")                                                 \
     X(CONTAINS, 228, "contains", "text")                                               \
     X(ORDER, 229, "order", "uint")                                                     \

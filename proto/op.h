@@ -145,6 +145,7 @@ struct op_hello {
 struct op_node_status {
     bool digest; /* wait for a digest of the present state (reads all of it) */
     uint64_t after_term; /* above 0: wait until a leader of a later term is known */
+    bool process; /* also tell of the process; not in an answer that waits */
 };
 
 /* A SASL exchange, for now SCRAM-SHA-256 (RFC 7677) without channel binding. */
@@ -1184,6 +1185,10 @@ struct op_node_status_reply {
     struct slice disk_low; /* why it refuses sends for lack of space; else empty */
     struct op_member *members;
     uint32_t member_count;
+    /* Only when `process` was asked for. */
+    int64_t started_at;
+    uint64_t memory_bytes;
+    uint64_t connections;
 };
 
 struct op_backup_reply {

@@ -46,16 +46,36 @@ static json_t *members_of(const struct op_node_status_reply *node)
 /* With the names of NODE_STATUS. */
 static json_t *describe(struct arena *arena, const struct op_node_status_reply *n)
 {
-    return json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:s, s:o*, s:o*, s:o*, s:o*, s:o}", "node",
-        (json_int_t)n->node, "term", (json_int_t)n->term, "last_index",
-        (json_int_t)n->last_index, "disk_free", (json_int_t)n->disk_free, "level",
-        (json_int_t)n->level, "level_highest", (json_int_t)n->level_highest,
-        "digest_index", (json_int_t)n->digest_index, "digest",
-        arena_print(arena, "%016" PRIx64, n->digest), "cluster",
-        console_text(n->cluster), "program", console_text(n->version), "node_state",
-        console_text(n->state), "disk_low", console_text(n->disk_low), "members",
-        members_of(n));
+    const struct {
+        const char *name;
+        uint64_t value;
+    } numbers[] = {
+        {"node", n->node},
+        {"term", n->term},
+        {"last_index", n->last_index},
+        {"disk_free", n->disk_free},
+        {"level", n->level},
+        {"level_highest", n->level_highest},
+        {"digest_index", n->digest_index},
+        {"memory", n->memory_bytes},
+        {"count", n->connections},
+        {"started_at", (uint64_t)n->started_at},
+    };
+    json_t *node =
+        json_pack("{s:s, s:o*, s:o*, s:o*, s:o*, s:o}", "digest",
+                  arena_print(arena, "%016" PRIx64, n->digest), "cluster",
+                  console_text(n->cluster), "program", console_text(n->version),
+                  "node_state", console_text(n->state), "disk_low",
+                  console_text(n->disk_low), "members", members_of(n));
+
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        if (json_object_set_new(node, numbers[i].name,
+                                json_integer((json_int_t)numbers[i].value)) != 0) {
+            json_decref(node);
+            return NULL;
+        }
+    }
+    return node;
 }
 
 static void count_down(struct survey *s)
@@ -105,6 +125,7 @@ static void ask(struct survey *s, int index)
     s->asked[index] = true;
     s->pending++;
     call->request.node_status.digest = s->digest;
+    call->request.node_status.process = true;
     call->node = index;
     call->read = true;
     call->safe = true;

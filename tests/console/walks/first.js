@@ -39,4 +39,5 @@ exports.an_action_and_the_plots_outlive_the_leader = async (reader) => {
   assert.ok(Date.parse(await reader.page.$eval(".times time", (first) => first.dateTime)) < killedAt);
   await reader.open("cluster", `Node ${leader} is silent`);
   await reader.sees("The next node that fails stops the service");
+  assert.match(String(await reader.texts("[data-head=Memory]")), /\d\s[KMG]iB/);
 };

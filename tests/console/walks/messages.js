@@ -56,6 +56,8 @@ exports.a_consumer_is_listed_and_disconnected = async (reader) => {
   const worker = launch("holdfast", "worker", "many/0013", "--concurrency", "3", "--", "true");
   await reader.sees("3", "[data-head='Has room for']");
   await reader.inspect();
+  await reader.open("queues?find=many%2F0013");
+  await reader.sees("1", "[data-head=Clients]");
   worker.kill("SIGSTOP");
   await reader.open("connections?find=many%2F0013", `:${worker.pid}`);
   await reader.does("Disconnect", {}, "Disconnected");

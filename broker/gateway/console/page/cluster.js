@@ -3,7 +3,7 @@ import { call, may, request, seesAll, when } from "./call.js";
 import { exportDefinitions, importDefinitions } from "./definitions.js";
 import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
-import { bytes, count, some } from "./format.js";
+import { bytes, count, some, time } from "./format.js";
 import { judge, VOTER } from "./health.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { badge, button, card, cards, facts, notice, section, soft, table } from "./parts.js";
@@ -102,6 +102,9 @@ function nodes({ leader, members }) {
         ["Role", ({ role }) => ROLES[role]],
         ["Version", ({ own }) => own?.program ?? "–"],
         ["Free disk", ({ own, full }) => (own ? node("span", { class: full && "bad" }, bytes(own.disk_free)) : "–")],
+        ["Memory", ({ own }) => (own?.memory ? bytes(own.memory) : "–")],
+        ["Clients", ({ own }) => (own?.count ? count(own.count) : "–")],
+        ["Up since", ({ own }) => time(own?.started_at) || "–"],
         ["For clients", (member) => member.client_address, "half"],
         ["For nodes", (member) => member.peer_address, "half"],
         acts && ["Actions", actions],

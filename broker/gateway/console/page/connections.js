@@ -1,10 +1,12 @@
 // Who is connected to the leader, and what each connection does: all of them, or those of one queue.
-import { call } from "./call.js";
+import { call, may, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, some, time } from "./format.js";
 import { withRates } from "./history.js";
 import { button, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+
+const SCAN_ROWS = 500;
 
 function close({ connection, actor, client_address, uses = [] }) {
   const held = uses.reduce((sum, use) => sum + (use.held ?? 0), 0);
@@ -30,7 +32,7 @@ async function pageOf(after, wanted) {
   const found = [];
   let connection = Number(after) || 0;
   for (let more = true; more && found.length <= PAGE_ROWS; ) {
-    const page = await call("connection-list", { connection, limit: wanted ? 500 : PAGE_ROWS + 1 });
+    const page = await call("connection-list", { connection, limit: wanted ? SCAN_ROWS : PAGE_ROWS + 1 });
     found.push(...(page.connections ?? []).filter(wanted || Boolean));
     connection = page.connections?.at(-1).connection;
     more = page.more;
@@ -60,6 +62,21 @@ const connectionTable = (items, none, columns) =>
       ["Actions", (one) => button("Disconnect", () => close(one), "danger")],
     ],
   });
+
+/** Queue -> connections that used it lately. Nothing when the user may not know, or they are too many to ask often. */
+export async function clientCounts() {
+  const page =
+    may("cluster") &&
+    (await call("connection-list", { limit: SCAN_ROWS }).catch(when(["AccessDenied", "Unsupported"])));
+  if (!page || page.more) {
+    return undefined;
+  }
+  const counts = new Map();
+  for (const { queue } of page.connections.flatMap(({ uses = [] }) => uses)) {
+    counts.set(queue, (counts.get(queue) ?? 0) + 1);
+  }
+  return counts;
+}
 
 /** The tab of a queue: its senders and consumers. */
 export async function clients({ name }, { after }) {

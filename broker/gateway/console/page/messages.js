@@ -138,7 +138,7 @@ export async function messages(queue, { tab: state, after, from }) {
           "long",
         ],
         state === "leased" && ["Held by", ({ consumer }) => consumer || "no name", "long"],
-        ...Object.entries(TIMES[state]).map(([head, field]) => [head, (message) => time(message[field])]),
+        ...Object.entries(TIMES[state]).map(([head, field]) => [head, (message) => time(message[field]), "half"]),
         ["Deliveries", ({ deliveries }) => count(deliveries), "number"],
         items.some(trouble) && ["Last failure", trouble, "long"],
         ["Actions", (message) => actions(queue.name, message)],

@@ -1,5 +1,6 @@
 // All queues that the user may see, a page at a time: by name, or those with the most of something.
 import { byName, call, may, seesAll, visible, when } from "./call.js";
+import { clientCounts } from "./connections.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, span } from "./format.js";
@@ -43,7 +44,7 @@ function create() {
   });
 }
 
-export function queueTable(items, none) {
+export function queueTable(items, none, clients) {
   const figure = (value, text = count, kind = "") =>
     node("span", { class: value ? kind : "zero" }, value ? text(value) : "0");
   const rate =
@@ -63,6 +64,7 @@ export function queueTable(items, none) {
       ["Parked", ({ parked }) => figure(parked, count, "warn"), "number"],
       ["Oldest waits", ({ oldest_ready }) => figure(oldest_ready, span), "number"],
       ["Size", (queue) => figure(queue.bytes, bytes), "number"],
+      clients && ["Clients", ({ name }) => figure(clients.get(name)), "number"],
       ["Sent/s", rate("sent"), "number"],
       ["Acked/s", rate("acked_total"), "number"],
       ["Failed/s", rate("failed"), "number"],
@@ -115,6 +117,7 @@ export async function queues(_, view) {
         find || order || after
           ? "No queue matches. Upper and lower case differ, and a new queue may take 10 seconds to be found."
           : none,
+        await clientCounts(),
       ),
       order
         ? further && soft(`The first ${PAGE_ROWS}, chosen from all queues every 10 seconds.`)
