@@ -714,6 +714,10 @@ int tool_worker(struct tool *t)
     w.epoll = -1;
     w.signals = -1;
     w.path = spawn_find_program(w.argv[0]);
+    if (w.path == NULL && access(w.argv[0], F_OK) == 0 &&
+        access(w.argv[0], X_OK) != 0) {
+        return tool_usage(t, "the file '%s' is not executable: chmod +x it", w.argv[0]);
+    }
     if (w.path == NULL) {
         return tool_usage(t, "there is no program '%s'", w.argv[0]);
     }

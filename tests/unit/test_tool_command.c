@@ -122,6 +122,7 @@ static void wrong_usage_is_told(void **state)
     expect("peek q --state gone", TOOL_USAGE, "--state gone is not ready");
     expect("worker q", TOOL_USAGE, "it takes 'Q -- COMMAND ARG...'");
     expect("worker q -- /no/such/program", TOOL_USAGE, "there is no program");
+    expect("worker q -- /dev/null", TOOL_USAGE, "'/dev/null' is not executable");
     expect("cluster add x", TOOL_USAGE, "'x' is not a node id");
     expect("bench --scenario frob", TOOL_USAGE, "there is no scenario 'frob'");
     expect("stats --timeout 0", TOOL_USAGE, "--timeout must be");
