@@ -179,7 +179,8 @@ static void a_refusal_names_the_member(void **state)
         const char *word;
     } wrong[] = {
         {"[]", "the request must be an object"},
-        {"{\"queue\": \"q\", \"entrees\": []}", "no member entrees"},
+        {"{\"queue\": \"q\", \"entrees\": []}",
+         "unknown member entrees in the request, which takes: queue, "},
         {"{\"queue\": 7, \"entries\": [{\"body\": \"x\"}]}", "queue must be a text"},
         {"{\"queue\": \"q\", \"entries\": {}}", "entries must be an array"},
         {"{\"queue\": \"q\", \"entries\": [{\"body\": \"x\", \"delay\": 1.5}]}",

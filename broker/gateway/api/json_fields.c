@@ -43,7 +43,7 @@ struct writer {
 __attribute__((format(printf, 3, 4))) static int
 refuse(struct writer *w, const char *element, const char *format, ...)
 {
-    char text[256];
+    char text[768];
     va_list args;
     size_t len;
 
@@ -324,6 +324,22 @@ static const struct field *field_of(const struct record *record, const char *key
     return NULL;
 }
 
+/* Refuse a member that the record lacks, and name the members that it has. */
+static int refuse_unknown(struct writer *w, const struct record *record,
+                          const char *name, const char *key)
+{
+    char known[512] = "none";
+    size_t len = 0;
+
+    for (uint32_t i = 0; i < record->count && len < sizeof known; i++) {
+        len +=
+            (size_t)snprintf(known + len, sizeof known - len, "%s%s", i > 0 ? ", " : "",
+                             field_name(record->fields[i].number));
+    }
+    return refuse(w, name, "unknown member %.64s in %s, which takes: %s", key, name,
+                  known);
+}
+
 /* Recursion follows the tables, never the input. */
 static int write_record(struct writer *w, const struct record *record,
                         const json_t *object, const char *name)
@@ -348,8 +364,7 @@ static int write_record(struct writer *w, const struct record *record,
         int rc;
 
         if (f == NULL) {
-            return refuse(w, name, "%s has no member %.64s: see /v1/openapi.json", name,
-                          key);
+            return refuse_unknown(w, record, name, key);
         }
         if (json_is_null(value)) {
             continue;
