@@ -83,6 +83,8 @@ static void every_printed_line_works(void **state)
     if (r.exit_code != 0 || strstr(r.out, "\"body\":\"hello\"") == NULL) {
         fail_msg("%s%s", r.out, r.err);
     }
+    /* The ack is taken. */
+    assert_non_null(strstr(r.out, "{\"results\":[{}]}"));
     run_done(&r);
     assert_int_equal(kill(d.pid, SIGINT), 0);
     assert_int_equal(probe_wait(d.pid, BOUND_MS), 0);
