@@ -60,10 +60,20 @@ refused 'named twice' 4 begin --no-start a b a
 refused 'without a port' 4 begin --no-start a:7400 b c
 refused 'no number of a node' 1 invite 65536 a
 refused 'on the first host' 2 invite 4 a
+refused 'is the address of node 3' 1 invite 2 127.0.99.3
+[ ! -e holdfast-2.tar ] || fail 'a refused invitation left a file'
 on 1 "$setup" invite 3 127.0.99.3 >/dev/null
 refused 'is for node 3' 2 renew --no-start holdfast-3.tar
 cp 3/etc/clients.crt before.crt
 on 3 "$setup" renew --no-start holdfast-3.tar >/dev/null
 ! cmp -s 3/etc/clients.crt before.crt || fail 'the certificate was not renewed'
 holdfastd --config 3/etc/holdfastd.conf --check-config >/dev/null
+
+# After the loss of all hosts, clients trust the nodes that are made with the saved authority.
+mkdir -p 5/etc/authority
+cp 1/etc/authority/clients-ca.* 5/etc/authority/
+refused 'has no nodes-ca.key' 5 begin --no-start 127.0.99.{1,2,3}
+cp 1/etc/authority/nodes-ca.* 5/etc/authority/
+on 5 "$setup" begin --no-start 127.0.99.{1,2,3} >/dev/null
+openssl verify -CAfile 1/etc/clients-ca.crt 5/etc/clients.crt >/dev/null || fail 'the saved authority was not used'
 echo 'setup: three hosts with TLS, logins, a user, a backup and a renewed certificate'
