@@ -106,8 +106,10 @@ def replaced_node(one, old, three, new):
     old.run("ip link set eth0 down")
     one.block("Replace a machine", 1)
     new.block("Replace a machine", 2)
+    new.block("Replace a machine", 3)
     for host in one, three:
-        host.block("Replace a machine", 3)
+        host.block("Replace a machine", 4)
+        host.run("grep -rF 10.0.0.2: /etc/holdfast", code=1)
         host.inline(". /etc/holdfast/admin.env")
     assert "10.0.0.5" in one.inline("holdfast cluster status")
     one.is_whole()
@@ -116,15 +118,17 @@ def replaced_node(one, old, three, new):
 def restore(one, two, three):
     one.block("Backup and restore", 1)
     today = {"/backup/holdfast-2026-01-02": one.run("ls /backup/*").strip()}
-    one.block("Backup and restore", 2, today)
+    one.run("scp -r /backup 10.0.0.5:/")
+    two.block("Backup and restore", 2, today)
     one.inline("holdfastd --restore FILE --data DIR", FILE="/backup/*", DIR="/tmp/restored")
     one.inline("queue delete Q --force", Q="kept")
     for host in one, two, three:
-        host.block("Backup and restore", 3)
-    one.block("Backup and restore", 4, today)
-    for host in two, three:
+        host.inline("du -sh /var/lib/holdfast")
+        host.block("Backup and restore", 3, {"/mnt/spare": "/var/tmp"})
+    two.block("Backup and restore", 4, today)  # This node was invited.
+    for host in one, three:
         host.inline("systemctl start holdfastd")
-    one.block("Backup and restore", 5)
+    two.block("Backup and restore", 5, {"add 2": "add 1"})
     one.is_whole()
 
 
@@ -155,6 +159,8 @@ def upgrade(*hosts):
         host.is_whole()
         host.inline("holdfast cluster status --check")
     hosts[0].block("Upgrade", 2)
+    hosts[0].inline("apt install ./holdfast-gateway_*.deb")
+    hosts[0].inline("systemctl restart holdfast-gateway")
     hosts[0].run("systemctl is-active holdfast-backup.timer && systemctl is-enabled holdfast-backup.timer")
 
 
@@ -211,8 +217,21 @@ def lost_disks(one, two, three):
     assert one.json("cluster status")[1]["cluster_id"] != before
 
 
+def lost_hosts(one, two, three, client):
+    own = {"/backup/holdfast-2026-01-02": one.run("ls /backup/*").strip(), "10.0.0.2": "10.0.0.5"}
+    one.run("cp -r /etc/holdfast/authority .")
+    for host in one, two, three:
+        host.run("systemctl disable --now holdfastd && rm -r /etc/holdfast /var/lib/holdfast*")
+    one.block("All hosts are lost", 1, own)
+    for host in two, three:
+        host.block("All hosts are lost", 2)
+    one.block("All hosts are lost", 3)
+    one.is_whole()
+    client.run("env -u HOLDFAST_TOKEN holdfast --tls-ca clients-ca.crt --user ann stats kept")
+
+
 def purge(one):
-    one.run("apt purge holdfast-gateway holdfast; rm -r /var/lib/holdfast-old.*")
+    one.run("apt purge holdfast-gateway holdfast")
     assert "Remove the messages" in one.inline("apt purge holdfastd")
     assert one.run("find /etc /usr /var/lib -name '*holdfast*'") == ""
     one.run("ls /var/backups/holdfast/*")
@@ -233,6 +252,8 @@ def afternoon(one, two, three, four, five):
     queue_troubles(one)
     renewal(one, three)
     lost_disks(one, five, three)
+    one.has("kept", "first", "second")
+    lost_hosts(one, five, three, four)
     one.has("kept", "first", "second")
     purge(one)
 
