@@ -291,6 +291,9 @@ void driver_settle(struct driver *d)
     while (more && !d->failed) {
         more = settle_stored(d);
         more |= !d->failed && settle_barrier(d);
+        if (!d->failed) {
+            wal_flush(d->journal.wal); /* the disk works while entries are applied */
+        }
         more |= !d->failed && settle_apply(d);
         more |= !d->failed && driver_settle_promotion(d);
         more |= !d->failed && driver_settle_transfer(d);
