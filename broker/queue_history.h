@@ -13,7 +13,7 @@
 
 #define HISTORY_STEP_MS 10000
 #define HISTORY_ROUNDS  361u
-#define HISTORY_BYTES   (64u << 20)
+#define HISTORY_BYTES   (32u << 20)
 
 struct queue_history;
 
