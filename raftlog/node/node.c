@@ -368,6 +368,32 @@ static void turn_leader(struct raftlog *r)
     r->events->leader(r->ctx);
 }
 
+static void node_on_linger_end(uv_timer_t *timer)
+{
+    (void)timer; /* it only makes the loop turn */
+}
+
+static void turn_flush(struct raftlog *r)
+{
+    struct propose *p = &r->propose;
+    uint32_t records = propose_open_records(p);
+    bool lingers = records > 0 && records < LINGER_RECORDS &&
+                   linger_holds(&r->linger,
+                                (struct linger_count){(int64_t)(uv_hrtime() / 1000),
+                                                      p->entries, p->commands});
+
+    if (lingers) {
+        CHECK(uv_timer_start(&r->linger_end, node_on_linger_end, 1, 0) == 0);
+    } else {
+        (void)uv_timer_stop(&r->linger_end); /* it cannot fail */
+    }
+    if (lingers || driver_writing(r->driver)) {
+        propose_flush_closed(p);
+    } else {
+        propose_flush(p);
+    }
+}
+
 static void node_turn(struct raftlog *r)
 {
     if (r->failed || r->phase >= NODE_CLOSING) {
@@ -384,10 +410,8 @@ static void node_turn(struct raftlog *r)
         r->due.applied = false;
         r->events->applied(r->ctx);
     }
-    if (r->serving && driver_writing(r->driver)) {
-        propose_flush_closed(&r->propose);
-    } else if (r->serving) {
-        propose_flush(&r->propose);
+    if (r->serving) {
+        turn_flush(r);
     }
 }
 

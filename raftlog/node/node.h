@@ -26,6 +26,7 @@
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/identity.h"
 #include "raftlog/node/join.h"
+#include "raftlog/node/linger.h"
 #include "raftlog/peer/peer.h"
 #include "raftlog/node/propose.h"
 #include "raftlog/raftlog.h"
@@ -149,10 +150,12 @@ struct raftlog {
     struct driver *driver; /* NULL while blank */
     struct peer_net *net;
     struct propose propose;
+    struct linger_choice linger;
     struct join join;
     struct cluster_time time;
 
     uv_timer_t tick;
+    uv_timer_t linger_end;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_idle_t idle;          /* active while entries wait to be applied */

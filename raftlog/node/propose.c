@@ -232,6 +232,11 @@ void propose_flush_closed(struct propose *p)
     flush(p, false);
 }
 
+uint32_t propose_open_records(const struct propose *p)
+{
+    return p->waiting_last != NULL ? p->waiting_last->records : 0;
+}
+
 void propose_placed(struct propose_batch *batch, uint64_t index, uint64_t term)
 {
     batch->index = index;

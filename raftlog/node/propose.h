@@ -57,6 +57,8 @@ void propose_flush(struct propose *p);
 /* The same while the disk is busy: the batch that can still grow stays. It would not be on
  * disk any sooner, and each entry wakes all followers. */
 void propose_flush_closed(struct propose *p);
+/* The records that the batch touches which can still grow; 0: there is none. */
+uint32_t propose_open_records(const struct propose *p);
 
 /* The log accepted the batch as this entry: called from submit, or right after it. */
 void propose_placed(struct propose_batch *batch, uint64_t index, uint64_t term);

@@ -62,6 +62,7 @@ static void stop_close(struct raftlog *r)
     peer_net_close(r->net, stop_on_net, r);
     disk_posix_close(r->disk, stop_on_disk, r);
     uv_close((uv_handle_t *)&r->tick, stop_on_handle);
+    uv_close((uv_handle_t *)&r->linger_end, stop_on_handle);
     uv_close((uv_handle_t *)&r->prepare, stop_on_handle);
     uv_close((uv_handle_t *)&r->check, stop_on_handle);
     uv_close((uv_handle_t *)&r->idle, stop_on_handle);

@@ -1,0 +1,43 @@
+/* linger.h: whether a small entry should wait a millisecond for more commands.
+ *
+ * Under a steady load of many small entries, waiting saves most syncs and wake-ups; on a disk
+ * with a limit of operations it also saves the stalls at that limit. But clients that wait for
+ * each answer would only become slower. The leader cannot tell these loads apart, so it tries:
+ * it lingers as long as commands come as fast as they did without.
+ *
+ *     watching --a window of many entries--> lingering --LINGER_WINDOWS--> watching
+ *                                                |
+ *                                  fewer commands: watching, with a pause that grows
+ *
+ * Pure data: the time is passed in. A zeroed struct is watching. */
+#ifndef HF_RAFTLOG_LINGER_H
+#define HF_RAFTLOG_LINGER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LINGER_US      1000
+#define LINGER_RECORDS 64u /* an entry that touches this many is worth its sync */
+
+/* The counters of the log at a moment. */
+struct linger_count {
+    int64_t at_us;
+    uint64_t entries;
+    uint64_t commands;
+};
+
+struct linger_choice {
+    bool on;
+    struct linger_count window; /* when the present window began */
+    struct linger_count began;  /* when it began to linger */
+    double free_rate;           /* commands a microsecond in the window before that */
+    int64_t pause_us;           /* after the next try, if it fails */
+    int64_t next_try_us;
+    int64_t open_us;       /* since when the open entry waits */
+    uint64_t open_entries; /* the count of entries that it will make */
+};
+
+/* Ask in each turn of the loop in which a small entry is open. True: it waits. */
+bool linger_holds(struct linger_choice *l, struct linger_count now);
+
+#endif
