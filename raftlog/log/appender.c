@@ -8,11 +8,13 @@
 #include <unistd.h>
 
 #define BLOCK        APPENDER_BLOCK_BYTES
+#define GROWTH       APPENDER_GROWTH_BYTES
 #define BUFFER_BYTES (1u << 20)
 
 void appender_open(struct appender *a, int fd)
 {
-    *a = (struct appender){.fd = fd};
+    /* Without a size (-1) the file grows block by block. */
+    *a = (struct appender){.fd = fd, .size = (uint64_t)lseek(fd, 0, SEEK_END)};
     (void)fcntl(fd, F_SETFL, O_DIRECT); /* refused: writes go through the cache */
 }
 
@@ -79,6 +81,10 @@ static bool write_piece(struct appender *a, const uint8_t *data, size_t len)
     size_t whole = (used + BLOCK - 1) / BLOCK * BLOCK;
     size_t zeros_from = data != NULL ? used : head;
 
+    if (a->end + len > a->size) {
+        a->size = (a->end + len + GROWTH - 1) / GROWTH * GROWTH;
+        whole = a->size - (a->end - head);
+    }
     if (data != NULL) {
         memcpy(a->blocks + head, data, len);
     }
@@ -95,7 +101,7 @@ bool appender_write(struct appender *a, const uint8_t *data, size_t len,
                     uint64_t offset)
 {
     if (a->blocks == NULL) {
-        a->blocks = aligned_alloc(BLOCK, BUFFER_BYTES);
+        a->blocks = aligned_alloc(BLOCK, BUFFER_BYTES + GROWTH);
     }
     if (a->blocks == NULL || (offset != a->end && !move_to(a, offset))) {
         return false;

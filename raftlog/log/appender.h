@@ -15,10 +15,13 @@
 
 /* Disks take smaller writes too, but most then read and write this much themselves. */
 #define APPENDER_BLOCK_BYTES 4096u
+/* A file grows by zeros in such steps: a sync that changes its size writes its inode too. */
+#define APPENDER_GROWTH_BYTES (64u << 10)
 
 struct appender {
     int fd;          /* -1 = closed */
     uint64_t end;    /* behind the last write */
+    uint64_t size;   /* of the file */
     uint8_t *blocks; /* begins with the bytes of the block in which `end` lies */
 };
 

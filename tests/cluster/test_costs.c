@@ -135,7 +135,7 @@ static void lives_in_batches(void **state)
                  (struct costs){.tree_writes = 6.1,
                                 .file_writes = 0.05,
                                 .syncs = 0.032,
-                                .bytes = 1000,
+                                .bytes = 1150,
                                 .calls = 0.35});
 }
 
@@ -146,8 +146,8 @@ static void lives_one_by_one(void **state)
                  (struct costs){.tree_writes = 9.3,
                                 .file_writes = 3.3,
                                 .syncs = 3.1,
-                                .bytes = 16500,
-                                .calls = 30});
+                                .bytes = 17500,
+                                .calls = 33});
 }
 
 /* The bench sends no more than its rate, and tells what a message cost. */

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #define BLOCK      APPENDER_BLOCK_BYTES
+#define GROWTH     APPENDER_GROWTH_BYTES
 #define FILE_BYTES (5u << 20)
 
 static enum { WELL, NEVER_DIRECT, SHORT, FULL } disk;
@@ -59,7 +60,7 @@ static void appended_bytes_are_read_back(void **state)
 {
     static const size_t lengths[] = {1, BLOCK - 2, 1,   BLOCK, BLOCK + 1, 40, 1u << 20,
                                      8, 3u << 20,  100, 100};
-    static const uint8_t zeros[BLOCK];
+    static const uint8_t zeros[GROWTH];
     static uint8_t written[FILE_BYTES];
     static uint8_t seen[FILE_BYTES];
     uint64_t random = 1;
@@ -70,7 +71,7 @@ static void appended_bytes_are_read_back(void **state)
     (void)state;
     appender_open(&a, open_file());
     for (size_t i = 0; i < sizeof lengths / sizeof lengths[0]; i++) {
-        size_t whole = (end + lengths[i] + BLOCK - 1) / BLOCK * BLOCK;
+        size_t whole = (end + lengths[i] + GROWTH - 1) / GROWTH * GROWTH;
 
         for (size_t at = end; at < end + lengths[i]; at++) {
             written[at] = (uint8_t)probe_random(&random);
