@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
-# Refuse JavaScript or CSS that is not formatted, or in which the linter finds a mistake: both by Biome, as biome.json
-# says. Debian has no formatter for them, so Biome comes from npm; a machine without npm skips it and says so.
+# Refuse JavaScript, CSS or Python that is not formatted, or in which a linter finds a mistake.
+#
+# JavaScript and CSS: Biome, as biome.json says. Debian has no formatter for them, so Biome comes from npm; a machine
+# without npm skips it and says so.
+#
+# Python: black and pyflakes. black 23 and 25 (Debian 12 and 13) agree if an empty line follows a module's docstring,
+# and no conditional expression has to be broken over lines.
 #
 # usage: tests/scripts.sh [--write]      --write: format the files first
 set -euo pipefail
@@ -31,6 +36,26 @@ check_javascript()
 {
     "$modules/.bin/biome" check --error-on-warnings --colors=off ${write:+"$write"} broker deploy docs tests
 }
+
+check_python()
+{
+    local files rc=0 mode=(--check --diff)
+    mapfile -t files < <({
+        find broker deploy docs tests -name '*.py'
+        grep -rlI '^#!.*python' broker deploy docs tests
+    } | sort -u)
+    [ -z "$write" ] || mode=()
+    black --quiet --line-length 120 "${mode[@]}" "${files[@]}" || rc=1
+    pyflakes3 "${files[@]}" || rc=1
+    return $rc
+}
+
+for tool in black pyflakes3; do
+    command -v $tool >/dev/null || { refuse "$tool is not installed: deploy/packages --tests"; exit 1; }
+done
+check_python || refuse 'black or pyflakes found what stands above; tests/scripts.sh --write formats'
+bites check_python a.py 'print( 1 )' '+print(1)'
+bites check_python a.py 'print(nothing)' 'undefined name'
 
 if command -v npm >/dev/null; then
     modules=$(tests/npm_packages.sh @biomejs/biome@2.6.11) || { refuse 'npm cannot fetch Biome'; exit 1; }

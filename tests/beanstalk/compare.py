@@ -136,7 +136,9 @@ def compare(name, addresses, prefix):
             answers = [speaker.say(who, text) for speaker in speakers]
             if shape:
                 answers = [shape[0](answer) for answer in answers]
-            assert answers[0] == answers[1], f"step {step}, {who}: {text!r}\n  beanstalkd: {answers[0]!r}\n  here:       {answers[1]!r}"
+            assert (
+                answers[0] == answers[1]
+            ), f"step {step}, {who}: {text!r}\n  beanstalkd: {answers[0]!r}\n  here:       {answers[1]!r}"
     finally:
         for speaker in speakers:
             speaker.close()

@@ -98,7 +98,9 @@ def beanstalk(options, servers, _):
 
 def send_one(connection, topic, **properties):
     properties = {"message_id": f"01{time.time_ns():032X}", "encoding": 1, "type": 1, **properties}
-    [answer] = connection.call("Send", {"messages": [{"topic": {"name": topic}, "body": b"x", "properties": properties}]})
+    [answer] = connection.call(
+        "Send", {"messages": [{"topic": {"name": topic}, "body": b"x", "properties": properties}]}
+    )
     assert answer["status"]["code"] == OK, answer
 
 

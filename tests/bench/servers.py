@@ -54,9 +54,18 @@ class Servers(contextlib.ExitStack):
         """Run a server until it listens; its address."""
         log = self.folder / f"{offset}.log"
         with log.open("w") as out:
-            process = subprocess.Popen([str(word) for word in command], cwd=self.folder, stdout=out, stderr=out,
-                                       env={**os.environ, "AWS_EC2_METADATA_DISABLED": "true",
-                                            "AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any"})
+            process = subprocess.Popen(
+                [str(word) for word in command],
+                cwd=self.folder,
+                stdout=out,
+                stderr=out,
+                env={
+                    **os.environ,
+                    "AWS_EC2_METADATA_DISABLED": "true",
+                    "AWS_ACCESS_KEY_ID": "any",
+                    "AWS_SECRET_ACCESS_KEY": "any",
+                },
+            )
         self.callback(process.wait)
         self.callback(process.kill)
         end = time.monotonic() + START_S
@@ -85,25 +94,73 @@ class Servers(contextlib.ExitStack):
         return self.start(52, home / "bin/moto_server", "-H", "127.0.0.1", "-p", self.base + 52)
 
     def elasticmq(self, home):
-        settings = [f"-Drest-sqs.bind-port={self.base + 53}", "-Drest-sqs.bind-hostname=127.0.0.1",
-                    f"-Dnode-address.port={self.base + 53}", "-Drest-stats.enabled=false"]
+        settings = [
+            f"-Drest-sqs.bind-port={self.base + 53}",
+            "-Drest-sqs.bind-hostname=127.0.0.1",
+            f"-Dnode-address.port={self.base + 53}",
+            "-Drest-stats.enabled=false",
+        ]
         return self.start(53, "java", *settings, "-cp", home / "jars/*", "org.elasticmq.server.Main")
 
     def rocketmq(self, home):
         """A name server, and a proxy with its broker inside: one copy that is not synced, as it is shipped."""
         names, here = self.address(60), "127.0.0.1"
-        java = ["java", "-Xmx2g", f"-Duser.home={self.folder}", f"-Drocketmq.home.dir={self.folder}",
-                f"-DRMQ_PROXY_HOME={self.folder}", "-cp", home / "jars/*"]
+        java = [
+            "java",
+            "-Xmx2g",
+            f"-Duser.home={self.folder}",
+            f"-Drocketmq.home.dir={self.folder}",
+            f"-DRMQ_PROXY_HOME={self.folder}",
+            "-cp",
+            home / "jars/*",
+        ]
         java += [f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in ("java.nio", "sun.nio.ch", "jdk.internal.ref")]
         config = self.properties("names.conf", listenPort=self.base + 60, bindAddress=here)
         self.start(60, *java, "org.apache.rocketmq.namesrv.NamesrvStartup", "-c", config)
-        broker = self.properties("broker.conf", brokerName="only", brokerIP1=here, brokerIP2=here, bindAddress=here,
-                                 listenPort=self.base + 64, haListenPort=self.base + 65, namesrvAddr=names)
-        proxy = {"rocketMQClusterName": "DefaultCluster", "grpcServerPort": self.base + 70,
-                 "remotingListenPort": self.base + 71, "localServeAddr": here}
-        address = self.start(70, *java, "org.apache.rocketmq.proxy.ProxyStartup", "-pm", "local", "-n", names,
-                             "-bc", broker, "-pc", self.file("proxy.json", json.dumps(proxy)))
-        subprocess.run([*java, "org.apache.rocketmq.tools.command.MQAdminStartup", "updateTopic", "-n", names,
-                        "-b", self.address(64), "-t", TOPIC, "-a", "+message.type=NORMAL"],
-                       check=True, stdout=subprocess.DEVNULL)
+        broker = self.properties(
+            "broker.conf",
+            brokerName="only",
+            brokerIP1=here,
+            brokerIP2=here,
+            bindAddress=here,
+            listenPort=self.base + 64,
+            haListenPort=self.base + 65,
+            namesrvAddr=names,
+        )
+        proxy = {
+            "rocketMQClusterName": "DefaultCluster",
+            "grpcServerPort": self.base + 70,
+            "remotingListenPort": self.base + 71,
+            "localServeAddr": here,
+        }
+        address = self.start(
+            70,
+            *java,
+            "org.apache.rocketmq.proxy.ProxyStartup",
+            "-pm",
+            "local",
+            "-n",
+            names,
+            "-bc",
+            broker,
+            "-pc",
+            self.file("proxy.json", json.dumps(proxy)),
+        )
+        subprocess.run(
+            [
+                *java,
+                "org.apache.rocketmq.tools.command.MQAdminStartup",
+                "updateTopic",
+                "-n",
+                names,
+                "-b",
+                self.address(64),
+                "-t",
+                TOPIC,
+                "-a",
+                "+message.type=NORMAL",
+            ],
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
         return address

@@ -41,8 +41,10 @@ class Container:
     def __init__(self, host, name, service):
         assert service["image"] == "holdfast"
         root = f"{host.home}/{name}"
-        host.sh(f"mkdir {root}; mount --bind -o ro {ROOT} {root}; mount -t proc proc {root}/proc; "
-                f"mount --rbind /dev {root}/dev")
+        host.sh(
+            f"mkdir {root}; mount --bind -o ro {ROOT} {root}; mount -t proc proc {root}/proc; "
+            f"mount --rbind /dev {root}/dev"
+        )
         for volume in service["volumes"]:
             if isinstance(volume, dict):  # Compose 2
                 volume = f"{volume['source']}:{volume['target']}:{'ro' if volume.get('read_only') else 'rw'}"
@@ -52,8 +54,16 @@ class Container:
                 host.sh(f"cp -a {ROOT}{target} {source}")
             host.sh(f"mount --bind -o {mode} {source} {root}{target}")
         variables = IMAGE["Env"] + [f"{key}={value}" for key, value in service.get("environment", {}).items()]
-        self.enter = [*host.enter, "env", "-i", *variables, "/usr/sbin/chroot", "--userspec=" + IMAGE["User"],
-                      "--groups=" + ",".join(service.get("group_add", [])), root]
+        self.enter = [
+            *host.enter,
+            "env",
+            "-i",
+            *variables,
+            "/usr/sbin/chroot",
+            "--userspec=" + IMAGE["User"],
+            "--groups=" + ",".join(service.get("group_add", [])),
+            root,
+        ]
         self.command = IMAGE["Entrypoint"] + service.get("command", [])
         self.start()
 
@@ -77,13 +87,16 @@ class Host:
     def __init__(self, number):
         self.number, self.home, self.container = number, f"/mnt/{number}", None
         sh(f"mkdir -p {self.home}/{{new,work}}; cp -r deploy {self.home}")
-        first = subprocess.Popen(["unshare", "--mount", "--net", "sh", "-c", "echo; exec sleep inf"],
-                                 stdout=subprocess.PIPE, cwd=self.home)
+        first = subprocess.Popen(
+            ["unshare", "--mount", "--net", "sh", "-c", "echo; exec sleep inf"], stdout=subprocess.PIPE, cwd=self.home
+        )
         first.stdout.readline()
         self.enter = ["nsenter", "-t", str(first.pid), "-m", "-n", "-w"]
         sh(f"ip link add to{number} type veth peer name eth0 netns {first.pid}; ip link set to{number} master net up")
-        self.sh(f"ip address add 10.0.0.{number}/24 dev eth0; ip link set eth0 up; ip link set lo up; "
-                "mount -t overlay -o lowerdir=/etc,upperdir=new,workdir=work overlay /etc; rm -rf /etc/holdfast")
+        self.sh(
+            f"ip address add 10.0.0.{number}/24 dev eth0; ip link set eth0 up; ip link set lo up; "
+            "mount -t overlay -o lowerdir=/etc,upperdir=new,workdir=work overlay /etc; rm -rf /etc/holdfast"
+        )
 
     def sh(self, command):
         return subprocess.check_output([*self.enter, "bash", "-ec", command], text=True)
@@ -111,7 +124,9 @@ def one_machine(hosts):
     os.environ["HOLDFAST_SECRET"] = sh(secret + "; printenv HOLDFAST_SECRET").strip()
     for host in hosts:
         host.type(commands)
-    until("one of them leads", lambda: any(host.container.can("holdfast queue create q --timeout 1s") for host in hosts))
+    until(
+        "one of them leads", lambda: any(host.container.can("holdfast queue create q --timeout 1s") for host in hosts)
+    )
     for host in hosts:
         host.container.stop()
         assert not host.container.healthy()
@@ -129,7 +144,9 @@ def three_hosts(hosts):
     until("the cluster is founded", lambda: first.can(login + "holdfast queue create mail"))
     hosts[0].type(look)
     assert first.can('[ "$(id -u)" = 999 ]; holdfast-gateway --version')
-    assert first.can(login + "holdfast send mail kept; holdfast recur set mail r x --cron '0 0 8 29 2 *' --zone Europe/Berlin")
+    assert first.can(
+        login + "holdfast send mail kept; holdfast recur set mail r x --cron '0 0 8 29 2 *' --zone Europe/Berlin"
+    )
     for host in hosts:
         host.container.stop()
         host.container.start()

@@ -1,10 +1,13 @@
 """The commands of a page: its blocks of code, and the commands that stand in its sentences and tables."""
+
 import re
 from pathlib import Path
 
 TREE = Path(__file__).resolve().parents[2]
-PROGRAM = re.compile(r"(holdfast[a-z-]*|deploy/\S+|[a-z]+ctl|apt|dpkg|docker|curl|openssl|cmake|git|scp|ssh|export"
-                     r"|\.|rm|cp|mv|ls|cat|sed|chown|chmod|mkdir|install|kill|mount|df|du) ")
+PROGRAM = re.compile(
+    r"(holdfast[a-z-]*|deploy/\S+|[a-z]+ctl|apt|dpkg|docker|curl|openssl|cmake|git|scp|ssh|export"
+    r"|\.|rm|cp|mv|ls|cat|sed|chown|chmod|mkdir|install|kill|mount|df|du) "
+)
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$|(?<=\n\n)((?: {4}[^\n]*\n)+)", re.M | re.S)
 
 
@@ -26,7 +29,9 @@ class Pages:
 
     def __init__(self, *paths):
         self.blocks, self.settings, self.inline = {}, {}, {}
-        self.tool_commands = tuple(c + " " for c in re.findall(r"^## ([a-z -]+)$", (TREE / "docs/cli.md").read_text(), re.M))
+        self.tool_commands = tuple(
+            c + " " for c in re.findall(r"^## ([a-z -]+)$", (TREE / "docs/cli.md").read_text(), re.M)
+        )
         for path in paths:
             parts = re.split(r"^#+ (.*)$", (TREE / path).read_text(), flags=re.M)
             for heading, text in zip(parts[1::2], parts[2::2]):
@@ -54,6 +59,8 @@ class Pages:
     def untyped(self, blocks, spans):
         """What is left after these. A command in a sentence is typed when the same words were typed anywhere."""
         words = {c for key in blocks for c in self.blocks[key]} | {self.inline[span] for span in spans}
-        return ([f'block {n} of "{heading}": {commands[0]}' for (heading, n), commands in self.blocks.items()
-                 if (heading, n) not in blocks] +
-                [f"`{span}`" for span, command in self.inline.items() if command not in words])
+        return [
+            f'block {n} of "{heading}": {commands[0]}'
+            for (heading, n), commands in self.blocks.items()
+            if (heading, n) not in blocks
+        ] + [f"`{span}`" for span, command in self.inline.items() if command not in words]

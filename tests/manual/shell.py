@@ -1,4 +1,5 @@
 """Root's shell on a machine of tests/lib/machines.sh, at a terminal, with a person who answers its questions."""
+
 import os
 import pty
 import re
@@ -13,12 +14,22 @@ ANSWERS = {r"password: ": "correct horse", r"\[Y/n\] ": "y", r"this node, too\? 
 class Shell:
     def __init__(self, name, init_pid):
         self.name = name
-        environment = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "TERM": "dumb", "PAGER": "cat",
-                       "DEBIAN_FRONTEND": "teletype", "PS1": "<ended $?>", "PS2": ""}
+        environment = {
+            "PATH": "/usr/local/bin:/usr/sbin:/usr/bin",
+            "HOME": "/root",
+            "TERM": "dumb",
+            "PAGER": "cat",
+            "DEBIAN_FRONTEND": "teletype",
+            "PS1": "<ended $?>",
+            "PS2": "",
+        }
         pid, self.screen = pty.fork()
         if pid == 0:
-            os.execvpe("nsenter", ["nsenter", "-t", init_pid, "-m", "-u", "-i", "-n", "-p", "-C",
-                                   "bash", "--norc", "--noediting", "+m"], environment)
+            os.execvpe(
+                "nsenter",
+                ["nsenter", "-t", init_pid, "-m", "-u", "-i", "-n", "-p", "-C", "bash", "--norc", "--noediting", "+m"],
+                environment,
+            )
         self.read_to_prompt()
         self.run("stty -echo; export -n PS1; cd")
 
@@ -31,7 +42,7 @@ class Shell:
                 for question, answer in ANSWERS.items():
                     if re.search(question + r"\Z", text):
                         os.write(self.screen, answer.encode() + b"\n")
-        return int(prompt[1]), text[:prompt.start()]
+        return int(prompt[1]), text[: prompt.start()]
 
     def run(self, command, code=0):
         """Gives the output. The command must end with this code."""

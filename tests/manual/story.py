@@ -22,6 +22,7 @@ PAGES = Pages("deploy/README.md", "docs/operations.md")
 
 class Host(Shell):
     """`block` and `inline` type from the pages. `run` is the test's own: it makes a situation, or looks."""
+
     seconds = 0.0
     count = 0
     journal = None
@@ -63,17 +64,21 @@ class Host(Shell):
 
 # ---- act: build ----
 
+
 def build(one):
     one.run("cd clone")
     one.block("Build the packages", 1)
     one.run("mkdir /shared/now /shared/next && rm -f /tmp/*dbgsym* && cp /tmp/*.deb /shared/now")
     # The next release has the same programs. tests/packages and tests/upgrade come from those of the last release.
     for name in "holdfastd", "holdfast":
-        one.run(f"dpkg-deb -R /tmp/{name}_*.deb /tmp/next-{name} && cd /tmp/next-{name} && "
-                "sed -i '/^Version/s/$/+next/' DEBIAN/control && dpkg-deb -b . /shared/next")
+        one.run(
+            f"dpkg-deb -R /tmp/{name}_*.deb /tmp/next-{name} && cd /tmp/next-{name} && "
+            "sed -i '/^Version/s/$/+next/' DEBIAN/control && dpkg-deb -b . /shared/next"
+        )
 
 
 # ---- act: a new user's afternoon ----
+
 
 def three_hosts(one, two, three, other):
     assert "no address of this host" in two.run("holdfast-setup begin 10.0.0.1 10.0.0.2 10.0.0.3", code=1)
@@ -90,8 +95,10 @@ def three_hosts(one, two, three, other):
     assert "restored as a test" in one.inline("journalctl -u holdfast-backup")
     two.run("systemctl is-active holdfast-backup.timer", code=3)
     one.block("A gateway", 1)
-    one.run("""curl -fsS -H "Authorization: Bearer $HOLDFAST_TOKEN" 127.0.0.1:7480/v1/send """
-            """-d '{"queue": "kept", "entries": [{"body": "second"}]}'""")
+    one.run(
+        """curl -fsS -H "Authorization: Bearer $HOLDFAST_TOKEN" 127.0.0.1:7480/v1/send """
+        """-d '{"queue": "kept", "entries": [{"body": "second"}]}'"""
+    )
 
 
 def fourth_node(one, four):
@@ -180,7 +187,9 @@ def queue_troubles(one):
     one.block("Give a queue another name", 1, {"OLD": "mail", "NEW": "post"})
     one.inline("redrive list")
     assert "ready 0" in one.inline("holdfast stats OLD", OLD="mail")
-    assert "1 acked" in one.inline("worker NEW --also OLD -- COMMAND", NEW="post", OLD="mail", COMMAND="sh -c 'kill $PPID'")
+    assert "1 acked" in one.inline(
+        "worker NEW --also OLD -- COMMAND", NEW="post", OLD="mail", COMMAND="sh -c 'kill $PPID'"
+    )
 
 
 def renewal(one, three):
@@ -260,12 +269,15 @@ def afternoon(one, two, three, four, five):
 
 # ---- act: from source, and by hand ----
 
+
 def on_one_machine(host):
     host.block("local-cluster", 1)
     host.inline("deploy/local-cluster start")
     host.inline("deploy/local-cluster start --dir DIR -- --log-level debug", DIR="/tmp/second")
     host.run("deploy/local-cluster stop && deploy/local-cluster stop --dir /tmp/second")
-    host.run("({ holdfast queue create tried --timeout 5m && touch /tmp/tried; kill $(cat /proc/$$/task/$$/children); } &)")
+    host.run(
+        "({ holdfast queue create tried --timeout 5m && touch /tmp/tried; kill $(cat /proc/$$/task/$$/children); } &)"
+    )
     host.inline("holdfastd --dev")
     host.run("test -e /tmp/tried")
 
@@ -281,7 +293,9 @@ def configure(hosts):
             one.run(f"scp secret root-token *-ca.crt node{number}-* 10.0.0.{number}:clone")
         host.block("By hand", 2)
         host.block("TLS", 3, own)
-        host.run(f"sed -i '/^node-id/s/1/{number}/; /listen = /s/10.0.0.1/10.0.0.{number}/' /etc/holdfast/holdfastd.conf")
+        host.run(
+            f"sed -i '/^node-id/s/1/{number}/; /listen = /s/10.0.0.1/10.0.0.{number}/' /etc/holdfast/holdfastd.conf"
+        )
         host.run(f"echo '{PAGES.settings['TLS'].replace('node1', own['node1'])}' >>/etc/holdfast/holdfastd.conf")
         host.inline("holdfastd --config FILE --check-config", FILE="/etc/holdfast/holdfastd.conf")
     one.block("Users and rights", 1)
@@ -336,6 +350,7 @@ def by_hand(*hosts):
 
 
 # ---- nothing is left out ----
+
 
 def named_here():
     for node in ast.walk(ast.parse(Path(__file__).read_text())):

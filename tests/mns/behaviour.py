@@ -27,7 +27,11 @@ def element(name, fields):
     """An element of others: of a dict, of a list of pairs, or of a text."""
     if isinstance(fields, dict):
         fields = list(fields.items())
-    inner = escape(str(fields), {"\r": "&#13;"}) if not isinstance(fields, list) else "".join(element(n, f) for n, f in fields)
+    inner = (
+        escape(str(fields), {"\r": "&#13;"})
+        if not isinstance(fields, list)
+        else "".join(element(n, f) for n, f in fields)
+    )
     return f"<{name}>{inner}</{name}>"
 
 
@@ -149,7 +153,12 @@ def attributes_of_a_queue(mns):
 
 @rule
 def wrong_values_and_names_are_refused(mns):
-    for name, value in (("VisibilityTimeout", 0), ("DelaySeconds", 604801), ("PollingWaitSeconds", 31), ("MaximumMessageSize", "x")):
+    for name, value in (
+        ("VisibilityTimeout", 0),
+        ("DelaySeconds", 604801),
+        ("PollingWaitSeconds", 31),
+        ("MaximumMessageSize", "x"),
+    ):
         refusal = refused("InvalidArgument", mns, "PUT", "/queues/wrong", "Queue", {name: value})
         assert name in str(refusal)
     refused("InvalidQueueName", mns, "PUT", "/queues/a%20b", "Queue")
@@ -234,7 +243,9 @@ def one_of_several_that_is_too_large_fails_alone(mns):
     queue = Queue(mns, "sizes", MaximumMessageSize=1024)
     messages = [("Message", {"MessageBody": "x" * size}) for size in (1000, 2000)]
     status, sent = mns("POST", queue.path + "/messages", "Messages", messages)
-    assert status == 500 and list(sent[0]) == ["MessageId", "MessageBodyMD5"] and sent[1]["ErrorCode"] == "InvalidArgument"
+    assert (
+        status == 500 and list(sent[0]) == ["MessageId", "MessageBodyMD5"] and sent[1]["ErrorCode"] == "InvalidArgument"
+    )
     refused("InvalidArgument", queue.send, "x" * 2000)
 
 
@@ -416,7 +427,9 @@ def a_wrong_receipt_of_several_fails_alone(mns):
     queue = Queue(mns, "wrong-receipts")
     queue.send("x")
     for receipts in (["nonsense"], ["nonsense", queue.receive()["ReceiptHandle"]]):
-        status, [error] = mns("DELETE", queue.path + "/messages", "ReceiptHandles", [("ReceiptHandle", r) for r in receipts])
+        status, [error] = mns(
+            "DELETE", queue.path + "/messages", "ReceiptHandles", [("ReceiptHandle", r) for r in receipts]
+        )
         assert (status, error["ErrorCode"], error["ReceiptHandle"]) == (404, "ReceiptHandleError", "nonsense"), error
     assert mns("GET", queue.path)[1]["InactiveMessages"] == "0"
 

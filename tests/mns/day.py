@@ -64,7 +64,9 @@ def topic_day():
     topic = mine.get_topic("day-python-topic")
     topic.create(TopicMeta())
     endpoint = "acs:mns:cn-hangzhou:1:queues/day-python-news"
-    mine.get_subscription("day-python-topic", "news").subscribe(SubscriptionMeta(endpoint, notify_content_format="SIMPLIFIED"))
+    mine.get_subscription("day-python-topic", "news").subscribe(
+        SubscriptionMeta(endpoint, notify_content_format="SIMPLIFIED")
+    )
     topic.publish_message(TopicMessage("news for all"))
     queue = mine.get_queue("day-python-news")
     queue.set_encoding(False)

@@ -87,8 +87,9 @@ class Topic:
         return {"topic": self.name, "body": body.encode(), "properties": {"encoding": 1, **properties}, "user": user}
 
     def send(self, *bodies, **properties):
-        answer = ask("SendMessage", "SendRequest", "SendAnswer",
-                     messages=[self.message(body, **properties) for body in bodies])
+        answer = ask(
+            "SendMessage", "SendRequest", "SendAnswer", messages=[self.message(body, **properties) for body in bodies]
+        )
         assert answer["status"]["code"] == OK, answer
         return answer["entries"]
 
@@ -96,9 +97,18 @@ class Topic:
         answer = ask("SendMessage", "SendRequest", "SendAnswer", messages=[self.message(body, **properties)])
         assert answer["status"]["code"] == code, answer
 
-    def request(self, count=16, wait=0, invisible=30, filter="*", kind=1, renew=False, attempt="", group=None, topic=None):
-        values = {"group": group or self.group, "queue": {"topic": topic or self.name}, "max": count, "renew": renew,
-                  "filter": {"type": kind, "expression": filter}, "wait": stamp(wait), "attempt": attempt}
+    def request(
+        self, count=16, wait=0, invisible=30, filter="*", kind=1, renew=False, attempt="", group=None, topic=None
+    ):
+        values = {
+            "group": group or self.group,
+            "queue": {"topic": topic or self.name},
+            "max": count,
+            "renew": renew,
+            "filter": {"type": kind, "expression": filter},
+            "wait": stamp(wait),
+            "attempt": attempt,
+        }
         if not renew:
             values["invisible"] = stamp(invisible)
         return values
@@ -123,13 +133,28 @@ class Topic:
         return [m["body"].decode() for m in self.receive(**asked)]
 
     def ack(self, *messages, group=None, topic=None):
-        entries = [{"message_id": m["properties"]["message_id"], "receipt": m["properties"]["receipt"]} for m in messages]
-        return ask("AckMessage", "AckRequest", "AckAnswer", group=group or self.group, topic=topic or self.name,
-                   entries=entries)
+        entries = [
+            {"message_id": m["properties"]["message_id"], "receipt": m["properties"]["receipt"]} for m in messages
+        ]
+        return ask(
+            "AckMessage",
+            "AckRequest",
+            "AckAnswer",
+            group=group or self.group,
+            topic=topic or self.name,
+            entries=entries,
+        )
 
     def invisible(self, message, seconds):
-        return ask("ChangeInvisibleDuration", "InvisibleRequest", "InvisibleAnswer", group=self.group, topic=self.name,
-                   receipt=message["properties"]["receipt"], invisible=stamp(seconds))
+        return ask(
+            "ChangeInvisibleDuration",
+            "InvisibleRequest",
+            "InvisibleAnswer",
+            group=self.group,
+            topic=self.name,
+            receipt=message["properties"]["receipt"],
+            invisible=stamp(seconds),
+        )
 
     def recall(self, handle):
         return ask("RecallMessage", "RecallRequest", "RecallAnswer", topic=self.name, recall=handle)["status"]["code"]
@@ -188,8 +213,12 @@ def a_namespace_is_the_beginning_of_the_names():
 @rule
 def settings_have_all_that_clients_need():
     t = Topic("settings")
-    producer = ask("Telemetry", "Command", "Command",
-                   settings={"client": PRODUCER, "publishing": {"topics": [t.name]}, "timeout": stamp(3)})["settings"]
+    producer = ask(
+        "Telemetry",
+        "Command",
+        "Command",
+        settings={"client": PRODUCER, "publishing": {"topics": [t.name]}, "timeout": stamp(3)},
+    )["settings"]
     assert producer["publishing"]["max_body"] > 4000000 and producer["publishing"]["check_type"] == 1, producer
     assert producer["retry"]["attempts"] == 3 and producer["retry"]["exponential"]["multiplier"] == 2, producer
     assert producer["timeout"]["seconds"] == 3, producer
@@ -208,7 +237,11 @@ def settings_have_all_that_clients_need():
 def the_commands_of_the_page_work():
     lines = re.findall(r"```sh\n(.*?)```", open("docs/rocketmq.md").read(), re.S)
     assert len(lines) == 2, lines
-    typed = {"shell": True, "check": True, "env": {**os.environ, "PATH": os.path.dirname(tool) + ":" + os.environ["PATH"]}}
+    typed = {
+        "shell": True,
+        "check": True,
+        "env": {**os.environ, "PATH": os.path.dirname(tool) + ":" + os.environ["PATH"]},
+    }
     subprocess.run("set -e\n" + lines[0], stdout=subprocess.DEVNULL, **typed)
     orders = {"name": "orders"}
     entry = {"topic": orders, "filter": {"type": 1, "expression": "*"}}
@@ -216,7 +249,9 @@ def the_commands_of_the_page_work():
     for command in (None, lines[1]):
         if command is not None:
             subprocess.run("set -e\n" + command, stdout=subprocess.DEVNULL, **typed)
-        settings = ask("Telemetry", "Command", "Command", settings={"client": PUSH, "subscription": subscription})["settings"]
+        settings = ask("Telemetry", "Command", "Command", settings={"client": PUSH, "subscription": subscription})[
+            "settings"
+        ]
     assert settings["retry"]["attempts"] == 5 and settings["retry"]["exponential"]["initial"]["seconds"] == 10, settings
     assert settings["subscription"]["fifo"] == 1, settings
 
@@ -229,13 +264,20 @@ def a_message_comes_back_as_it_was_sent():
     t = Topic("messages")
     t.settings()
     born = stamp(1700000000)
-    [sent] = t.send("hello", tag="a", keys=["k1", "k2"], user={"x": "y", "leer": ""}, born=born, born_host="there",
-                    trace="t")
+    [sent] = t.send(
+        "hello", tag="a", keys=["k1", "k2"], user={"x": "y", "leer": ""}, born=born, born_host="there", trace="t"
+    )
     [message] = t.receive()
     p = message["properties"]
     assert message["body"] == b"hello" and message["user"] == {"x": "y", "leer": ""}, message
-    assert (p["message_id"], p["tag"], p["keys"], p["born"], p["born_host"], p["trace"]) == \
-        (sent["message_id"], "a", ["k1", "k2"], born, "there", "t"), p
+    assert (p["message_id"], p["tag"], p["keys"], p["born"], p["born_host"], p["trace"]) == (
+        sent["message_id"],
+        "a",
+        ["k1", "k2"],
+        born,
+        "there",
+        "t",
+    ), p
     assert p["encoding"] == 1 and p["attempt"] == 1 and p["receipt"] and p["invisible"]["seconds"] == 30, p
     assert message["topic"]["name"] == "messages"
     assert t.ack(message)["status"]["code"] == OK
@@ -482,8 +524,12 @@ def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
     assert t.bodies(renew=True, client="alive") == ["long work"]
 
     def until():
-        return int(holdfast("peek", "hearts:readers", "--state", "leased", "--json").split('"next_visible_at":')[1]
-                   .split(",")[0].strip(' }\n"'))
+        return int(
+            holdfast("peek", "hearts:readers", "--state", "leased", "--json")
+            .split('"next_visible_at":')[1]
+            .split(",")[0]
+            .strip(' }\n"')
+        )
 
     before = until()
     for client in ("somebody-else", "alive"):
@@ -504,8 +550,14 @@ def what_fails_too_often_is_a_dead_letter():
             if message["body"] == b"poison":
                 assert t.invisible(message, 0)["status"]["code"] == OK
             else:
-                moved = ask("ForwardMessageToDeadLetterQueue", "DeadLetterRequest", "Answer", group=t.group,
-                            topic=t.name, receipt=message["properties"]["receipt"])
+                moved = ask(
+                    "ForwardMessageToDeadLetterQueue",
+                    "DeadLetterRequest",
+                    "Answer",
+                    group=t.group,
+                    topic=t.name,
+                    receipt=message["properties"]["receipt"],
+                )
                 assert moved["status"]["code"] == OK
     assert t.bodies() == []
     letters = {"name": "%DLQ%undertakers"}
@@ -614,8 +666,14 @@ def a_long_poll_ends_before_its_deadline():
 def noise_hurts_nobody():
     host, port = address.rsplit(":", 1)
     half = []
-    for noise in (b"GET / HTTP/1.1\r\n\r\n", b"\x16\x03\x01\xff\xff" + b"x" * 70000, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0" * 99,
-                  b"PRI", b"\x16", b""):
+    for noise in (
+        b"GET / HTTP/1.1\r\n\r\n",
+        b"\x16\x03\x01\xff\xff" + b"x" * 70000,
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0" * 99,
+        b"PRI",
+        b"\x16",
+        b"",
+    ):
         one = socket.create_connection((host, int(port)))
         half.append(one)
         try:

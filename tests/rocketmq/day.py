@@ -11,8 +11,17 @@ import threading
 import time
 from statistics import median
 
-from rocketmq import (ClientConfiguration, ConsumeResult, Credentials, FilterExpression, Message, MessageListener, Producer,
-                      PushConsumer, SimpleConsumer)
+from rocketmq import (
+    ClientConfiguration,
+    ConsumeResult,
+    Credentials,
+    FilterExpression,
+    Message,
+    MessageListener,
+    Producer,
+    PushConsumer,
+    SimpleConsumer,
+)
 
 MESSAGES = 300
 TOPIC = "tage"
@@ -85,8 +94,11 @@ def main(endpoints, key="", secret=""):
     if wrong:
         print(wrong[0], file=sys.stderr, flush=True)
         os._exit(1)
-    print(f"{MESSAGES} messages came to both groups, none early; median lateness "
-          f"{median(late_pushed):.0f} ms pushed, {median(late_fetched):.0f} ms fetched", flush=True)
+    print(
+        f"{MESSAGES} messages came to both groups, none early; median lateness "
+        f"{median(late_pushed):.0f} ms pushed, {median(late_fetched):.0f} ms fetched",
+        flush=True,
+    )
     os._exit(0)  # closing would wait for the long polls
 
 

@@ -19,8 +19,10 @@ def code(address, headers):
 
 def signed(key, secret, time="20261224T120000Z", text=str):
     signature = text(hmac.new(secret.encode(), time.encode(), hashlib.sha1).hexdigest())
-    return {"x-mq-date-time": time, "authorization":
-            f"MQv2-HMAC-SHA1 Credential={key}, SignedHeaders=x-mq-date-time, Signature={signature}"}
+    return {
+        "x-mq-date-time": time,
+        "authorization": f"MQv2-HMAC-SHA1 Credential={key}, SignedHeaders=x-mq-date-time, Signature={signature}",
+    }
 
 
 def main(address, key, secret):

@@ -48,7 +48,7 @@ def encode(kind, values):
             if type_ in ("int32", "int64", "bool"):
                 out += varint(number << 3) + varint(int(one))
                 continue
-            data = (one if isinstance(one, bytes) else one.encode() if isinstance(one, str) else encode(type_, one))
+            data = one if isinstance(one, bytes) else one.encode() if isinstance(one, str) else encode(type_, one)
             out += varint(number << 3 | 2) + varint(len(data)) + data
     return out
 
@@ -68,8 +68,8 @@ def decode(kind, data):
                 return result
 
     for name, type_, repeated in MESSAGES[kind].values():
-        values[name] = {} if type_.startswith("map") else [] if repeated else None if type_ in MESSAGES else \
-            {"string": "", "bytes": b""}.get(type_, 0)
+        single = None if type_ in MESSAGES else {"string": "", "bytes": b""}.get(type_, 0)
+        values[name] = {} if type_.startswith("map") else [] if repeated else single
     while at < len(data):
         tag = number()
         name, type_, repeated = MESSAGES[kind].get(tag >> 3, (None, "bytes", False))
@@ -77,11 +77,11 @@ def decode(kind, data):
             value = number()
             value -= (value >> 63) << 64
         elif tag & 7 == 5:
-            value = struct.unpack("<f", data[at:at + 4])[0]
+            value = struct.unpack("<f", data[at : at + 4])[0]
             at += 4
         else:
             length = number()
-            value, at = data[at:at + length], at + length
+            value, at = data[at : at + length], at + length
             if repeated and tag & 7 == 2 and type_ in ("int32", "int64"):  # packed
                 packed, here, rest = value, at, data
                 data, at = packed, 0
@@ -111,12 +111,24 @@ class Call:
     def __init__(self, address, name, body, answer, headers=None, scheme="http", raw=None):
         self.answer, self.headers = answer, tempfile.NamedTemporaryFile()
         message = raw if raw is not None else b"\0" + struct.pack(">I", len(body)) + body
-        command = ["curl", "-sk", "--http2-prior-knowledge" if scheme == "http" else "--http2", "--data-binary", "@-",
-                   "-D", self.headers.name, "-H", "content-type: application/grpc", "-H", "te: trailers"]
+        command = [
+            "curl",
+            "-sk",
+            "--http2-prior-knowledge" if scheme == "http" else "--http2",
+            "--data-binary",
+            "@-",
+            "-D",
+            self.headers.name,
+            "-H",
+            "content-type: application/grpc",
+            "-H",
+            "te: trailers",
+        ]
         for header, value in (headers or {}).items():
             command += ["-H", f"{header}: {value}"]
-        self.process = subprocess.Popen(command + [f"{scheme}://{address}{SERVICE}{name}"], stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE)
+        self.process = subprocess.Popen(
+            command + [f"{scheme}://{address}{SERVICE}{name}"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         try:
             self.process.stdin.write(message)
             self.process.stdin.close()
@@ -139,6 +151,6 @@ class Call:
         messages = []
         while data:
             length = struct.unpack(">I", data[1:5])[0]
-            messages.append(decode(self.answer, data[5:5 + length]))
-            data = data[5 + length:]
+            messages.append(decode(self.answer, data[5 : 5 + length]))
+            data = data[5 + length :]
         return messages

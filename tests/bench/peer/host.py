@@ -19,8 +19,9 @@ class Failure(Exception):
 def output(*command: object, env: dict[str, str] | None = None) -> str:
     words = [str(word) for word in command]
     try:
-        done = subprocess.run(words, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=PATIENCE_SECONDS)
+        done = subprocess.run(
+            words, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE_SECONDS
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise Failure(error) from error
     if done.returncode != 0:

@@ -35,8 +35,13 @@ def measure(system: System, scenario: Scenario, seconds: int) -> Sample:
     command = system.load_command(scenario, seconds)
     wait_until("the servers to be idle", system.idle)
     bytes_before, cpu_before = disk_bytes(system.folder), cpu_seconds(system.groups)
-    with subprocess.Popen([str(word) for word in command], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                          start_new_session=True) as load:
+    with subprocess.Popen(
+        [str(word) for word in command],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
+    ) as load:
         try:
             assert load.stdout is not None
             if not select.select([load.stdout], [], [], seconds + PATIENCE_SECONDS)[0]:
@@ -56,6 +61,11 @@ def measure(system: System, scenario: Scenario, seconds: int) -> Sample:
     if sent == 0 or (scenario.consumers and result["acked"] != sent):
         raise Failure(f"{sent} messages were sent and {result['acked']} acked")
     latency_us = result["end_to_end_us" if scenario.consumers else "latency_us"]
-    return Sample(result["rate" if scenario.consumers else "send_rate"], latency_us["p50"] / 1000,
-                  latency_us["p99"] / 1000, (cpu_after - cpu_before) * 1e6 / sent, load_cpu * 1e6 / sent,
-                  (bytes_after - bytes_before) / sent)
+    return Sample(
+        result["rate" if scenario.consumers else "send_rate"],
+        latency_us["p50"] / 1000,
+        latency_us["p99"] / 1000,
+        (cpu_after - cpu_before) * 1e6 / sent,
+        load_cpu * 1e6 / sent,
+        (bytes_after - bytes_before) / sent,
+    )

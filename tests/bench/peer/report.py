@@ -39,10 +39,12 @@ def print_table(rows: dict[str, list[Sample]]) -> None:
 
 
 def print_report(systems: list[System], results: Results, seconds: int, notes: list[str]) -> None:
-    print(f"Three nodes and the load share {len(os.sched_getaffinity(0))} cores. Bodies have 100 bytes; "
-          f"a run takes {seconds} s.\n"
-          "A cell has the median, (lowest to highest), and × the first row's median. CPU and disk are per message.\n"
-          "The latency of a send ends with its confirmation, that of a life when the consumer has the message.\n")
+    print(
+        f"Three nodes and the load share {len(os.sched_getaffinity(0))} cores. Bodies have 100 bytes; "
+        f"a run takes {seconds} s.\n"
+        "A cell has the median, (lowest to highest), and × the first row's median. CPU and disk are per message.\n"
+        "The latency of a send ends with its confirmation, that of a life when the consumer has the message.\n"
+    )
     for line in [f"{system.name}: {system.description}" for system in systems if system.description] + notes:
         print(f"- {line}")
     for scenario, rows in results.items():

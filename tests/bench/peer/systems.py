@@ -109,9 +109,24 @@ class Holdfast(System):
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
         tools = self.build if self.own_tool and not scenario.rate else self.first_build
-        command = ["stdbuf", "-oL", tools / "holdfast", "--cluster", self.addresses, "bench", "--size", 100,
-                   "--duration", f"{seconds}s", "--producers", scenario.producers, "--batch", scenario.batch,
-                   "--inflight", scenario.inflight]
+        command = [
+            "stdbuf",
+            "-oL",
+            tools / "holdfast",
+            "--cluster",
+            self.addresses,
+            "bench",
+            "--size",
+            100,
+            "--duration",
+            f"{seconds}s",
+            "--producers",
+            scenario.producers,
+            "--batch",
+            scenario.batch,
+            "--inflight",
+            scenario.inflight,
+        ]
         command += ["--consumers", scenario.consumers] if scenario.consumers else ["--scenario", "send"]
         return command + ["--rate", scenario.rate] if scenario.rate else command
 
@@ -139,8 +154,15 @@ class Peer(System):
 
     def spawn(self, *command: object, env: dict[str, str] | None = None) -> None:
         with open(self.folder / "log", "ab") as log:
-            child = subprocess.Popen([str(word) for word in command], cwd=self.folder, env=env, stdout=log, stderr=log,
-                                     stdin=subprocess.DEVNULL, start_new_session=True)
+            child = subprocess.Popen(
+                [str(word) for word in command],
+                cwd=self.folder,
+                env=env,
+                stdout=log,
+                stderr=log,
+                stdin=subprocess.DEVNULL,
+                start_new_session=True,
+            )
         self.children.append(child)
         self.groups.append(child.pid)
 
@@ -161,15 +183,33 @@ class Redis(Peer):
     def start(self) -> None:
         for node in NODES:
             (self.folder / str(node)).mkdir()
-            self.spawn(self.server, "--bind", HOST, "--port", self.port + node, "--dir", node, "--save", "",
-                       "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", 0,
-                       "--repl-timeout", 86400,  # longer than a rest
-                       *(["--replicaof", HOST, self.port] if node else []))
+            self.spawn(
+                self.server,
+                "--bind",
+                HOST,
+                "--port",
+                self.port + node,
+                "--dir",
+                node,
+                "--save",
+                "",
+                "--appendonly",
+                "yes",
+                "--appendfsync",
+                "always",
+                "--repl-diskless-sync-delay",
+                0,
+                "--repl-timeout",
+                86400,  # longer than a rest
+                *(["--replicaof", HOST, self.port] if node else []),
+            )
             self.wait_for("a server's port", lambda: listening(self.port + node))
         self.wait_for("two replicas", lambda: self.info(0).count("state=online") == 2)
         version = output(self.server, "--version").partition(" sha=")[0].replace("server v=", "")
-        self.description = (f"{version}, a stream, two replicas, `appendfsync always`, `WAIT 1`; synced by the primary "
-                            "and received by one replica before the answer")
+        self.description = (
+            f"{version}, a stream, two replicas, `appendfsync always`, `WAIT 1`; synced by the primary "
+            "and received by one replica before the answer"
+        )
 
     def info(self, node: int) -> str:
         with socket.create_connection((HOST, self.port + node), timeout=5) as link, link.makefile() as answer:
@@ -187,13 +227,15 @@ class Nats(Peer):
         routes = ", ".join(f'"nats://{HOST}:{self.port + 10 + node}"' for node in NODES)
         for node in NODES:
             config = self.folder / f"{node}.conf"
-            config.write_text(f"""
+            config.write_text(
+                f"""
                 server_name: "{self.port + node}"
                 listen: "{HOST}:{self.port + node}"
                 http: "{HOST}:{self.port + 20 + node}"
                 jetstream {{ store_dir: "{self.folder}/{node}"{", sync_interval: always" if syncs else ""} }}
                 cluster {{ name: bench, listen: "{HOST}:{self.port + 10 + node}", routes: [{routes}] }}
-            """)
+            """
+            )
             self.spawn(self.server, "--config", config)
         self.wait_for("JetStream's leader", self.led)
         promise = "synced (`sync_interval: always`)" if syncs else "**not synced** (this version cannot)"
@@ -227,7 +269,7 @@ class RabbitMQ(Peer):
             "ERL_EPMD_ADDRESS": HOST,
             "ERL_EPMD_PORT": str(self.port + 9),
             "ERL_FLAGS": "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1} "
-                         f"inet_dist_listen_min {self.port + 20} inet_dist_listen_max {self.port + 29}",
+            f"inet_dist_listen_min {self.port + 20} inet_dist_listen_max {self.port + 29}",
             "RABBITMQ_NODENAME": f"bench{node}@localhost",
             "RABBITMQ_NODE_IP_ADDRESS": HOST,
             "RABBITMQ_NODE_PORT": str(self.port + node),
@@ -248,22 +290,25 @@ class RabbitMQ(Peer):
         wrapped = self.server.parent.resolve() == Path("/usr/sbin")
         programs = Path("/usr/lib/rabbitmq/bin") if wrapped else self.server.parent
         (self.folder / "rabbitmq.conf").write_text(
-            "cluster_formation.peer_discovery_backend = classic_config\n" +
-            "".join(f"cluster_formation.classic_config.nodes.{node + 1} = bench{node}@localhost\n" for node in NODES) +
-            "cluster_formation.discovery_retry_limit = 1\n")
+            "cluster_formation.peer_discovery_backend = classic_config\n"
+            + "".join(f"cluster_formation.classic_config.nodes.{node + 1} = bench{node}@localhost\n" for node in NODES)
+            + "cluster_formation.discovery_retry_limit = 1\n"
+        )
         self.spawn("epmd", env=self.environment(0))
         self.wait_for("epmd", lambda: listening(self.port + 9))
         for node in NODES:
             self.spawn(programs / "rabbitmq-server", env=self.environment(node))
             self.wait_for("the first node", lambda: listening(self.port))
         self.wait_for("all nodes", lambda: all(listening(self.port + node) for node in NODES))
-        status = json.loads(output(programs / "rabbitmqctl", "cluster_status", "--formatter", "json",
-                                   env=self.environment(0)))
+        status = json.loads(
+            output(programs / "rabbitmqctl", "cluster_status", "--formatter", "json", env=self.environment(0))
+        )
         if len(status["running_nodes"]) != len(NODES):
             raise Failure(f"the cluster has only {status['running_nodes']}")
         version = status["versions"]["bench0@localhost"]["rabbitmq_version"]
-        self.description = (f"RabbitMQ {version}, a quorum queue; synced by a majority before the confirm; "
-                            "acks are not answered")
+        self.description = (
+            f"RabbitMQ {version}, a quorum queue; synced by a majority before the confirm; " "acks are not answered"
+        )
 
 
 PEERS: dict[str, Callable[[str, Path, int], Peer]] = {"rabbitmq": RabbitMQ, "nats": Nats, "redis": Redis}
