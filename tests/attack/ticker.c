@@ -158,14 +158,15 @@ void library_tick(struct actor *a)
     probe_pause(100);
 }
 
-/* A rule that has not ended proves nothing. */
+/* A rule that has not ended proves nothing. Every rule is removed: one that was given up
+ * after a lost answer would go on firing into the drained queue. */
 void ticker_close(struct actor *a)
 {
     struct ticking *t = a->own;
     struct hf_error error;
     char key[16];
 
-    if (t->times != 0) {
+    for (; t->label > 0; t->label--) {
         rule_key(t, key);
         busy(a, EVENT_RULE, 8000);
         (void)hf_recur_remove(a->client, a->w->queues[QUEUE_TICKS], key, &error);
