@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Refuse JavaScript, CSS or Python that is not formatted, or in which a linter finds a mistake.
 #
-# JavaScript and CSS: Biome, as biome.json says. Debian has no formatter for them, so Biome comes from npm; a machine
+# JavaScript and CSS: Biome, as .biome.json says. Debian has no formatter for them, so Biome comes from npm; a machine
 # without npm skips it and says so.
 #
 # Python: black and pyflakes. black 23 and 25 (Debian 12 and 13) agree if an empty line follows a module's docstring,
@@ -25,7 +25,7 @@ bites()
     local tree said
     tree=$(mktemp -d -p "$work")
     mkdir "$tree"/{broker,deploy,docs,tests}
-    cp biome.json "$tree/"
+    cp .biome.json "$tree/"
     printf '%s\n' "$3" >"$tree/tests/$2"
     if said=$(cd "$tree" && write='' "$1" 2>&1) || [[ $said != *"$4"* ]]; then
         refuse "$1 accepts '$3': $said"
