@@ -111,7 +111,6 @@ enum login_result login_begin(struct login *l, struct login_exchange *x,
         request->auth_token.token = slice_text(l->token);
     } else {
         x->op = OP_AUTH_START;
-        x->scram.keys = l->keys;
         len = scram_client_first(&x->scram, slice_text(l->user), x->out);
         if (len == 0) {
             snprintf(why, size, "the system gives no random bytes");
@@ -150,14 +149,16 @@ enum login_result login_step(struct login *l, struct login_exchange *x,
                      "yours?");
             return LOGIN_FAILED;
         }
-        l->keys = x->scram.keys;
         return LOGIN_DONE;
     }
+    /* Deriving keys is slow on purpose: once for all nodes, also of a wrong password. */
+    x->scram.keys = l->keys;
     len = scram_client_final(&x->scram, slice_text(l->password), reply->auth.payload,
                              x->out, why, size);
     if (len == 0) {
         return LOGIN_FAILED;
     }
+    l->keys = x->scram.keys;
     x->op = OP_AUTH_CONTINUE;
     request->op = x->op;
     request->auth_continue.payload = slice_of(x->out, len);
