@@ -38,6 +38,7 @@ static const struct {
     [OP_QUEUE_LIST] = {PREFIX, OF(queue_list.prefix)},
     [OP_QUEUE_HISTORY] = {SEE | OR_ALL, OF(queue_history.queue)},
     [OP_QUEUE_SEARCH] = {PREFIX, OF(queue_search.prefix)},
+    [OP_QUEUE_CONTENTS] = {SEE, OF(queue_contents.queue)},
     [OP_QUEUE_DELETE] = {RIGHT_MANAGE | ADMIN, OF(queue_delete.queue)},
     [OP_QUEUE_PURGE] = {RIGHT_MANAGE | ADMIN, OF(queue_purge.queue)},
     [OP_PAUSE] = {RIGHT_MANAGE | ADMIN, OF(pause.queue)},
@@ -265,7 +266,9 @@ static int content_needs(const struct asking *q, const struct op_request *r)
 {
     switch (r->op) {
     case OP_NODE_STATUS:
-        return r->node_status.digest ? needs_cluster(q) : HF_OK;
+        return r->node_status.digest || r->node_status.range != HISTORY_NONE
+                   ? needs_cluster(q)
+                   : HF_OK;
     case OP_RECEIVE:
         return queues_need(q, r->receive.queues, r->receive.queue_count);
     case OP_HEARTBEAT:

@@ -224,6 +224,7 @@ static void conn_on_written(uv_write_t *write, int status)
 
     c->writing = false;
     c->set->metrics->bytes_sent += status == 0 ? c->sending.len - c->sent_bytes : 0;
+    c->session.bytes_out += status == 0 ? c->sending.len - c->sent_bytes : 0;
     c->sending.len = 0;
     if (c->sending.capacity > CONN_KEEP_BYTES) {
         op_buffer_done(&c->sending);
@@ -298,6 +299,7 @@ static void conn_send(struct conn *c)
     }
     if (sent > 0) {
         c->set->metrics->bytes_sent += (uint64_t)sent;
+        c->session.bytes_out += (uint64_t)sent;
     }
     if (sent == UV_EAGAIN || (size_t)sent < c->sending.len) {
         conn_write_rest(c, sent > 0 ? (size_t)sent : 0);
@@ -523,6 +525,9 @@ static void conn_on_cipher(struct conn *c, const uint8_t *data, size_t len)
         frame_reader_commit(&c->reader, n);
     }
     c->session.private = c->session.private || tls_established(c->tls);
+    if (c->session.tls_version == NULL && tls_established(c->tls)) {
+        tls_agreed(c->tls, &c->session.tls_version, &c->session.tls_cipher);
+    }
     if (tls_out(c->tls)->len > 0) {
         conn_mark(c);
     }
@@ -578,6 +583,7 @@ static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         return;
     }
     c->set->metrics->bytes_received += (uint64_t)n;
+    c->session.bytes_in += (uint64_t)n;
     c->read_ms = uv_now(c->set->loop);
     if (c->state != CONN_OPEN) {
         return; /* thrown away */

@@ -14,6 +14,7 @@ void connections_join(struct dispatch *d, struct dispatch_session *s)
         d->listed->listed_prev = s;
     }
     d->listed = s;
+    d->listed_count++;
 }
 
 void connections_leave(struct dispatch *d, struct dispatch_session *s)
@@ -32,6 +33,7 @@ void connections_leave(struct dispatch *d, struct dispatch_session *s)
     s->listed_prev = NULL;
     s->listed_next = NULL;
     s->number = 0;
+    d->listed_count--;
 }
 
 /* The one with the lowest number above `after`; the newest is first in the list. */
@@ -46,6 +48,43 @@ static struct dispatch_session *first_after(struct dispatch *d, uint64_t after)
     return found;
 }
 
+/* How many messages of the queue this request would take now. */
+static uint32_t room_of(const struct request *r, struct slice name, uint32_t number)
+{
+    const struct receive *receive = (const struct receive *)(const void *)r;
+
+    if (r->op == OP_SUBSCRIBE && !r->in_doubt) {
+        return slice_equal(name, subscription_queue(r)) ? subscription_credit_left(r)
+                                                        : 0;
+    }
+    if (r->op != OP_RECEIVE || r->in_doubt || !receive->parked) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < receive->waiter.want_count; i++) {
+        if (receive->waiter.wants[i].queue == number) {
+            return receive->waiter.max;
+        }
+    }
+    return 0;
+}
+
+static void describe_consumer(struct dispatch *d, const struct dispatch_session *s,
+                              uint64_t consumer, struct op_connection_use *use)
+{
+    struct machine_queue q;
+
+    if (use->queue.data == NULL || !dispatch_leads(d) ||
+        machine_find_queue(raftlog_machine(d->log), use->queue, &q) != HF_OK) {
+        return;
+    }
+    /* A consumer without a number is active only as long as its leases. */
+    use->active = q.single && consumer == q.active &&
+                  (consumer != 0 || (q.held && use->held > 0));
+    for (const struct request *r = s->requests; r != NULL; r = r->next) {
+        use->credit += room_of(r, use->queue, q.number);
+    }
+}
+
 /* False: the arena is full. */
 static bool describe(struct dispatch *d, const struct dispatch_session *s,
                      int64_t now_ms, struct op_connection_info *out)
@@ -55,6 +94,8 @@ static bool describe(struct dispatch *d, const struct dispatch_session *s,
     *out = (struct op_connection_info){
         .connection = s->number,
         .address = slice_text(s->peer),
+        .bytes_in = s->bytes_in,
+        .bytes_out = s->bytes_out,
         .created_at = now_ms - (int64_t)((now_ns - s->since_ns) / 1000000),
         .used_at = now_ms - (int64_t)((now_ns - s->used_ns) / 1000000),
         .uses = arena_get(&d->arena, USAGE_PLACES * sizeof *out->uses)};
@@ -63,18 +104,19 @@ static bool describe(struct dispatch *d, const struct dispatch_session *s,
     }
     if (s->auth.known) {
         out->user = slice_text(s->auth.user);
+        out->mechanism =
+            slice_text(s->auth.by_token || s->auth.root ? "TOKEN" : SCRAM_MECHANISM);
+    }
+    if (s->tls_version != NULL) {
+        out->tls =
+            slice_text(arena_print(&d->arena, "%s %s", s->tls_version, s->tls_cipher));
     }
     if (out->uses == NULL) {
         return false;
     }
     out->use_count = usage_list(&s->usage, out->uses);
-    for (const struct request *r = s->requests; r != NULL; r = r->next) {
-        for (uint32_t i = 0;
-             r->op == OP_SUBSCRIBE && !r->in_doubt && i < out->use_count; i++) {
-            if (slice_equal(out->uses[i].queue, subscription_queue(r))) {
-                out->uses[i].credit += subscription_credit_left(r);
-            }
-        }
+    for (uint32_t i = 0; i < out->use_count; i++) {
+        describe_consumer(d, s, usage_consumer(&s->usage, i), &out->uses[i]);
     }
     return true;
 }

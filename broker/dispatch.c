@@ -63,7 +63,10 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
         return HF_E_IO;
     }
     d->history = queue_history_open(HISTORY_BYTES);
-    if (d->history == NULL) {
+    d->day_history = queue_history_open(HISTORY_DAY_BYTES);
+    if (d->history == NULL || d->day_history == NULL) {
+        queue_history_close(d->history);
+        queue_history_close(d->day_history);
         free(d);
         return HF_E_MEMORY_LOW;
     }
@@ -84,6 +87,7 @@ void dispatch_close(struct dispatch *d)
     read_forget(d);
     handover_forget(d);
     queue_history_close(d->history);
+    queue_history_close(d->day_history);
     arena_done(&d->arena);
     op_buffer_done(&d->scratch);
     free(d);
@@ -440,10 +444,10 @@ int release_pushed(struct dispatch *d, const struct op_receive_reply *receive,
     return rc;
 }
 
-void session_hold(struct dispatch_session *s,
+void session_hold(struct dispatch_session *s, uint64_t consumer,
                          const struct op_receive_reply *receive)
 {
-    usage_receive(&s->usage, receive);
+    usage_receive(&s->usage, consumer, receive);
     for (uint32_t i = 0; s->release_on_close && i < receive->count; i++) {
         held_add(&s->held, receive->messages[i].queue, receive->messages[i].receipt);
     }
@@ -599,7 +603,7 @@ static void node_status(struct dispatch *d, struct dispatch_session *s,
         reply = reply_begin(d, request->id, OP_NODE_STATUS);
         dispatch_node_status(d, &status, &reply.node_status);
         if (request->node_status.process) {
-            process_status_add(d, &reply.node_status);
+            process_status_add(d, request->node_status.range, &reply.node_status);
         }
         session_send(d, s, &reply, start_ns);
         return;

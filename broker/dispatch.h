@@ -88,6 +88,8 @@ struct dispatch_session {
     uint64_t since_ns;
     uint64_t used_ns; /* the last request */
     struct usage usage;
+    uint64_t bytes_in, bytes_out;         /* counted by the owner */
+    const char *tls_version, *tls_cipher; /* constants, set by the owner; NULL = plain text */
 };
 
 /* `leader` comes first, because it needs the callbacks of the dispatch: see

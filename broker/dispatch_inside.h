@@ -5,7 +5,7 @@
 #define HF_BROKER_DISPATCH_INSIDE_H
 
 #include "broker/dispatch.h"
-#include "broker/queue_history.h"
+#include "broker/node_history.h"
 
 /* What one request may decode to: LIMIT_BATCH entries of a send are the largest. */
 #define DISPATCH_ARENA_BYTES (8u << 20)
@@ -73,8 +73,13 @@ struct dispatch {
     struct request *seeking; /* questions who it is; handover.c */
     uint64_t opened_ns;
     struct queue_history *history;
+    struct queue_history *day_history;
+    uint64_t rounds; /* of sampling that have ended */
     uint8_t sampled[LIMIT_QUEUE_NAME]; /* the last queue of the round; sampling.c */
     uint32_t sampled_len;              /* 0 = no round is under way */
+    uint64_t listed_count;
+    uint64_t process_due_ns; /* of the next sample; process_status.c */
+    struct node_history process;
 };
 
 #define WAITING_OF(w)                                                                  \
@@ -96,7 +101,8 @@ void session_refuse(struct dispatch *d, struct dispatch_session *s,
 /* So much waits to be taken that messages are better given back. */
 bool session_is_full(const struct dispatch_session *s);
 /* It was handed these: what is to be released when it is closed, and what it uses. */
-void session_hold(struct dispatch_session *s, const struct op_receive_reply *receive);
+void session_hold(struct dispatch_session *s, uint64_t consumer,
+                  const struct op_receive_reply *receive);
 
 void request_begin(struct dispatch *d, struct dispatch_session *s, struct request *r,
                    uint64_t id, enum op_code op, uint64_t start_ns);
@@ -142,8 +148,12 @@ void connections_close(struct dispatch *d, struct dispatch_session *s,
 
 /* ---- process_status.c ---- */
 
-/* Add start time, memory and connections to a status that has its cluster time. */
-void process_status_add(const struct dispatch *d, struct op_node_status_reply *status);
+/* Add start time, memory and connections to a status that has its cluster time; with a range
+ * also open files and, unless the arena is full, samples. */
+void process_status_add(struct dispatch *d, enum history_range range,
+                        struct op_node_status_reply *status);
+/* Note a sample of the process, if one is due. */
+void process_status_sample(struct dispatch *d);
 
 /* ---- sampling.c ---- */
 

@@ -197,8 +197,9 @@ static int guest_pass(struct dispatch *d, struct dispatch_session *s,
         return HF_E_AUTH_FAILED;
     }
     *answered = false;
-    if (request->op == OP_NODE_STATUS ? request->node_status.digest
-                                      : !dispatch_is_for_leader(d, s, request->op)) {
+    if (request->op == OP_NODE_STATUS
+            ? request->node_status.digest || request->node_status.range != HISTORY_NONE
+            : !dispatch_is_for_leader(d, s, request->op)) {
         *answered = true;
         session_refuse(d, s, request, HF_E_UNAVAILABLE, NULL, start_ns);
     }

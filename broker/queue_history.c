@@ -10,6 +10,7 @@
 #include "broker/queue_history.h"
 
 #include "proto/check.h"
+#include "proto/limits.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,6 +27,7 @@ enum figure {
     ACKED,
     FAILED,
     DEAD_LETTERED,
+    REDELIVERED,
     FIGURES
 };
 
@@ -296,6 +298,7 @@ void queue_history_note(struct queue_history *h, const struct op_queue_info *que
         [ACKED] = queue->acked_total,
         [FAILED] = queue->failed,
         [DEAD_LETTERED] = queue->dead_lettered,
+        [REDELIVERED] = queue->redelivered,
     };
     struct track *t = advance(h, queue);
 
@@ -341,6 +344,7 @@ static struct op_sample sample_of(const uint64_t *figures, int64_t at_ms)
         .acked_total = figures[ACKED],
         .failed = figures[FAILED],
         .dead_lettered = figures[DEAD_LETTERED],
+        .redelivered = figures[REDELIVERED],
     };
 }
 
@@ -406,7 +410,9 @@ static uint64_t score_of(const struct track *t, enum queue_order order)
     case QUEUE_ORDER_BYTES:
         return t->bytes;
     case QUEUE_ORDER_OLDEST_READY:
-        return 0 - t->figures[WAITS_SINCE];
+        return t->figures[WAITS_SINCE] != 0
+                   ? LIMIT_TIME_MAX_MS - t->figures[WAITS_SINCE]
+                   : 0;
     case QUEUE_ORDER_SENT:
         return last_growth(t, SENT);
     case QUEUE_ORDER_ACKED:
@@ -423,30 +429,46 @@ static bool matches(struct slice name, const struct op_queue_search *search)
 
     return name.len >= search->prefix.len &&
            compare(slice_of(name.data, search->prefix.len), search->prefix) == 0 &&
-           compare(name, search->after) > 0 &&
            (part.len == 0 || memmem(name.data, name.len, part.data, part.len) != NULL);
 }
 
+static int rank(const void *left, const void *right)
+{
+    const struct queue_history_hit *a = left;
+    const struct queue_history_hit *b = right;
+
+    return a->score != b->score ? (a->score < b->score) - (a->score > b->score)
+                                : compare(a->name, b->name);
+}
+
+/* When the room is full, its better half stays. So no order of scores makes it slow. */
 uint32_t queue_history_search(const struct queue_history *h,
                               const struct op_queue_search *search,
-                              struct queue_history_hit *hits, uint32_t capacity)
+                              struct queue_history_hit *hits, uint32_t wanted)
 {
+    const struct queue_history_hit cursor = {search->after, search->score};
     uint32_t count = 0;
+    bool halved = false;
 
-    CHECK(capacity > 0);
+    CHECK(wanted > 0);
     for (const struct track *t = h->tracks; t != NULL; t = t->next) {
-        uint64_t score = score_of(t, search->order);
-        uint32_t at;
+        const struct queue_history_hit hit = {t->name, score_of(t, search->order)};
 
-        if ((count == capacity && score <= hits[count - 1].score) ||
+        if ((halved && hit.score <= hits[wanted - 1].score) ||
+            (cursor.name.len > 0 && rank(&hit, &cursor) <= 0) ||
             !matches(t->name, search)) {
             continue;
         }
-        count += count < capacity;
-        for (at = count - 1; at > 0 && hits[at - 1].score < score; at--) {
-            hits[at] = hits[at - 1];
+        hits[count++] = hit;
+        if (count == wanted && search->order == QUEUE_ORDER_NAME) {
+            return count;
         }
-        hits[at] = (struct queue_history_hit){t->name, score};
+        if (count == 2 * wanted) {
+            qsort(hits, count, sizeof *hits, rank);
+            count = wanted;
+            halved = true;
+        }
     }
-    return count;
+    qsort(hits, count, sizeof *hits, rank);
+    return count < wanted ? count : wanted;
 }

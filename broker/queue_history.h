@@ -1,4 +1,4 @@
-/* queue_history.h: the figures of every queue over the last hour, in this node's memory.
+/* queue_history.h: the figures of every queue over an hour or a day, in this node's memory.
  *
  * A round notes each queue once, in the order of the names:
  *
@@ -13,12 +13,15 @@
 
 #define HISTORY_STEP_MS 10000
 #define HISTORY_ROUNDS  361u
-#define HISTORY_BYTES   (32u << 20)
+#define HISTORY_BYTES   (24u << 20)
+/* A second history notes one round in so many, and reaches a day back. */
+#define HISTORY_DAY_STEPS 24u
+#define HISTORY_DAY_BYTES (8u << 20)
 
 struct queue_history;
 
 /* The changes of all queues take at most `bytes_max`. Beyond that, a queue that changes
- * loses its oldest samples. Each queue also costs 160 bytes and its name. NULL: out of
+ * loses its oldest samples. Each queue also costs 170 bytes and its name. NULL: out of
  * memory. */
 struct queue_history *queue_history_open(size_t bytes_max);
 void queue_history_close(struct queue_history *h);
@@ -42,9 +45,10 @@ struct queue_history_hit {
     uint64_t score;
 };
 
-/* The first `capacity` queues that match, in the order asked for. Returns how many. */
+/* The first `wanted` queues that match, in the order asked for. `hits` has room for twice as
+ * many. Returns how many. */
 uint32_t queue_history_search(const struct queue_history *h,
                               const struct op_queue_search *search,
-                              struct queue_history_hit *hits, uint32_t capacity);
+                              struct queue_history_hit *hits, uint32_t wanted);
 
 #endif

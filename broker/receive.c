@@ -88,7 +88,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
         d->metrics->messages_delivered += reply.receive.count;
         receive_count_wait(r);
         r->request.session->paused_ms = leader_just_fired(d->leader);
-        session_hold(r->request.session, &reply.receive);
+        session_hold(r->request.session, r->waiter.consumer, &reply.receive);
     }
     request_answer(&r->request, &reply);
 }

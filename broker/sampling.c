@@ -1,6 +1,6 @@
 /* sampling.c: fills the history from the applied state, and answers from it.
  *
- * Every node samples, so that the next leader has the last hour too. A round goes a few
+ * Every node samples, so that the next leader has the history too. A round goes a few
  * queues at a time, with turns of the loop between: 100,000 queues hold up no request. */
 #include "broker/dispatch_inside.h"
 
@@ -20,12 +20,31 @@ static bool is_current(struct dispatch *d)
     return leader != 0 && status.applied + BEHIND_MAX >= status.commit;
 }
 
+static void note_page(struct queue_history *h, const struct op_queue_list_reply *page,
+                      bool first, int64_t now_ms)
+{
+    if (first) {
+        queue_history_begin(h, now_ms);
+    }
+    for (uint32_t i = 0; i < page->count; i++) {
+        queue_history_note(h, &page->queues[i], now_ms);
+    }
+    if (!page->more) {
+        queue_history_end(h);
+    }
+}
+
 uint64_t dispatch_sample(struct dispatch *d)
 {
     struct op_request page = {.op = OP_QUEUE_LIST, .queue_list.limit = STEP_QUEUES};
     struct op_reply reply = {.op = OP_QUEUE_LIST};
+    struct queue_history *histories[] = {d->history, d->day_history};
+    unsigned noting = d->rounds % HISTORY_DAY_STEPS == 0 ? 2 : 1;
     int64_t now_ms;
 
+    if (!d->stopping) {
+        process_status_sample(d);
+    }
     if (d->stopping || !raftlog_may_show(d->log) ||
         (d->sampled_len == 0 && !is_current(d))) {
         return DISPATCH_SAMPLE_RETRY_MS;
@@ -37,20 +56,17 @@ uint64_t dispatch_sample(struct dispatch *d)
     if (reply.error.status != HF_OK) {
         return DISPATCH_SAMPLE_RETRY_MS;
     }
-    if (d->sampled_len == 0) {
-        queue_history_begin(d->history, now_ms);
-    }
-    for (uint32_t i = 0; i < reply.queue_list.count; i++) {
-        const struct op_queue_info *queue = &reply.queue_list.queues[i];
-
-        queue_history_note(d->history, queue, now_ms);
-        memcpy(d->sampled, queue->name.data, queue->name.len);
-        d->sampled_len = queue->name.len;
+    for (unsigned i = 0; i < noting; i++) {
+        note_page(histories[i], &reply.queue_list, d->sampled_len == 0, now_ms);
     }
     if (reply.queue_list.more) {
+        struct slice last = reply.queue_list.queues[reply.queue_list.count - 1].name;
+
+        memcpy(d->sampled, last.data, last.len);
+        d->sampled_len = last.len;
         return 1;
     }
-    queue_history_end(d->history);
+    d->rounds++;
     d->sampled_len = 0;
     return HISTORY_STEP_MS;
 }
@@ -68,34 +84,41 @@ static const struct op_queue_info *show(struct dispatch *d, struct slice name,
     return error->status == HF_OK ? reply.queue_list.queues : NULL;
 }
 
-static int read_samples(struct dispatch *d, struct slice name, struct op_reply *reply)
+static int read_samples(struct dispatch *d, const struct op_queue_history *op,
+                        struct op_reply *reply)
 {
+    const struct queue_history *h =
+        op->range == HISTORY_DAY ? d->day_history : d->history;
     const struct op_queue_info *queue =
-        name.data != NULL ? show(d, name, &reply->error) : NULL;
+        op->queue.data != NULL ? show(d, op->queue, &reply->error) : NULL;
 
     return reply->error.status != HF_OK
                ? reply->error.status
-               : queue_history_read(d->history, queue, &d->arena,
-                                    &reply->queue_history);
+               : queue_history_read(h, queue, &d->arena, &reply->queue_history);
 }
 
 static int search(struct dispatch *d, const struct op_queue_search *op,
                   struct op_queue_list_reply *list)
 {
-    struct queue_history_hit hits[LIMIT_SEARCH + 1];
-    uint32_t count = queue_history_search(d->history, op, hits, op->limit + 1);
+    uint32_t wanted = op->limit + 1;
+    struct queue_history_hit *hits = arena_get(&d->arena, sizeof *hits * 2 * wanted);
+    uint32_t count;
 
-    list->more = count > op->limit;
     list->queues = arena_get(&d->arena, op->limit * sizeof *list->queues);
-    if (list->queues == NULL) {
+    if (hits == NULL || list->queues == NULL) {
         return HF_E_MEMORY_LOW;
     }
+    count = queue_history_search(d->history, op, hits, wanted);
+    list->more = count > op->limit;
     for (uint32_t i = 0; i < count && i < op->limit; i++) {
+        const struct op_queue_info named = {.name = hits[i].name};
         struct op_error error;
-        const struct op_queue_info *queue = show(d, hits[i].name, &error);
+        const struct op_queue_info *queue =
+            op->names_only ? &named : show(d, named.name, &error);
 
         if (queue != NULL) {
-            list->queues[list->count++] = *queue;
+            list->queues[list->count] = *queue;
+            list->queues[list->count++].score = hits[i].score;
         } else if (error.status != HF_E_QUEUE_NOT_FOUND) {
             return error.status;
         }
@@ -114,7 +137,7 @@ void sampling_answer(struct dispatch *d, struct dispatch_session *s,
     } else if (request->op == OP_QUEUE_SEARCH) {
         rc = search(d, &request->queue_search, &reply.queue_list);
     } else {
-        rc = read_samples(d, request->queue_history.queue, &reply);
+        rc = read_samples(d, &request->queue_history, &reply);
     }
     if (rc != HF_OK) {
         reply_refuse(d, &reply, rc);

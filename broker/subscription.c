@@ -225,7 +225,7 @@ static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
     }
     d->metrics->messages_delivered += outcome->receive.count;
     s->paused_ms = leader_just_fired(d->leader);
-    session_hold(s, &outcome->receive);
+    session_hold(s, sub->waiter.consumer, &outcome->receive);
     CHECK(outcome->receive.count <= sub->credit);
     sub->credit -= outcome->receive.count;
     next_attempt(sub);

@@ -14,6 +14,7 @@ struct usage_place {
     uint64_t sent;
     uint64_t received;
     uint64_t settled;
+    uint64_t consumer;
     uint64_t last; /* number of its last use */
 };
 
@@ -117,13 +118,15 @@ void usage_request(struct usage *u, const struct op_request *request)
     }
 }
 
-void usage_receive(struct usage *u, const struct op_receive_reply *got)
+void usage_receive(struct usage *u, uint64_t consumer,
+                   const struct op_receive_reply *got)
 {
     for (uint32_t i = 0; i < got->count; i++) {
         struct usage_place *p = find(u, false, got->messages[i].queue);
 
         if (p != NULL) {
             p->received++;
+            p->consumer = consumer;
         }
     }
 }
@@ -145,4 +148,9 @@ uint32_t usage_list(const struct usage *u, struct op_connection_use *out)
         }
     }
     return u->count;
+}
+
+uint64_t usage_consumer(const struct usage *u, uint32_t index)
+{
+    return u->places[index].consumer;
 }

@@ -116,6 +116,9 @@ static const struct field node_status[] = {
         "knows who leads in a later term; after a second in any case"),
     BOOL(WANT_PROCESS, op_node_status, process, 0,
          "also tell `started_at`, `memory` and `count`; not in an answer that waits"),
+    CHOICE(RANGE, op_node_status, range, HISTORY_HOUR, HISTORY_DAY, 0, 0, "hour|day",
+           "with `want_process`: also tell `files`, `limit`, and the `samples` of the last "
+           "1 hour, 2 day. Needs the right to `cluster`"),
 };
 
 static const struct field auth_start[] = {
@@ -179,6 +182,8 @@ static const struct field queue_list[] = {
 
 static const struct field queue_history[] = {
     QUEUE_FOR(op_queue_history, queue, 0, "this one; absent = all queues together"),
+    CHOICE(RANGE, op_queue_history, range, HISTORY_HOUR, HISTORY_DAY, 0, 0, "hour|day",
+           "1 or absent: the last hour. 2: the last day"),
 };
 
 static const struct field queue_search[] = {
@@ -187,13 +192,24 @@ static const struct field queue_search[] = {
     TEXT(CONTAINS, op_queue_search, contains, 0, LIMIT_QUEUE_NAME, 0,
          "only names that contain it"),
     TEXT(AFTER, op_queue_search, after, 0, LIMIT_QUEUE_NAME, 0,
-         "only names greater than it: for pages in the order of names"),
+         "only queues that come after it: the last name of the page before"),
     CHOICE(ORDER, op_queue_search, order, QUEUE_ORDER_NAME, QUEUE_ORDER_FAILED, 0, 0,
            "name|ready|leased|scheduled|parked|bytes|oldest_ready|sent|acked|failed",
            "0 or absent: by name. Else the greatest first: 1 ready, 2 leased, 3 scheduled, "
            "4 parked, 5 bytes, 6 oldest_ready; the rate of 7 sends, 8 acks, 9 failures"),
-    DEFAULTED(LIMIT, op_queue_search, limit, 1, LIMIT_SEARCH, LIMIT_SEARCH,
+    DEFAULTED(LIMIT, op_queue_search, limit, 1, LIMIT_LIST, LIMIT_LIST_DEFAULT,
               "at most so many"),
+    U64(SCORE, op_queue_search, score, 0, INT64_MAX, 0,
+        "with `after`: the score of that queue"),
+    BOOL(NAMES_ONLY, op_queue_search, names_only, 0, "tell only `name` and `score`"),
+};
+
+static const struct field queue_contents[] = {
+    QUEUE(op_queue_contents, queue, FIELD_REQUIRED),
+    CHOICE(STATE, op_queue_contents, state, MESSAGE_READY, MESSAGE_PARKED, MESSAGE_READY, 0,
+           "ready|leased|scheduled|parked", "1 READY, 2 LEASED, 3 SCHEDULED, 4 PARKED"),
+    BYTES(CURSOR, op_queue_contents, cursor, 1, LIMIT_CURSOR, 0,
+          "from the answer to the step before"),
 };
 
 static const struct field queue_delete[] = {
@@ -797,6 +813,24 @@ static const struct field member[] = {
 
 static const struct record member_record = RECORD(op_member, member);
 
+static const struct field node_sample[] = {
+    TIME(CLUSTER_MS, op_node_sample, cluster_ms, "Unix ms when it was taken"),
+    ANY(MEMORY, op_node_sample, memory_bytes, "resident bytes, without mapped files"),
+    ANY(DISK_FREE, op_node_sample, disk_free, "free bytes where its data is"),
+    ANY(COUNT, op_node_sample, connections, "open connections of clients"),
+    ANY(TOTAL, op_node_sample, opened, "connections opened since the node started"),
+    ANY(BYTES_IN, op_node_sample, bytes_in, "bytes read from clients since then"),
+    ANY(BYTES_OUT, op_node_sample, bytes_out, "bytes written to clients since then"),
+    ANY(DISK_READ, op_node_sample, disk_read, "bytes read from disks since then"),
+    ANY(DISK_WRITTEN, op_node_sample, disk_written, "bytes written to disks since then"),
+    ANY(SYNCS, op_node_sample, syncs, "synced writes of the log since then"),
+    ANY(CPU_MS, op_node_sample, cpu_ms, "processor time since then"),
+    ANY(QUEUES_MADE, op_node_sample, queues_made, "queues ever made in the cluster"),
+    ANY(QUEUES_DELETED, op_node_sample, queues_deleted, "of these, deleted and swept"),
+};
+
+static const struct record node_sample_record = RECORD(op_node_sample, node_sample);
+
 static const struct field node_status_reply[] = {
     ANY(NODE, op_node_status_reply, node, "number of this node"),
     ANY_TEXT(LEADER, op_node_status_reply, leader,
@@ -835,6 +869,10 @@ static const struct field node_status_reply[] = {
         "with `want_process`: resident bytes, without mapped files"),
     ANY(COUNT, op_node_status_reply, connections,
         "with `want_process`: connections of clients"),
+    ANY(FILES, op_node_status_reply, files, "with `range`: open files and sockets"),
+    ANY(LIMIT, op_node_status_reply, files_max, "with `range`: how many it may open"),
+    LIST(KIND_RECORDS, SAMPLES, op_node_status_reply, samples, sample_count, 0, LIMIT_LIST,
+         0, &node_sample_record, "with `range`: oldest first, as often as QUEUE_HISTORY's"),
 };
 
 static const struct field backup_reply[] = {
@@ -899,6 +937,7 @@ static const struct field queue_info[] = {
     TIME(FIRST_DELETION, op_queue_info, first_deletion_ms,
          "Unix ms when `retention` deletes the first message; 0 = there is none that it "
          "would delete"),
+    ANY(SCORE, op_queue_info, score, "QUEUE_SEARCH: what it was ordered by, for the next page"),
 };
 
 static const struct record queue_info_record = RECORD(op_queue_info, queue_info);
@@ -1261,6 +1300,8 @@ static const struct field sample[] = {
     ANY(ACKED_TOTAL, op_sample, acked_total, "acks until then"),
     ANY(FAILED, op_sample, failed, "failed deliveries until then"),
     ANY(DEAD_LETTERED, op_sample, dead_lettered, "messages given up until then"),
+    ANY(REDELIVERED, op_sample, redelivered,
+        "deliveries that were not a message's first, since this node loaded its state"),
 };
 
 static const struct record sample_record = RECORD(op_sample, sample);
@@ -1271,6 +1312,23 @@ static const struct field queue_history_reply[] = {
     ANY(TOTAL, op_queue_history_reply, queues, "how many queues they are about"),
 };
 
+static const struct field priority_count[] = {
+    ANY32(PRIORITY, op_priority_count, priority, "1 comes first"),
+    ANY(COUNT, op_priority_count, count, "messages of this priority"),
+    ANY(BYTES, op_priority_count, bytes, "their bodies and attributes"),
+    ANY(RECEIVED, op_priority_count, received, "how many of them were handed out before"),
+};
+
+static const struct record priority_count_record =
+    RECORD(op_priority_count, priority_count);
+
+static const struct field queue_contents_reply[] = {
+    LIST(KIND_RECORDS, PRIORITIES, op_queue_contents_reply, priorities, count, 0,
+         LIMIT_PRIORITY, 0, &priority_count_record, "those that this step met, in order"),
+    BYTES(CURSOR, op_queue_contents_reply, cursor, 0, LIMIT_CURSOR, 0,
+          "ask again with it, and add up; absent at the end"),
+};
+
 static const struct field connection_use[] = {
     ANY_TEXT(QUEUE, op_connection_use, queue, "name of the queue; or:"),
     ANY_TEXT(TOPIC, op_connection_use, topic, "name of the topic"),
@@ -1279,7 +1337,9 @@ static const struct field connection_use[] = {
     ANY(HELD, op_connection_use, held,
         "of these, those it has not settled; their leases may have ended since"),
     ANY(CREDIT, op_connection_use, credit,
-        "messages that its subscriptions of the queue would take now"),
+        "messages that its subscriptions and waiting receives would take now"),
+    BOOL(ACTIVE, op_connection_use, active, 0,
+         "the queue has `single_active_consumer`, and this one was let in last"),
 };
 
 static const struct record connection_use_record =
@@ -1295,6 +1355,10 @@ static const struct field connection_info[] = {
     TIME(USED_AT, op_connection_info, used_at, "Unix ms of its last request"),
     LIST(KIND_RECORDS, USES, op_connection_info, uses, use_count, 0, LIMIT_LIST, 0,
          &connection_use_record, "the queues and topics that it used last, 16 at most"),
+    ANY_TEXT(TLS, op_connection_info, tls, "version and cipher; absent = plain text"),
+    ANY_TEXT(MECHANISM, op_connection_info, mechanism, "how it logged in"),
+    ANY(BYTES_IN, op_connection_info, bytes_in, "bytes read from it"),
+    ANY(BYTES_OUT, op_connection_info, bytes_out, "bytes written to it"),
 };
 
 static const struct record connection_info_record =
@@ -1365,6 +1429,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_AUTH_TOKEN] = RECORD(op_auth_token, auth_token),
     [OP_QUEUE_HISTORY] = RECORD(op_queue_history, queue_history),
     [OP_QUEUE_SEARCH] = RECORD(op_queue_search, queue_search),
+    [OP_QUEUE_CONTENTS] = RECORD(op_queue_contents, queue_contents),
     [OP_CONNECTION_LIST] = RECORD(op_connection_list, connection_list),
     [OP_CONNECTION_CLOSE] = RECORD(op_connection_close, connection_close),
     [OP_QUEUE_CREATE] = RECORD(op_queue_create, queue_create),
@@ -1432,6 +1497,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_AUTH_TOKEN] = RECORD(op_auth_reply, auth_reply),
     [OP_QUEUE_HISTORY] = RECORD(op_queue_history_reply, queue_history_reply),
     [OP_QUEUE_SEARCH] = RECORD(op_queue_list_reply, queue_list_reply),
+    [OP_QUEUE_CONTENTS] = RECORD(op_queue_contents_reply, queue_contents_reply),
     [OP_CONNECTION_LIST] = RECORD(op_connection_list_reply, connection_list_reply),
     [OP_CONNECTION_CLOSE] = {.name = "nothing"},
     [OP_QUEUE_CREATE] = RECORD(op_queue_create_reply, queue_create_reply),

@@ -208,9 +208,22 @@
     X(HELD, 191, "held", "uint")                                                       \
     X(CONNECTION, 192, "connection", "uint")                                           \
     X(WHOLE, 193, "whole", "bool")                                                     \
+    X(REDELIVERED, 194, "redelivered", "uint")                                         \
+    X(PRIORITIES, 195, "priorities", "maps")                                           \
+    X(RANGE, 196, "range", "uint")                                                     \
+    X(SCORE, 197, "score", "uint")                                                     \
+    X(NAMES_ONLY, 198, "names_only", "bool")                                           \
+    X(ACTIVE, 199, "active", "bool")                                                   \
     X(EXPIRED, 200, "expired", "uint")                                                 \
     X(PURGED, 201, "purged", "uint")                                                   \
     X(ACKED_BYTES, 202, "acked_bytes", "uint")                                         \
+    X(TLS, 203, "tls", "text")                                                         \
+    X(BYTES_IN, 204, "bytes_in", "uint")                                               \
+    X(BYTES_OUT, 205, "bytes_out", "uint")                                             \
+    X(FILES, 206, "files", "uint")                                                     \
+    X(DISK_READ, 207, "disk_read", "uint")                                             \
+    X(DISK_WRITTEN, 208, "disk_written", "uint")                                       \
+    X(SYNCS, 209, "syncs", "uint")                                                     \
     X(ZONE_DATA, 210, "zone_data", "bytes")                                            \
     X(CLUSTER_ID, 211, "cluster_id", "uint")                                           \
     X(AT_LEAST, 212, "at_least", "uint")                                               \
@@ -224,13 +237,16 @@
     X(LEVEL, 220, "level", "uint")                                                     \
     X(LEVEL_HIGHEST, 221, "level_highest", "uint")                                     \
     X(UNTOUCHED, 222, "untouched", "bool")                                             \
+    X(CPU_MS, 223, "cpu_ms", "uint")                                                   \
+    X(QUEUES_MADE, 224, "queues_made", "uint")                                         \
     X(WANT_PROCESS, 225, "want_process", "bool")                                       \
     X(MEMORY, 226, "memory", "uint")                                                   \
     X(SAMPLES, 227, "samples", "maps")                                                 \
     X(CONTAINS, 228, "contains", "text")                                               \
     X(ORDER, 229, "order", "uint")                                                     \
     X(LABELS, 230, "labels", "map")                                                    \
-    X(CHANGED_AT, 231, "changed_at", "int")
+    X(CHANGED_AT, 231, "changed_at", "int")                                            \
+    X(QUEUES_DELETED, 232, "queues_deleted", "uint")
 
 enum op_field {
 #define X(name, number, printed, type) FIELD_##name = number,

@@ -50,6 +50,7 @@
     X(PAUSE, 16, LOGGED)                                                               \
     X(QUEUE_HISTORY, 17, OTHER)                                                        \
     X(QUEUE_SEARCH, 18, OTHER)                                                         \
+    X(QUEUE_CONTENTS, 19, READ)                                                        \
     X(SESSION_OPEN, 20, LOGGED)                                                        \
     X(SEND, 21, LOGGED)                                                                \
     X(RECEIVE, 22, LOGGED)                                                             \
@@ -142,10 +143,13 @@ struct op_hello {
                          without it they do not wait */
 };
 
+enum history_range { HISTORY_NONE = 0, HISTORY_HOUR = 1, HISTORY_DAY = 2 };
+
 struct op_node_status {
     bool digest; /* wait for a digest of the present state (reads all of it) */
     uint64_t after_term; /* above 0: wait until a leader of a later term is known */
     bool process; /* also tell of the process; not in an answer that waits */
+    enum history_range range; /* with process: also its samples and open files */
 };
 
 /* A SASL exchange, for now SCRAM-SHA-256 (RFC 7677) without channel binding. */
@@ -199,6 +203,7 @@ struct op_queue_list {
 
 struct op_queue_history {
     struct slice queue; /* absent = all queues together */
+    enum history_range range; /* NONE = the hour */
 };
 
 /* By name, or the queue with the most of something first. The last three are rates. */
@@ -218,9 +223,17 @@ enum queue_order {
 struct op_queue_search {
     struct slice prefix;
     struct slice contains;
-    struct slice after; /* names greater than this */
+    struct slice after; /* cursor: the last queue of the page before, */
+    uint64_t score;     /* and its score */
     enum queue_order order;
-    uint32_t limit; /* 1..LIMIT_SEARCH, which is the default */
+    uint32_t limit; /* 1..LIMIT_LIST, default LIMIT_LIST_DEFAULT */
+    bool names_only;
+};
+
+struct op_queue_contents {
+    struct slice queue;
+    enum message_state state; /* READY (default) to PARKED */
+    struct slice cursor;      /* from the answer to the step before */
 };
 
 struct op_queue_delete {
@@ -695,6 +708,7 @@ struct op_request {
         struct op_queue_list queue_list;
         struct op_queue_history queue_history;
         struct op_queue_search queue_search;
+        struct op_queue_contents queue_contents;
         struct op_queue_delete queue_delete;
         struct op_queue_purge queue_purge;
         struct op_pause pause;
@@ -800,7 +814,8 @@ struct op_connection_use {
     uint64_t sent; /* messages, refused ones among them */
     uint64_t received;
     uint64_t held; /* of these, not settled over this connection */
-    uint64_t credit; /* left to its subscriptions of the queue */
+    uint64_t credit; /* left to its subscriptions and waiting receives */
+    bool active;     /* it is the queue's single active consumer */
 };
 
 struct op_connection_info {
@@ -812,6 +827,8 @@ struct op_connection_info {
     int64_t used_at; /* its last request */
     struct op_connection_use *uses;
     uint32_t use_count;
+    struct slice tls, mechanism;
+    uint64_t bytes_in, bytes_out;
 };
 
 struct op_connection_list_reply {
@@ -836,6 +853,8 @@ struct op_queue_info {
     struct slice labels; /* raw msgpack map text -> text */
     int64_t created_at;  /* 0 = before level 2 of the cluster */
     int64_t changed_at;
+    uint64_t score;       /* QUEUE_SEARCH */
+    uint64_t redelivered; /* for the history; not on the wire, since nodes differ in it */
 };
 
 struct op_queue_create_reply {
@@ -855,12 +874,25 @@ struct op_sample {
     uint64_t ready, leased, scheduled, parked, overdue;
     int64_t oldest_ready_ms;
     uint64_t sent, received, acked_total, failed, dead_lettered;
+    uint64_t redelivered;
 };
 
 struct op_queue_history_reply {
     struct op_sample *samples; /* oldest first */
     uint32_t count;
     uint64_t queues; /* that they are about */
+};
+
+struct op_priority_count {
+    uint32_t priority;
+    uint64_t count, bytes;
+    uint64_t received; /* of `count`: handed out at least once */
+};
+
+struct op_queue_contents_reply {
+    struct op_priority_count *priorities;
+    uint32_t count;
+    struct slice cursor; /* absent at the end */
 };
 
 struct op_session_open_reply {
@@ -1165,6 +1197,15 @@ struct op_member {
     bool reachable; /* it works, as the node that says this knows */
 };
 
+/* Figures of a node's process at one time. */
+struct op_node_sample {
+    int64_t cluster_ms;
+    uint64_t memory_bytes, disk_free, connections;
+    /* Counters. */
+    uint64_t opened, bytes_in, bytes_out, disk_read, disk_written, syncs, cpu_ms;
+    uint64_t queues_made, queues_deleted;
+};
+
 struct op_node_status_reply {
     uint64_t node;
     struct slice cluster;   /* its name */
@@ -1189,6 +1230,10 @@ struct op_node_status_reply {
     int64_t started_at;
     uint64_t memory_bytes;
     uint64_t connections;
+    /* Only when a `range` was asked for, too. */
+    uint64_t files, files_max;
+    struct op_node_sample *samples;
+    uint32_t sample_count;
 };
 
 struct op_backup_reply {
@@ -1239,6 +1284,7 @@ struct op_reply {
         struct op_auth_reply auth;
         struct op_connection_list_reply connection_list;
         struct op_queue_history_reply queue_history;
+        struct op_queue_contents_reply queue_contents;
         struct op_user_list_reply user_list;
         struct op_token_list_reply token_list;
         struct op_grant_list_reply grant_list;

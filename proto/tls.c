@@ -770,6 +770,12 @@ bool tls_knows_peer(const struct tls *t)
            SSL_get_verify_result(t->ssl) == X509_V_OK;
 }
 
+void tls_agreed(const struct tls *t, const char **version, const char **cipher)
+{
+    *version = SSL_get_version(t->ssl);
+    *cipher = SSL_get_cipher_name(t->ssl);
+}
+
 bool tls_is_plain(const struct tls *t)
 {
     return t->plain;

@@ -100,6 +100,8 @@ struct op_buffer *tls_out(struct tls *t);
 bool tls_established(const struct tls *t);
 /* It is, and the other end has shown a certificate that was verified. */
 bool tls_knows_peer(const struct tls *t);
+/* Once established: "TLSv1.3" and the name of the cipher. Both are constants. */
+void tls_agreed(const struct tls *t, const char **version, const char **cipher);
 /* The first byte that came was no TLS. */
 bool tls_is_plain(const struct tls *t);
 /* What went wrong, as a clause about the other end: "its certificate has expired ...";

@@ -120,6 +120,9 @@ uint64_t machine_receiver(const struct op_receive *op);
 /* Does anything that is ready pass the filter (checked before)? */
 bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter);
 
+/* Queues that were ever made, and those of them that are deleted and swept. */
+void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *deleted);
+
 /* Answer a read: fill a reply (its arrays and copies live in `arena`). The status is
  * reply->error.status. */
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
@@ -130,6 +133,8 @@ void machine_queue_show(struct machine *m, const struct op_queue_show *op,
                         int64_t now_ms, struct arena *arena, struct op_reply *reply);
 void machine_queue_list(struct machine *m, const struct op_queue_list *op,
                         int64_t now_ms, struct arena *arena, struct op_reply *reply);
+void machine_queue_contents(struct machine *m, const struct op_queue_contents *op,
+                            struct arena *arena, struct op_reply *reply);
 void machine_stats(struct machine *m, const struct op_stats *op, int64_t now_ms,
                    struct arena *arena, struct op_reply *reply);
 void machine_peek(struct machine *m, const struct op_peek *op, int64_t now_ms,

@@ -73,6 +73,7 @@ struct queue {
     /* Memory only. */
     bool dirty;
     bool touched;
+    uint64_t redelivered; /* of `received`, since the state was loaded */
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */
     struct queue *next_by_number;

@@ -97,6 +97,12 @@ int machine_find_queue(struct machine *m, struct slice name, struct machine_queu
     return HF_OK;
 }
 
+void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *deleted)
+{
+    *made = m->next_queue - 1;
+    *deleted = *made - m->queues.count;
+}
+
 /* ---- answers ---- */
 
 static void out_of_memory(struct op_reply *reply)
@@ -181,6 +187,7 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     info->overdue = count_overdue(m, q, now_ms);
     info->sent = q->sent;
     info->received = q->received;
+    info->redelivered = q->redelivered;
     info->acked_total = q->acked_total;
     info->failed = q->failed;
     info->dead_lettered = q->dead_lettered;
@@ -682,6 +689,7 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         return
         ROW(QUEUE_SHOW, machine_queue_show, &request->queue_show, now_ms);
         ROW(QUEUE_LIST, machine_queue_list, &request->queue_list, now_ms);
+        ROW(QUEUE_CONTENTS, machine_queue_contents, &request->queue_contents);
         ROW(STATS, machine_stats, &request->stats, now_ms);
         ROW(PEEK, machine_peek, &request->peek, now_ms);
         ROW(GET, machine_get, &request->get);

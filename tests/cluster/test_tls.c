@@ -150,6 +150,22 @@ static void a_failover_over_tls_loses_nothing(void **state)
     cluster_agree(c);
 }
 
+static void a_connection_is_listed_with_its_cipher(void **state)
+{
+    struct op_request request = {.op = OP_CONNECTION_LIST, .connection_list.limit = 100};
+    const struct op_connection_info *newest;
+    struct answer a = {0};
+    struct caller k;
+
+    cluster_caller(*state, &k, "tls");
+    assert_status(caller_call(&k, &request, true, &a), HF_OK);
+    newest = &a.reply.connection_list.connections[a.reply.connection_list.count - 1];
+    assert_true(newest->tls.len > 12 && newest->bytes_in > 0 && newest->bytes_out > 0);
+    assert_memory_equal(newest->tls.data, "TLSv1.3 TLS_", 12);
+    answer_done(&a);
+    caller_done(&k);
+}
+
 /* Bodies of the largest size, both ways and between the nodes. */
 static void large_messages_pass(void **state)
 {
@@ -534,6 +550,7 @@ static void certificates_are_renewed_under_load(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cluster_unit_test(a_connection_is_listed_with_its_cipher),
         cluster_unit_test(a_failover_over_tls_loses_nothing),
         cluster_unit_test(large_messages_pass),
         cluster_unit_test(hints_are_followed_over_tls),

@@ -8,7 +8,7 @@ const { json } = require("node:stream/consumers");
 const { setTimeout: pause } = require("node:timers/promises");
 const { promisify } = require("node:util");
 
-const { HOLDFAST_BUILD: BUILD, WORK, HOLDFAST_LONG: LONG } = process.env;
+const { HOLDFAST_BUILD: BUILD, WORK, HOLDFAST_LONG: LONG, BASE_PORT } = process.env;
 const ROOT_TOKEN = "a-token-of-the-root-of-this-test";
 const PATIENCE_MS = 90000; // only ends a test that hangs
 const agent = new http.Agent({ keepAlive: true });
@@ -66,7 +66,8 @@ async function start() {
   fs.writeFileSync(`${WORK}/root`, `${ROOT_TOKEN}\n`, { mode: 0o600 });
   fs.writeFileSync(`${WORK}/key-secret`, "the-secret-that-keys-of-this-test-are-made-with\n", { mode: 0o600 });
   process.env.HOLDFAST_TOKEN = ROOT_TOKEN;
-  await local("start", "--build", BUILD, "--", "--auth", "yes", "--root-token-file", `${WORK}/root`);
+  const ports = BASE_PORT ? ["--base-port", BASE_PORT] : [];
+  await local("start", ...ports, "--build", BUILD, "--", "--auth", "yes", "--root-token-file", `${WORK}/root`);
   process.env.HOLDFAST_CLUSTER = await local("addresses");
   await startGateway();
   await until(async () => (await call("node-status")).level > 1);

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A browser uses the console on three nodes that want logins, while the leader is killed: see drive.js. With
 # HOLDFAST_LONG set it does every action, among 10,000 queues and a million messages. Ends with 77 where Chromium, npm
-# or a package of npm is missing.
+# or a package of npm is missing. BASE_PORT chooses the ports of the nodes.
 #
 # usage: HOLDFAST_BUILD=build tests/console/console.sh [PICTURES]     with a folder: take the manual's pictures instead
 set -euo pipefail

@@ -7,7 +7,7 @@ const { Reader } = require("./reader.js");
 const QUEUES = LONG ? 10000 : 120;
 const BATCHES = LONG ? 4000 : 1; // of 250 messages
 // The leader dies in the first file, and its node stays away until the last one.
-const FILES = LONG ? ["first", "queues", "messages", "topics", "users", "people", "nodes"] : ["first"];
+const FILES = LONG ? ["first", "queues", "messages", "topics", "users", "people", "figures", "nodes"] : ["first"];
 
 async function walkAll(reader) {
   await reader.signIn({ token: ROOT_TOKEN });

@@ -346,6 +346,13 @@ uint64_t machine_applied_term(const struct machine *m)
     return 3;
 }
 
+void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *deleted)
+{
+    (void)m;
+    *made = 0;
+    *deleted = 0;
+}
+
 int machine_find_queue(struct machine *m, struct slice name, struct machine_queue *out)
 {
     struct fake_queue *q = fake_find(name);

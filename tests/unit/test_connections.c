@@ -90,6 +90,19 @@ static void a_connection_shows_what_it_does(void **state)
     assert_int_equal(seen.numbers[0], clients[2].session.number);
 }
 
+static void a_waiting_receive_counts_as_room(void **state)
+{
+    (void)state;
+    connect_first(1);
+    (void)receive(&clients[0], "a", 4, 20000, 2);
+    list(0, 1);
+    assert_int_equal(seen.uses[0].credit, 4);
+    send_messages(&clients[1], "a", 1, 3);
+    settle();
+    list(0, 1);
+    assert_int_equal(seen.uses[0].credit, 0);
+}
+
 static unsigned ended;
 
 static void on_end(void *ctx)
@@ -147,6 +160,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_connection_shows_what_it_does),
+        TEST(a_waiting_receive_counts_as_room),
         TEST(a_connection_is_closed_by_its_number),
         TEST(what_is_used_again_is_kept),
     };

@@ -1,5 +1,5 @@
 /* test_queue_history.c: the last hour of every queue: what was noted is read, in bounded memory. */
-#include "broker/queue_history.h"
+#include "broker/node_history.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -161,7 +161,7 @@ static void summed_counters_do_not_fall_when_a_queue_goes(void **state)
 
 static void finds(struct op_queue_search search, const char *expected)
 {
-    struct queue_history_hit hits[2];
+    struct queue_history_hit hits[4];
     uint32_t count = queue_history_search(history, &search, hits, 2);
     const char *names = "";
 
@@ -192,6 +192,50 @@ static void a_search_filters_and_orders(void **state)
     finds((struct op_queue_search){.order = QUEUE_ORDER_SENT}, "cb a ");
 }
 
+static void ranked_pages_bring_each_queue_once(void **state)
+{
+    struct op_queue_search search = {.order = QUEUE_ORDER_READY, .score = INT64_MAX};
+    struct op_queue_info queues[100] = {0};
+    struct queue_history_hit hits[14];
+    uint32_t total = 0;
+    uint32_t count;
+
+    (void)state;
+    for (unsigned i = 0; i < 100; i++) {
+        queues[i].name = slice_text(arena_print(&arena, "%02u", i));
+        queues[i].ready = i * 7 % 11;
+    }
+    round_of(queues, 100);
+    while ((count = queue_history_search(history, &search, hits, 7)) > 0) {
+        for (uint32_t i = 0; i < count; i++, total++) {
+            assert_true(hits[i].score <= search.score);
+            assert_true(total == 0 || hits[i].score < search.score ||
+                        memcmp(hits[i].name.data, search.after.data, 2) > 0);
+            search.after = hits[i].name;
+            search.score = hits[i].score;
+        }
+    }
+    assert_int_equal(total, 100);
+}
+
+static void a_node_keeps_its_last_hour_and_day(void **state)
+{
+    static struct node_history node;
+    static struct op_node_sample got[HISTORY_ROUNDS];
+    const int64_t hour_ms = 3600000;
+
+    (void)state;
+    assert_int_equal(node_history_read(&node, HISTORY_DAY, got), 0);
+    for (int64_t at = 0; at <= 30 * hour_ms; at += HISTORY_STEP_MS) {
+        node_history_note(&node, &(struct op_node_sample){.cluster_ms = at});
+    }
+    assert_int_equal(node_history_read(&node, HISTORY_HOUR, got), HISTORY_ROUNDS);
+    assert_int_equal(got[0].cluster_ms, 29 * hour_ms);
+    assert_int_equal(node_history_read(&node, HISTORY_DAY, got), HISTORY_ROUNDS);
+    assert_int_equal(got[0].cluster_ms, 6 * hour_ms);
+    assert_int_equal(got[HISTORY_ROUNDS - 1].cluster_ms, 30 * hour_ms);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -203,6 +247,8 @@ int main(void)
         TEST(a_queue_that_is_made_again_has_no_past),
         TEST(summed_counters_do_not_fall_when_a_queue_goes),
         TEST(a_search_filters_and_orders),
+        TEST(ranked_pages_bring_each_queue_once),
+        TEST(a_node_keeps_its_last_hour_and_day),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
  *     DELETE /console/session    sign out
  *     GET    /console/settings   the attributes of queues: types, defaults, meanings
  *     POST   /console/nodes      what each node says of itself; ?digest=1: with a new digest
+ *                                ?hour=N, ?day=N: with these samples of node N
  *     POST   /console/key        make an access key */
 #include "broker/gateway/console/console.h"
 
@@ -243,7 +244,8 @@ static void on_signed_in(void *ctx, const struct op_error *error,
     if (reply != NULL) {
         end_signing(s, HF_OK, slice_text(""));
     } else if (error->status == HF_E_NO_LEADER || error->status == HF_E_TIMEOUT) {
-        console_nodes_ask(s->client, &s->http->arena, false, on_signed_in_anywhere, s);
+        console_nodes_ask(s->client, &s->http->arena, (struct console_question){0},
+                          on_signed_in_anywhere, s);
     } else {
         end_signing(s, error->status, error->message);
     }
@@ -327,6 +329,20 @@ bool console_is_forged(const struct http_request *http)
            !is_json(http) && http_header(http, "Authorization") == NULL;
 }
 
+static struct console_question question_of(const struct http_request *http)
+{
+    struct console_question question = {.digest =
+                                            http_parameter(http, "digest") != NULL};
+    const char *day = http_parameter(http, "day");
+    const char *node = day != NULL ? day : http_parameter(http, "hour");
+
+    if (node != NULL) {
+        question.range = day != NULL ? HISTORY_DAY : HISTORY_HOUR;
+        question.node = strtoull(node, NULL, 10);
+    }
+    return question;
+}
+
 /* The two requests that act with the rights of the session. */
 static void ask_cluster(struct console *c, struct http_request *http)
 {
@@ -340,8 +356,7 @@ static void ask_cluster(struct console *c, struct http_request *http)
     } else if (strcmp(http->path, FOLDER "key") == 0) {
         console_key_make(client, c->key_secret, http);
     } else {
-        console_nodes_ask(client, &http->arena, http_parameter(http, "digest") != NULL,
-                          on_nodes, http);
+        console_nodes_ask(client, &http->arena, question_of(http), on_nodes, http);
     }
 }
 

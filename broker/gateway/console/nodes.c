@@ -12,7 +12,7 @@
 struct survey {
     struct hf_client *cluster;
     struct arena *arena;
-    bool digest;
+    struct console_question question;
     bool asked[FINDER_NODES_MAX];
     unsigned pending;
     int status;
@@ -43,9 +43,35 @@ static json_t *members_of(const struct op_node_status_reply *node)
     return members;
 }
 
-/* With the names of NODE_STATUS. */
-static json_t *describe(struct arena *arena, const struct op_node_status_reply *n)
+static json_t *samples_of(const struct op_node_sample *samples, uint32_t count)
 {
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct op_node_sample *s = &samples[i];
+        json_t *sample = json_pack(
+            "{sI sI sI sI sI sI sI sI sI sI sI sI sI}", "cluster_ms",
+            (json_int_t)s->cluster_ms, "memory", (json_int_t)s->memory_bytes,
+            "disk_free", (json_int_t)s->disk_free, "count", (json_int_t)s->connections,
+            "total", (json_int_t)s->opened, "bytes_in", (json_int_t)s->bytes_in,
+            "bytes_out", (json_int_t)s->bytes_out, "disk_read",
+            (json_int_t)s->disk_read, "disk_written", (json_int_t)s->disk_written,
+            "syncs", (json_int_t)s->syncs, "cpu_ms", (json_int_t)s->cpu_ms,
+            "queues_made", (json_int_t)s->queues_made, "queues_deleted",
+            (json_int_t)s->queues_deleted);
+
+        if (json_array_append_new(list, sample) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
+/* With the names of NODE_STATUS. */
+static json_t *describe(const struct survey *s, const struct op_node_status_reply *n)
+{
+    uint32_t samples = n->node == s->question.node ? n->sample_count : 0;
     const struct {
         const char *name;
         uint64_t value;
@@ -60,13 +86,15 @@ static json_t *describe(struct arena *arena, const struct op_node_status_reply *
         {"memory", n->memory_bytes},
         {"count", n->connections},
         {"started_at", (uint64_t)n->started_at},
+        {"files", n->files},
+        {"limit", n->files_max},
     };
-    json_t *node =
-        json_pack("{s:s, s:o*, s:o*, s:o*, s:o*, s:o}", "digest",
-                  arena_print(arena, "%016" PRIx64, n->digest), "cluster",
-                  console_text(n->cluster), "program", console_text(n->version),
-                  "node_state", console_text(n->state), "disk_low",
-                  console_text(n->disk_low), "members", members_of(n));
+    json_t *node = json_pack(
+        "{s:s, s:o*, s:o*, s:o*, s:o*, s:o, s:o}", "digest",
+        arena_print(s->arena, "%016" PRIx64, n->digest), "cluster",
+        console_text(n->cluster), "program", console_text(n->version), "node_state",
+        console_text(n->state), "disk_low", console_text(n->disk_low), "members",
+        members_of(n), "samples", samples_of(n->samples, samples));
 
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         if (json_object_set_new(node, numbers[i].name,
@@ -98,7 +126,7 @@ static void on_status(struct client_call *call, const struct hf_error *error,
         const struct op_node_status_reply *node = &reply->node_status;
 
         /* A blank node answers everybody: that proves no login. */
-        if (json_array_append_new(s->nodes, describe(s->arena, node)) == 0 &&
+        if (json_array_append_new(s->nodes, describe(s, node)) == 0 &&
             !slice_equal(node->state, slice_text("blank"))) {
             s->status = HF_OK;
         }
@@ -124,19 +152,21 @@ static void ask(struct survey *s, int index)
     }
     s->asked[index] = true;
     s->pending++;
-    call->request.node_status.digest = s->digest;
+    call->request.node_status.digest = s->question.digest;
     call->request.node_status.process = true;
+    call->request.node_status.range = s->question.range;
     call->node = index;
     call->read = true;
     call->safe = true;
-    call->deadline_ms = client_now_ms() + (s->digest ? DIGEST_MS : ANSWER_MS);
+    call->deadline_ms = client_now_ms() + (s->question.digest ? DIGEST_MS : ANSWER_MS);
     call->done = on_status;
     call->ctx = s;
     client_begin(s->cluster, call);
 }
 
-void console_nodes_ask(struct hf_client *cluster, struct arena *arena, bool digest,
-                       console_nodes_fn done, void *ctx)
+void console_nodes_ask(struct hf_client *cluster, struct arena *arena,
+                       struct console_question question, console_nodes_fn done,
+                       void *ctx)
 {
     struct survey *s = arena_get(arena, sizeof *s);
 
@@ -146,7 +176,7 @@ void console_nodes_ask(struct hf_client *cluster, struct arena *arena, bool dige
     }
     *s = (struct survey){.cluster = cluster,
                          .arena = arena,
-                         .digest = digest,
+                         .question = question,
                          .pending = 1, /* this loop */
                          .status = HF_E_UNAVAILABLE,
                          .why = "no member of the cluster answers",

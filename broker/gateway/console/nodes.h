@@ -4,8 +4,15 @@
 #define HF_BROKER_GATEWAY_CONSOLE_NODES_H
 
 #include "broker/gateway/console/answer.h"
+#include "proto/op.h"
 
 struct hf_client;
+
+struct console_question {
+    bool digest;
+    enum history_range range; /* of the samples */
+    uint64_t node;            /* whose samples are wanted */
+};
 
 /* Takes `nodes`, an array of the answers that came. `status`: HF_OK when a member has
  * answered, else HF_E_AUTH_FAILED or HF_E_ACCESS_DENIED when one has refused, else
@@ -14,7 +21,8 @@ typedef void (*console_nodes_fn)(void *ctx, int status, const char *why, json_t 
 
 /* Ask the nodes that the client knows, and the members that these name. `digest`: each
  * hashes its state first. `done` runs exactly once, perhaps before this returns. */
-void console_nodes_ask(struct hf_client *cluster, struct arena *arena, bool digest,
-                       console_nodes_fn done, void *ctx);
+void console_nodes_ask(struct hf_client *cluster, struct arena *arena,
+                       struct console_question question, console_nodes_fn done,
+                       void *ctx);
 
 #endif

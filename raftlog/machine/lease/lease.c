@@ -75,6 +75,7 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
         consumer_hold(m, q, id, slot, place.due_ms, session);
     }
     q->received++;
+    q->redelivered += slot->deliveries > 1;
     place_put(m, q, id, slot, place);
     return place.due_ms;
 }
@@ -127,6 +128,7 @@ static enum dead_reason given_up(const struct queue *q, const struct slot *slot,
 
 void lease_take_back(struct queue *q, struct slot *slot)
 {
+    q->redelivered -= slot->deliveries > 1 && q->redelivered > 0;
     slot->deliveries -= slot->deliveries > 0;
     q->received -= q->received > 0;
     if (slot->deliveries == 0) {

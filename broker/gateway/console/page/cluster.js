@@ -8,6 +8,7 @@ import { judge, VOTER } from "./health.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { badge, button, card, cards, facts, notice, section, soft, table } from "./parts.js";
 import { queueTable } from "./queues.js";
+import { address } from "./route.js";
 
 const ROLES = ["none", "spare", "standby", "voter"];
 
@@ -78,6 +79,9 @@ function compare() {
   });
 }
 
+const nameOf = (member) =>
+  may("cluster") ? node("a", { href: address("node", member.node) }, `Node ${member.node}`) : `Node ${member.node}`;
+
 function nodes({ leader, members }) {
   const acts = leader && may("cluster");
   const actions = (member) =>
@@ -98,7 +102,7 @@ function nodes({ leader, members }) {
       key: "node",
       none: "This node knows of no members yet.",
       columns: [
-        ["Node", (member) => [node("b", {}, `Node ${member.node} `), badge(...member.state)]],
+        ["Node", (member) => [node("b", {}, nameOf(member)), " ", badge(...member.state)]],
         ["Role", ({ role }) => ROLES[role]],
         ["Version", ({ own }) => own?.program ?? "–"],
         ["Free disk", ({ own, full }) => (own ? node("span", { class: full && "bad" }, bytes(own.disk_free)) : "–")],

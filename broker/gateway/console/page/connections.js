@@ -2,9 +2,9 @@
 import { call, may, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
-import { count, some, time } from "./format.js";
+import { bytes, count, some, time } from "./format.js";
 import { withRates } from "./history.js";
-import { button, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+import { badge, button, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
 
 const SCAN_ROWS = 500;
 
@@ -40,6 +40,10 @@ async function pageOf(after, wanted) {
   return { items: found.slice(0, PAGE_ROWS), next: found.length > PAGE_ROWS && found[PAGE_ROWS - 1].connection };
 }
 
+const traffic =
+  (field, text = count) =>
+  (one) => [text(one[field]), one.rates?.[field] && node("div", { class: "soft" }, `${text(one.rates[field])}/s`)];
+
 const connectionTable = (items, none, columns) =>
   table({
     label: "Connections",
@@ -55,7 +59,13 @@ const connectionTable = (items, none, columns) =>
         ],
         "long",
       ],
-      ["User", ({ user }) => user ?? "–"],
+      [
+        "User",
+        ({ user, mechanism }) => [
+          user ?? "–",
+          mechanism && node("div", { class: "soft" }, mechanism === "TOKEN" ? "by token" : "by password"),
+        ],
+      ],
       ["Since", ({ created_at }) => time(created_at)],
       ["Last request", ({ used_at }) => time(used_at)],
       ...columns,
@@ -79,13 +89,11 @@ export async function clientCounts() {
 }
 
 /** The tab of a queue: its senders and consumers. */
-export async function clients({ name }, { after }) {
+export async function clients({ name, attributes }, { after }) {
   const useOf = ({ uses }) => uses?.find(({ queue }) => queue === name);
   const { items, next } = await pageOf(after, useOf);
-  const traffic = (field) => (one) => [
-    count(one[field]),
-    one.rates?.[field] && node("div", { class: "soft" }, `${count(one.rates[field])}/s`),
-  ];
+  const turn = ({ active, credit, received }) =>
+    active ? badge("active", "good") : credit || received ? badge("stands by") : "–";
   return [
     connectionTable(
       withRates(
@@ -98,6 +106,7 @@ export async function clients({ name }, { after }) {
         node("code", {}, `holdfast worker ${name} -- COMMAND`),
       ],
       [
+        attributes.single_active_consumer && ["Turn", turn],
         ["Sent", traffic("sent"), "number"],
         ["Received", traffic("received"), "number"],
         ["Holds", ({ held }) => count(held), "number"],
@@ -131,7 +140,12 @@ export async function connections(_, { find, after }) {
     title: "Connections",
     content: [
       node("div", { class: "row filters", id: "filters" }, filter("Program, user, address or queue", "find")),
-      connectionTable(items, "No connection matches.", [["Uses", ({ uses }) => uses?.map(use), "long"]]),
+      connectionTable(withRates("connection", items, "client_address"), "No connection matches.", [
+        ["TLS", ({ tls }) => tls ?? "none", "long"],
+        ["From it", traffic("bytes_in", bytes), "number"],
+        ["To it", traffic("bytes_out", bytes), "number"],
+        ["Uses", ({ uses }) => uses?.map(use), "long"],
+      ]),
       pager(next),
       soft("These are the leader's, which serves all messages. A gateway connects for all of its clients."),
     ],

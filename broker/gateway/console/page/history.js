@@ -1,4 +1,4 @@
-// The last hour of a queue or of all queues, as the nodes keep it; and rates, of counters that were seen twice.
+// The last hour or day of a queue or of all queues, as the nodes keep it; and rates, of counters that were seen twice.
 import { call, when } from "./call.js";
 import { node } from "./dom.js";
 import { span } from "./format.js";
@@ -6,13 +6,31 @@ import { choice, empty, section } from "./parts.js";
 import { plot } from "./plot.js";
 import { here } from "./route.js";
 
-const COUNTERS = { sent: "sent", received: "delivered", acked_total: "acked", failed: "failed" };
+const COUNTERS = {
+  sent: "sent",
+  received: "delivered",
+  acked_total: "acked",
+  failed: "failed",
+  redelivered: "redelivered",
+};
 const DEPTHS = { ready: "ready", leased: "leased", scheduled: "scheduled", parked: "parked" };
-const RANGES = { "": "last hour", "10m": "last 10 minutes", "1m": "last minute" };
+const RANGES = {
+  "1440m": "last day",
+  "480m": "last 8 hours",
+  "": "last hour",
+  "10m": "last 10 minutes",
+  "1m": "last minute",
+};
+const PROMPT_MS = 1000;
 
+const minutes = () => Math.max(1, Number.parseInt(here().view.range, 10) || 60);
+export const rangeChoice = () => choice(node("span", { class: "unseen" }, "Range"), "range", RANGES);
+
+/** Of every number; a counter that fell has begun anew. */
 function ratesBetween(old, now) {
-  const rate = (field) => Math.max(0, (((now[field] ?? 0) - (old[field] ?? 0)) * 1000) / (now.at - old.at));
-  return Object.fromEntries([...Object.keys(COUNTERS), "published"].map((field) => [field, rate(field)]));
+  const rate = (field) => Math.max(0, ((now[field] - (old[field] ?? 0)) * 1000) / (now.at - old.at));
+  const fields = Object.keys(now).filter((field) => typeof now[field] === "number");
+  return { ...Object.fromEntries(fields.map((field) => [field, rate(field)])), at: now.at };
 }
 
 const seen = new Map(); // kind -> key -> counters, their time and rates
@@ -32,21 +50,37 @@ export function withRates(kind, items, key = "name") {
   return items.map((item, i) => ({ ...item, rates: measured[i].rates }));
 }
 
-/** Without a name: of all queues. Nodes of an earlier version keep none. */
-export async function historyOf(queue) {
-  const {
-    samples = [],
-    total,
-    old,
-  } = await call("queue-history", { queue }).catch(when(["Unsupported"], { old: true }));
+function pointsOf(samples, gap) {
   const points = [];
   for (const sample of samples.reverse()) {
     if (points.length === 0 || sample.cluster_ms < points[0].at) {
-      points.unshift({ ...sample, at: sample.cluster_ms }); // but not from before a clock was set back
+      points.unshift({ ...sample, at: sample.cluster_ms, gap }); // but not from before a clock was set back
     }
   }
-  const rates = points.slice(1).map((point, i) => ({ at: point.at, ...ratesBetween(points[i], point) }));
-  return { points, rates, total, old };
+  return points;
+}
+
+const ratesOf = (points) => points.slice(1).map((point, i) => ({ ...ratesBetween(points[i], point), gap: point.gap }));
+
+/** The answer of `ask("hour")` with {points, rates} of the chosen range. Older ones come from `ask("day")`. */
+export async function inRange(ask) {
+  const [hour, day] = await Promise.all([ask("hour"), minutes() > 60 ? ask("day") : {}]);
+  const fine = pointsOf(hour.samples ?? [], 45000);
+  const coarse = pointsOf(day.samples ?? [], 600000).filter(({ at }) => at < fine[0]?.at);
+  const recent = (...lists) => lists.flat().filter(({ at }) => at >= fine.at(-1).at - minutes() * 60000);
+  return { ...hour, points: recent(coarse, fine), rates: recent(ratesOf(coarse), ratesOf(fine)) };
+}
+
+/** Without a name: of all queues. Nodes of an earlier version keep none. */
+export const historyOf = (queue) =>
+  inRange((range) => call("queue-history", { queue, range }).catch(when(["Unsupported"], { old: true })));
+
+/** The share of the time in which no ready message had waited for a second; NaN before the second sample. */
+export function promptShare({ points }) {
+  const prompt = points
+    .slice(1)
+    .map(({ at, oldest_ready = 0 }, i) => (oldest_ready < PROMPT_MS ? at - points[i].at : 0));
+  return prompt.reduce((a, b) => a + b, 0) / (points.at(-1)?.at - points[0]?.at);
 }
 
 export function plots({ points, rates, old }) {
@@ -61,19 +95,17 @@ export function plots({ points, rates, old }) {
       ),
     );
   }
-  const minutes = Math.max(1, Number.parseInt(here().view.range, 10) || 60);
-  const recent = (list) => list.filter(({ at }) => at >= points.at(-1).at - minutes * 60000);
   return section(
     "History",
-    choice(node("span", { class: "unseen" }, "Range"), "range", RANGES),
+    rangeChoice(),
     node(
       "div",
       { class: "plots" },
-      plot("Depth", recent(points), DEPTHS),
-      plot("Messages a second", recent(rates), COUNTERS),
+      plot("Depth", points, DEPTHS),
+      plot("Messages a second", rates, COUNTERS),
       plot(
         "Lateness",
-        recent(points),
+        points,
         { oldest_ready: "wait of the oldest ready message" },
         { text: span, units: [86400000, 3600000, 60000, 1000] },
       ),

@@ -6,6 +6,7 @@ import { explain, show } from "./dialog.js";
 import { node, patch } from "./dom.js";
 import { sentence, time } from "./format.js";
 import { button, link, notice, row, soft } from "./parts.js";
+import { nodeProcess } from "./process.js";
 import { queue } from "./queue.js";
 import { queues } from "./queues.js";
 import { address, here } from "./route.js";
@@ -14,7 +15,9 @@ import { topic, topics } from "./topics.js";
 import { user, users } from "./users.js";
 
 /** A page is a function of (name, view) that gives {title, actions, content, still: it is not asked for again}. */
-const PAGES = new Map(Object.entries({ cluster, queues, queue, topics, topic, connections, users, user }));
+const PAGES = new Map(
+  Object.entries({ cluster, node: nodeProcess, queues, queue, topics, topic, connections, users, user }),
+);
 const SLOW_MS = 4000;
 const RETRY_MS = 2000;
 const part = (id) => document.getElementById(id);

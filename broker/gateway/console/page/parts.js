@@ -89,6 +89,6 @@ export function choice(label, name, choices) {
     "label",
     { "data-key": name },
     label,
-    node("select", { name, onchange }, options(choices, here().view[name])),
+    node("select", { name, onchange }, options(choices, here().view[name] ?? "")),
   );
 }

@@ -2,8 +2,7 @@
 import { node, patch } from "./dom.js";
 import { count, time } from "./format.js";
 
-const GAP_MS = 45000; // between two samples: nobody knows what was, and no line is drawn
-const PAINTING_ORDER = [1, 0, 2, 3]; // dashed lines lie on top, so that equal figures both show
+const PAINTING_ORDER = [1, 0, 2, 3, 4]; // dashed lines lie on top, so that equal figures both show
 let pointed = {}; // outlives a refresh
 
 /** A round number of units, at or above `most`. */
@@ -13,7 +12,10 @@ function ceiling(most, units) {
   return [1, 2, 3, 4, 6, 8, 10].find((step) => step * power >= most) * power;
 }
 
-/** `points`: [{at, FIELD: number}], oldest first, at least one. `lines`: {FIELD: label}. */
+/**
+ * `points`: [{at, gap, FIELD: number}], oldest first, at least one. `lines`: {FIELD: label}.
+ * No line leads to a point that comes `gap` ms later or more: nobody knows what was between.
+ */
 export function plot(title, points, lines, { text = count, units = [2] } = {}) {
   const fields = Object.keys(lines);
   const [first, last] = [points[0], points.at(-1)];
@@ -23,7 +25,7 @@ export function plot(title, points, lines, { text = count, units = [2] } = {}) {
   const course = (field) =>
     points
       .map((point, i) => {
-        const joined = i > 0 && point.at - points[i - 1].at < GAP_MS;
+        const joined = i > 0 && point.at - points[i - 1].at < points[i - 1].gap;
         return `${joined ? "L" : "M"}${x(point).toFixed(2)} ${(100 - ((point[field] ?? 0) / top) * 100).toFixed(2)}h0`;
       })
       .join("");

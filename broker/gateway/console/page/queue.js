@@ -2,10 +2,11 @@
 import { call, inSteps, may, queueNow } from "./call.js";
 import { send } from "./compose.js";
 import { clients } from "./connections.js";
+import { contents } from "./contents.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, sentence, some, span, time } from "./format.js";
-import { historyOf, plots, withRates } from "./history.js";
+import { historyOf, plots, promptShare, withRates } from "./history.js";
 import { find, STATES } from "./message.js";
 import { messages } from "./messages.js";
 import { button, card, cards, facts, link, notice } from "./parts.js";
@@ -130,6 +131,7 @@ function tabsOf(name) {
     clients: may("cluster") && clients,
     recurring: (reads || may("manage", name)) && rules,
     totals,
+    contents,
     topics: topicsOf,
     settings,
   };
@@ -146,6 +148,7 @@ export async function queue(name, view) {
     tabs.get(tab)(one, { ...view, tab }),
   ]);
   const rates = one.rates ?? history.rates.at(-1);
+  const prompt = promptShare(history);
   const rate = (label, field) => card(label, rates ? count(rates[field]) : "…");
   const tabLink = (to) =>
     node(
@@ -157,7 +160,7 @@ export async function queue(name, view) {
   const resume = () => call("pause", { queue: name, mode: 0 }).then(() => done(`Resumed ${name}.`));
   return {
     title: name,
-    still: tab === "topics", // it asks every topic
+    still: tab === "topics" || tab === "contents", // they look at every topic, every message
     actions: [
       may("send", name) && button("Send", () => send({ queue: name }), "primary"),
       may("receive", name) && button("Find", () => find(name)),
@@ -173,6 +176,7 @@ export async function queue(name, view) {
         card("Ready", count(one.ready)),
         card("Leased", count(one.leased)),
         card("Oldest waits", one.oldest_ready ? span(one.oldest_ready) : "–"),
+        card("Kept up", Number.isNaN(prompt) ? "…" : `${Math.round(prompt * 100)} %`),
         rate("Sent/s", "sent"),
         rate("Acked/s", "acked_total"),
         rate("Failed/s", "failed"),

@@ -1,12 +1,13 @@
 // All queues that the user may see, a page at a time: by name, or those with the most of something.
-import { byName, call, may, seesAll, visible, when } from "./call.js";
+import { call, may, seesAll } from "./call.js";
 import { clientCounts } from "./connections.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, span } from "./format.js";
 import { withRates } from "./history.js";
-import { badge, button, choice, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+import { badge, button, choice, filter, link, pager, soft, table } from "./parts.js";
 import { go } from "./route.js";
+import { findQueues } from "./search.js";
 import { changeMany, readSettings } from "./settings.js";
 
 const ORDERS = {
@@ -72,33 +73,11 @@ export function queueTable(items, none, clients) {
   });
 }
 
-/** A search knows a new queue only after the next sample, so names that begin with the text are also listed. */
-function lists(prefix, { find = "", order, after }) {
-  const page = { after, limit: PAGE_ROWS };
-  const search = () => call("queue-search", { ...page, prefix, contains: find, order });
-  const list = (beginning) => call("queue-list", { ...page, prefix: beginning });
-  if (order) {
-    return search();
-  }
-  return find
-    ? Promise.all([search().catch(when(["Unsupported"], {})), find.startsWith(prefix) ? list(find) : {}])
-    : list(prefix);
-}
-
 export async function queues(_, view) {
-  const { find = "", order, after = "" } = view;
-  const { items, more } = await visible(
-    "queue_infos",
-    (prefix) => lists(prefix, view),
-    (queue) => call("queue-show", { queue }),
-  );
+  const { find, order, after } = view;
+  const { page, next, fault } = await findQueues(view);
   const score = (queue) => (RATE_OF_ORDER[order] ? queue.rates?.[RATE_OF_ORDER[order]] : queue[order]) ?? 0;
-  const found = withRates(
-    "queue",
-    items.filter(({ name }) => name > after && name.includes(find)),
-  ).sort(order ? (a, b) => score(b) - score(a) : byName);
-  const page = found.slice(0, PAGE_ROWS);
-  const further = more || found.length > PAGE_ROWS;
+  const found = withRates("queue", page).sort((a, b) => score(b) - score(a));
   const none = seesAll()
     ? "There is no queue yet. Begin with “Make a queue”."
     : "You have rights on no queue that exists. Ask an administrator for some.";
@@ -109,19 +88,19 @@ export async function queues(_, view) {
       node(
         "div",
         { class: "row filters", id: "filters" },
-        filter("Name contains", "find"),
+        filter("Name contains, or regular expression", "find"),
         choice("Order", "order", ORDERS),
       ),
       queueTable(
-        page,
-        find || order || after
-          ? "No queue matches. Upper and lower case differ, and a new queue may take 10 seconds to be found."
-          : none,
+        found,
+        fault ??
+          (find || order || after
+            ? "No queue matches. Upper and lower case differ, and a new queue may take 10 seconds to be found."
+            : none),
         await clientCounts(),
       ),
-      order
-        ? further && soft(`The first ${PAGE_ROWS}, chosen from all queues every 10 seconds.`)
-        : pager(further && page.at(-1)?.name),
+      pager(next),
+      order && next && soft("The queues are ranked anew every 10 seconds."),
     ],
   };
 }

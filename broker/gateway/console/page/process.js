@@ -1,0 +1,59 @@
+// One node: what its process uses, and how connections and queues come and go.
+import { request } from "./call.js";
+import { node } from "./dom.js";
+import { bytes, count, SIZES, time } from "./format.js";
+import { inRange, rangeChoice } from "./history.js";
+import { card, cards, empty, notice, section, soft } from "./parts.js";
+import { plot } from "./plot.js";
+
+const AS_BYTES = { text: bytes, units: SIZES.map(([, size]) => size) };
+
+const processPlots = ({ points, rates }) =>
+  node(
+    "div",
+    { class: "plots" },
+    plot("Memory", points, { memory: "used" }, AS_BYTES),
+    plot("Processor", rates, { cpu_ms: "of one core" }, { text: (ms) => `${count(ms / 10)} %` }),
+    plot("Disk space", points, { disk_free: "free" }, AS_BYTES),
+    plot("Disk traffic a second", rates, { disk_written: "written", disk_read: "read" }, AS_BYTES),
+    plot("Syncs a second", rates, { syncs: "of the log" }),
+    plot("Client traffic a second", rates, { bytes_in: "from clients", bytes_out: "to clients" }, AS_BYTES),
+    plot("Connections", points, { count: "open" }),
+    plot("Connections a second", rates, { total: "opened", closed: "closed" }),
+    plot("Queues a second", rates, { queues_made: "made", queues_deleted: "deleted" }),
+  );
+
+export async function nodeProcess(name) {
+  const number = Number(name);
+  const own = await inRange(async (range) => {
+    const found = (await request("POST", `/console/nodes?${range}=${number}`, {})).find((one) => one.node === number);
+    return { ...found, samples: found?.samples.map((one) => ({ ...one, closed: one.total - one.count })) };
+  });
+  return {
+    title: `Node ${name}`,
+    content: own.node
+      ? [
+          cards(
+            card("State", own.node_state),
+            card("Memory", bytes(own.memory)),
+            card("Free disk", bytes(own.disk_free)),
+            card("Clients", count(own.count)),
+            own.limit > 0 &&
+              card(`Open files, of ${count(own.limit)}`, count(own.files), own.files > own.limit * 0.9 && "warn"),
+          ),
+          section(
+            "History",
+            rangeChoice(),
+            own.rates.length > 0
+              ? processPlots(own)
+              : empty(
+                  own.limit
+                    ? "Plots begin with the second sample, within 20 seconds."
+                    : "Upgrade this node to see plots.",
+                ),
+          ),
+          soft(`Version ${own.program}`, own.started_at && [", up since ", time(own.started_at)], "."),
+        ]
+      : notice("bad", "This node does not answer. The page Cluster tells what the others know of it."),
+  };
+}
