@@ -75,6 +75,7 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 # libmicrohttpd's TLS.
 pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET gnutls>=3.6.3)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+pkg_check_modules(YAJL REQUIRED IMPORTED_TARGET yajl)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
@@ -184,9 +185,14 @@ add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.
             broker/metrics.c broker/roff.c broker/service_manager.c broker/streams.c broker/text_input.c broker/units.c)
 target_compile_definitions(gateway PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
 target_link_libraries(gateway PUBLIC proto PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
-                      PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)
+                      PkgConfig::YAJL PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)
 add_executable(holdfast-gateway broker/gateway/main.c)
 target_link_libraries(holdfast-gateway PRIVATE gateway)
+# Its libraries allocate hundreds of small blocks for a request. Sanitizers have an allocator of their own.
+if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
+    pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
+    target_link_libraries(holdfast-gateway PRIVATE PkgConfig::JEMALLOC)
+endif()
 
 # Man pages and the completion of shells are written by the programs themselves.
 include(GNUInstallDirs)

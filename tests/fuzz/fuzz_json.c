@@ -1,8 +1,10 @@
 /* fuzz_json.c: the HTTP API reads any JSON as a request or refuses it with a sentence, and
- * what it reads is sound: it encodes, and decodes to the same.
+ * what it reads is sound: it encodes, and decodes to the same. json_read gives what jansson
+ * alone would give.
  *
  * Input: one byte that chooses the operation, then the body of the HTTP request. */
 #include "broker/gateway/api/json_fields.h"
+#include "broker/gateway/json_read.h"
 #include "proto/check.h"
 #include "proto/field.h"
 #include "tests/fuzz/fuzz.h"
@@ -34,6 +36,20 @@ static void read_request(const json_t *object, enum op_code op)
     arena_done(&arena);
 }
 
+static json_t *read_both_ways(struct slice text)
+{
+    json_t *value = json_read(text, JSON_REJECT_DUPLICATES, NULL);
+
+    if (value != NULL) { /* a refusal is always jansson's */
+        json_t *expected = json_loadb((const char *)text.data, text.len,
+                                      JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
+
+        CHECK(json_equal(value, expected));
+        json_decref(expected);
+    }
+    return value;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     json_t *object;
@@ -41,8 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2 || data[0] >= OP_NUMBERS || record_of_request(data[0]) == NULL) {
         return 0;
     }
-    object = json_loadb((const char *)data + 1, size - 1,
-                        JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
+    object = read_both_ways(slice_of(data + 1, size - 1));
     if (object != NULL) {
         read_request(object, (enum op_code)data[0]);
         json_decref(object);

@@ -5,6 +5,7 @@
 #include "broker/gateway/api/openapi.h"
 #include "broker/gateway/api/subscribe.h"
 #include "broker/gateway/forward.h"
+#include "broker/gateway/json_read.h"
 #include "broker/gateway/json_write.h"
 #include "proto/check.h"
 #include "proto/field.h"
@@ -158,8 +159,7 @@ static void call_operation(struct hf_client *cluster, struct http_request *http,
     json_error_t where;
     json_t *object = http->body.len == 0
                          ? json_object()
-                         : json_loadb((const char *)http->body.data, http->body.len,
-                                      JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &where);
+                         : json_read(http->body, JSON_REJECT_DUPLICATES, &where);
     int rc;
 
     if (object == NULL) {

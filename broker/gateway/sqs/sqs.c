@@ -4,6 +4,7 @@
  * runs. */
 #include "broker/gateway/sqs/sqs.h"
 
+#include "broker/gateway/json_read.h"
 #include "broker/gateway/logins.h"
 #include "broker/gateway/sqs/operations.h"
 #include "broker/gateway/sqs/shape.h"
@@ -110,10 +111,8 @@ static bool read_input(struct sqs_call *c, const char **name,
 
     *name = target_of(c->http);
     if (*name != NULL) {
-        c->input = c->http->body.len == 0
-                       ? json_object()
-                       : json_loadb((const char *)c->http->body.data, c->http->body.len,
-                                    JSON_ALLOW_NUL, &where);
+        c->input = c->http->body.len == 0 ? json_object()
+                                          : json_read(c->http->body, 0, &where);
         if (!json_is_object(c->input)) {
             return fault_set(
                 refusal, FAULT_UNREADABLE, "the body is no JSON object%s%s",
