@@ -3,6 +3,7 @@
 
 #include "proto/secret.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -92,6 +93,14 @@ void md5_write(struct slice bytes, char out[MD5_TEXT_BYTES])
         EVP_DigestFinal_ex(state, digest, NULL) == 1) {
         (void)hex_write(slice_of(digest, 16), out);
     }
+}
+
+bool is_word(const char *text)
+{
+    while (isalnum((unsigned char)*text) || *text == '-' || *text == '_') {
+        text++;
+    }
+    return *text == '\0';
 }
 
 void unique_number(uint64_t out[2])

@@ -31,4 +31,7 @@ void hmac_sha1_write(struct slice key, struct slice text, char out[HMAC_SHA1_BYT
 /* 128 bits that name a request: no two are equal, but they can be guessed. */
 void unique_number(uint64_t out[2]);
 
+/* Has the text only letters and digits of ASCII, - and _? */
+bool is_word(const char *text);
+
 #endif

@@ -18,6 +18,10 @@
 /* No more is written to a client that does not read. */
 #define UNSENT_BYTES   (256u << 10)
 #define EVENTS_AT_ONCE 64
+/* A connection is read on in the next turn after so many reads or calls. So it keeps no
+ * other one waiting, and the nodes store its first sends while the next ones are read. */
+#define READS_AT_ONCE 32
+#define CALLS_AT_ONCE 32u
 /* A connection without a call, or that does not read its answers, ends after this. */
 #define IDLE_MS  60000
 #define SWEEP_MS 5000
@@ -61,7 +65,8 @@ static bool begin_session(struct connection *c)
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_HEADERS_BYTES}};
 
-    return nghttp2_session_server_new(&c->session, c->port->callbacks, c) == 0 &&
+    return nghttp2_session_server_new2(&c->session, c->port->callbacks, c,
+                                       c->port->options) == 0 &&
            nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, settings, 3) == 0 &&
            nghttp2_session_set_local_window_size(c->session, NGHTTP2_FLAG_NONE, 0,
                                                  4 * GRPC_WINDOW_BYTES) == 0;
@@ -145,9 +150,15 @@ static bool take(void *ctx, const uint8_t *data, size_t len)
 
 static void connection_read(struct connection *c)
 {
+    size_t enough = c->port->owed + CALLS_AT_ONCE;
+    bool more = true;
+
     c->moved_ms = clock_mono_ms();
-    if (wire_read(&c->wire, take, c) != HF_OK) {
-        c->over = true;
+    for (int i = 0; i < READS_AT_ONCE && more && c->port->owed < enough; i++) {
+        if (wire_read(&c->wire, take, c, &more) != HF_OK) {
+            c->over = true;
+            break;
+        }
     }
     connection_touch(c);
 }
@@ -275,11 +286,13 @@ int grpc_open(const struct grpc_config *config, struct grpc **out)
     g->count_max = connections_max();
     g->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     if (g->epoll_fd < 0 || nghttp2_session_callbacks_new(&g->callbacks) != 0 ||
-        !watch_port(g, true)) {
+        nghttp2_option_new(&g->options) != 0 || !watch_port(g, true)) {
         grpc_close(g);
         return HF_E_IO;
     }
     call_set_callbacks(g->callbacks);
+    /* Closed streams would be kept for their priorities, and gRPC has none. */
+    nghttp2_option_set_no_closed_streams(g->options, 1);
     *out = g;
     return HF_OK;
 }
@@ -295,6 +308,7 @@ void grpc_close(struct grpc *g)
         connection_free(g->connections);
     }
     nghttp2_session_callbacks_del(g->callbacks);
+    nghttp2_option_del(g->options);
     if (g->config.listen_fd >= 0) {
         (void)close(g->config.listen_fd); /* it only listened */
     }

@@ -89,13 +89,15 @@ void call_leave(struct connection *c, struct call *x)
 #define HEADER(name, value, len)                                                       \
     {                                                                                  \
         (uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), sizeof(name) - 1, \
-            (len), NGHTTP2_NV_FLAG_NONE                                                \
+            (len), NGHTTP2_NV_FLAG_NO_COPY_NAME                                        \
     }
 
 static int add_trailer(struct call *x)
 {
-    char status[8];
-    int len = snprintf(status, sizeof status, "%d", (int)x->status);
+    char status[8] = "0";
+    int len = x->status == GRPC_OK
+                  ? 1
+                  : snprintf(status, sizeof status, "%d", (int)x->status);
     const nghttp2_nv trailer[] = {HEADER("grpc-status", status, (size_t)len),
                                   HEADER("grpc-message", x->why, strlen(x->why))};
 
@@ -162,7 +164,9 @@ void call_end(struct call *x, enum grpc_status status, const char *why)
     }
     x->ended = true;
     x->status = status;
-    (void)snprintf(x->why, sizeof x->why, "%s", why != NULL ? why : "");
+    if (why != NULL) {
+        (void)snprintf(x->why, sizeof x->why, "%s", why);
+    }
     answer(x);
 }
 
@@ -278,18 +282,18 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
     if (x == NULL || x->kept.used_bytes + name_len + value_len > GRPC_HEADERS_BYTES) {
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
-    h = arena_get(&x->kept, sizeof *h);
-    text = arena_get(&x->kept, name_len + value_len + 2);
-    if (h == NULL || text == NULL) {
+    h = arena_get(&x->kept, sizeof *h + name_len + value_len + 2);
+    if (h == NULL) {
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
+    text = (char *)(h + 1);
     memcpy(text, name, name_len);
     memcpy(text + name_len + 1, value, value_len);
     *h = (struct header){x->headers, text, text + name_len + 1};
     x->headers = h;
-    if (strcmp(h->name, ":path") == 0) {
+    if (slice_equal(slice_of(name, name_len), slice_text(":path"))) {
         x->call.path = h->value;
-    } else if (strcmp(h->name, "grpc-timeout") == 0) {
+    } else if (slice_equal(slice_of(name, name_len), slice_text("grpc-timeout"))) {
         x->call.deadline_ms = read_timeout(h->value);
     }
     return 0;

@@ -54,6 +54,7 @@ struct grpc {
     bool stopping;
     bool deaf; /* no descriptor was left for a new connection */
     nghttp2_session_callbacks *callbacks;
+    nghttp2_option *options;
     struct connection *connections;
     struct connection *touched;
     size_t count, count_max;

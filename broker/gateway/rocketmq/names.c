@@ -1,31 +1,37 @@
 /* names.c: see names.h. */
 #include "broker/gateway/rocketmq/names.h"
 
+#include "broker/gateway/encode.h"
 #include "proto/limits.h"
 
-#include <stdio.h>
+#include <string.h>
 
-#define SIGNS        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define DEAD_LETTERS "dlq"
 
 /* The same signs as RocketMQ's, but for % and |. The queues of a topic DEAD_LETTERS would
  * have names of another meaning. */
 static bool is_name(const char *text)
 {
-    return text[0] != '\0' && text[0] != '-' && text[strspn(text, SIGNS)] == '\0' &&
+    return text[0] != '\0' && text[0] != '-' && is_word(text) &&
            strcmp(text, DEAD_LETTERS) != 0;
 }
 
 static struct slice join(struct rocketmq_call *c, const char *space, const char *a,
                          const char *b, const char *d)
 {
-    char text[2 * LIMIT_QUEUE_NAME];
-    int len = snprintf(text, sizeof text, "%s%s%s%s%s", space,
-                       space[0] != '\0' ? "/" : "", a, b, d);
+    const char *parts[] = {space, space[0] != '\0' ? "/" : "", a, b, d};
+    char text[LIMIT_QUEUE_NAME];
+    size_t len = 0;
 
-    return len > 0 && len <= (int)LIMIT_QUEUE_NAME
-               ? slice_text(rocketmq_text(c, slice_of(text, (size_t)len)))
-               : (struct slice){0};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        for (const char *at = parts[i]; *at != '\0'; at++) {
+            if (len == sizeof text) {
+                return (struct slice){0};
+            }
+            text[len++] = *at;
+        }
+    }
+    return slice_text(rocketmq_text(c, slice_of(text, len)));
 }
 
 bool names_read(struct rocketmq_call *c, const Rmq__Resource *topic,

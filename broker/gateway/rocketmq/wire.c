@@ -5,10 +5,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define READ_BYTES 65536u
-/* Further reads wait for the next turn, so that nobody keeps the others waiting. */
-#define READS_AT_ONCE 8
-#define TLS_FIRST     0x16
+#define READ_BYTES (16u << 10)
+#define TLS_FIRST  0x16
 
 void wire_open(struct wire *w, int fd, struct tls_context *context, bool plain)
 {
@@ -18,6 +16,7 @@ void wire_open(struct wire *w, int fd, struct tls_context *context, bool plain)
 void wire_close(struct wire *w)
 {
     tls_close(w->tls);
+    op_buffer_done(&w->unsealed);
     op_buffer_done(&w->out);
     (void)close(w->fd); /* whatever was not sent is lost anyway */
 }
@@ -36,7 +35,7 @@ static int hear(struct wire *w, uint8_t first)
 static int take_tls(struct wire *w, const uint8_t *data, size_t len, wire_take_fn take,
                     void *ctx)
 {
-    uint8_t room[READ_BYTES / 4];
+    uint8_t room[READ_BYTES];
     size_t n;
     int rc;
 
@@ -50,33 +49,24 @@ static int take_tls(struct wire *w, const uint8_t *data, size_t len, wire_take_f
     return rc;
 }
 
-int wire_read(struct wire *w, wire_take_fn take, void *ctx)
+int wire_read(struct wire *w, wire_take_fn take, void *ctx, bool *more)
 {
     uint8_t room[READ_BYTES];
-    int rc = HF_OK;
+    ssize_t n = recv(w->fd, room, sizeof room, 0);
+    int rc;
 
-    for (int i = 0; i < READS_AT_ONCE && rc == HF_OK; i++) {
-        ssize_t n = recv(w->fd, room, sizeof room, 0);
-
-        if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
-            return HF_OK;
-        }
-        if (n <= 0) {
-            return HF_E_CLOSED;
-        }
-        if (!w->heard) {
-            rc = hear(w, room[0]);
-        }
-        if (rc == HF_OK && w->tls != NULL) {
-            rc = take_tls(w, room, (size_t)n, take, ctx);
-        } else if (rc == HF_OK && !take(ctx, room, (size_t)n)) {
-            rc = HF_E_PROTOCOL;
-        }
-        if (n < (ssize_t)sizeof room) {
-            break;
-        }
+    *more = n == (ssize_t)sizeof room;
+    if (n <= 0) {
+        return n < 0 && (errno == EAGAIN || errno == EINTR) ? HF_OK : HF_E_CLOSED;
     }
-    return rc;
+    rc = w->heard ? HF_OK : hear(w, room[0]);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    if (w->tls != NULL) {
+        return take_tls(w, room, (size_t)n, take, ctx);
+    }
+    return take(ctx, room, (size_t)n) ? HF_OK : HF_E_PROTOCOL;
 }
 
 bool wire_ready(const struct wire *w)
@@ -86,20 +76,28 @@ bool wire_ready(const struct wire *w)
 
 int wire_add(struct wire *w, const void *data, size_t len)
 {
-    if (w->tls != NULL) {
-        return tls_write(w->tls, data, len);
-    }
-    op_buffer_append(&w->out, data, len);
-    return w->out.failed ? HF_E_MEMORY_LOW : HF_OK;
+    struct op_buffer *to = w->tls != NULL ? &w->unsealed : &w->out;
+
+    op_buffer_append(to, data, len);
+    return to->failed ? HF_E_MEMORY_LOW : HF_OK;
 }
 
 size_t wire_unsent(const struct wire *w)
 {
-    return w->out.len - w->written + (w->tls != NULL ? tls_out(w->tls)->len : 0);
+    return w->out.len - w->written + w->unsealed.len +
+           (w->tls != NULL ? tls_out(w->tls)->len : 0);
 }
 
 int wire_write(struct wire *w)
 {
+    if (w->unsealed.len > 0) {
+        int rc = tls_write(w->tls, w->unsealed.data, w->unsealed.len);
+
+        op_buffer_done(&w->unsealed);
+        if (rc != HF_OK) {
+            return rc;
+        }
+    }
     while (wire_unsent(w) > 0) {
         ssize_t n;
 

@@ -1,13 +1,13 @@
 /* batch.c: see batch.h. */
 #include "broker/gateway/sqs/batch.h"
 
+#include "broker/gateway/encode.h"
 #include "broker/gateway/sqs/operations.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define ID_BYTES      80u
-#define ID_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+#define ID_BYTES 80u
 
 /* The names are those of the form-encoded protocol, whichever is spoken. */
 static bool refuse_missing(const struct sqs_call *c, size_t at, const char *name,
@@ -22,7 +22,7 @@ static bool refuse_missing(const struct sqs_call *c, size_t at, const char *name
 
 static bool check_id(const struct batch *b, const char *id, struct sqs_refusal *refusal)
 {
-    if (*id == '\0' || strlen(id) > ID_BYTES || id[strspn(id, ID_CHARACTERS)] != '\0') {
+    if (*id == '\0' || strlen(id) > ID_BYTES || !is_word(id)) {
         return fault_set(refusal, FAULT_BATCH_ID,
                          "A batch entry id can only contain alphanumeric characters, "
                          "hyphens and underscores. It can be at most %u letters long.",
