@@ -4,8 +4,8 @@
 #include "broker/gateway/beanstalk/tube.h"
 #include "broker/gateway/encode.h"
 #include "broker/gateway/pairs.h"
+#include "proto/bytes.h"
 #include "proto/clock.h"
-#include "proto/secret.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -33,6 +33,20 @@ static void on_put(struct connection *c, const struct op_error *error,
     }
 }
 
+/* Tags count up from a random start: the nodes keep them in order, and neighbours share a
+ * page. */
+static struct slice new_tag(char text[HEX_BYTES(TAG_BYTES)])
+{
+    uint64_t number[2];
+    uint8_t bytes[sizeof number];
+
+    unique_number(number);
+    bytes_put_u64(bytes, number[0]);
+    bytes_put_u64(bytes + sizeof number[0], number[1]);
+    return slice_of(
+        text, hex_write(slice_of(bytes + sizeof bytes - TAG_BYTES, TAG_BYTES), text));
+}
+
 void command_put(struct connection *c)
 {
     const uint64_t *n = c->words.numbers;
@@ -40,7 +54,6 @@ void command_put(struct connection *c)
     struct op_request request = {.op = OP_SEND};
     struct pairs attributes = {0};
     char *tag = arena_get(&c->arena, HEX_BYTES(TAG_BYTES));
-    uint8_t random[TAG_BYTES] = {0};
     bool failed = false;
 
     c->producer = true;
@@ -54,7 +67,7 @@ void command_put(struct connection *c)
     }
     pairs_number(&attributes, JOB_PRIORITY, (int64_t)n[0]);
     pairs_number(&attributes, JOB_TTR, n[2] == 0 ? 1 : (int64_t)n[2]);
-    if (entry == NULL || tag == NULL || !secret_random(random, sizeof random)) {
+    if (entry == NULL || tag == NULL) {
         pairs_drop(&attributes);
         answer_error(c, &no_memory);
         return;
@@ -63,7 +76,7 @@ void command_put(struct connection *c)
     entry->body = c->words.body;
     entry->priority = job_priority(n[0]);
     entry->delay = (struct optional_ms){true, (int64_t)n[1] * 1000};
-    entry->tag = slice_of(tag, hex_write(slice_of(random, sizeof random), tag));
+    entry->tag = new_tag(tag);
     request.send =
         (struct op_send){.queue = tube_queue(c, c->used), .entries = entry, .count = 1};
     tube_ask(c, &request, request.send.queue, on_put);
