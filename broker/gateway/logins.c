@@ -6,9 +6,12 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #define TOKEN_BYTES 300u
 #define IDLE_MS     60000
+#define DOZE_TURNS  32u /* without work for a lane */
 
 struct login_client {
     char token[TOKEN_BYTES]; /* "" = the gateway's own */
@@ -19,6 +22,9 @@ struct login_client {
     uint64_t turned_id; /* client->next_id when the last one began */
     int64_t wake_ms;
     size_t first_fd, fds;
+    unsigned quiet_turns;
+    bool dozes;
+    int dozing_fd;
 };
 
 struct logins {
@@ -28,7 +34,8 @@ struct logins {
     struct login_client clients[LOGINS_MAX]; /* the first is the gateway's own */
     size_t count;
     bool stopping;
-    const struct pollfd *fds; /* of the last watch */
+    int epoll_fd;             /* of the lanes that doze; -1: none can */
+    const struct pollfd *fds; /* of the last watch; the first is epoll_fd */
 };
 
 static struct hf_client *find_lane(void *ctx, struct hf_client *client);
@@ -92,6 +99,7 @@ int logins_open(const char *cluster, const struct hf_options *options, bool auth
         free(l);
         return rc;
     }
+    l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     *out = l;
     return HF_OK;
 }
@@ -104,13 +112,66 @@ void logins_close(struct logins *l)
     for (size_t i = 0; i < l->count; i++) {
         hf_client_close(l->clients[i].client);
     }
+    if (l->epoll_fd >= 0) {
+        (void)close(l->epoll_fd); /* nothing was written to it */
+    }
     free(l);
+}
+
+/* ---- dozing ---- */
+
+/* Only a lane with one socket that has nothing to write. The owner of a subscription changes
+ * its lane without asking for it again, so such a lane stays awake. */
+static void doze(const struct logins *l, struct login_client *c,
+                 const struct pollfd *fds)
+{
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = c->client};
+
+    if (c->lane && c->client->subscriptions == NULL && c->fds == 1 &&
+        fds->events == POLLIN &&
+        epoll_ctl(l->epoll_fd, EPOLL_CTL_ADD, fds->fd, &event) == 0) {
+        c->dozes = true;
+        c->dozing_fd = fds->fd;
+        c->fds = 0;
+    }
+}
+
+/* Before the client is used: it may close its socket. */
+static void rouse(const struct logins *l, struct login_client *c)
+{
+    if (c->dozes) {
+        CHECK(epoll_ctl(l->epoll_fd, EPOLL_CTL_DEL, c->dozing_fd, NULL) == 0);
+    }
+    c->dozes = false;
+    c->quiet_turns = 0;
+}
+
+static struct login_client *entry_of(struct logins *l, const struct hf_client *client)
+{
+    struct login_client *c = l->clients;
+
+    while (c->client != client) {
+        c++;
+    }
+    return c;
+}
+
+/* The next turn reads them. */
+static void rouse_readable(struct logins *l)
+{
+    struct epoll_event events[LOGINS_MAX];
+    int count = epoll_wait(l->epoll_fd, events, LOGINS_MAX, 0);
+
+    for (int i = 0; i < count; i++) {
+        rouse(l, entry_of(l, events[i].data.ptr));
+    }
 }
 
 /* ---- which client ---- */
 
 static void drop(struct logins *l, size_t i)
 {
+    rouse(l, &l->clients[i]);
     hf_client_close(l->clients[i].client);
     l->clients[i] = l->clients[--l->count];
 }
@@ -153,17 +214,15 @@ static void make_room(struct logins *l, int64_t now_ms, const struct hf_client *
 static struct hf_client *find_lane(void *ctx, struct hf_client *client)
 {
     struct logins *l = ctx;
-    struct login_client *of = l->clients;
+    const struct login_client *of = entry_of(l, client);
     char token[TOKEN_BYTES];
 
-    while (of->client != client) {
-        of++;
-    }
     for (size_t i = 1; i < l->count; i++) {
         struct login_client *lane = &l->clients[i];
 
         if (lane->lane && strcmp(lane->token, of->token) == 0 &&
             client_waits(lane->client) < LOGINS_LANE) {
+            rouse(l, lane);
             lane->used_ms = client_now_ms();
             lane->turned_id = 0; /* something is about to begin */
             return lane->client;
@@ -230,7 +289,7 @@ struct hf_client *logins_find(struct logins *l, const char *token,
 /* A call was begun since its last turn, an answer is there, or it is time. */
 static bool is_due(const struct logins *l, const struct login_client *c, int64_t now_ms)
 {
-    if (c->client->next_id != c->turned_id || now_ms >= c->wake_ms) {
+    if ((!c->dozes && c->client->next_id != c->turned_id) || now_ms >= c->wake_ms) {
         return true;
     }
     for (size_t i = 0; i < c->fds; i++) {
@@ -248,6 +307,9 @@ void logins_stop_waiting(struct logins *l)
 
 void logins_read(struct logins *l)
 {
+    if (l->fds[0].revents != 0) {
+        rouse_readable(l);
+    }
     for (size_t i = 0; i < l->count; i++) {
         const struct login_client *c = &l->clients[i];
 
@@ -268,9 +330,25 @@ void logins_write(struct logins *l)
         struct login_client *c = &l->clients[i];
 
         if (is_due(l, c, now_ms)) {
+            rouse(l, c);
             c->turned_id = c->client->next_id;
             client_write(c->client);
         }
+    }
+}
+
+static void watch(const struct logins *l, struct login_client *c, struct pollfd *fds,
+                  int64_t now_ms)
+{
+    int wake_ms;
+
+    c->fds = client_watch(c->client, fds, &wake_ms);
+    if (c->client->next_id != c->turned_id) {
+        wake_ms = 0; /* begun by what came of the last turn */
+    }
+    c->wake_ms = wake_ms < 0 ? INT64_MAX : now_ms + wake_ms;
+    if (++c->quiet_turns > DOZE_TURNS) {
+        doze(l, c, fds);
     }
 }
 
@@ -278,22 +356,22 @@ size_t logins_watch(struct logins *l, struct pollfd fds[LOGINS_POLL_MAX],
                     int *timeout_ms)
 {
     int64_t now_ms = client_now_ms();
-    size_t count = 0;
+    int64_t wake_ms = *timeout_ms < 0 ? INT64_MAX : now_ms + *timeout_ms;
+    size_t count = 1;
 
+    fds[0] = (struct pollfd){.fd = l->epoll_fd, .events = POLLIN};
     for (size_t i = 0; i < l->count; i++) {
         struct login_client *c = &l->clients[i];
-        int wake_ms;
 
+        if (!c->dozes) {
+            watch(l, c, fds + count, now_ms);
+        }
         c->first_fd = count;
-        c->fds = client_watch(c->client, fds + count, &wake_ms);
         count += c->fds;
-        if (c->client->next_id != c->turned_id) {
-            wake_ms = 0; /* begun by what came of the last turn */
-        }
-        c->wake_ms = wake_ms < 0 ? INT64_MAX : now_ms + wake_ms;
-        if (wake_ms >= 0 && (*timeout_ms < 0 || wake_ms < *timeout_ms)) {
-            *timeout_ms = wake_ms;
-        }
+        wake_ms = c->wake_ms < wake_ms ? c->wake_ms : wake_ms;
+    }
+    if (wake_ms != INT64_MAX) {
+        *timeout_ms = wake_ms > now_ms ? (int)(wake_ms - now_ms) : 0;
     }
     l->fds = fds;
     return count;

@@ -6,6 +6,9 @@
  * clients of the same login, each for LOGINS_LANE of them, and nothing else stands behind
  * them. client_forward finds the way by itself.
  *
+ * A lane whose receives only wait dozes: its sockets are behind one epoll descriptor, so
+ * that the turns of other calls do not pay for them.
+ *
  * A client that nobody used for a while is closed; so is the one that was idle longest
  * when there are too many. */
 #ifndef HF_BROKER_GATEWAY_LOGINS_H
@@ -20,7 +23,7 @@
 #define LOGINS_MAX  256u /* clients */
 #define LOGINS_LANE 200u
 /* Descriptors of them all. */
-#define LOGINS_POLL_MAX (LOGINS_MAX * 32u)
+#define LOGINS_POLL_MAX (1u + LOGINS_MAX * 32u)
 
 struct logins;
 
