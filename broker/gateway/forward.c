@@ -154,6 +154,7 @@ static void on_done(struct client_call *call, const struct hf_error *error,
     } else if (reply == NULL) {
         struct op_error refusal = forward_error(error);
 
+        refusal.moved_to = call->moved_to;
         f->done(f->ctx, &refusal, NULL);
     } else if (!*f->asker.gone || reply->op != OP_RECEIVE ||
                !give_back(f, &reply->receive)) {

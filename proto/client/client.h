@@ -97,6 +97,7 @@ struct client_call {
     int64_t wait_until_ms;   /* OP_RECEIVE */
     int64_t queue_until_ms;  /* the same, as the queue says: the longest that it may take */
     struct hf_error refusal; /* the last one, status HF_OK = none */
+    struct slice moved_to;   /* of the refusal that ends it; borrowed while `done` runs */
     client_done_fn done;
     void (*callback)(void); /* the user's, cast back by `done` */
     void *ctx;
@@ -139,6 +140,8 @@ struct hf_client {
                                  session */
     struct backoff backoff;
     uint64_t attempt_number; /* of the last receive; 0 = none yet */
+    uint8_t random[256];     /* for attempt ids: one system call serves many */
+    size_t random_left;
     struct arena arena;
     struct hf_stamp stamp;
     int64_t polled_ms; /* when the sockets were last looked at */

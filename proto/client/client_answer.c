@@ -114,6 +114,8 @@ static void end_with(struct hf_client *c, struct client_call *call,
         (void)client_error(&converted, HF_E_UNKNOWN_OUTCOME,
                            "the answer was lost, and the message may have been changed "
                            "before: look at it");
+    } else {
+        call->moved_to = error->moved_to;
     }
     client_end_failed(c, call, &converted);
 }

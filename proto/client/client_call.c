@@ -17,12 +17,12 @@ int64_t client_now_ms(void)
     return clock_mono_ms();
 }
 
-void client_random(uint8_t bytes[CLIENT_SESSION_BYTES])
+static void fill_random(uint8_t *bytes, size_t len)
 {
     size_t have = 0;
 
-    while (have < CLIENT_SESSION_BYTES) {
-        ssize_t n = getrandom(bytes + have, CLIENT_SESSION_BYTES - have, 0);
+    while (have < len) {
+        ssize_t n = getrandom(bytes + have, len - have, 0);
 
         if (n > 0) {
             have += (size_t)n;
@@ -32,9 +32,19 @@ void client_random(uint8_t bytes[CLIENT_SESSION_BYTES])
     }
 }
 
+void client_random(uint8_t bytes[CLIENT_SESSION_BYTES])
+{
+    fill_random(bytes, CLIENT_SESSION_BYTES);
+}
+
 void client_attempt(struct hf_client *c, uint8_t bytes[CLIENT_SESSION_BYTES])
 {
-    client_random(bytes);
+    if (c->random_left < CLIENT_SESSION_BYTES) {
+        fill_random(c->random, sizeof c->random);
+        c->random_left = sizeof c->random;
+    }
+    c->random_left -= CLIENT_SESSION_BYTES;
+    memcpy(bytes, c->random + c->random_left, CLIENT_SESSION_BYTES);
     c->attempt_number = c->attempt_number != 0 ? c->attempt_number + 1 : bytes_get_u64(bytes);
     bytes_put_u64(bytes, c->attempt_number);
 }
