@@ -95,6 +95,8 @@ void http_query(const struct http_request *request, http_form_fn visit, void *ct
 bool http_form(const struct http_request *request, http_form_fn visit, void *ctx);
 /* "https://HOST:PORT", as the client called this port. Lives until the answer. */
 const char *http_base(struct http_request *request);
+/* Does a browser say that a page of another site made it send this? */
+bool http_is_from_other_site(const struct http_request *request);
 /* The answer may take as long as nobody sends a message. The body, headers and
  * parameters of such a request are gone when `handle` returns; http_base stays. */
 void http_wait(struct http_request *request);

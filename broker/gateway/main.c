@@ -94,6 +94,19 @@ static bool answer_watcher(struct gateway *g, struct http_request *request)
     return true;
 }
 
+/* SQS and MNS act on forms and on GET, which any page can make a browser send; but not with
+ * Authorization, which their clients always send. False: the request may go on. */
+static bool refuse_forged(const struct gateway *g, struct http_request *request)
+{
+    if (g->options.auth || http_header(request, "Authorization") != NULL ||
+        !http_is_from_other_site(request)) {
+        return false;
+    }
+    http_answer_text(request, 403,
+                     "a page of another site must send the header Authorization");
+    return true;
+}
+
 static void on_request(void *ctx, struct http_request *request)
 {
     struct gateway *g = ctx;
@@ -105,7 +118,9 @@ static void on_request(void *ctx, struct http_request *request)
     }
     if (mns_claims(request)) {
         request->door = DOOR_mns;
-        mns_handle(g->logins, g->options.key_secret, token_of(g, request), request);
+        if (!refuse_forged(g, request)) {
+            mns_handle(g->logins, g->options.key_secret, token_of(g, request), request);
+        }
         return;
     }
     if (console_claims(request)) {
@@ -114,7 +129,9 @@ static void on_request(void *ctx, struct http_request *request)
     }
     if (sqs_claims(request)) {
         request->door = DOOR_sqs;
-        sqs_handle(g->logins, g->options.key_secret, token_of(g, request), request);
+        if (!refuse_forged(g, request)) {
+            sqs_handle(g->logins, g->options.key_secret, token_of(g, request), request);
+        }
         return;
     }
     if (strncmp(request->path, "/v1/", 4) != 0) {

@@ -152,6 +152,33 @@ CHECKS = (
 )
 
 
+def a_page_of_another_site_can_neither_send_nor_receive():
+    call("queue-create", queue="site")
+    form = "Content-Type: application/x-www-form-urlencoded\r\n"
+    action = "Action=SendMessage&QueueUrl=site&MessageBody=x"
+    for line, body, code in (
+        ("POST /", action, 200),
+        ("GET /?" + action, "", 200),
+        ("POST /queues/site/messages", "<Message><MessageBody>x</MessageBody></Message>", 201),
+        ("GET /queues/site/messages", "", 200),
+    ):
+        for mark in ("Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site", "Origin: http://other.example"):
+            assert "another site" in Connection(request(line, body, f"{form}{mark}\r\n")).answer(403)
+        for mark in ("Sec-Fetch-Site: none", "Sec-Fetch-Site: cross-site\r\nAuthorization: any"):
+            Connection(request(line, body, f"{form}{mark}\r\n")).answer(code)
+    assert len(call("receive", queues=["site"], max=20)["messages"]) == 6 - 2
+
+
+def an_error_names_the_queue_of_a_dead_letter():
+    call("queue-create", queue="dead")
+    call("queue-create", queue="dying", attributes={"dead_letter": "dead"})
+    send("dying", "x")
+    [message] = call("receive", queues=["dying"])["messages"]
+    call("settle", queue="dying", kind="reject", entries=[{"receipt": message["receipt"]}])
+    asked = Connection(request("POST /v1/get", json.dumps({"queue": "dying", "id": message["id"]})))
+    assert json.loads(asked.answer(404))["moved_to"] == "dead"
+
+
 def a_stop_answers_the_whole_crowd(others):
     others += [Connection(receive("crowd")) for _ in range(100)]
     until("connections_parked", 100)
@@ -162,6 +189,8 @@ def a_stop_answers_the_whole_crowd(others):
 
 
 def main():
+    a_page_of_another_site_can_neither_send_nor_receive()
+    an_error_names_the_queue_of_a_dead_letter()
     call("queue-create", queue="crowd")
     for crowd in (0, CROWD):
         others = [Connection(receive("crowd", wait=60)) for _ in range(crowd)]
