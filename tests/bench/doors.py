@@ -44,6 +44,23 @@ def sends(address, under_way, seconds):
     return float(re.search(r"(\S+) sends a second", line)[1])
 
 
+def busy_seconds():
+    """Of all processors."""
+    user, nice, system = Path("/proc/stat").read_text().split()[1:4]
+    return (int(user) + int(nice) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+
+def come_to_rest():
+    """A server goes on after its turn: it compiles, builds indexes, and writes what it has not synced. The next one
+    shall not pay for that. Waits until less than a fifth of a core is in use, 5 s at most."""
+    for _ in range(25):
+        os.sync()
+        before = busy_seconds()
+        time.sleep(0.2)
+        if busy_seconds() - before < 0.04:
+            return
+
+
 def compare(options, title, loads, warm=True):
     """loads: {name: function of seconds that gives a rate}, the door first."""
     for name in JAVA:
@@ -52,6 +69,7 @@ def compare(options, title, loads, warm=True):
     rates = {name: [] for name in loads}
     for _ in range(options.rounds):
         for name, load in loads.items():
+            come_to_rest()
             rates[name].append(load(options.seconds))
     print(f"{title}; median of {options.rounds} rounds of {options.seconds} s, lowest to highest, the first by this")
     door = median(next(iter(rates.values())))
