@@ -101,6 +101,12 @@ static void put_user(struct words *w, const struct op_user_set *user)
     }
 }
 
+static void put_limit(struct words *w, uint32_t limit)
+{
+    next(w, "limit=");
+    put_scalar(w, &(struct pack_scalar){.type = PACK_INT, .number.value = limit});
+}
+
 void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
 {
     static const char *const pauses[] = {"resume", "receive", "send", "both"};
@@ -113,6 +119,13 @@ void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
         break;
     case OP_QUEUE_SET:
         put_attributes(&w, r->queue_set.attributes);
+        break;
+    case OP_POLICY_SET:
+        put_attributes(&w, r->policy_set.attributes);
+        put_limit(&w, r->policy_set.queues_max);
+        break;
+    case OP_USER_LIMIT:
+        put_limit(&w, r->user_limit.connections);
         break;
     case OP_PAUSE:
         put(&w, pauses[r->pause.mode & 3u]);

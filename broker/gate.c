@@ -60,8 +60,14 @@ void audit_end(char *text, int status)
 static int count_user(struct dispatch *d, struct dispatch_session *s,
                       struct op_reply *reply)
 {
+    struct machine_user user;
+    uint32_t own_max =
+        machine_find_user(raftlog_machine(d->log), slice_text(s->auth.user), &user)
+            ? user.connections_max
+            : 0;
+
     quota_leave(&d->users, s->of_user);
-    s->of_user = s->auth.root ? NULL : quota_enter(&d->users, s->auth.user);
+    s->of_user = s->auth.root ? NULL : quota_enter_within(&d->users, s->auth.user, own_max);
     if (s->auth.root || s->of_user != NULL) {
         return HF_OK;
     }
@@ -70,7 +76,9 @@ static int count_user(struct dispatch *d, struct dispatch_session *s,
     reply->error.status = HF_E_RATE_LIMITED;
     reply->error.element = slice_text("user");
     reply->error.message =
-        slice_text("the user has max-connections-per-user connections: close some");
+        own_max != 0
+            ? slice_text("the user has reached its limit of connections: close some")
+            : slice_text("the user has max-connections-per-user connections: close some");
     return HF_E_RATE_LIMITED;
 }
 

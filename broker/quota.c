@@ -20,13 +20,19 @@ struct quota_entry {
 
 struct quota_entry *quota_enter(struct quota *q, const char *name)
 {
+    return quota_enter_within(q, name, 0);
+}
+
+struct quota_entry *quota_enter_within(struct quota *q, const char *name, uint32_t own_max)
+{
+    uint32_t max = own_max != 0 ? own_max : q->connections_max;
     char key[QUOTA_NAME];
     struct quota_entry *e;
 
     snprintf(key, sizeof key, "%s", name);
     HASH_FIND_STR(q->entries, key, e);
     if (e != NULL) {
-        if (q->connections_max != 0 && e->connections >= q->connections_max) {
+        if (max != 0 && e->connections >= max) {
             return NULL;
         }
         e->connections++;

@@ -19,6 +19,8 @@ struct quota {
 /* One more connection of this name (cut at QUOTA_NAME - 1 bytes). NULL: it has as many as
  * it may, or there is no memory. Each is given back by quota_leave. */
 struct quota_entry *quota_enter(struct quota *q, const char *name);
+/* The same with a bound of its own, unless that is 0. */
+struct quota_entry *quota_enter_within(struct quota *q, const char *name, uint32_t own_max);
 /* Accepts NULL. */
 void quota_leave(struct quota *q, struct quota_entry *e);
 

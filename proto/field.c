@@ -749,6 +749,23 @@ static const struct field grant_list[] = {
               "at most so many"),
 };
 
+static const struct field user_limit[] = {
+    USER(op_user_limit),
+    U32(LIMIT, op_user_limit, connections, 0, LIMIT_USER_CONNECTIONS,
+        FIELD_REQUIRED | FIELD_ALWAYS | FIELD_FROM_LEVEL(2),
+        "connections to each node; 0 = as max-connections-per-user says"),
+};
+
+static const struct field policy_set[] = {
+    TEXT(PREFIX, op_policy_set, prefix, 1, LIMIT_QUEUE_NAME, FIELD_QUEUE_NAME,
+         "for queues whose names begin with it; absent = for all"),
+    MAP(ATTRIBUTES, op_policy_set, attributes, LIMIT_ATTRIBUTES, SETTINGS,
+        FIELD_REQUIRED | FIELD_FROM_LEVEL(2),
+        "the [queue attributes](#queue-attributes) that they begin with"),
+    U32(LIMIT, op_policy_set, queues_max, 0, LIMIT_QUEUES, 0,
+        "at most so many such queues; 0 = no limit"),
+};
+
 /* ---- replies ---- */
 
 /* The members of a struct op_error, by themselves or inside another struct. */
@@ -1376,6 +1393,7 @@ static const struct field user_info[] = {
     BOOL(PASSWORD, op_user_info, password, 0, "it has a password"),
     BOOL(DISABLED, op_user_info, disabled, 0, "it cannot say who it is"),
     TIME(CREATED_AT, op_user_info, created_at, "Unix ms when it was created"),
+    ANY32(LIMIT, op_user_info, connections_max, "as given to USER_LIMIT"),
 };
 
 static const struct record user_info_record = RECORD(op_user_info, user_info);
@@ -1415,6 +1433,19 @@ static const struct field grant_list_reply[] = {
          &grant_info_record, "in order of their scopes"),
     BOOL(MORE, op_grant_list_reply, more, 0,
          "there are further ones: ask again with `after`"),
+};
+
+static const struct field policy_info[] = {
+    ANY_TEXT(PREFIX, op_policy_info, prefix, "empty = for all queues"),
+    MAP(ATTRIBUTES, op_policy_info, attributes, LIMIT_ATTRIBUTES, SETTINGS, 0, "as set"),
+    ANY32(LIMIT, op_policy_info, queues_max, "of queues; 0 = none"),
+};
+
+static const struct record policy_info_record = RECORD(op_policy_info, policy_info);
+
+static const struct field policy_list_reply[] = {
+    LIST(KIND_RECORDS, POLICIES, op_policy_list_reply, policies, count, 0, LIMIT_POLICIES, 0,
+         &policy_info_record, "in order of their prefixes"),
 };
 
 /* ---- which record belongs to which operation ---- */
@@ -1485,6 +1516,9 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_TOKEN_LIST] = RECORD(op_token_list, token_list),
     [OP_GRANT_SET] = RECORD(op_grant_set, grant_set),
     [OP_GRANT_LIST] = RECORD(op_grant_list, grant_list),
+    [OP_USER_LIMIT] = RECORD(op_user_limit, user_limit),
+    [OP_POLICY_SET] = RECORD(op_policy_set, policy_set),
+    [OP_POLICY_LIST] = {.name = "policy_list"},
 };
 
 static const struct record replies[OP_NUMBERS] = {
@@ -1553,6 +1587,9 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_TOKEN_LIST] = RECORD(op_token_list_reply, token_list_reply),
     [OP_GRANT_SET] = {.name = "nothing"},
     [OP_GRANT_LIST] = RECORD(op_grant_list_reply, grant_list_reply),
+    [OP_USER_LIMIT] = {.name = "nothing"},
+    [OP_POLICY_SET] = {.name = "nothing"},
+    [OP_POLICY_LIST] = RECORD(op_policy_list_reply, policy_list_reply),
 };
 
 const struct record *record_of_request(unsigned op)

@@ -246,7 +246,8 @@
     X(ORDER, 229, "order", "uint")                                                     \
     X(LABELS, 230, "labels", "map")                                                    \
     X(CHANGED_AT, 231, "changed_at", "int")                                            \
-    X(QUEUES_DELETED, 232, "queues_deleted", "uint")
+    X(QUEUES_DELETED, 232, "queues_deleted", "uint")                                   \
+    X(POLICIES, 233, "policies", "maps")
 
 enum op_field {
 #define X(name, number, printed, type) FIELD_##name = number,

@@ -271,6 +271,29 @@ struct hf_queues {
 
 HF_API void hf_queues_free(struct hf_queues *queues);
 
+/* Policies: the attributes that queues begin with which are made from now on, and how many
+ * there may be (0: no limit), for names that begin with `prefix` ("": all). */
+struct hf_policy {
+    struct hf_bytes prefix;
+    const struct hf_attribute *attributes;
+    size_t attribute_count;
+    unsigned queues_max;
+};
+
+struct hf_policies {
+    const struct hf_policy *items;
+    size_t count;
+};
+
+/* Replaces the policy of this prefix. Without attributes and limit it is removed. */
+HF_API int hf_policy_set(struct hf_client *client, const char *prefix,
+                         const struct hf_attribute *attributes, size_t count,
+                         unsigned queues_max, struct hf_error *error);
+/* Gives all of them: hf_policies_free. */
+HF_API int hf_policy_list(struct hf_client *client, struct hf_policies **out,
+                          struct hf_error *error);
+HF_API void hf_policies_free(struct hf_policies *policies);
+
 /* existed (may be NULL): it was there with equal attributes. HF_E_QUEUE_EXISTS.
  * Attributes left out have their defaults. */
 HF_API int hf_queue_create(struct hf_client *client, const char *queue,
@@ -1248,6 +1271,12 @@ struct hf_grants {
  * logged in with the former password loses its connections. *existed may be NULL. */
 HF_API int hf_user_set(struct hf_client *client, const char *user, const char *password,
                        int disabled, int *existed, struct hf_error *error);
+/* At most so many connections to each node, from its next login on; 0: as the nodes' option
+ * max-connections-per-user says. HF_E_NOT_FOUND. */
+HF_API int hf_user_limit(struct hf_client *client, const char *user, unsigned connections,
+                         struct hf_error *error);
+/* That limit of users->items[which]. */
+HF_API unsigned hf_user_limit_of(const struct hf_users *users, size_t which);
 /* With its tokens and grants; its connections end. HF_E_NOT_FOUND. */
 HF_API int hf_user_remove(struct hf_client *client, const char *user,
                           struct hf_error *error);

@@ -79,6 +79,8 @@
 
 /* State machine. */
 #define LIMIT_QUEUES 100000u
+#define LIMIT_POLICIES 256u
+#define LIMIT_USER_CONNECTIONS 20000u /* the greatest limit that a user can be given */
 #define LIMIT_FIRE 1024u                /* messages moved by one fire or sweep command */
 #define LIMIT_PRIORITY 16u
 #define LIMIT_TX_BYTES (32u << 20)      /* of what one transaction overwrites and removes */

@@ -90,6 +90,8 @@
     X(RECUR_SET, 60, LOGGED)                                                           \
     X(RECUR_REMOVE, 61, LOGGED)                                                        \
     X(RECUR_LIST, 62, READ)                                                            \
+    X(POLICY_SET, 63, LOGGED)                                                          \
+    X(POLICY_LIST, 64, READ)                                                           \
     X(USER_SET, 70, LOGGED)                                                            \
     X(USER_REMOVE, 71, LOGGED)                                                         \
     X(USER_LIST, 72, READ)                                                             \
@@ -97,7 +99,8 @@
     X(TOKEN_REVOKE, 74, LOGGED)                                                        \
     X(TOKEN_LIST, 75, READ)                                                            \
     X(GRANT_SET, 76, LOGGED)                                                           \
-    X(GRANT_LIST, 77, READ)
+    X(GRANT_LIST, 77, READ)                                                            \
+    X(USER_LIMIT, 78, LOGGED)
 
 enum op_code {
 #define X(name, number, kind) OP_##name = number,
@@ -687,6 +690,18 @@ struct op_grant_list {
     uint32_t limit;     /* 1..LIMIT_LIST, default LIMIT_LIST_DEFAULT */
 };
 
+struct op_user_limit {
+    struct slice user;
+    uint32_t connections; /* to each node; 0 = as the node's option says */
+};
+
+/* For queues that are made from now on. Without attributes and limit it is removed. */
+struct op_policy_set {
+    struct slice prefix;
+    struct slice attributes; /* raw msgpack map */
+    uint32_t queues_max;     /* 0 = no limit */
+};
+
 struct op_request {
     uint64_t id; /* chosen by the client; replies carry it; unique among its requests in
                     flight */
@@ -758,6 +773,8 @@ struct op_request {
         struct op_token_list token_list;
         struct op_grant_set grant_set;
         struct op_grant_list grant_list;
+        struct op_user_limit user_limit;
+        struct op_policy_set policy_set;
     };
 };
 
@@ -1066,6 +1083,7 @@ struct op_user_info {
     bool password; /* it has one */
     bool disabled;
     int64_t created_at;
+    uint32_t connections_max;
 };
 
 struct op_user_list_reply {
@@ -1095,6 +1113,17 @@ struct op_grant_list_reply {
     struct op_grant_info *grants; /* a page in scope order */
     uint32_t count;
     bool more;
+};
+
+struct op_policy_info {
+    struct slice prefix;
+    struct slice attributes;
+    uint32_t queues_max;
+};
+
+struct op_policy_list_reply {
+    struct op_policy_info *policies; /* all, in the order of their prefixes */
+    uint32_t count;
 };
 
 struct op_subscription {
@@ -1288,6 +1317,7 @@ struct op_reply {
         struct op_user_list_reply user_list;
         struct op_token_list_reply token_list;
         struct op_grant_list_reply grant_list;
+        struct op_policy_list_reply policy_list;
     };
 };
 

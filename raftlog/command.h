@@ -84,6 +84,8 @@ struct command {
     X(REDRIVE_CONTROL, redrive_control, 1, false)                                      \
     X(RECUR_SET, recur_set, 1, true)                                                   \
     X(RECUR_REMOVE, recur_remove, 1, false)                                            \
+    X(POLICY_SET, policy_set, 1, true)                                                 \
+    X(USER_LIMIT, user_limit, 1, false)                                                \
     X(USER_SET, user_set, 1, true)                                                     \
     X(USER_REMOVE, user_remove, 1, false)                                              \
     X(TOKEN_CREATE, token_create, 1, true)                                             \

@@ -337,6 +337,16 @@ static const struct tool_flag topic_subscribe_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag policy_flags[] = {
+    {"max-queues", "N", false, "refuse to make more such queues than these"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag user_limit_flags[] = {
+    {"connections", "N", false, "to each node; 0: as max-connections-per-user says"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag topic_label_flags[] = {
     {"queue", "Q", false, "keep them with the subscription of this queue"},
     {NULL, NULL, false, NULL},
@@ -472,6 +482,12 @@ const struct tool_command tool_commands[] = {
      tool_redrive_resume},
     {"redrive cancel", "ID", 1, 1, "end a redrive; what has moved stays moved", NULL,
      NULL, tool_redrive_cancel},
+    {"policy set", "PREFIX* [k=v...]", 1, 65, "set attributes for queues that are made later",
+     "As in 'mail/*' max_failures=5. It replaces the policy of this prefix. A longer "
+     "prefix wins, and so does what queue create says. Queues that exist stay as they are.",
+     policy_flags, tool_policy_set},
+    {"policy remove", "PREFIX*", 1, 1, "remove a policy", NULL, NULL, tool_policy_remove},
+    {"policy list", "", 0, 0, "print the policies", NULL, NULL, tool_policy_list},
     {"topic create", "T", 1, 1, "make a topic", "Making it again is no error.", NULL,
      tool_topic_create},
     {"topic delete", "T", 1, 1, "delete a topic",
@@ -525,6 +541,9 @@ const struct tool_command tool_commands[] = {
     {"user disable", "U", 1, 1, "let a user log in no more, and end its connections",
      NULL, NULL, tool_user_disable},
     {"user enable", "U", 1, 1, "let a user log in again", NULL, NULL, tool_user_enable},
+    {"user limit", "U", 1, 1, "limit the connections of a user",
+     "Further logins are refused; open connections stay.", user_limit_flags,
+     tool_user_limit},
     {"user delete", "U", 1, 1, "delete a user with its tokens and rights", NULL, NULL,
      tool_user_delete},
     {"user list", "", 0, 0, "print the users", NULL, look_flags, tool_user_list},

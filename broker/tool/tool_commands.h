@@ -37,6 +37,7 @@ int tool_user_create(struct tool *t);
 int tool_user_password(struct tool *t);
 int tool_user_disable(struct tool *t);
 int tool_user_enable(struct tool *t);
+int tool_user_limit(struct tool *t);
 int tool_user_delete(struct tool *t);
 int tool_user_list(struct tool *t);
 int tool_user_show(struct tool *t);
@@ -112,5 +113,10 @@ int tool_cluster_restore(struct tool *t);
 
 /* tool_bench.c */
 int tool_bench(struct tool *t);
+
+/* tool_policy.c */
+int tool_policy_set(struct tool *t);
+int tool_policy_remove(struct tool *t);
+int tool_policy_list(struct tool *t);
 
 #endif

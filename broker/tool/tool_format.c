@@ -424,7 +424,7 @@ static void put_value(json_t *object, const char *name, const struct hf_attribut
 }
 
 /* {"k": v, ...} */
-static json_t *format_json_attributes(const struct hf_attribute *attributes, size_t count)
+json_t *format_json_attributes(const struct hf_attribute *attributes, size_t count)
 {
     json_t *object = json_object();
 

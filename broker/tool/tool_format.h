@@ -57,6 +57,7 @@ const char *format_role(int role);
 /* Set object[name] to the text, or object[name_base64] when it is not UTF-8. Absent
  * bytes set nothing. */
 void format_json_bytes(json_t *object, const char *name, struct hf_bytes bytes);
+json_t *format_json_attributes(const struct hf_attribute *attributes, size_t count);
 /* As `receive` prints it. */
 json_t *format_json_message(const struct hf_message *message);
 /* "receive", "send", "both". */

@@ -5,6 +5,7 @@
 #include "broker/tool/tool_login.h"
 #include "proto/access_key.h"
 #include "proto/client/token.h"
+#include "proto/limits.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -197,6 +198,26 @@ int tool_user_enable(struct tool *t)
     return set_disabled(t, false);
 }
 
+int tool_user_limit(struct tool *t)
+{
+    struct hf_client *client = tool_client(t);
+    struct hf_error error;
+    int64_t connections = 0;
+    bool given;
+
+    if (client == NULL || !tool_flag_number(t, "connections", 0, LIMIT_USER_CONNECTIONS,
+                                            &given, &connections)) {
+        return TOOL_USAGE;
+    }
+    if (!given) {
+        return tool_usage(t, "say how many: --connections N");
+    }
+    if (hf_user_limit(client, t->words[0], (unsigned)connections, &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    return done(t, connections > 0 ? "limited" : "has no limit of its own");
+}
+
 int tool_user_delete(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
@@ -228,16 +249,22 @@ int tool_user_list(struct tool *t)
         }
         for (size_t i = 0; i < users->count; i++) {
             const struct hf_user *u = &users->items[i];
+            unsigned limit = hf_user_limit_of(users, i);
 
             if (t->json) {
-                tool_print(json_pack("{s:s%, s:b, s:b, s:I}", "user", u->name.data,
+                tool_print(json_pack("{s:s%, s:b, s:b, s:I, s:o*}", "user", u->name.data,
                                      u->name.len, "password", u->password, "disabled",
                                      u->disabled, "created_at",
-                                     (json_int_t)u->created_ms));
+                                     (json_int_t)u->created_ms, "limit",
+                                     limit > 0 ? json_integer(limit) : NULL));
             } else {
-                printf("%.*s%s%s\n", (int)u->name.len, (const char *)u->name.data,
+                printf("%.*s%s%s", (int)u->name.len, (const char *)u->name.data,
                        u->password ? "" : "  (no password)",
                        u->disabled ? "  (disabled)" : "");
+                if (limit > 0) {
+                    printf("  (connections: at most %u)", limit);
+                }
+                putchar('\n');
             }
         }
         more = users->more && users->count > 0;

@@ -55,6 +55,7 @@ struct client_answer {
         struct hf_users users;
         struct hf_tokens tokens;
         struct hf_grants grants;
+        struct hf_policies policies;
         struct hf_connections connections;
     };
     struct op_reply reply; /* as it came */

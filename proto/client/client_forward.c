@@ -30,6 +30,8 @@ static bool may_repeat(const struct op_request *r)
     case OP_TOKEN_CREATE:
     case OP_TOKEN_REVOKE:
     case OP_GRANT_SET:
+    case OP_USER_LIMIT:
+    case OP_POLICY_SET:
     case OP_NOOP:
         return true;
     case OP_RECLAIM: /* by its id it may be somebody else's by now */

@@ -141,6 +141,27 @@ int hf_user_set(struct hf_client *c, const char *user, const char *password,
     return rc;
 }
 
+int hf_user_limit(struct hf_client *c, const char *user, unsigned connections,
+                  struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc = begin(OP_USER_LIMIT, user, &call, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call->request.user_limit = (struct op_user_limit){slice_text(user), connections};
+    return run(c, call, &reply, error);
+}
+
+unsigned hf_user_limit_of(const struct hf_users *users, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)users;
+
+    return which < users->count ? kept->reply.user_list.users[which].connections_max : 0;
+}
+
 int hf_user_remove(struct hf_client *c, const char *user, struct hf_error *error)
 {
     struct client_call *call;

@@ -10,6 +10,7 @@
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/policy.h"
 #include "raftlog/machine/schedule/plan.h"
 #include "raftlog/machine/queue.h"
 #include "raftlog/machine/schedule/recur.h"
@@ -23,7 +24,7 @@
 static const struct {
     uint32_t key_min, key_max, value_min, value_max;
 } lengths[STORE_TREES] = {
-    [TREE_META] = {1, 5, 4, ANY},
+    [TREE_META] = {1, 1 + LIMIT_QUEUE_NAME, 4, ANY},
     [TREE_QUEUE] = {4, 4, 256, 256},
     [TREE_QCONF] = {4, 4, 2, ANY},
     [TREE_QNAME] = {1, LIMIT_QUEUE_NAME, 4, 4},
@@ -130,6 +131,8 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return false;
     }
     switch (tree) {
+    case TREE_META:
+        return key.data[0] == POLICY_TAG ? policy_is_sound(value) : key.len <= 5;
     case TREE_READY:
         return (key.len == READY_KEY_BYTES || key.len == GROUPED_KEY_BYTES) &&
                (key.len == GROUPED_KEY_BYTES) == ((key.data[0] & 0x80) != 0) &&

@@ -9,6 +9,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/labels.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/policy.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/sweep.h"
@@ -50,6 +51,16 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
         unset.value[QUEUE_retention] = RETENTION_OF_LEVEL_1_MS;
     }
     *config = unset;
+    if (q == NULL && policy_admit(m, op->queue, config, error) != HF_OK) {
+        return error->status;
+    }
+    /* A program that makes its queue at each start must outlive a change of policy: only
+     * the attributes that it names are compared. */
+    if (q != NULL && ((q->flags & QUEUE_OF_POLICY) != 0 || policy_covers(m, op->queue))) {
+        *config = q->config;
+        config->level = m->level;
+        config->labels = unset.labels;
+    }
     config->created_ms = m->level >= 2 ? m->now_ms : 0;
     if (queue_config_parse(op->attributes, &unset, &m->arena, config, error) != HF_OK ||
         labels_change(config->labels, op->labels, LIMIT_LABELS_BYTES, &m->arena,
@@ -93,6 +104,10 @@ void apply_queue_create(struct machine *m, const struct apply *a)
     if (q == NULL) {
         store_fail(m->store, HF_E_MEMORY_LOW);
         return;
+    }
+    if (policy_covers(m, op->queue)) {
+        q->flags |= QUEUE_OF_POLICY;
+        queue_changed(&m->queues, q);
     }
     m->next_queue++;
     m->chain = machine_mix(m->chain, q->number);

@@ -17,6 +17,7 @@ struct apply {
 };
 
 void apply_queue_create(struct machine *m, const struct apply *a);
+void apply_policy_set(struct machine *m, const struct apply *a);
 void apply_queue_set(struct machine *m, const struct apply *a);
 void apply_queue_delete(struct machine *m, const struct apply *a);
 void apply_queue_purge(struct machine *m, const struct apply *a);
@@ -46,6 +47,8 @@ void settle_entry(struct machine *m, struct queue *q, const struct op_settle *op
  * arena. */
 int check_queue_create(struct machine *m, const struct op_queue_create *op,
                        struct op_error *error);
+int check_policy_set(struct machine *m, const struct op_policy_set *op,
+                     struct op_error *error);
 int check_queue_set(struct machine *m, const struct op_queue_set *op,
                     struct op_error *error);
 int check_queue_delete(struct machine *m, const struct op_queue_delete *op,

@@ -135,6 +135,7 @@ void machine_queue_list(struct machine *m, const struct op_queue_list *op,
                         int64_t now_ms, struct arena *arena, struct op_reply *reply);
 void machine_queue_contents(struct machine *m, const struct op_queue_contents *op,
                             struct arena *arena, struct op_reply *reply);
+void machine_policy_list(struct machine *m, struct arena *arena, struct op_reply *reply);
 void machine_stats(struct machine *m, const struct op_stats *op, int64_t now_ms,
                    struct arena *arena, struct op_reply *reply);
 void machine_peek(struct machine *m, const struct op_peek *op, int64_t now_ms,
@@ -173,6 +174,7 @@ struct machine_user {
     uint32_t salt_len;
     uint8_t stored_key[32];
     uint8_t server_key[32];
+    uint32_t connections_max; /* 0 = no limit of its own */
 };
 
 struct machine_token {

@@ -49,6 +49,7 @@ enum lane {
 
 #define QUEUE_DELETED  1u /* the name is free; messages are being swept */
 #define QUEUE_SWEEPING 2u /* records below the floor id may be left */
+#define QUEUE_OF_POLICY 4u /* it was made under a policy (policy.h) */
 
 struct queue {
     uint32_t number;

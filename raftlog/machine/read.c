@@ -702,6 +702,9 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         ROW(TOKEN_LIST, machine_token_list, &request->token_list);
         ROW(GRANT_LIST, machine_grant_list, &request->grant_list);
 #undef ROW
+    case OP_POLICY_LIST:
+        machine_policy_list(m, arena, reply);
+        return;
 #define CASE_READ(name)
 #define CASE_LOGGED(name)     case OP_##name:
 #define CASE_OTHER(name)      case OP_##name:

@@ -241,6 +241,58 @@ static void who_waits_is_sent_away(void **state)
     cluster_agree(c);
 }
 
+static void a_user_has_its_own_limit_of_connections(void **state)
+{
+    struct cluster *c = *state;
+    struct op_request login = {.op = OP_AUTH_TOKEN};
+    struct answer a = {0};
+    struct wire *w[2];
+    struct run r;
+    int leader = cluster_leader(c, 10000);
+
+    make_user(c, "lim");
+    as_user("lim", "secret");
+    expect(c, 1, "no right to cluster", "user limit lim --connections 9");
+    as_root();
+    expect(c, 0, "limited", "user limit lim --connections 1");
+    expect(c, 0, "enabled", "user enable lim");
+    expect(c, 0, "lim  (connections: at most 1)", "user list");
+    tool(c, &r, "user token lim t");
+    login.auth_token.token = slice_of(r.out, strcspn(r.out, "\n"));
+    for (int i = 0; i < 2; i++) {
+        w[i] = wire_open(c->node[leader].client_port, "lim");
+        assert_status(wire_call(w[i], &login, 10000, &a), i == 0 ? HF_OK : HF_E_RATE_LIMITED);
+    }
+    expect(c, 0, "no limit", "user limit lim --connections 0");
+    assert_status(wire_call(w[1], &login, 10000, &a), HF_OK);
+    wire_close(w[0]);
+    wire_close(w[1]);
+    answer_done(&a);
+    run_done(&r);
+}
+
+static void policies_are_for_administrators(void **state)
+{
+    struct cluster *c = *state;
+
+    make_user(c, "polly");
+    expect(c, 0, "", "user grant polly p/* manage");
+    expect(c, 2, "and a star", "policy set p/ lease=7m");
+    expect(c, 0, "has its policy", "policy set p/* lease=7m --max-queues 1");
+    expect(c, 0, "has its policy", "policy set * --max-queues 900");
+    expect(c, 0, "* --max-queues 900\np/* lease=7m --max-queues 1\n", "policy list");
+    expect(c, 0, "900", "policy list --json");
+    as_user("polly", "secret");
+    expect(c, 0, "created", "queue create p/1");
+    expect(c, 0, " 7m", "queue show p/1");
+    expect(c, 1, "the policy for p/* allows 1", "queue create p/2");
+    expect(c, 1, "no right to cluster", "policy remove p/*");
+    as_root();
+    expect(c, 0, "has no policy", "policy remove p/*");
+    expect(c, 0, "created", "queue create p/2");
+    cluster_agree(c);
+}
+
 /* Who is connected is nobody's business but an administrator's. */
 static void connections_are_for_administrators(void **state)
 {
@@ -341,6 +393,8 @@ int main(void)
         cluster_unit_test(one_changes_the_own_password),
         cluster_unit_test(who_waits_is_sent_away),
         cluster_unit_test(connections_are_for_administrators),
+        cluster_unit_test(a_user_has_its_own_limit_of_connections),
+        cluster_unit_test(policies_are_for_administrators),
         cluster_unit_test(users_survive),
         cluster_unit_test(administrators_leave_a_trace),
     };

@@ -507,10 +507,13 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         q->op = OP_QUEUE_CREATE;
         q->queue_create.queue = draw_new_name(e);
         draw_old_retention(e, q->queue_create.queue, config);
+        model_policy_start(&e->model, q->queue_create.queue, config);
         q->queue_create.attributes = draw_attributes(e, config);
         if (e->model.level >= 2 && one_in(e, 4)) {
             q->queue_create.labels = draw_labels(e);
         }
+    } else if (dice < 932 && e->model.level >= 2) {
+        draw_policy(e, q, config);
     } else if (dice < 950) {
         int i;
 

@@ -215,6 +215,18 @@ bool attributes_match(struct episode *e, const struct model_config *config,
     return count >= sizeof attribute_draws / sizeof attribute_draws[0];
 }
 
+void draw_policy(struct episode *e, struct op_request *q, struct model_config *config)
+{
+    uint64_t len = below(e, MODEL_POLICIES);
+
+    config->lease = one_in(e, 2) ? 0 : 10000 * (1 + (int64_t)below(e, 5));
+    q->op = OP_POLICY_SET;
+    q->policy_set.prefix = slice_of(len > 0 ? "q1" : NULL, len);
+    q->policy_set.queues_max = one_in(e, 4) ? 2 + (uint32_t)below(e, 6) : 0;
+    q->policy_set.attributes = config->lease != 0 ? rig_attribute(&e->rig, "lease", config->lease)
+                                                  : slice_text("\x80");
+}
+
 void draw_pause(struct episode *e, struct op_request *q)
 {
     static const char *const reasons[] = {"", "upgrade", "r"};

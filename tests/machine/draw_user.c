@@ -70,6 +70,10 @@ void draw_user(struct episode *e, struct op_request *q)
         q->op = OP_TOKEN_REVOKE;
         q->token_revoke.user = user_name(e);
         q->token_revoke.name = numbered(e, 'n', MODEL_TOKENS);
+    } else if (dice < 10 && e->model.level >= 2) {
+        q->op = OP_USER_LIMIT;
+        q->user_limit.user = user_name(e);
+        q->user_limit.connections = (uint32_t)below(e, 3) * 10000;
     } else {
         q->op = OP_GRANT_SET;
         q->grant_set.user = user_name(e);

@@ -73,6 +73,8 @@ struct slice draw_filter(struct episode *e);
 struct slice draw_attributes(struct episode *e, struct model_config *config);
 /* Only from level 2 on. */
 struct slice draw_labels(struct episode *e);
+/* config->lease becomes that of the policy; 0: it has none. */
+void draw_policy(struct episode *e, struct op_request *q, struct model_config *config);
 /* Is what a queue shows what was set? */
 bool attributes_match(struct episode *e, const struct model_config *config,
                       struct slice shown);

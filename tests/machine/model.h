@@ -39,6 +39,7 @@ struct model_config {
 };
 
 #define MODEL_STEPS 4
+#define MODEL_POLICIES 3u
 
 /* Lists of waits: as the wire has them, and what they come to. */
 struct model_steps {
@@ -64,6 +65,7 @@ extern const char *const model_scopes[MODEL_SCOPES]; /* in order */
 
 struct model_user {
     bool exists, disabled;
+    uint32_t connections_max;
     int64_t created_ms;
     uint32_t iterations; /* of its password; 0: it has none */
     struct model_token {
@@ -118,6 +120,7 @@ struct model_gone {
 };
 
 struct model_queue {
+    bool of_policy;
     bool exists;
     char name[16];
     uint32_t number;
@@ -252,6 +255,11 @@ struct model_attempt {
 struct model {
     uint32_t level;
     struct model_queue queues[MODEL_QUEUES];
+    /* For all queues, for q..., for q1...: the index is the length of the prefix. */
+    struct model_policy {
+        int64_t lease; /* 0 = it says none */
+        uint32_t queues_max;
+    } policies[MODEL_POLICIES];
     struct model_message *messages;
     uint32_t count, capacity;
     struct model_acked *acked;
@@ -352,5 +360,8 @@ void model_session_id(int i, uint8_t id[16]);
 /* Consumer session i. */
 void model_consumer_id(int i, uint8_t id[16]);
 void model_attempt_id(uint8_t n, uint8_t id[16]);
+
+/* What a QUEUE_CREATE of this name asks for when it names no attribute. */
+void model_policy_start(const struct model *m, struct slice name, struct model_config *config);
 
 #endif

@@ -24,6 +24,47 @@ static int dead_letter_verdict(const struct model *m, struct slice queue,
     return HF_OK;
 }
 
+static bool policy_fits(const struct model *m, uint32_t p, struct slice name)
+{
+    return (m->policies[p].lease != 0 || m->policies[p].queues_max != 0) && name.len >= p &&
+           memcmp(name.data, "q1", p) == 0;
+}
+
+static bool has_policy(const struct model *m, struct slice name)
+{
+    return policy_fits(m, 0, name) || policy_fits(m, 1, name) || policy_fits(m, 2, name);
+}
+
+static bool policy_refuses(const struct model *m, struct slice name)
+{
+    for (uint32_t p = 0; p < MODEL_POLICIES; p++) {
+        uint32_t max = m->policies[p].queues_max;
+        uint32_t count = 0;
+
+        for (int i = 0; i < MODEL_QUEUES; i++) {
+            count += m->queues[i].exists && policy_fits(m, p, slice_text(m->queues[i].name));
+        }
+        if (policy_fits(m, p, name) && max != 0 && count >= max) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void model_policy_start(const struct model *m, struct slice name, struct model_config *config)
+{
+    int i = model_queue_of(m, name);
+
+    for (uint32_t p = 0; p < MODEL_POLICIES; p++) {
+        if (policy_fits(m, p, name) && m->policies[p].lease != 0) {
+            config->lease = m->policies[p].lease;
+        }
+    }
+    if (i >= 0 && (m->queues[i].of_policy || has_policy(m, name))) {
+        *config = m->queues[i].config;
+    }
+}
+
 bool model_queue_create(struct model *m, const struct op_queue_create *op,
                         const struct model_config *config, const struct op_reply *reply)
 {
@@ -36,7 +77,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
         return model_same_status(m, reply->error.status, HF_OK) &&
                (reply->queue_create.existed || model_differ(m, "existed is not set"));
     }
-    if (dead_letter_verdict(m, op->queue, config) != HF_OK) {
+    if (policy_refuses(m, op->queue) || dead_letter_verdict(m, op->queue, config) != HF_OK) {
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
     }
     if (!model_same_status(m, reply->error.status, HF_OK)) {
@@ -45,6 +86,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     for (i = 0; !slice_equal(op->queue, slice_text(m->queues[i].name)); i++) {
     }
     m->queues[i].exists = true;
+    m->queues[i].of_policy = has_policy(m, op->queue);
     m->queues[i].config = *config;
     m->queues[i].number = m->next_queue++;
     m->queues[i].floor_id = 0;

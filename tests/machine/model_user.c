@@ -73,6 +73,7 @@ bool model_user(struct model *m, const struct op_request *q,
                         : q->op == OP_TOKEN_CREATE ? q->token_create.user
                         : q->op == OP_TOKEN_REVOKE ? q->token_revoke.user
                         : q->op == OP_GRANT_SET    ? q->grant_set.user
+                        : q->op == OP_USER_LIMIT   ? q->user_limit.user
                                                    : q->user_set.user;
     struct model_user *u = user_of(m, name);
     struct model_token *t;
@@ -82,6 +83,10 @@ bool model_user(struct model *m, const struct op_request *q,
     }
     if (!u->exists) {
         return model_same_status(m, reply->error.status, HF_E_NOT_FOUND);
+    }
+    if (q->op == OP_USER_LIMIT) {
+        u->connections_max = q->user_limit.connections;
+        return model_same_status(m, reply->error.status, HF_OK);
     }
     switch (q->op) {
     case OP_USER_REMOVE:
@@ -116,6 +121,7 @@ bool model_check_users(struct model *m, const struct op_user_list_reply *got)
         }
         if (n++ == got->count || one->user.data[1] - '0' != i ||
             one->password != (u->iterations != 0) || one->disabled != u->disabled ||
+            one->connections_max != u->connections_max ||
             one->created_at != u->created_ms) {
             return model_differ(m, "user u%d is not listed as it is", i);
         }

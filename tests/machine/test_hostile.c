@@ -25,7 +25,7 @@ static const unsigned logged[] = {
     OP_TOPIC_CREATE, OP_TOPIC_DELETE, OP_TOPIC_SUBSCRIBE, OP_TOPIC_UNSUBSCRIBE, OP_TOPIC_LABEL,
     OP_PUBLISH,      OP_PAUSE,        OP_REPLAY,       OP_REDRIVE_START,
     OP_REDRIVE_CONTROL, OP_USER_SET,  OP_USER_REMOVE,  OP_TOKEN_CREATE,
-    OP_TOKEN_REVOKE, OP_GRANT_SET,    OP_RECLAIM};
+    OP_TOKEN_REVOKE, OP_GRANT_SET,    OP_RECLAIM,      OP_POLICY_SET,  OP_USER_LIMIT};
 
 struct hostile {
     struct rig leader;
@@ -373,7 +373,7 @@ static void one_command(struct hostile *h)
     struct op_buffer fields = {0};
     struct op_reply *reply;
 
-    if (op == OP_TOPIC_LABEL && !h->raised) {
+    if ((op == OP_TOPIC_LABEL || op == OP_POLICY_SET || op == OP_USER_LIMIT) && !h->raised) {
         return;
     }
     rig_fresh(&h->leader);

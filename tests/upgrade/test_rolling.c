@@ -271,6 +271,8 @@ static void a_raised_level_is_for_good(void **state)
     cluster_transfer(c, 1);
     expect(c, 1, "node 3 runs a version that knows no higher level",
            "cluster upgrade --timeout 1s");
+    expect(c, 1, "cluster upgrade", "policy set * lease=1m");
+    expect(c, 1, "cluster upgrade", "user limit ann --connections 0");
     expect(c, 1, "not every node knows the attribute wait yet",
            "queue create late --set wait=5s");
     expect(c, 0, "node 3 runs version 0.1.0: upgrade it", "cluster status");

@@ -21,6 +21,7 @@ int user_decode(struct slice value, struct user *out)
         return HF_E_CORRUPT;
     }
     out->disabled = (at[1] & FLAG_DISABLED) != 0;
+    out->connections_max = bytes_get_u16(at + 2);
     out->iterations = bytes_get_u32(at + 4);
     out->number = bytes_get_u64(at + 8);
     out->password = bytes_get_u64(at + 16);
@@ -41,6 +42,7 @@ static void user_store(struct machine *m, struct slice name, const struct user *
 
     at[1] = (uint8_t)((u->disabled ? FLAG_DISABLED : 0) |
                       (u->password != 0 ? FLAG_PASSWORD : 0));
+    bytes_put_u16(at + 2, u->connections_max);
     bytes_put_u32(at + 4, u->iterations);
     bytes_put_u64(at + 8, u->number);
     bytes_put_u64(at + 16, u->password);
@@ -188,6 +190,14 @@ int check_user_set(struct machine *m, const struct op_user_set *op,
     return HF_OK;
 }
 
+int check_user_limit(struct machine *m, const struct op_user_limit *op,
+                     struct op_error *error)
+{
+    struct user user;
+
+    return user_find(m, op->user, &user) ? HF_OK : user_refuse(m, op->user, error);
+}
+
 int check_user_remove(struct machine *m, const struct op_user_remove *op,
                       struct op_error *error)
 {
@@ -289,6 +299,18 @@ void apply_user_set(struct machine *m, const struct apply *a)
     }
     user.disabled = op->disabled;
     user_store(m, op->user, &user);
+}
+
+void apply_user_limit(struct machine *m, const struct apply *a)
+{
+    const struct op_user_limit *op = &a->request->user_limit;
+    struct user user;
+
+    if (check_user_limit(m, op, &a->reply->error) == HF_OK &&
+        user_find(m, op->user, &user)) {
+        user.connections_max = (uint16_t)op->connections;
+        user_store(m, op->user, &user);
+    }
 }
 
 void apply_user_remove(struct machine *m, const struct apply *a)

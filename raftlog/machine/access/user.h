@@ -1,7 +1,8 @@
 /* user.h: who may do what: users, their tokens and grants.
  *
  * `user`, key name:
- *     0  u8 version = 1    1  u8 flags: 1 disabled, 2 has a password    2  u16 reserved (0)
+ *     0  u8 version = 1    1  u8 flags: 1 disabled, 2 has a password
+ *     2  u16 limit of connections (0 = none of its own, and before level 2)
  *     4  u32 iterations    8  u64 number    16  u64 number of the password (0 = none)
  *    24  i64 created      32  u32 tokens    36  u32 grants
  *    40  32 bytes StoredKey    72  32 bytes ServerKey    104  the salt, to the end
@@ -30,6 +31,7 @@
 
 struct user {
     bool disabled;
+    uint16_t connections_max;
     uint32_t iterations;
     uint64_t number;
     uint64_t password; /* its number; 0 = none */
@@ -61,6 +63,7 @@ struct slice user_key(uint8_t key[USER_KEY_MAX], struct slice user, struct slice
 bool user_key_of(struct slice key, struct slice user, struct slice *rest);
 
 void apply_user_set(struct machine *m, const struct apply *a);
+void apply_user_limit(struct machine *m, const struct apply *a);
 void apply_user_remove(struct machine *m, const struct apply *a);
 void apply_token_create(struct machine *m, const struct apply *a);
 void apply_token_revoke(struct machine *m, const struct apply *a);
@@ -68,6 +71,8 @@ void apply_grant_set(struct machine *m, const struct apply *a);
 
 int check_user_set(struct machine *m, const struct op_user_set *op,
                    struct op_error *error);
+int check_user_limit(struct machine *m, const struct op_user_limit *op,
+                     struct op_error *error);
 int check_user_remove(struct machine *m, const struct op_user_remove *op,
                       struct op_error *error);
 int check_token_create(struct machine *m, const struct op_token_create *op,

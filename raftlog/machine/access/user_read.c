@@ -19,6 +19,7 @@ bool machine_find_user(struct machine *m, struct slice name, struct machine_user
         .number = user.number,
         .password = user.password,
         .disabled = user.disabled,
+        .connections_max = user.connections_max,
         .iterations = user.iterations,
         .salt_len = user.salt_len,
     };
@@ -123,6 +124,7 @@ static bool page_one(struct page *p, struct slice name, struct slice value)
         p->reply->user_list.users[p->count] =
             (struct op_user_info){.user = own,
                                   .password = user.password != 0,
+                                  .connections_max = user.connections_max,
                                   .disabled = user.disabled,
                                   .created_at = user.created_ms};
         return true;

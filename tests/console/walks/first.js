@@ -8,6 +8,7 @@ exports.every_page_opens = async (reader) => {
     cluster: "leads",
     queues: "many/0049",
     topics: "There is no topic",
+    policies: "There is no policy",
     connections: "gateway",
     users: "There are no users",
   })) {

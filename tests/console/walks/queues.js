@@ -90,6 +90,25 @@ exports.settings_and_labels_are_changed = async (reader) => {
   assert.equal((await stats("many/0130")).attributes.max_failures, 0);
 };
 
+exports.a_policy_reaches_new_queues_and_on_request_old_ones = async (reader) => {
+  const lease = async (queue) => (await stats(queue)).attributes.lease;
+  await reader.open("policies", "There is no policy");
+  await reader.does("Add a policy", { prefix: "many/020", settings: "leese=2m" }, "lease", "dialog [role=alert]");
+  await reader.answer({ settings: "lease=2m\ndead_letter=many/0200" }, "is set");
+  await reader.does("Add a policy", { prefix: "many/0209", settings: "lease=30s" }, "is set");
+  await reader.does(["Edit", "many/020*"], { limit: 11 }, "is set");
+  await reader.sees("lease=2m");
+  await reader.inspect();
+  await call("queue-create", { queue: "many/020a" });
+  await assert.rejects(call("queue-create", { queue: "many/020b" }), /allows 11 queues/);
+  assert.deepEqual([await lease("many/020a"), await lease("many/0201")], [120000, 30000]);
+  await reader.does(["Apply to existing queues", "many/020*"], { confirmed: "many/020" }, "Changed 11 queues");
+  assert.deepEqual([await lease("many/0201"), await lease("many/0209")], [120000, 30000]);
+  await reader.does(["Remove", "many/020*"], {}, "removed");
+  await reader.does(["Remove", "many/0209*"], {}, "removed");
+  await reader.sees("There is no policy");
+};
+
 exports.recurring_rules_show_their_next_time = async (reader) => {
   await reader.open("queue/many/0004?tab=recurring", "No rule");
   await reader.does("Add a rule", { key: MARKUP, body: MARKUP, cron: "0 30 8 * * mon" }, "is set");
@@ -111,10 +130,14 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   await call("topic-create", { topic: "shop/t" });
   await call("topic-subscribe", { topic: "shop/t", queue: "shop/a", filter: "red" });
   await call("user-set", { user: "shop" });
+  await call("user-limit", { user: "shop", limit: 7 });
+  await call("policy-set", { prefix: "shop/", attributes: { max_failures: 2 }, limit: 9 });
   await call("grant-set", { user: "shop", scope: "shop/*", rights: 3 });
   const state = async () => [
     (await stats("shop/a")).attributes,
     (await stats("shop/a")).labels,
+    (await call("policy-list")).policies,
+    (await call("user-list")).users.map(({ limit }) => limit),
     (await call("topic-show", { topic: "shop/t" })).topics[0].subscriptions,
     (await call("grant-list", { user: "shop" })).grants,
   ];
@@ -126,6 +149,7 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   await call("queue-delete", { queue: "shop/a" });
   await call("queue-delete", { queue: "shop/z" });
   await call("user-remove", { user: "shop" });
+  await call("policy-set", { prefix: "shop/", attributes: {} });
   for (const [path, ...said] of [
     [file, "Made 2 queues, 1 topic and 1 user"],
     [file, "Made 0 queues, 0 topics and 0 users"],

@@ -18,11 +18,13 @@ exports.tokens_and_keys_work_until_they_are_taken_away = async (reader) => {
   await reader.does("Give rights", { scope: "many/*", receive: true }, "are set");
   const token = await secret(reader, "Make a token", "mailer");
   const key = await secret(reader, "Make an access key", "celery");
-  await Promise.all([look(token), look(key)]);
   assert.ok(
     (await tool("user", "key", "bob", "celery", "--key-secret-file", `${WORK}/key-secret`)).endsWith(`=${key}`),
   );
+  await Promise.all([look(token), look(key)]); // after the tool, which stores the key anew and ends its logins
   await reader.inspect();
+  await reader.does("Limit connections", { limit: 9 }, "is set");
+  await reader.sees("At most 9 connections");
   await reader.does(["Revoke", "mailer"], {}, "Revoked");
   await assert.rejects(look(token), /AuthFailed/);
   await reader.does("Change", { receive: false }, "are set");

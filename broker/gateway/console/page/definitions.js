@@ -1,8 +1,9 @@
-// Queues, topics and users as a JSON file, without messages and secrets: to set up another cluster alike.
+// Queues, topics, policies and users as a JSON file, without messages and secrets: to set up another cluster alike.
 import { call, everything, gradually, may, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { download } from "./dom.js";
 import { some } from "./format.js";
+import { allPolicies } from "./policies.js";
 import { settingsTable } from "./settings.js";
 
 const FORMAT = 1;
@@ -21,8 +22,9 @@ async function collect(prefix, withUsers, progress) {
     const [{ subscriptions, labels }] = (await call("topic-show", { topic: name })).topics;
     return { name, subscriptions, labels };
   };
-  const userOf = async ({ user, disabled }) => ({
+  const userOf = async ({ user, disabled, limit }) => ({
     user,
+    limit,
     disabled,
     grants: await everything("grant-list", { user }, "grants", "scope"),
   });
@@ -31,13 +33,14 @@ async function collect(prefix, withUsers, progress) {
     queues: (await everything("queue-list", { prefix }, "queue_infos", "name")).map(queueOf),
     topics: await gradually(await everything("topic-list", { prefix }, "topics", "name"), topicOf, progress),
     users: withUsers ? await gradually(await allUsers(), userOf, progress) : [],
+    policies: may("cluster") ? (await allPolicies()).filter((one) => one.prefix.startsWith(prefix ?? "")) : [],
   };
 }
 
 export function exportDefinitions() {
   ask({
     title: "Export definitions",
-    text: "A file of queues with their settings and topics with their subscriptions. It has no messages, recurring rules, passwords or tokens: holdfast cluster backup saves all.",
+    text: "A file of queues with their settings, policies, and topics with their subscriptions. It has no messages, recurring rules, passwords or tokens: holdfast cluster backup saves all.",
     fields: [
       { name: "prefix", label: "Only names that begin with", hint: "Empty: all." },
       may("cluster") && { name: "users", label: "Users and their rights too", type: "checkbox", value: true },
@@ -83,8 +86,11 @@ async function makeTopic({ name: topic, labels, subscriptions = [] }) {
 
 async function makeUsers(users, progress) {
   const there = new Set(users.length > 0 ? (await allUsers()).map(({ user }) => user) : []);
-  const make = async ({ user, disabled, grants = [] }) => {
+  const make = async ({ user, disabled, limit, grants = [] }) => {
     await call("user-set", { user, disabled });
+    if (limit) {
+      await call("user-limit", { user, limit });
+    }
     await gradually(grants, ({ scope, rights }) => call("grant-set", { user, scope, rights }));
   };
   return gradually(
@@ -94,11 +100,20 @@ async function makeUsers(users, progress) {
   );
 }
 
+/** After the queues, whose exported settings a policy would add to. */
+async function makePolicies(policies = []) {
+  const there = new Set(policies.length > 0 ? (await allPolicies()).map(({ prefix }) => prefix) : []);
+  await gradually(
+    policies.filter(({ prefix }) => !there.has(prefix)),
+    (one) => call("policy-set", { ...one, prefix: one.prefix || undefined }),
+  );
+}
+
 /** Before anything is made: every queue that the file names is in it, or in the cluster. */
-function checkNames({ queues, topics }) {
+function checkNames({ queues, topics, policies = [] }) {
   const own = new Set(queues.map(({ name }) => name));
   const named = new Set([
-    ...queues.map(({ attributes }) => attributes?.dead_letter),
+    ...[...queues, ...policies].map(({ attributes }) => attributes?.dead_letter),
     ...topics.flatMap(({ subscriptions = [] }) => subscriptions.map(({ queue }) => queue)),
   ]);
   return gradually(
@@ -110,7 +125,7 @@ function checkNames({ queues, topics }) {
 export function importDefinitions() {
   ask({
     title: "Import definitions",
-    text: "Makes the queues, topics and users of an exported file. Those that exist stay as they are.",
+    text: "Makes the queues, policies, topics and users of an exported file. Those that exist stay as they are.",
     fields: [{ name: "file", label: "File", type: "file", required: true }],
     action: "Import",
     act: async ({ file }, progress) => {
@@ -123,6 +138,7 @@ export function importDefinitions() {
       }
       await checkNames(given);
       const queues = await makeQueues(given.queues, progress);
+      await makePolicies(given.policies);
       const topics = (await gradually(given.topics, makeTopic, progress)).filter(Boolean);
       return `Made ${summary({ queues, topics, users: await makeUsers(given.users, progress) })}.`;
     },

@@ -6,6 +6,7 @@ import { explain, show } from "./dialog.js";
 import { node, patch } from "./dom.js";
 import { sentence, time } from "./format.js";
 import { button, link, notice, row, soft } from "./parts.js";
+import { policies } from "./policies.js";
 import { nodeProcess } from "./process.js";
 import { queue } from "./queue.js";
 import { queues } from "./queues.js";
@@ -16,7 +17,7 @@ import { user, users } from "./users.js";
 
 /** A page is a function of (name, view) that gives {title, actions, content, still: it is not asked for again}. */
 const PAGES = new Map(
-  Object.entries({ cluster, node: nodeProcess, queues, queue, topics, topic, connections, users, user }),
+  Object.entries({ cluster, node: nodeProcess, queues, queue, topics, topic, policies, connections, users, user }),
 );
 const SLOW_MS = 4000;
 const RETRY_MS = 2000;
@@ -51,7 +52,7 @@ function warn(text) {
 
 function navigation() {
   const { page } = here();
-  const names = ["cluster", "queues", "topics", ...(may("cluster") ? ["connections", "users"] : [])];
+  const names = ["cluster", "queues", "topics", ...(may("cluster") ? ["policies", "connections", "users"] : [])];
   const entry = (name) =>
     node("a", { href: address(name), "aria-current": name.startsWith(page) && "page" }, sentence(name));
   const signOut = () => session("DELETE").then(() => location.reload());

@@ -25,7 +25,7 @@ export async function settingsTable() {
 
 function written({ type }, value) {
   const units = { MS: DURATIONS, BYTES: SIZES }[type];
-  return units ? exact(value, units) : String(value);
+  return units && typeof value === "number" ? exact(value, units) : String(value);
 }
 
 function typed(name, text) {
@@ -44,6 +44,12 @@ export async function readSettings(text) {
   await settingsTable();
   return Object.fromEntries(Object.entries(readPairs(text)).map(([name, value]) => [name, typed(name, value)]));
 }
+
+/** The reverse, once the table is known. */
+export const settingLines = (attributes) =>
+  Object.entries(attributes).map(
+    ([name, value]) => `${name}=${written(known.find((one) => one.name === name) ?? {}, value ?? "")}`,
+  );
 
 function warning(name, queues) {
   const [effect, states = []] = DELETING[name] ?? [];
@@ -75,9 +81,37 @@ function change(queue, setting) {
   });
 }
 
+/** Ask, then change the queues with this prefix. `attributesOf(name)` may leave some out for a queue. */
+export async function changeAll(prefix, attributes, attributesOf = () => attributes) {
+  const queues = await everything("queue-list", { prefix }, "queue_infos", "name");
+  if (queues.length === 0) {
+    throw new Error(`No queue begins with ${prefix}.`);
+  }
+  ask({
+    title: `Change ${some(queues.length, "queue")}?`,
+    text: [
+      `${queues[0].name} to ${queues.at(-1).name} get ${settingLines(attributes).join(", ")}. `,
+      node(
+        "b",
+        {},
+        Object.keys(attributes).map((name) => warning(name, queues)),
+      ),
+    ],
+    confirm: prefix || "*",
+    action: "Change them",
+    act: (_, progress) =>
+      gradually(
+        queues,
+        ({ name }) => call("queue-set", { queue: name, attributes: attributesOf(name) }),
+        progress,
+      ).then(() => `Changed ${some(queues.length, "queue")}.`),
+  });
+}
+
 export function changeMany() {
   ask({
     title: "Change settings of many queues",
+    text: "For queues that are made later, add a policy.",
     fields: [
       { name: "prefix", label: "Queues whose names begin with", required: true },
       {
@@ -89,30 +123,7 @@ export function changeMany() {
       },
     ],
     action: "Count the queues",
-    act: async ({ prefix, settings }) => {
-      const attributes = await readSettings(settings);
-      const queues = await everything("queue-list", { prefix }, "queue_infos", "name");
-      if (queues.length === 0) {
-        throw new Error(`No queue begins with ${prefix}.`);
-      }
-      ask({
-        title: `Change ${some(queues.length, "queue")}?`,
-        text: [
-          `${queues[0].name} to ${queues.at(-1).name} get ${settings.trim().split("\n").join(", ")}. Queues that are made later do not. `,
-          node(
-            "b",
-            {},
-            Object.keys(attributes).map((name) => warning(name, queues)),
-          ),
-        ],
-        confirm: prefix,
-        action: "Change them",
-        act: (_, progress) =>
-          gradually(queues, ({ name }) => call("queue-set", { queue: name, attributes }), progress).then(
-            () => `Changed ${some(queues.length, "queue")}.`,
-          ),
-      });
-    },
+    act: async ({ prefix, settings }) => changeAll(prefix, await readSettings(settings)),
   });
 }
 

@@ -69,6 +69,24 @@ function setPassword(user) {
   });
 }
 
+function limitConnections(user, old) {
+  ask({
+    title: `Limit the connections of ${user}`,
+    text: "Further logins are refused; open connections stay. A gateway's connections for this user count too.",
+    fields: [
+      {
+        name: "limit",
+        label: "Connections to each node",
+        type: "number",
+        value: old,
+        hint: "Empty: as the option max-connections-per-user says.",
+      },
+    ],
+    action: "Set the limit",
+    act: ({ limit = 0 }) => call("user-limit", { user, limit }).then(() => "The limit is set."),
+  });
+}
+
 const ownWarning = (user) => user === me.user && node("b", {}, " This is you: you may lock yourself out.");
 
 function disable(user) {
@@ -187,12 +205,14 @@ export async function user(name) {
     actions: [
       button("Set a password", () => setPassword(name)),
       admin && [
+        button("Limit connections", () => limitConnections(name, about?.limit)),
         about?.disabled ? button("Enable", enable) : button("Disable", () => disable(name), "danger"),
         button("Delete", () => remove(name, tokens), "danger"),
       ],
     ],
     content: [
       about?.disabled && notice("warn", "This user is disabled and cannot log in."),
+      about?.limit && notice("", `At most ${some(about.limit, "connection")} to each node.`),
       section(
         "Rights",
         admin && button("Give rights", () => grant(name)),
