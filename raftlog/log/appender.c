@@ -82,7 +82,9 @@ static bool write_piece(struct appender *a, const uint8_t *data, size_t len)
     size_t zeros_from = data != NULL ? used : head;
 
     if (a->end + len > a->size) {
-        a->size = (a->end + len + GROWTH - 1) / GROWTH * GROWTH;
+        uint64_t step = len < APPENDER_LARGE_BYTES ? GROWTH : BLOCK;
+
+        a->size = (a->end + len + step - 1) / step * step;
         whole = a->size - (a->end - head);
     }
     if (data != NULL) {

@@ -17,6 +17,8 @@
 #define APPENDER_BLOCK_BYTES 4096u
 /* A file grows by zeros in such steps: a sync that changes its size writes its inode too. */
 #define APPENDER_GROWTH_BYTES (64u << 10)
+/* For a write of this size, zeros ahead cost more than the inode. */
+#define APPENDER_LARGE_BYTES (32u << 10)
 
 struct appender {
     int fd;          /* -1 = closed */

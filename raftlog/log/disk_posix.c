@@ -37,6 +37,8 @@ struct disk_posix {
     struct appender appender;
     uint32_t segment;
     uint64_t asked_bytes; /* of the file that the next segment takes over */
+    uint64_t writes;      /* to this segment */
+    uint64_t written_bytes;
 
     atomic_ullong syncs;
 
@@ -86,20 +88,23 @@ static int disk_select(struct disk_posix *d, uint32_t segment)
         return rc;
     }
     d->segment = segment;
-    d->asked_bytes = 0;
+    d->asked_bytes = d->writes = d->written_bytes = 0;
     appender_open(&d->appender, fd);
     return HF_OK;
 }
 
 /* The next file is filled twice as fast as the log grows, and is ready when three quarters
- * of this segment are full. It is not begun at once: many a node never fills a segment. */
+ * of this segment are full. It is not begun at once: many a node never fills a segment.
+ * Large writes do without: zeros would take half of the disk's rate when the log needs it, and
+ * such a log soon has dropped segments to use again. */
 static void disk_prepare_next(struct disk_posix *d)
 {
     const uint64_t from = DISK_SEGMENT_BYTES / 4;
     uint64_t bytes = d->appender.end > from ? 2 * (d->appender.end - from) : 0;
 
     bytes -= bytes % SPARE_STEP_BYTES;
-    if (bytes <= d->asked_bytes || d->asked_bytes >= DISK_SEGMENT_BYTES) {
+    if (bytes <= d->asked_bytes || d->asked_bytes >= DISK_SEGMENT_BYTES ||
+        d->written_bytes >= d->writes * APPENDER_LARGE_BYTES) {
         return;
     }
     d->asked_bytes = bytes;
@@ -115,6 +120,8 @@ static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
 
     if (rc == HF_OK) {
         rc = disk_files_write(&d->appender, w->data, w->len, w->offset);
+        d->writes++;
+        d->written_bytes += w->len;
         disk_prepare_next(d);
     }
     atomic_fetch_add(&d->syncs, 1);

@@ -105,7 +105,9 @@ bool spare_keep(struct spares *s, const char *name)
     char spare[NAME_BYTES];
     struct stat st;
 
-    return fstatat(s->log_fd, name, &st, 0) == 0 && st.st_size == DISK_SEGMENT_BYTES &&
+    /* A file that grew with its records ends before the one that did not fit. */
+    return fstatat(s->log_fd, name, &st, 0) == 0 && st.st_size <= DISK_SEGMENT_BYTES &&
+           st.st_size >= DISK_SEGMENT_BYTES / 8 * 7 &&
            has_room(s) && find_name(s, false, spare) &&
            renameat(s->log_fd, name, s->log_fd, spare) == 0;
 }

@@ -337,18 +337,48 @@ static void wait_for(struct fixture *f, uint32_t segment, const char *name)
     }
 }
 
+/* Small writes up to the end of a segment; most of it stays a hole. */
+static void fill_calmly(struct fixture *f, uint32_t segment)
+{
+    assert_int_equal(write_at(f, segment, 0, "xxxxxxxx"), HF_OK);
+    assert_int_equal(write_at(f, segment, NEXT_IS_READY, "x"), HF_OK);
+    assert_int_equal(write_at(f, segment, DISK_SEGMENT_BYTES - 4096, "x"), HF_OK);
+    assert_int_equal(write_at(f, segment, DISK_SEGMENT_BYTES - 1, "x"), HF_OK);
+}
+
+/* A log of large writes gets no zeros ahead; its files are used again though they end early. */
+static void large_writes_have_the_disk_alone(void **state)
+{
+    const size_t bytes = DISK_SEGMENT_BYTES / 16 - 4096;
+    struct fixture *f = *state;
+    char *large = calloc(1, bytes + 1);
+    ino_t old;
+
+    memset(large, 'x', bytes);
+    synced = unsynced = 0;
+    for (size_t i = 0; i < 16; i++) {
+        assert_int_equal(write_at(f, 1, i * bytes, large), HF_OK);
+    }
+    assert_int_equal(write_at(f, 2, 0, large), HF_OK);
+    old = inode_of(f, 1);
+    f->disk.ops->segments_drop(f->disk.ctx, 2);
+    wait_for(f, 2, "spare-0");
+    assert_int_equal(synced, 17 * bytes);
+    assert_int_equal(write_at(f, 3, 0, large), HF_OK);
+    assert_int_equal(inode_of(f, 3), old);
+    free(large);
+}
+
 /* A dropped segment is used again; what it held never stands between two others. */
 static void a_dropped_segment_is_used_again(void **state)
 {
     struct fixture *f = *state;
-    char *full = calloc(1, DISK_SEGMENT_BYTES + 1);
     uint32_t segment = 3;
     uint8_t *data;
     size_t len;
     ino_t old;
 
-    memset(full, 'x', DISK_SEGMENT_BYTES);
-    assert_int_equal(write_at(f, 1, 0, full), HF_OK);
+    fill_calmly(f, 1);
     old = inode_of(f, 1);
     wait_for(f, 1, "spare-0"); /* made ahead */
     assert_int_equal(write_at(f, 2, 0, "abc"), HF_OK);
@@ -370,7 +400,6 @@ static void a_dropped_segment_is_used_again(void **state)
     assert_memory_equal(data, "abc", 4); /* and a zero */
     assert_memory_equal(data + 3, data + 4, len - 4);
     free(data);
-    free(full);
 }
 
 /* What a folder held when it was opened may be a mixture: its files are not used again.
@@ -378,11 +407,9 @@ static void a_dropped_segment_is_used_again(void **state)
 static void a_segment_from_before_the_open_is_removed(void **state)
 {
     struct fixture *f = *state;
-    char *full = calloc(1, DISK_SEGMENT_BYTES + 1);
     char text[1];
 
-    memset(full, 'x', DISK_SEGMENT_BYTES);
-    assert_int_equal(write_at(f, 1, 0, full), HF_OK);
+    fill_calmly(f, 1);
     close_disk(f);
     open_disk(f);
     assert_int_equal(write_at(f, 2, NEXT_IS_READY, "x"), HF_OK);
@@ -392,21 +419,18 @@ static void a_segment_from_before_the_open_is_removed(void **state)
         assert_int_equal(read_at(f, 2, 0, text, 1), HF_OK);
     }
     assert_false(has(f, "spare-1"));
-    free(full);
 }
 
 /* On a disk that fills up only one file is kept for the next segment. */
 static void a_full_disk_gets_its_room_back(void **state)
 {
     struct fixture *f = *state;
-    char *full = calloc(1, DISK_SEGMENT_BYTES + 1);
     uint64_t bytes;
     char text[1];
 
-    memset(full, 'x', DISK_SEGMENT_BYTES);
-    assert_int_equal(write_at(f, 1, 0, full), HF_OK);
+    fill_calmly(f, 1);
     wait_for(f, 1, "spare-0");
-    assert_int_equal(write_at(f, 2, 0, full), HF_OK);
+    fill_calmly(f, 2);
     wait_for(f, 2, "spare-0");
     assert_int_equal(write_at(f, 3, NEXT_IS_READY, "x"), HF_OK);
     wait_for(f, 3, "spare-0");
@@ -429,7 +453,6 @@ static void a_full_disk_gets_its_room_back(void **state)
     }
     assert_false(has(f, "spare-1"));
     is_full = false;
-    free(full);
 }
 
 /* A write is nothing when its file may be gone; also that of a spare file. */
@@ -580,6 +603,7 @@ int main(void)
         t(reading_what_is_not_there_is_refused),
         t(old_segments_are_dropped),
         t(a_dropped_segment_is_used_again),
+        t(large_writes_have_the_disk_alone),
         t(a_segment_from_before_the_open_is_removed),
         t(a_full_disk_gets_its_room_back),
         t(a_written_segment_has_a_durable_name),
