@@ -17,6 +17,7 @@
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_REASON + 64u)
 
 #define OVERDUE_COUNT_MAX 16384u /* counting stops there: a listing must stay cheap */
+#define OVERDUE_GLANCE    128u
 
 /* ---- what changed ---- */
 
@@ -119,27 +120,48 @@ static bool is_purged(const struct queue *q, uint64_t id, struct slice value)
            place_is_purged(q, id, &slot);
 }
 
-/* Only what is scheduled and due waits to be fired: normally nothing, at most for
- * moments. */
-static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t now_ms)
+/* The scheduled messages with a time from `from_ms` to `to_ms`; `most` if there are more. */
+static uint64_t count_scheduled(struct machine *m, const struct queue *q, int64_t from_ms,
+                                int64_t to_ms, uint64_t most)
 {
     uint8_t from[DUE_KEY_BYTES];
     struct slice key;
     struct slice value;
     uint64_t count = 0;
-    bool more;
+    bool more = store_seek(m->store, TREE_DUE,
+                           due_key(from, q->number, LANE_SCHEDULED, from_ms, 0), &key,
+                           &value);
 
-    if (q->scheduled == 0 || q->earliest_ms[LANE_SCHEDULED] > now_ms) {
-        return 0;
-    }
-    more = store_seek(m->store, TREE_DUE,
-                      due_key(from, q->number, LANE_SCHEDULED, 0, 0), &key, &value);
-    while (more && count < OVERDUE_COUNT_MAX && memcmp(key.data, from, 5) == 0 &&
-           bytes_get_i64(key.data + 5) <= now_ms) {
+    while (more && count < most && memcmp(key.data, from, 5) == 0 &&
+           bytes_get_i64(key.data + 5) <= to_ms) {
         count += !is_purged(q, bytes_get_u64(key.data + 13), value);
         more = store_next(m->store, TREE_DUE, &key, &value);
     }
     return count;
+}
+
+/* Only what is scheduled and due waits to be fired: normally nothing. When it is much, the
+ * leader is busy and people look often: then the others are counted, if they are few. */
+static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t now_ms)
+{
+    uint64_t count;
+
+    if (q->scheduled == 0 || q->earliest_ms[LANE_SCHEDULED] > now_ms) {
+        return 0;
+    }
+    count = count_scheduled(m, q, 0, now_ms, OVERDUE_GLANCE);
+    if (count < OVERDUE_GLANCE) {
+        return count;
+    }
+    /* What a purge has left would be walked through without being counted. */
+    if ((q->flags & QUEUE_SWEEPING) == 0) {
+        count = count_scheduled(m, q, now_ms + 1, INT64_MAX, OVERDUE_GLANCE);
+    }
+    if (count == OVERDUE_GLANCE) {
+        return count_scheduled(m, q, 0, now_ms, OVERDUE_COUNT_MAX);
+    }
+    count = q->scheduled - count;
+    return count < OVERDUE_COUNT_MAX ? count : OVERDUE_COUNT_MAX;
 }
 
 static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,

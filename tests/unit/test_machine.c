@@ -726,6 +726,24 @@ static void preference_goes_before_age(void **state)
         HF_OK);
 }
 
+/* Many that are overdue are counted alike, with none, few or many to come later. */
+static void stats_count_many_overdue(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    for (int i = 0; i < 300; i++) {
+        (void)rig_send_delayed(r, "q", "due", 500);
+    }
+    r->now_ms += 500;
+    for (int i = 0; i < 300; i++) {
+        assert_int_equal(rig_stats(r, "q")->overdue, 300);
+        (void)rig_send_delayed(r, "q", "later", 1);
+    }
+    r->now_ms += 1;
+    assert_int_equal(rig_stats(r, "q")->overdue, 600);
+}
+
 /* Stats: the age of the oldest ready message, over priorities, and what is overdue. */
 static void stats_show_age_and_overdue(void **state)
 {
@@ -772,6 +790,7 @@ int main(void)
         T(check_and_apply_agree),
         T(preference_goes_before_age),
         T(stats_show_age_and_overdue),
+        T(stats_count_many_overdue),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
