@@ -267,7 +267,9 @@ int driver_receive(struct driver *d, uint64_t from, struct slice frame)
     driver_enter(d);
     rc =
         m.type == RPC_APPEND ? receive_append(d, from, &m) : receive_other(d, from, &m);
+    d->answers_first = m.type == RPC_APPEND && driver_writing(d);
     driver_settle(d);
+    d->answers_first = false;
     driver_leave(d);
     free(entries);
     return rc;

@@ -294,7 +294,7 @@ void driver_settle(struct driver *d)
         if (!d->failed) {
             wal_flush(d->journal.wal); /* the disk works while entries are applied */
         }
-        more |= !d->failed && settle_apply(d);
+        more |= !d->failed && !d->answers_first && settle_apply(d);
         more |= !d->failed && driver_settle_promotion(d);
         more |= !d->failed && driver_settle_transfer(d);
     }

@@ -32,6 +32,7 @@ struct driver {
     int64_t stall_ms;      /* ... since, with more committed */
     bool apply_reading;
     bool behind; /* the owner had enough of applying */
+    bool answers_first; /* the leader waits for a write: entries are applied after it */
 
     uint64_t barrier_index; /* the first entry of barrier_term, when this node led it */
     uint64_t barrier_term;

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PIECE_BYTES  (2ll << 20)
+#define PIECE_BYTES  (256ll << 10)
 #define PAUSE_MAX_MS 50 /* a disk that hangs is not given even more time */
 
 /* As long as the piece took: so long others had to wait. */
