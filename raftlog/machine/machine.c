@@ -434,7 +434,6 @@ static void apply_command(struct machine *m, const struct command *c,
         return;
     }
     reply->op = (enum op_code)c->type;
-    memset(&request, 0, sizeof request);
     rc = op_decode_logged(c->body, reply->op, m->level, &m->arena, &request,
                           &reply->error);
     if (rc == HF_E_MEMORY_LOW) {

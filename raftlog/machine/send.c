@@ -99,7 +99,6 @@ int check_send(struct machine *m, const struct op_send *op, struct op_error *err
 static int check_fields(struct machine *m, const struct queue *q,
                         const struct op_send_entry *e, struct op_error *error)
 {
-    struct queue_config policy = q->config;
     struct arena *arena = &m->arena;
 
     if (e->body.data == NULL) {
@@ -122,6 +121,8 @@ static int check_fields(struct machine *m, const struct queue *q,
         return refuse_bounds(arena, error, HF_E_INVALID_ARGUMENT, "group", 1, LIMIT_GROUP);
     }
     if (e->retry.data != NULL) {
+        struct queue_config policy = q->config;
+
         return retry_parse(e->retry, arena, &policy, error);
     }
     return HF_OK;

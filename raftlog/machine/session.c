@@ -190,7 +190,8 @@ int session_begin(struct machine *m, const struct session_number *n,
                       "results are kept for the last %u numbers of a session",
                       LIMIT_SESSION_WINDOW);
     }
-    if (!store_get(m->store, TREE_SENT, sent_key(key, session->number, n->sequence),
+    if (n->sequence > session->highest ||
+        !store_get(m->store, TREE_SENT, sent_key(key, session->number, n->sequence),
                    &value) ||
         (PLANTED(session_dropped) && bytes_get_i64(value.data) < m->grace_ms)) {
         return store_status(m->store); /* not read is not the same as not there */

@@ -45,6 +45,16 @@ static void take_answer(struct store *s, struct filed_answer *a, bool found)
     }
 }
 
+/* Move the answer from its record to the next filed record. */
+static void pass_filed(struct store *s, enum store_tree tree)
+{
+    struct filed_answer *a = &s->trees[tree].filed;
+
+    key_keep(&a->from, a->key);
+    a->from.data[a->from.len++] = 0;
+    take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
+}
+
 /* Make the tree's answer that for `from`. True: the record that it names has this very key. */
 static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
 {
@@ -53,6 +63,11 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     if (a->known) {
         int order = a->found ? key_order(from, a->key) : -1;
 
+        if (order >
+            0) { /* mostly the next one is wanted, and a step is cheaper than a seek */
+            pass_filed(s, tree);
+            order = a->found ? key_order(from, a->key) : -1;
+        }
         if (order == 0 || (order < 0 && key_order(from, key_of(&a->from)) >= 0)) {
             return order == 0;
         }
@@ -62,16 +77,6 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     key_keep(&a->from, from);
     take_answer(s, a, filed_seek(s, tree, from, &a->key, &a->value));
     return a->found && key_order(from, a->key) == 0;
-}
-
-/* Move the answer from its record to the next filed record. */
-static void pass_filed(struct store *s, enum store_tree tree)
-{
-    struct filed_answer *a = &s->trees[tree].filed;
-
-    key_keep(&a->from, a->key);
-    a->from.data[a->from.len++] = 0;
-    take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
 }
 
 /* Delete the record of the answer. The gap before it grows. */

@@ -166,21 +166,43 @@ static void search(struct young *y, struct slice from)
     y->slot = low;
 }
 
+/* Is the place of `from` at the position or one step on? `order` is order_here then. */
+static inline bool is_near(struct young *y, struct slice from, int *order)
+{
+    *order = order_here(y, from);
+    if (*order >= 0) {
+        return *order == 0 || all_before_are_less(y, from);
+    }
+    (void)young_next(y);
+    *order = order_here(y, from);
+    return *order >= 0;
+}
+
+/* Exchange the position with the one before the last jump. Records have come and gone since, so
+ * that is only a guess. */
+static void jump_back(struct young *y, uint32_t from_leaf, uint32_t from_slot)
+{
+    uint32_t count;
+
+    y->leaf = y->former_leaf < y->leaf_count ? y->former_leaf : y->leaf_count - 1;
+    count = y->leaves[y->leaf]->count;
+    y->slot = y->former_slot < count ? y->former_slot : count - 1;
+    y->former_leaf = from_leaf;
+    y->former_slot = from_slot;
+}
+
 struct young_record *young_seek(struct young *y, struct slice from, bool *exact)
 {
-    int order = order_here(y, from);
-    bool found;
+    uint32_t leaf = y->leaf;
+    uint32_t slot = y->slot;
+    int order;
 
-    if (order < 0) {
-        (void)young_next(y);
-        order = order_here(y, from);
-        found = order >= 0;
-    } else {
-        found = order == 0 || all_before_are_less(y, from);
-    }
-    if (!found) {
-        search(y, from);
-        order = order_here(y, from);
+    if (!is_near(y, from, &order)) {
+        jump_back(y, leaf, slot);
+        if (!is_near(y, from, &order)) {
+            search(y, from);
+            order = order_here(y, from);
+        }
     }
     *exact = order == 0;
     return young_here(y);

@@ -1,7 +1,8 @@
 /* young.h: the new records of one tree, in memory and in key order.
  *
  * The table has one position. young_seek sets it; the other functions work there. A seek
- * looks beside the position first, because commands touch neighbouring keys.
+ * looks beside the position first, because commands touch neighbouring keys; then beside the
+ * position before the last jump, because they go to and fro between a head and a tail.
  *
  * A zeroed struct is an empty table. */
 #ifndef HF_RAFTLOG_YOUNG_H
@@ -21,6 +22,8 @@ struct young {
     uint32_t leaf_capacity;
     uint32_t leaf; /* the position: a record, or the end of the last leaf */
     uint32_t slot;
+    uint32_t former_leaf; /* where it was before its last jump */
+    uint32_t former_slot;
     uint32_t count;              /* of records */
     uint64_t bytes;              /* young_room of all */
     struct young_unused *unused; /* memory of removed records, for the next ones */
