@@ -79,6 +79,14 @@ crc32c_sse42(uint32_t seed, const void *data, size_t len)
         len -= sizeof word;
     }
     crc_word = (uint32_t)crc;
+    if (len >= sizeof(uint32_t)) {
+        uint32_t half;
+
+        memcpy(&half, p, sizeof half);
+        crc_word = __builtin_ia32_crc32si(crc_word, half);
+        p += sizeof half;
+        len -= sizeof half;
+    }
     while (len > 0) {
         crc_word = __builtin_ia32_crc32qi(crc_word, *p);
         p++;

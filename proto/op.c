@@ -493,12 +493,15 @@ static int refuse_number(struct decode *d, const struct field *f, struct pack_nu
 
 static int read_whole(struct decode *d, struct pack_number *n)
 {
-    struct pack_reader ahead = d->reader;
+    struct pack_reader ahead;
     struct pack_scalar s;
     int rc = pack_read_number(&d->reader, n);
 
-    if (rc != HF_E_INVALID_ARGUMENT || d->from_log ||
-        pack_read_scalar(&ahead, &s) != HF_OK || s.type != PACK_DOUBLE ||
+    if (rc != HF_E_INVALID_ARGUMENT || d->from_log) {
+        return rc;
+    }
+    ahead = d->reader;
+    if (pack_read_scalar(&ahead, &s) != HF_OK || s.type != PACK_DOUBLE ||
         !(s.real >= -WHOLE_MAX && s.real <= WHOLE_MAX) ||
         (double)(int64_t)s.real != s.real) {
         return rc;
@@ -511,12 +514,15 @@ static int read_whole(struct decode *d, struct pack_number *n)
 
 static int read_field_number(struct decode *d, uint64_t *number)
 {
-    struct pack_reader ahead = d->reader;
+    struct pack_reader ahead;
     struct pack_scalar s;
     int rc = pack_read_u64(&d->reader, number);
 
-    if (rc != HF_E_INVALID_ARGUMENT || d->from_log ||
-        pack_read_scalar(&ahead, &s) != HF_OK || s.type != PACK_TEXT || s.bytes.len == 0 ||
+    if (rc != HF_E_INVALID_ARGUMENT || d->from_log) {
+        return rc;
+    }
+    ahead = d->reader;
+    if (pack_read_scalar(&ahead, &s) != HF_OK || s.type != PACK_TEXT || s.bytes.len == 0 ||
         s.bytes.len > 9) {
         return rc;
     }

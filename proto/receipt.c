@@ -9,6 +9,7 @@
 
 static void put_be(uint8_t *p, uint64_t value, unsigned bytes)
 {
+#pragma GCC unroll 8 /* then it becomes one store */
     for (unsigned i = bytes; i > 0; i--) {
         p[i - 1] = (uint8_t)value;
         value >>= 8;
@@ -19,6 +20,7 @@ static uint64_t get_be(const uint8_t *p, unsigned bytes)
 {
     uint64_t value = 0;
 
+#pragma GCC unroll 8
     for (unsigned i = 0; i < bytes; i++) {
         value = value << 8 | p[i];
     }
