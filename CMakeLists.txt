@@ -142,7 +142,30 @@ target_compile_definitions(broker PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
 target_link_libraries(broker PUBLIC raftlog PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::JANSSON)
 
 add_executable(holdfastd broker/main.c)
-target_link_libraries(holdfastd PRIVATE broker)
+# A released node is compiled as a whole, which saves a tenth of its processor time. The libraries are not: each test
+# would pay for it when it is linked.
+include(CheckIPOSupported)
+if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT HOLDFAST_FAULTS)
+    check_ipo_supported(RESULT NODE_AS_A_WHOLE)
+endif()
+if(NODE_AS_A_WHOLE)
+    target_sources(holdfastd PRIVATE ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ${BROKER_SOURCES}
+                   ${CMAKE_BINARY_DIR}/console_html.c)
+    set_target_properties(holdfastd PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON EXPORT_COMPILE_COMMANDS OFF)
+    target_include_directories(holdfastd PRIVATE ${CMAKE_SOURCE_DIR})
+    target_compile_definitions(holdfastd PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
+    foreach(layer broker raftlog proto)
+        get_target_property(packages ${layer} LINK_LIBRARIES)
+        list(REMOVE_ITEM packages raftlog proto)
+        target_link_libraries(holdfastd PRIVATE ${packages})
+    endforeach()
+    if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+        # gcc clears a struct with `rep stos`, which takes longer to start than memset to finish.
+        target_compile_options(holdfastd PRIVATE -mstringop-strategy=libcall)
+    endif()
+else()
+    target_link_libraries(holdfastd PRIVATE broker)
+endif()
 
 add_library(tool STATIC ${TOOL_SOURCES} broker/roff.c broker/invisible.c broker/streams.c broker/text_input.c
             broker/units.c)
