@@ -205,7 +205,7 @@ ${PAGE_ARRAYS}const struct console_file console_files[] = {${PAGE_ROWS}{NULL, NU
 ")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PAGE_FILES})
 add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c broker/address.c broker/certificates.c broker/invisible.c broker/log.c
-            broker/metrics.c broker/roff.c broker/service_manager.c broker/streams.c broker/text_input.c broker/units.c)
+            broker/usage.c broker/metrics.c broker/roff.c broker/service_manager.c broker/streams.c broker/text_input.c broker/units.c)
 target_compile_definitions(gateway PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
 target_link_libraries(gateway PUBLIC proto PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
                       PkgConfig::YAJL PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)

@@ -10,6 +10,7 @@ struct forwarded {
     struct asker asker;
     bool waits;
     struct hf_client *cluster;
+    const char *user; /* of a client, which knows it when the answer comes */
     forward_done_fn done;
     void *ctx;
 };
@@ -145,6 +146,10 @@ static void on_done(struct client_call *call, const struct hf_error *error,
     struct forwarded *f = call->ctx;
 
     (void)kept; /* not asked for */
+    if (reply != NULL && !*f->asker.gone) {
+        visitor_note(f->asker.visitor, f->user, &call->request,
+                     reply->op == OP_RECEIVE ? &reply->receive : NULL);
+    }
     if (reply != NULL && reply->op == OP_SETTLE && call->doubt) {
         forget_repeat(&reply->settle);
     }
@@ -177,6 +182,11 @@ void forward_for(const struct asker *asker, struct hf_client *cluster,
                             .cluster = cluster,
                             .done = done,
                             .ctx = ctx};
+    /* When a token only ever waits, only its lanes log in. */
+    f->user = visitor_user(cluster);
+    if (f->waits && cluster->login.token != NULL && *f->user == '\0') {
+        f->user = visitor_user(client_lane(cluster));
+    }
     if (client_forward(cluster, request, on_done, f) != HF_OK) {
         end(f, HF_E_MEMORY_LOW);
     }
@@ -185,7 +195,8 @@ void forward_for(const struct asker *asker, struct hf_client *cluster,
 void forward(struct http_request *http, struct hf_client *cluster,
              const struct op_request *request, forward_done_fn done, void *ctx)
 {
-    const struct asker asker = {&http->arena, &http->gone, http_stops(http)};
+    const struct asker asker = {&http->arena, &http->gone, http_stops(http),
+                                &http->visitor};
 
     if (forward_waits(request)) {
         http_wait(http);

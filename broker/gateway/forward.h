@@ -19,8 +19,9 @@ typedef void (*forward_done_fn)(void *ctx, const struct op_error *error,
 /* Whose request it is. All of it lives until `done` has run. */
 struct asker {
     struct arena *arena;
-    const bool *gone;     /* nobody is there any more to read the answer */
-    const bool *stopping; /* the gateway ends */
+    const bool *gone;              /* nobody is there any more to read the answer */
+    const bool *stopping;          /* the gateway ends */
+    const struct visitor *visitor; /* NULL: it is not counted */
 };
 
 /* Send the request to the cluster. Its slices must live until `done` runs: keep them in

@@ -10,6 +10,7 @@
 #ifndef HF_BROKER_GATEWAY_HTTP_H
 #define HF_BROKER_GATEWAY_HTTP_H
 
+#include "broker/gateway/visitors.h"
 #include "proto/arena.h"
 #include "proto/buffer.h"
 #include "proto/slice.h"
@@ -25,11 +26,12 @@ struct http_request {
     const char *path;   /* decoded, without the query */
     const char *target; /* both, as they were sent */
     struct slice body;
-    struct arena arena; /* for whoever answers; freed with the request */
-    bool gone;          /* nobody is there any more to read the answer */
-    bool waits;         /* http_wait was called */
-    unsigned door;      /* for whoever counts */
-    void *data;         /* of whoever answers */
+    struct arena arena;     /* for whoever answers; freed with the request */
+    bool gone;              /* nobody is there any more to read the answer */
+    bool waits;             /* http_wait was called */
+    unsigned door;          /* for whoever counts */
+    void *data;             /* of whoever answers */
+    struct visitor visitor; /* for whoever counts; zeroed until then */
 };
 
 /* Who writes an answer that goes on. */
@@ -95,6 +97,8 @@ void http_query(const struct http_request *request, http_form_fn visit, void *ct
 bool http_form(const struct http_request *request, http_form_fn visit, void *ctx);
 /* "https://HOST:PORT", as the client called this port. Lives until the answer. */
 const char *http_base(struct http_request *request);
+/* The address of its client. Borrowed until `handle` returns. */
+const char *http_host(const struct http_request *request);
 /* Does a browser say that a page of another site made it send this? */
 bool http_is_from_other_site(const struct http_request *request);
 /* The answer may take as long as nobody sends a message. The body, headers and

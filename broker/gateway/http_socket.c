@@ -96,6 +96,16 @@ void http_socket_close(struct http_socket *s)
     }
 }
 
+const char *http_host(const struct http_request *request)
+{
+    struct http_socket *s = exchange_of(request)->socket;
+
+    if (s->host[0] == '\0') {
+        visitor_host(s->fd, s->host);
+    }
+    return s->host;
+}
+
 /* ---- parking ---- */
 
 /* Bytes of a further request may lie in the library's buffer, and would be lost with it.

@@ -40,6 +40,7 @@ struct gateway {
     struct beanstalk *beanstalk; /* the same */
     struct logins *logins;
     struct console *console;
+    struct visitors visitors;
     struct gateway_metrics metrics;
     int signals;
     bool stopping;
@@ -107,6 +108,14 @@ static bool refuse_forged(const struct gateway *g, struct http_request *request)
     return true;
 }
 
+static void enter(struct gateway *g, struct http_request *request,
+                  enum gateway_door door, const char *name)
+{
+    request->door = door;
+    visitor_init(&request->visitor, &g->visitors, name, http_host(request),
+                 http_header(request, "User-Agent"));
+}
+
 static void on_request(void *ctx, struct http_request *request)
 {
     struct gateway *g = ctx;
@@ -117,7 +126,7 @@ static void on_request(void *ctx, struct http_request *request)
         return;
     }
     if (mns_claims(request)) {
-        request->door = DOOR_mns;
+        enter(g, request, DOOR_mns, "mns");
         if (!refuse_forged(g, request)) {
             mns_handle(g->logins, g->options.key_secret, token_of(g, request), request);
         }
@@ -128,7 +137,7 @@ static void on_request(void *ctx, struct http_request *request)
         return;
     }
     if (sqs_claims(request)) {
-        request->door = DOOR_sqs;
+        enter(g, request, DOOR_sqs, "sqs");
         if (!refuse_forged(g, request)) {
             sqs_handle(g->logins, g->options.key_secret, token_of(g, request), request);
         }
@@ -142,7 +151,7 @@ static void on_request(void *ctx, struct http_request *request)
             "of MNS /queues and /topics");
         return;
     }
-    request->door = DOOR_api;
+    enter(g, request, DOOR_api, "api");
     if (console_is_forged(request)) {
         http_answer_text(request, 403,
                          "a page of another site must send a token, or "
@@ -187,6 +196,7 @@ static int open_rocketmq(struct gateway *g)
         .cert = o->tls_cert,
         .key = o->tls_key,
         .logins = g->logins,
+        .visitors = &g->visitors,
         .key_secret = o->key_secret,
         .answered = on_grpc_answered,
         .ctx = g};
@@ -216,8 +226,10 @@ static void on_beanstalk_answered(void *ctx, unsigned code, bool waited, bool go
 static int open_beanstalk(struct gateway *g)
 {
     const char *address = g->options.beanstalk_listen;
-    struct beanstalk_config config = {
-        .cluster = logins_own(g->logins), .answered = on_beanstalk_answered, .ctx = g};
+    struct beanstalk_config config = {.cluster = logins_own(g->logins),
+                                      .visitors = &g->visitors,
+                                      .answered = on_beanstalk_answered,
+                                      .ctx = g};
     char why[256] = "the system refuses";
 
     if (strcmp(address, "off") == 0 ||
@@ -445,7 +457,7 @@ int main(int argc, char **argv)
         log_fatal(unfit.what, unfit.why, unfit.remedy);
         return 2;
     }
-    g.console = console_open(g.logins, g.options.key_secret);
+    g.console = console_open(g.logins, &g.visitors, g.options.key_secret);
     if (g.console == NULL) {
         log_fatal("the gateway cannot start", "out of memory", "free some");
         return 1;
@@ -469,6 +481,7 @@ int main(int argc, char **argv)
     http_close(g.http);
     http_tls_unload();
     console_close(g.console);
+    visitors_done(&g.visitors);
     log_line(LOG_INFO, "gateway", "stopped");
     return 0;
 }

@@ -31,3 +31,4 @@ python3 tests/beanstalk/compare.py "127.0.0.1:$((port + 1))" "127.0.0.1:$port" "
 said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/beanstalk.md | sed "s/11300/$port/" |
     HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") PATH=$build:$PATH bash -e)
 [[ $said == *hello* ]] || { echo "beanstalk: the commands of the page say: $said" >&2; exit 1; }
+tests/console/visited.sh "$gateway" beanstalk

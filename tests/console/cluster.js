@@ -25,11 +25,11 @@ function launch(program, ...words) {
   return child;
 }
 
-async function call(operation, fields = {}, token = ROOT_TOKEN) {
+async function call(operation, fields = {}, token = ROOT_TOKEN, program = "test") {
   const request = http.request(`${gateway.url}/v1/${operation}`, {
     method: "POST",
     agent,
-    headers: { Authorization: `Bearer ${token}` },
+    headers: { Authorization: `Bearer ${token}`, "User-Agent": program },
   });
   const [answer] = await once(request.end(JSON.stringify(fields)), "response");
   const output = await json(answer);

@@ -13,6 +13,7 @@ deploy/local-cluster start --dir "$work/cluster" --build "$build" >/dev/null
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") "$build/holdfast" cluster upgrade >/dev/null
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
 python3 tests/mns/behaviour.py "$url" "$@"
+[ $# -gt 0 ] || tests/console/visited.sh "$url" mns
 
 # The commands of the page, typed.
 said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/mns.md | sed "s|http://127.0.0.1:7403|$url|" |

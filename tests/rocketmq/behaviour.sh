@@ -14,3 +14,4 @@ HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
 python3 tests/rocketmq/behaviour.py "127.0.0.1:$((${url##*:} + 1))" "$build/holdfast" "$@"
+[ $# -gt 0 ] || tests/console/visited.sh "$url" rocketmq

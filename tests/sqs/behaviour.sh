@@ -10,4 +10,5 @@ command -v python3 >/dev/null || { echo 'sqs: skipped: there is no python3 here'
 deploy/local-cluster start --dir "$work/cluster" --build "$(realpath "${HOLDFAST_BUILD:-build}")" >/dev/null
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
 python3 tests/sqs/behaviour.py "$url" "$@"
+[ $# -gt 0 ] || tests/console/visited.sh "$url" sqs
 [ $# -gt 0 ] || python3 tests/sqs/refusals.py "$url"

@@ -215,6 +215,16 @@ static bool add_line(struct stream *s, json_t *json)
     return whole;
 }
 
+static void count_visit(const struct stream *s, const struct op_receive_reply *got)
+{
+    const struct op_request request = {.op = OP_SUBSCRIBE,
+                                       .subscribe.queue = slice_text(s->queue)};
+
+    if (s->http != NULL) {
+        visitor_note(&s->http->visitor, visitor_user(s->client), &request, got);
+    }
+}
+
 static void on_messages(void *ctx, struct hf_messages *messages)
 {
     struct stream *s = ctx;
@@ -228,6 +238,8 @@ static void on_messages(void *ctx, struct hf_messages *messages)
         }
         remember(s, &got->messages[i]);
     }
+    count_visit(
+        s, &(struct op_receive_reply){.messages = got->messages, .count = got->count});
     hf_messages_free(messages);
     if (s->http == NULL) {
         release_rest(s, false); /* of the others it may still settle some */
@@ -304,6 +316,7 @@ static void on_accepted(void *ctx)
 
     if (!s->begun) {
         s->begun = true;
+        count_visit(s, NULL);
         http_stream(s->http, "application/x-ndjson", &writer);
     }
 }

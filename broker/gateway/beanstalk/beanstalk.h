@@ -17,6 +17,7 @@ struct hf_client;
 struct beanstalk_config {
     int listen_fd; /* bound and listening; taken */
     struct hf_client *cluster;
+    struct visitors *visitors;
     /* A command was answered, so long after it came, with what HTTP code would say it. */
     void (*answered)(void *ctx, unsigned code, bool waited, bool gone, uint64_t us);
     void *ctx;

@@ -470,7 +470,9 @@ static void accept_one(struct beanstalk *b, int fd)
     l->fd = fd;
     l->watched_events = event.events;
     c->port = b;
-    c->asker = (struct asker){&c->arena, &c->gone, &b->stopping};
+    c->asker = (struct asker){&c->arena, &c->gone, &b->stopping, &c->visitor};
+    visitor_init(&c->visitor, b->config.visitors, "beanstalk", NULL, NULL);
+    visitor_host(fd, c->visitor.host);
     arena_init(&c->arena, ARENA_BYTES);
     c->next = (struct connection *)b->links;
     if (c->next != NULL) {

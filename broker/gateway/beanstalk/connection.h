@@ -34,6 +34,7 @@ struct connection {
     struct beanstalk *port;
     struct connection *prev, *next;
     struct asker asker;
+    struct visitor visitor;
     struct arena arena; /* of the command that runs */
     struct words words;
     char used[TUBE_MAX + 1];

@@ -7,9 +7,11 @@
  *     GET    /console/settings   the attributes of queues: types, defaults, meanings
  *     POST   /console/nodes      what each node says of itself; ?digest=1: with a new digest
  *                                ?hour=N, ?day=N: with these samples of node N
+ *     POST   /console/clients    the programs behind this gateway
  *     POST   /console/key        make an access key */
 #include "broker/gateway/console/console.h"
 
+#include "broker/gateway/console/clients.h"
 #include "broker/gateway/console/files.h"
 #include "broker/gateway/console/keys.h"
 #include "broker/gateway/console/nodes.h"
@@ -40,16 +42,19 @@
 
 struct console {
     struct logins *logins;
+    const struct visitors *visitors;
     const char *key_secret;
     struct sessions sessions;
 };
 
-struct console *console_open(struct logins *logins, const char *key_secret)
+struct console *console_open(struct logins *logins, const struct visitors *visitors,
+                             const char *key_secret)
 {
     struct console *c = calloc(1, sizeof *c);
 
     if (c != NULL) {
         c->logins = logins;
+        c->visitors = visitors;
         c->key_secret = key_secret;
     }
     return c;
@@ -343,7 +348,7 @@ static struct console_question question_of(const struct http_request *http)
     return question;
 }
 
-/* The two requests that act with the rights of the session. */
+/* The requests that act with the rights of the session. */
 static void ask_cluster(struct console *c, struct http_request *http)
 {
     struct hf_error error;
@@ -355,6 +360,8 @@ static void ask_cluster(struct console *c, struct http_request *http)
         console_refuse(http, error.status, slice_text(error.sentence));
     } else if (strcmp(http->path, FOLDER "key") == 0) {
         console_key_make(client, c->key_secret, http);
+    } else if (strcmp(http->path, FOLDER "clients") == 0) {
+        console_clients_list(client, c->visitors, http);
     } else {
         console_nodes_ask(client, &http->arena, question_of(http), on_nodes, http);
     }
@@ -370,6 +377,7 @@ bool console_claims(const struct http_request *http)
 void console_handle(struct console *c, struct http_request *http)
 {
     if (strcmp(http->path, FOLDER "nodes") == 0 ||
+        strcmp(http->path, FOLDER "clients") == 0 ||
         strcmp(http->path, FOLDER "key") == 0) {
         ask_cluster(c, http);
     } else if (strcmp(http->path, FOLDER "settings") == 0) {

@@ -12,8 +12,9 @@
 struct console;
 struct logins;
 
-/* Borrows both. `key_secret`: "" = no access keys can be made. NULL: out of memory. */
-struct console *console_open(struct logins *logins, const char *key_secret);
+/* Borrows all. `key_secret`: "" = no access keys can be made. NULL: out of memory. */
+struct console *console_open(struct logins *logins, const struct visitors *visitors,
+                             const char *key_secret);
 void console_close(struct console *c);
 
 /* Is this a request for the page, or about who is signed in? */

@@ -18,6 +18,7 @@ struct rocketmq_call {
     const struct rocketmq_config *door;
     struct hf_client *cluster;
     struct asker asker;
+    struct visitor visitor;
     bool stream;    /* the client may send further messages */
     bool waits;     /* for messages */
     enum code code; /* what was answered, for whoever counts */

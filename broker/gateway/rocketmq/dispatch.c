@@ -121,12 +121,14 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
     *c = (struct rocketmq_call){
         .grpc = grpc,
         .door = ctx,
-        .asker = {&grpc->arena, &grpc->gone, grpc->stopping},
+        .asker = {&grpc->arena, &grpc->gone, grpc->stopping, &c->visitor},
         .stream = operations[i].stream,
         .code = CODE_OK,
         .begun_us = now_us(),
         .input = protobuf_c_message_unpack(operations[i].input, &allocator,
                                            grpc->message.len, grpc->message.data)};
+    visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->host,
+                 grpc_header(grpc, "x-mq-client-id"));
     if (c->input == NULL) {
         rocketmq_refuse(c, CODE_BAD_REQUEST, "the message cannot be read");
     } else if (sign_in(c)) {

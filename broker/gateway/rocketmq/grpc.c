@@ -103,6 +103,7 @@ static void accept_one(struct grpc *g, int fd)
     c->port = g;
     c->moved_ms = clock_mono_ms();
     wire_open(&c->wire, fd, g->config.tls, g->config.plain);
+    visitor_host(fd, c->host);
     c->next = g->connections;
     if (c->next != NULL) {
         c->next->prev = c;

@@ -15,6 +15,7 @@
 #ifndef HF_BROKER_GATEWAY_ROCKETMQ_GRPC_H
 #define HF_BROKER_GATEWAY_ROCKETMQ_GRPC_H
 
+#include "broker/gateway/visitors.h"
 #include "proto/arena.h"
 #include "proto/buffer.h"
 #include "proto/slice.h"
@@ -37,8 +38,9 @@ struct grpc_call {
         deadline_ms; /* of CLOCK_MONOTONIC, by which the client gives up; 0: never */
     struct slice message; /* until grpc_next or grpc_end, and so is the arena */
     struct arena arena;
-    bool gone;            /* nobody is there any more to read an answer */
-    const bool *stopping; /* grpc_stop was called */
+    bool gone;               /* nobody is there any more to read an answer */
+    const bool *stopping;    /* grpc_stop was called */
+    char host[VISITOR_HOST]; /* of the client */
 };
 
 struct grpc_config {

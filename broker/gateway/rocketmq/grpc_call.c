@@ -56,6 +56,7 @@ static struct call *call_new(struct connection *c, int32_t id)
     x->id = id;
     x->call.path = "";
     x->call.stopping = &c->port->stopping;
+    memcpy(x->call.host, c->host, sizeof c->host);
     arena_init(&x->call.arena, ARENA_BYTES);
     arena_init(&x->kept, 4 * GRPC_HEADERS_BYTES);
     x->next = c->calls;

@@ -17,6 +17,7 @@ struct rocketmq_config {
     bool plain;             /* plain text is taken beside TLS */
     const char *cert, *key; /* files; NULL: it makes a certificate of its own */
     struct logins *logins;
+    struct visitors *visitors;
     const char *key_secret; /* "": signatures are not looked at */
     /* A call was answered, so long after it came, with what HTTP code would say it. */
     void (*answered)(void *ctx, unsigned code, bool waited, bool gone, uint64_t us);

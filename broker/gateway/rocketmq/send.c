@@ -110,6 +110,16 @@ static const struct sending *sending_of(const struct together *t, uint32_t i)
     return t->calls[i]->state;
 }
 
+static void count_visit(const struct rocketmq_call *c, struct slice topic)
+{
+    const struct op_request own = {.op = OP_PUBLISH,
+                                   .publish = {.topic = topic, .count = 1}};
+
+    if (c->visitor.all != NULL) {
+        visitor_note(&c->visitor, visitor_user(c->cluster), &own, NULL);
+    }
+}
+
 static void on_together(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
 {
@@ -120,6 +130,7 @@ static void on_together(void *ctx, const struct op_error *error,
 
     for (uint32_t i = 0; i < t.count; i++) {
         if (reply != NULL) {
+            count_visit(t.calls[i], sending_of(&t, i)->names.topic);
             answer(t.calls[i], &reply->publish.results[i]);
         } else if (apart) {
             publish(t.calls[i]);
@@ -135,6 +146,7 @@ void rocketmq_send_gathered(void)
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     struct op_request request = {.op = OP_PUBLISH};
     struct op_send_entry *entries;
+    struct asker asker;
 
     if (t == NULL) {
         return;
@@ -150,7 +162,9 @@ void rocketmq_send_gathered(void)
     }
     request.publish = (struct op_publish){
         .topic = sending_of(t, 0)->names.topic, .entries = entries, .count = t->count};
-    forward_for(&t->calls[0]->asker, t->calls[0]->cluster, &request, on_together, t);
+    asker = t->calls[0]->asker;
+    asker.visitor = NULL; /* each call is counted for its own */
+    forward_for(&asker, t->calls[0]->cluster, &request, on_together, t);
 }
 
 static void gather(struct rocketmq_call *c)

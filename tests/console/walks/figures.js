@@ -1,6 +1,7 @@
 // Figures that are counted on demand or sampled: of a queue, its consumers, connections and a node.
 const assert = require("node:assert/strict");
-const { call, consume, fill, launch, local, many, stats, until } = require("../cluster.js");
+const { ROOT_TOKEN, call, consume, fill, launch, local, many, stats, tool, until } = require("../cluster.js");
+const { MARKUP } = require("../reader.js");
 
 exports.ranks_and_expressions_go_beyond_the_first_page = async (reader) => {
   await many(60, (i) => fill(`many/${5000 + i}`, i + 1, { delay: "1d" }));
@@ -59,6 +60,26 @@ exports.the_active_consumer_is_marked = async (reader) => {
   await reader.open("connections", "by token");
   await until(async () => /B\/s/.test(await reader.texts("[data-head='To it']")));
   second.kill();
+};
+
+exports.programs_behind_the_gateway_are_named = async (reader) => {
+  const queue = "many/6004";
+  await call("user-set", { user: "poller" });
+  await call("grant-set", { user: "poller", scope: queue, rights: 2 });
+  const token = await tool("user", "token", "poller", "t");
+  await many(140, (i) => call("send", { queue, entries: [{ body: "work" }] }, ROOT_TOKEN, `sender ${i}`));
+  await call("receive", { queues: [queue], max: 3, wait: "1s" }, token, MARKUP);
+  await assert.rejects(call("send", { queue, entries: [{ body: "" }] }, token, "stranger"), /AccessDenied/);
+  await reader.open(`queue/${queue}?tab=clients`, "127.0.0.1, api through this gateway");
+  for (let page = 1; page < 3; page++) {
+    const rows = String(await reader.texts("#tab td b"));
+    await reader.press("Next page");
+    await until(async () => String(await reader.texts("#tab td b")) !== rows);
+  }
+  await reader.sees(MARKUP, "tbody tr:last-child");
+  assert.deepEqual(await reader.texts("tr:last-child :is([data-head=User], [data-head=Holds])"), ["poller", "3"]);
+  await reader.open("connections?find=poller", MARKUP);
+  await reader.inspect();
 };
 
 exports.a_node_shows_its_process = async (reader) => {

@@ -65,6 +65,10 @@ exports.a_user_sees_and_does_only_what_it_may = async (reader) => {
     return request("POST", "/console/key", { user: "bob", name: "celery" }).catch(({ http }) => http);
   });
   assert.equal(foreignKey, 403);
+  for (const path of ["/console/clients", "/console/nodes?hour=1"]) {
+    const ask = async (to) => (await import("/console/call.js")).request("POST", to, {}).catch(({ http }) => http);
+    assert.equal(await reader.page.evaluate(ask, path), 403);
+  }
   await reader.press("ann");
   await reader.does("Set a password", passwords("battery staple"), "Sign in", "h1");
   await reader.signIn({ user: "ann", password: "battery staple" });

@@ -1,5 +1,5 @@
-// Who is connected to the leader, and what each connection does: all of them, or those of one queue.
-import { call, may, when } from "./call.js";
+// Who is connected to the leader or comes through this gateway, and what each does: all, or those of one queue.
+import { call, may, request, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, some, time } from "./format.js";
@@ -27,49 +27,71 @@ function close({ connection, actor, client_address, uses = [] }) {
   });
 }
 
-/** One page of the connections that pass `wanted`; of all without it. */
-async function pageOf(after, wanted) {
+/** Those that pass `wanted`, until a page is full. `ask(number)` gives some that follow this number. */
+async function gather(ask, after, wanted) {
   const found = [];
   let connection = Number(after) || 0;
   for (let more = true; more && found.length <= PAGE_ROWS; ) {
-    const page = await call("connection-list", { connection, limit: wanted ? SCAN_ROWS : PAGE_ROWS + 1 });
+    const page = await ask(connection);
     found.push(...(page.connections ?? []).filter(wanted || Boolean));
-    connection = page.connections?.at(-1).connection;
+    connection = page.connections?.at(-1)?.connection;
     more = page.more;
   }
-  return { items: found.slice(0, PAGE_ROWS), next: found.length > PAGE_ROWS && found[PAGE_ROWS - 1].connection };
+  return found;
+}
+
+/** One page: the leader's connections, then this gateway's clients, whose cursors begin with "g". */
+async function pageOf(after, wanted) {
+  const limit = wanted ? SCAN_ROWS : PAGE_ROWS + 1;
+  const [ofLeader, ofGateway] = (after ?? "").split("g");
+  const found = ofGateway
+    ? []
+    : await gather((connection) => call("connection-list", { connection, limit }), ofLeader, wanted);
+  if (found.length <= PAGE_ROWS) {
+    found.push(
+      ...(await gather((number) => request("POST", `/console/clients?connection=${number}`, {}), ofGateway, wanted)),
+    );
+  }
+  const cursor = ({ door, connection }) => `${door ? "g" : ""}${connection}`;
+  return {
+    items: found.slice(0, PAGE_ROWS).map((one) => ({ ...one, key: `${cursor(one)} ${one.client_address}` })),
+    next: found.length > PAGE_ROWS && cursor(found[PAGE_ROWS - 1]),
+  };
 }
 
 const traffic =
   (field, text = count) =>
-  (one) => [text(one[field]), one.rates?.[field] && node("div", { class: "soft" }, `${text(one.rates[field])}/s`)];
+  (one) => [
+    one.door && !(field in one) ? "–" : text(one[field]),
+    one.rates?.[field] && node("div", { class: "soft" }, `${text(one.rates[field])}/s`),
+  ];
 
 const connectionTable = (items, none, columns) =>
   table({
     label: "Connections",
     items,
-    key: "client_address",
+    key: "key",
     none,
     columns: [
       [
         "Program",
-        ({ actor, client_address }) => [
+        ({ actor, client_address, door }) => [
           node("b", {}, actor || "no name"),
-          node("div", { class: "soft" }, client_address),
+          node("div", { class: "soft" }, client_address, door && `, ${door} through this gateway`),
         ],
         "long",
       ],
       [
         "User",
         ({ user, mechanism }) => [
-          user ?? "–",
+          user || "–",
           mechanism && node("div", { class: "soft" }, mechanism === "TOKEN" ? "by token" : "by password"),
         ],
       ],
       ["Since", ({ created_at }) => time(created_at)],
       ["Last request", ({ used_at }) => time(used_at)],
       ...columns,
-      ["Actions", (one) => button("Disconnect", () => close(one), "danger")],
+      ["Actions", (one) => !one.door && button("Disconnect", () => close(one), "danger")],
     ],
   });
 
@@ -92,13 +114,13 @@ export async function clientCounts() {
 export async function clients({ name, attributes }, { after }) {
   const useOf = ({ uses }) => uses?.find(({ queue }) => queue === name);
   const { items, next } = await pageOf(after, useOf);
-  const turn = ({ active, credit, received }) =>
-    active ? badge("active", "good") : credit || received ? badge("stands by") : "–";
+  const turn = ({ active, credit, received, door }) =>
+    active ? badge("active", "good") : !door && (credit || received) ? badge("stands by") : "–";
   return [
     connectionTable(
       withRates(
         "client",
-        items.map((one) => ({ ...one, ...useOf(one), use: `${name} ${one.client_address}` })),
+        items.map((one) => ({ ...one, ...useOf(one), use: `${name} ${one.key}` })),
         "use",
       ),
       [
@@ -140,14 +162,16 @@ export async function connections(_, { find, after }) {
     title: "Connections",
     content: [
       node("div", { class: "row filters", id: "filters" }, filter("Program, user, address or queue", "find")),
-      connectionTable(withRates("connection", items, "client_address"), "No connection matches.", [
-        ["TLS", ({ tls }) => tls ?? "none", "long"],
+      connectionTable(withRates("connection", items, "key"), "No connection matches.", [
+        ["TLS", ({ tls, door }) => tls ?? (door ? "–" : "none"), "long"],
         ["From it", traffic("bytes_in", bytes), "number"],
         ["To it", traffic("bytes_out", bytes), "number"],
         ["Uses", ({ uses }) => uses?.map(use), "long"],
       ]),
       pager(next),
-      soft("These are the leader's, which serves all messages. A gateway connects for all of its clients."),
+      soft(
+        "First the leader's connections, then the programs that last came through this gateway. These also count in the gateway's own rows.",
+      ),
     ],
   };
 }

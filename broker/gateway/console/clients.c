@@ -1,0 +1,86 @@
+/* clients.c: see clients.h. */
+#include "broker/gateway/console/clients.h"
+
+#include "broker/gateway/console/answer.h"
+#include "broker/gateway/forward.h"
+
+#include <stdlib.h>
+
+#define PAGE_ROWS 128u
+
+struct listing {
+    struct http_request *http;
+    const struct visitors *visitors;
+    uint64_t after;
+};
+
+/* Takes both. NULL: out of memory, now or before. */
+static json_t *append(json_t *list, json_t *item)
+{
+    if (json_array_append_new(list, item) != 0) {
+        json_decref(list);
+        return NULL;
+    }
+    return list;
+}
+
+static json_t *describe(const struct visitor_figures *v)
+{
+    struct op_connection_use uses[USAGE_PLACES];
+    uint32_t count = usage_list(&v->usage, uses);
+    json_t *list = json_array();
+
+    for (const struct op_connection_use *u = uses; u < uses + count; u++) {
+        bool topic = u->topic.data != NULL;
+
+        list = append(list,
+                      json_pack("{so sI sI sI}", topic ? "topic" : "queue",
+                                console_text(topic ? u->topic : u->queue), "sent",
+                                (json_int_t)u->sent, "received",
+                                (json_int_t)u->received, "held", (json_int_t)u->held));
+    }
+    return json_pack("{sI ss ss ss ss sI sI so}", "connection", (json_int_t)v->number,
+                     "door", v->who.door, "client_address", v->who.host, "actor",
+                     v->who.program, "user", v->user, "created_at",
+                     (json_int_t)v->first_ms, "used_at", (json_int_t)v->last_ms, "uses",
+                     list);
+}
+
+static void on_allowed(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    const struct listing *l = ctx;
+    const struct visitor_figures *v = visitors_next(l->visitors, NULL);
+    json_t *list;
+
+    if (reply == NULL) {
+        console_refuse(l->http, error->status, error->message);
+        return;
+    }
+    list = json_array();
+    for (; v != NULL && json_array_size(list) < PAGE_ROWS;
+         v = visitors_next(l->visitors, v)) {
+        if (v->number > l->after) {
+            list = append(list, describe(v));
+        }
+    }
+    console_answer(l->http, 200,
+                   json_pack("{so sb}", "connections", list, "more", v != NULL));
+}
+
+void console_clients_list(struct hf_client *cluster, const struct visitors *visitors,
+                          struct http_request *http)
+{
+    const struct op_request proof = {.op = OP_CONNECTION_LIST,
+                                     .connection_list.limit = 1};
+    const char *after = http_parameter(http, "connection");
+    struct listing *l = arena_get(&http->arena, sizeof *l);
+
+    if (l == NULL) {
+        console_refuse(http, HF_E_UNAVAILABLE, slice_text("out of memory"));
+        return;
+    }
+    *l =
+        (struct listing){http, visitors, after != NULL ? strtoull(after, NULL, 10) : 0};
+    forward(http, cluster, &proof, on_allowed, l);
+}
