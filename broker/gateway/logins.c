@@ -286,12 +286,14 @@ struct hf_client *logins_find(struct logins *l, const char *token,
 
 /* ---- turns ---- */
 
-/* A call was begun since its last turn, an answer is there, or it is time. */
-static bool is_due(const struct logins *l, const struct login_client *c, int64_t now_ms)
+/* A call was begun or an answer was read since it last wrote, or it is time. */
+static bool is_due(const struct login_client *c, int64_t now_ms)
 {
-    if ((!c->dozes && c->client->next_id != c->turned_id) || now_ms >= c->wake_ms) {
-        return true;
-    }
+    return (!c->dozes && c->client->next_id != c->turned_id) || now_ms >= c->wake_ms;
+}
+
+static bool has_events(const struct logins *l, const struct login_client *c)
+{
     for (size_t i = 0; i < c->fds; i++) {
         if (l->fds[c->first_fd + i].revents != 0) {
             return true;
@@ -311,9 +313,12 @@ void logins_read(struct logins *l)
         rouse_readable(l);
     }
     for (size_t i = 0; i < l->count; i++) {
-        const struct login_client *c = &l->clients[i];
+        struct login_client *c = &l->clients[i];
 
-        client_read(c->client, l->fds + c->first_fd, c->fds);
+        if (has_events(l, c)) {
+            c->turned_id = 0;
+            client_read(c->client, l->fds + c->first_fd, c->fds);
+        }
     }
 }
 
@@ -329,7 +334,7 @@ void logins_write(struct logins *l)
     for (size_t i = 0; i < l->count; i++) {
         struct login_client *c = &l->clients[i];
 
-        if (is_due(l, c, now_ms)) {
+        if (is_due(c, now_ms)) {
             rouse(l, c);
             c->turned_id = c->client->next_id;
             client_write(c->client);

@@ -47,7 +47,8 @@ struct hf_client *logins_find(struct logins *l, const char *token,
 void logins_stop_waiting(struct logins *l);
 
 /* A turn, after logins_watch and poll(2): end the calls whose answers came; then, when the
- * ports have begun their calls, write these. Neither waits. */
+ * ports have begun their calls, write these. Neither waits. The writing may be left to a later
+ * turn. */
 void logins_read(struct logins *l);
 void logins_write(struct logins *l);
 /* What to wait for until the next turn, which looks at the answers of poll(2) in `fds`.

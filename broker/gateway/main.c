@@ -43,6 +43,7 @@ struct gateway {
     struct visitors visitors;
     struct gateway_metrics metrics;
     int signals;
+    int64_t gather_us; /* above 0: calls to the cluster are not written yet */
     bool stopping;
     int64_t until_ms; /* when it stops without those answers */
 };
@@ -381,7 +382,13 @@ static void wait_for_work(struct gateway *g, struct pollfd *fds)
     if (g->beanstalk != NULL) {
         fds[FD_BEANSTALK].fd = beanstalk_descriptor(g->beanstalk);
     }
-    (void)poll(fds, count, timeout_ms); /* cut short by a signal is fine */
+    /* Cut short by a signal is fine. */
+    if (g->gather_us > 0) {
+        (void)ppoll(fds, count,
+                    &(struct timespec){.tv_nsec = (long)g->gather_us * 1000}, NULL);
+    } else {
+        (void)poll(fds, count, timeout_ms);
+    }
 }
 
 /* In this order a client that left is noticed before a message is handed to it, and both a
@@ -400,7 +407,12 @@ static void turn(struct gateway *g, const struct pollfd *fds)
     }
     logins_read(g->logins);
     http_turn(g->http, fds + FD_HTTP);
-    logins_write(g->logins);
+    g->gather_us = g->beanstalk != NULL ? beanstalk_wait_us(g->beanstalk) : 0;
+    /* Requests of the other doors wait for no gathering. */
+    if (g->gather_us == 0 || fds[FD_HTTP].revents != 0 || fds[FD_GRPC].revents != 0) {
+        g->gather_us = 0;
+        logins_write(g->logins);
+    }
     if (g->rocketmq != NULL) {
         grpc_flush(rocketmq_port(g->rocketmq));
     }

@@ -34,5 +34,7 @@ size_t beanstalk_connections(const struct beanstalk *b);
 /* For poll(2): readable when beanstalk_turn has something to do. */
 int beanstalk_descriptor(const struct beanstalk *b);
 void beanstalk_turn(struct beanstalk *b, bool readable);
+/* Ask at each turn: its calls to the cluster should wait so long for further ones. */
+int64_t beanstalk_wait_us(struct beanstalk *b);
 
 #endif

@@ -1,6 +1,7 @@
 /* connection.c: the port of beanstalkd's protocol: its connections, their lines and the order
  * of their answers. See beanstalk.h and connection.h. */
 #include "broker/gateway/beanstalk/commands.h"
+#include "broker/gateway/beanstalk/gathering.h"
 #include "proto/clock.h"
 
 #include <errno.h>
@@ -12,6 +13,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #define CONNECTIONS_MAX 8192u
@@ -30,6 +32,7 @@ struct beanstalk {
     struct link *links;
     size_t count;
     struct statistics statistics;
+    struct gathering gathering;
 };
 
 /* A connection with its socket. */
@@ -44,6 +47,7 @@ struct link {
     bool quitting;
     bool over; /* to be freed by the next turn */
     int64_t since_us;
+    struct pace pace;
     uint32_t watched_events;
 };
 
@@ -174,7 +178,10 @@ static void flush(struct link *l)
 
 static int64_t now_us(void)
 {
-    return clock_mono_ms() * 1000;
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* it is always there */
+    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
 /* The end of a line, or of as much as a line may have. False: it has not come yet. */
@@ -273,6 +280,7 @@ static bool take_command(struct link *l)
     }
     l->in_taken += len;
     l->since_us = now_us();
+    gathering_command(&c->port->gathering, &l->pace, l->since_us);
     c->busy = true;
     c->waited = false;
     if (command == NULL) {
@@ -326,6 +334,9 @@ static void end(struct connection *c, bool failed)
     } else if (l->out.failed) {
         leave(l);
     } else {
+        if (!l->turning) { /* else the cluster was not asked */
+            gathering_answer(&c->port->gathering, &l->pace, now_us());
+        }
         take_commands(l);
     }
 }
@@ -533,6 +544,11 @@ void beanstalk_turn(struct beanstalk *b, bool readable)
         b->any_over = false;
         free_left(b);
     }
+}
+
+int64_t beanstalk_wait_us(struct beanstalk *b)
+{
+    return gathering_wait_us(&b->gathering, now_us());
 }
 
 /* ---- the port ---- */
