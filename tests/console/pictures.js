@@ -65,6 +65,8 @@ async function main(folder) {
       await take(name, size, "dark");
     }
   }
+  await reader.open(`node/${(await call("node-status")).leader_id}`);
+  await take("node", "desktop", "light");
   await reader.open("queue/mail-dead");
   await reader.page.click("button.text");
   await take("message", "desktop", "light");

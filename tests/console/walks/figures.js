@@ -7,7 +7,7 @@ exports.ranks_and_expressions_go_beyond_the_first_page = async (reader) => {
   await many(60, (i) => fill(`many/${5000 + i}`, i + 1, { delay: "1d" }));
   await until(async () => {
     const { queue_infos } = await call("queue-search", { prefix: "many/50", order: "scheduled", limit: 60 });
-    return queue_infos.every(({ score }) => score);
+    return queue_infos?.filter(({ score }) => score).length === 60;
   });
   for (const find of ["many/50", "/50..$"]) {
     await reader.open(`queues?order=scheduled&find=${encodeURIComponent(find)}`);
@@ -22,6 +22,7 @@ exports.ranks_and_expressions_go_beyond_the_first_page = async (reader) => {
 
 exports.a_queue_tells_its_contents_and_redeliveries = async (reader) => {
   const queue = "many/6000";
+  await until(async () => (await call("queue-history", { queue })).samples); // a rate needs a sample before
   await fill(queue, 3, { priority: 2 });
   await fill(queue, 5);
   await consume(queue, 2, "release");
@@ -34,11 +35,11 @@ exports.a_queue_tells_its_contents_and_redeliveries = async (reader) => {
   await reader.inspect();
   await reader.open("queue/many/0077?tab=contents&range=1m");
   await reader.sees("1,000,000", "#tab");
-  await reader.open("queue/many/6001", "100 %");
+  await reader.open("queue/many/6001", "Kept up 100 %");
   await until(async () => (await call("queue-history", { queue })).samples.at(-1).redelivered === 1);
   await reader.open(`queue/${queue}`);
   await until(async () => /redelivered: now \S+ at most 0\.1/.test(await reader.page.content()));
-  await reader.sees("100 %", ".cards", false);
+  await reader.sees("Kept up 100 %", "main", false);
 };
 
 exports.the_active_consumer_is_marked = async (reader) => {
@@ -79,6 +80,7 @@ exports.programs_behind_the_gateway_are_named = async (reader) => {
   await reader.sees(MARKUP, "tbody tr:last-child");
   assert.deepEqual(await reader.texts("tr:last-child :is([data-head=User], [data-head=Holds])"), ["poller", "3"]);
   await reader.open("connections?find=poller", MARKUP);
+  assert.equal(String(await reader.texts("[data-head=Uses]")).match(/3 held/g).length, 1); // not the gateway as well
   await reader.inspect();
 };
 

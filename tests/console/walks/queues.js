@@ -92,7 +92,8 @@ exports.settings_and_labels_are_changed = async (reader) => {
 
 exports.a_policy_reaches_new_queues_and_on_request_old_ones = async (reader) => {
   const lease = async (queue) => (await stats(queue)).attributes.lease;
-  await reader.open("policies", "There is no policy");
+  await reader.open("queues");
+  await reader.press("Policies");
   await reader.does("Add a policy", { prefix: "many/020", settings: "leese=2m" }, "lease", "dialog [role=alert]");
   await reader.answer({ settings: "lease=2m\ndead_letter=many/0200" }, "is set");
   await reader.does("Add a policy", { prefix: "many/0209", settings: "lease=30s" }, "is set");

@@ -12,7 +12,7 @@ function close({ connection, actor, client_address, uses = [] }) {
   const held = uses.reduce((sum, use) => sum + (use.held ?? 0), 0);
   ask({
     title: `Disconnect ${actor || client_address}?`,
-    text: `It holds ${some(held, "message")}; such messages come back when their leases end, or sooner. Most programs connect again at once: to keep one out, disable its user.`,
+    text: `${held ? `It holds ${some(held, "message")}. ` : ""}Messages that it holds come back when their leases end, or sooner. Most programs connect again at once: to keep one out, disable its user.`,
     action: "Disconnect",
     danger: true,
     act: async () => {
@@ -40,6 +40,10 @@ async function gather(ask, after, wanted) {
   return found;
 }
 
+/** A gateway receives on one connection and settles on another: the leader cannot tell what it holds. */
+const usesOf = ({ actor, door, uses }) =>
+  actor === "gateway" && !door ? uses?.map((use) => ({ ...use, held: null })) : uses;
+
 /** One page: the leader's connections, then this gateway's clients, whose cursors begin with "g". */
 async function pageOf(after, wanted) {
   const limit = wanted ? SCAN_ROWS : PAGE_ROWS + 1;
@@ -54,7 +58,9 @@ async function pageOf(after, wanted) {
   }
   const cursor = ({ door, connection }) => `${door ? "g" : ""}${connection}`;
   return {
-    items: found.slice(0, PAGE_ROWS).map((one) => ({ ...one, key: `${cursor(one)} ${one.client_address}` })),
+    items: found
+      .slice(0, PAGE_ROWS)
+      .map((one) => ({ ...one, uses: usesOf(one), key: `${cursor(one)} ${one.client_address}` })),
     next: found.length > PAGE_ROWS && cursor(found[PAGE_ROWS - 1]),
   };
 }
@@ -131,7 +137,7 @@ export async function clients({ name, attributes }, { after }) {
         attributes.single_active_consumer && ["Turn", turn],
         ["Sent", traffic("sent"), "number"],
         ["Received", traffic("received"), "number"],
-        ["Holds", ({ held }) => count(held), "number"],
+        ["Holds", ({ held }) => (held === null ? "–" : count(held)), "number"],
         ["Has room for", ({ credit }) => (credit ? count(credit) : "–"), "number"],
       ],
     ),

@@ -75,15 +75,16 @@ export async function inRange(ask) {
 export const historyOf = (queue) =>
   inRange((range) => call("queue-history", { queue, range }).catch(when(["Unsupported"], { old: true })));
 
-/** The share of the time in which no ready message had waited for a second; NaN before the second sample. */
-export function promptShare({ points }) {
+/** The share of the time in which no ready message had waited for a second. */
+function promptShare(points) {
   const prompt = points
     .slice(1)
     .map(({ at, oldest_ready = 0 }, i) => (oldest_ready < PROMPT_MS ? at - points[i].at : 0));
-  return prompt.reduce((a, b) => a + b, 0) / (points.at(-1)?.at - points[0]?.at);
+  return prompt.reduce((a, b) => a + b, 0) / (points.at(-1).at - points[0].at);
 }
 
-export function plots({ points, rates, old }) {
+/** Only a single queue keeps up: among all, some dead letter always waits. */
+export function plots({ points, rates, old, total }) {
   if (rates.length === 0) {
     return section(
       "History",
@@ -97,7 +98,12 @@ export function plots({ points, rates, old }) {
   }
   return section(
     "History",
-    rangeChoice(),
+    [
+      total === 1 &&
+        points.length > 1 &&
+        node("span", { class: "soft" }, `Kept up ${Math.round(promptShare(points) * 100)} %`),
+      rangeChoice(),
+    ],
     node(
       "div",
       { class: "plots" },

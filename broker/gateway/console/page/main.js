@@ -52,7 +52,7 @@ function warn(text) {
 
 function navigation() {
   const { page } = here();
-  const names = ["cluster", "queues", "topics", ...(may("cluster") ? ["policies", "connections", "users"] : [])];
+  const names = ["cluster", "queues", "topics", ...(may("cluster") ? ["connections", "users"] : [])];
   const entry = (name) =>
     node("a", { href: address(name), "aria-current": name.startsWith(page) && "page" }, sentence(name));
   const signOut = () => session("DELETE").then(() => location.reload());

@@ -6,7 +6,7 @@ import { contents } from "./contents.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, sentence, some, span, time } from "./format.js";
-import { historyOf, plots, promptShare, withRates } from "./history.js";
+import { historyOf, plots, withRates } from "./history.js";
 import { find, STATES } from "./message.js";
 import { messages } from "./messages.js";
 import { button, card, cards, facts, link, notice } from "./parts.js";
@@ -148,7 +148,6 @@ export async function queue(name, view) {
     tabs.get(tab)(one, { ...view, tab }),
   ]);
   const rates = one.rates ?? history.rates.at(-1);
-  const prompt = promptShare(history);
   const rate = (label, field) => card(label, rates ? count(rates[field]) : "…");
   const tabLink = (to) =>
     node(
@@ -176,7 +175,6 @@ export async function queue(name, view) {
         card("Ready", count(one.ready)),
         card("Leased", count(one.leased)),
         card("Oldest waits", one.oldest_ready ? span(one.oldest_ready) : "–"),
-        card("Kept up", Number.isNaN(prompt) ? "…" : `${Math.round(prompt * 100)} %`),
         rate("Sent/s", "sent"),
         rate("Acked/s", "acked_total"),
         rate("Failed/s", "failed"),

@@ -6,7 +6,7 @@ import { node } from "./dom.js";
 import { bytes, count, span } from "./format.js";
 import { withRates } from "./history.js";
 import { badge, button, choice, filter, link, pager, soft, table } from "./parts.js";
-import { go } from "./route.js";
+import { address, go } from "./route.js";
 import { findQueues } from "./search.js";
 import { changeMany, readSettings } from "./settings.js";
 
@@ -83,12 +83,15 @@ export async function queues(_, view) {
     : "You have rights on no queue that exists. Ask an administrator for some.";
   return {
     title: "Queues",
-    actions: may("manage") && [button("Change many", changeMany), button("Make a queue", create, "primary")],
+    actions: [
+      may("cluster") && node("a", { class: "button", href: address("policies") }, "Policies"),
+      may("manage") && [button("Change many", changeMany), button("Make a queue", create, "primary")],
+    ],
     content: [
       node(
         "div",
         { class: "row filters", id: "filters" },
-        filter("Name contains, or regular expression", "find"),
+        filter("Name or regex", "find"),
         choice("Order", "order", ORDERS),
       ),
       queueTable(
