@@ -89,7 +89,7 @@
     X(heartbeat_ms, "heartbeat-ms", MS, "", 10, 20000, false,                          \
       "between two signs of life of the leader; none = by profile, 30 or 100")         \
     X(checkpoint_bytes, "checkpoint-bytes", BYTES, "128MiB", CONFIG_MIB, CONFIG_TIB,   \
-      false, "log written between two checkpoints of the state")                       \
+      false, "log written before it is cut at a checkpoint")                           \
     X(trailing_bytes, "trailing-bytes", BYTES, "64MiB", 0, CONFIG_TIB, false,          \
       "log kept behind a checkpoint for followers that lag")                           \
     X(compare_ms, "compare-ms", MS, "24h", 0, 31536000000ll, false,                    \

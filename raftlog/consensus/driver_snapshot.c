@@ -44,6 +44,11 @@ uint64_t driver_log_bytes(const struct driver *d)
     return wal_bytes_above(d->journal.wal, d->journal.mark.mark.index);
 }
 
+uint64_t driver_bytes_above(const struct driver *d, uint64_t index)
+{
+    return wal_bytes_above(d->journal.wal, index);
+}
+
 int driver_mark(struct driver *d, uint64_t index, struct snapshot_mark *mark)
 {
     if (index > d->applied || index < d->journal.mark.mark.index ||

@@ -136,6 +136,14 @@ static void hurry_when_awaited(struct raftlog *r)
     }
 }
 
+/* It is to be cut, or a restart would have much of it to apply again. */
+static bool log_is_long(const struct raftlog *r)
+{
+    return driver_log_bytes(r->driver) > r->config.checkpoint_bytes ||
+           driver_bytes_above(r->driver, machine_durable(r->machine)) >
+               r->config.checkpoint_bytes / 4;
+}
+
 void applier_tick(struct raftlog *r)
 {
     int64_t now = node_mono(r);
@@ -148,8 +156,7 @@ void applier_tick(struct raftlog *r)
         return;
     }
     if (now - r->checkpoint_ms < (int64_t)r->config.checkpoint_ms &&
-        (driver_log_bytes(r->driver) <= r->config.checkpoint_bytes ||
-         now - r->checkpoint_ms < NODE_SECOND_MS / 4)) {
+        (!log_is_long(r) || now - r->checkpoint_ms < NODE_SECOND_MS / 4)) {
         return;
     }
     r->checkpoint_ms = now;

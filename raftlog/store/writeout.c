@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define GENTLE_MS    750 /* then no more pauses, or it might never catch up with the loop */
+#define GENTLE_BYTES (64ll << 10) /* of a piece, until then */
 #define PIECE_BYTES  (256ll << 10)
 #define PAUSE_MAX_MS 50 /* a disk that hangs is not given even more time */
 
@@ -31,23 +33,30 @@ static bool is_failure(int error)
 int writeout(const char *path, const atomic_bool *hurry)
 {
     int fd = open(path, O_RDWR | O_CLOEXEC);
-    struct stat st;
+    int64_t gentle_until_ms = clock_mono_ms() + GENTLE_MS;
+    struct stat st = {0};
+    off_t at = 0;
     int error = 0;
 
     if (fd < 0) {
         return 0;
     }
-    for (off_t at = 0; fstat(fd, &st) == 0 && at < st.st_size && !atomic_load(hurry);
-         at += PIECE_BYTES) {
+    while ((at < st.st_size || (fstat(fd, &st) == 0 && at < st.st_size)) &&
+           !atomic_load(hurry)) {
         int64_t began_ms = clock_mono_ms();
+        bool gentle = began_ms < gentle_until_ms;
+        off_t bytes = gentle ? GENTLE_BYTES : PIECE_BYTES;
 
-        if (sync_file_range(fd, at, PIECE_BYTES,
+        if (sync_file_range(fd, at, bytes,
                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                                 SYNC_FILE_RANGE_WAIT_AFTER) != 0) {
             error = is_failure(errno) ? errno : 0;
             break;
         }
-        pause_ms(clock_mono_ms() - began_ms);
+        at += bytes;
+        if (gentle && clock_mono_ms() > began_ms) {
+            pause_ms(clock_mono_ms() - began_ms);
+        }
     }
     (void)close(fd); /* nothing was written through it */
     return error;

@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-/* Takes up to half of the disk's time. Makes nothing durable: the sync that must follow
+/* At first it takes half of the disk's time. Makes nothing durable: the sync that must follow
  * does that, and what is left when `hurry` ends this early. Any thread.
  *
  * Returns 0, or the errno of a write that failed: Linux before 4.13 tells of it once,
