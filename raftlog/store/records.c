@@ -83,7 +83,14 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
 static void drop_filed(struct store *s, enum store_tree tree)
 {
     struct filed_answer *a = &s->trees[tree].filed;
+    struct read_ahead *ahead = &s->trees[tree].ahead;
+    void *place = read_ahead_wants_place(ahead, a->key.len + a->value.len)
+                      ? filed_place(s, tree, a->key)
+                      : NULL;
 
+    if (place != NULL) {
+        read_ahead_from(ahead, place);
+    }
     filed_drop(s, tree);
     take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
 }

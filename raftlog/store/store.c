@@ -605,6 +605,15 @@ bool filed_next(struct store *s, enum store_tree tree, struct slice *key,
     return s->status == HF_OK && cursor_go(s, tree, &k, MDB_NEXT, key, value);
 }
 
+void *filed_place(struct store *s, enum store_tree tree, struct slice key)
+{
+    MDB_val k = val_of(key);
+    MDB_val v;
+
+    return s->pin != NULL && mdb_get(s->pin->txn, s->dbi[tree], &k, &v) == 0 ? v.mv_data
+                                                                             : NULL;
+}
+
 void filed_drop(struct store *s, enum store_tree tree)
 {
     int rc;

@@ -2,6 +2,7 @@
 #ifndef HF_RAFTLOG_STORE_INSIDE_H
 #define HF_RAFTLOG_STORE_INSIDE_H
 
+#include "raftlog/store/read_ahead.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/store/store.h"
 #include "raftlog/store/undo.h"
@@ -29,6 +30,7 @@ struct tree_records {
     struct filed_answer filed;
     struct key_copy cursor; /* the key of store_seek and store_next; len 0: the end */
     struct key_copy next_filed; /* store_trim goes on from here */
+    struct read_ahead ahead;
 };
 
 struct store {
@@ -61,6 +63,8 @@ bool filed_seek(struct store *s, enum store_tree tree, struct slice from,
 bool filed_next(struct store *s, enum store_tree tree, struct slice *key,
                 struct slice *value);
 void filed_drop(struct store *s, enum store_tree tree);
+/* Where in the map the last checkpoint has this record; NULL: it has none. */
+void *filed_place(struct store *s, enum store_tree tree, struct slice key);
 /* As store_put_space. It moves the cursor. */
 uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size_t len,
                    bool append);

@@ -17,8 +17,10 @@
 #include <lmdb.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 struct place_on_disk {
@@ -78,6 +80,41 @@ static int reopen(struct place_on_disk *p, uint64_t *index)
     p->store = NULL;
     return store_open(p->dir, 64u << 20, &p->store, index, &term, p->why,
                       sizeof p->why);
+}
+
+static size_t asked_bytes; /* to be read ahead */
+
+/* Sanitizers call it before they are ready. */
+__attribute__((no_sanitize("address", "thread"))) int madvise(void *at, size_t len, int advice)
+{
+    if (advice == MADV_WILLNEED) {
+        asked_bytes += len;
+    }
+    return (int)syscall(SYS_madvise, at, len, advice);
+}
+
+/* Fill a tree, and delete its records with this step from one to the next. */
+static size_t asked_for_a_drain(struct place_on_disk *p, uint64_t step)
+{
+    static const uint8_t value[200];
+    const uint64_t count = 40000; /* 8.4 MiB of pages */
+
+    for (uint64_t n = 1; n <= count; n++) {
+        store_put(p->store, TREE_MSG, key_of(n), slice_of(value, sizeof value));
+    }
+    checkpoint(p, 1);
+    asked_bytes = 0;
+    for (uint64_t n = 0; n < count; n++) {
+        assert_true(store_delete(p->store, TREE_MSG, key_of(1 + n * step % count)));
+    }
+    return asked_bytes;
+}
+
+/* A backlog that goes in order is read ahead, once. Scattered deletes read nothing in vain. */
+static void a_drain_is_read_ahead(void **state)
+{
+    assert_in_range(asked_for_a_drain(*state, 1), 8u << 20, 11u << 20);
+    assert_in_range(asked_for_a_drain(*state, 7919), 0, 1u << 20);
 }
 
 /* What keeps a tree from being empty is no record, whatever key is asked for. */
@@ -582,6 +619,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(records_are_kept_in_order),
         T(zero_keys_are_not_found),
+        T(a_drain_is_read_ahead),
         T(late_puts_may_come_in_any_order),
         T(appending_out_of_order_fails_for_good),
         T(full_map_sticks_and_commits_nothing),

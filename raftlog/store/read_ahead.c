@@ -1,0 +1,42 @@
+/* read_ahead.c: see read_ahead.h. */
+#include "raftlog/store/read_ahead.h"
+
+#include "raftlog/store/store.h"
+
+#include <sys/mman.h>
+
+#define STEP_BYTES (16u << 10) /* of deleted records, between two places */
+#define STEP_MAX_BYTES                                                                 \
+    (256u << 10) /* in the file; with more, most would be read in vain */
+#define PIECE_BYTES (128u << 10) /* what a kernel reads for one call, by default */
+#define PIECES_MAX  8u           /* ahead: receives run before the acks that delete */
+
+bool read_ahead_wants_place(struct read_ahead *r, size_t bytes)
+{
+    r->deleted_bytes += bytes;
+    if (r->deleted_bytes < STEP_BYTES) {
+        return false;
+    }
+    r->deleted_bytes = 0;
+    return true;
+}
+
+void read_ahead_from(struct read_ahead *r, void *place)
+{
+    uint8_t *page = (uint8_t *)place - (uintptr_t)place % STORE_PAGE;
+    uintptr_t at = (uintptr_t)page;
+
+    if (at < r->place || at - r->place > STEP_MAX_BYTES) {
+        r->steps = 0;
+        r->asked_to = at;
+    } else if (at > r->place && r->steps < PIECES_MAX) {
+        r->steps++;
+    }
+    r->place = at;
+    r->asked_to = r->asked_to > at ? r->asked_to : at;
+    while (r->asked_to < at + (uintptr_t)r->steps * PIECE_BYTES) {
+        /* Only advice; it does not wait for the disk. */
+        (void)madvise(page + (r->asked_to - at), PIECE_BYTES, MADV_WILLNEED);
+        r->asked_to += PIECE_BYTES;
+    }
+}

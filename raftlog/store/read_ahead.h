@@ -1,0 +1,28 @@
+/* read_ahead.h: have the kernel read the part of the state file that a drain comes to next.
+ *
+ * The map has no read-ahead of its own, since most reads are scattered. So a backlog that has
+ * left the page cache would be read page by page, and the event loop would wait for each. But a
+ * backlog mostly lies in the file in the order in which it is deleted. Now and then the store
+ * tells where in the map it is deleting; while these places follow each other closely, what
+ * lies behind them is asked for.
+ *
+ * One for each tree. A zeroed struct has seen nothing. */
+#ifndef HF_RAFTLOG_READ_AHEAD_H
+#define HF_RAFTLOG_READ_AHEAD_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct read_ahead {
+    size_t deleted_bytes; /* since `place` was told */
+    uintptr_t place;
+    uint32_t steps;     /* short ones forward, in a row */
+    uintptr_t asked_to; /* in this row */
+};
+
+/* A record of this size is deleted. True: tell its place. */
+bool read_ahead_wants_place(struct read_ahead *r, size_t bytes);
+void read_ahead_from(struct read_ahead *r, void *place);
+
+#endif
