@@ -32,7 +32,7 @@
 #endif
 
 #define ARENA_ALIGN       16u
-#define ARENA_FIRST_BYTES 1024u
+#define ARENA_FIRST_BYTES 992u /* with its header 1 KiB: allocators round up from there */
 
 struct arena_block {
     struct arena_block *next;
