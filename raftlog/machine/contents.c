@@ -53,7 +53,7 @@ static struct slice count_range(struct counting *c, struct slice prefix,
 static bool count_state(struct counting *c, const struct op_queue_contents *op,
                         struct slice *next)
 {
-    uint8_t keys[2][5];
+    uint8_t keys[2][5] = {{0}};
     struct slice plain = slice_of(keys[0], c->tree == TREE_DUE ? 5 : 4);
     struct slice grouped = slice_of(keys[1], 4);
     struct slice from = op->cursor.data != NULL ? op->cursor : plain;
