@@ -143,9 +143,9 @@ target_link_libraries(broker PUBLIC raftlog PkgConfig::UV PkgConfig::MICROHTTPD 
 
 add_executable(holdfastd broker/main.c)
 # A released node is compiled as a whole, which saves a tenth of its processor time. The libraries are not: each test
-# would pay for it when it is linked.
+# would pay for it when it is linked. None is the build type of Debian packages.
 include(CheckIPOSupported)
-if(CMAKE_BUILD_TYPE STREQUAL Release AND CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT HOLDFAST_FAULTS)
+if(CMAKE_BUILD_TYPE MATCHES "^(Release|None)$" AND CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT HOLDFAST_FAULTS)
     check_ipo_supported(RESULT NODE_AS_A_WHOLE)
 endif()
 if(NODE_AS_A_WHOLE)
