@@ -66,6 +66,14 @@ def only(*keys):
     return lambda answer: [line for line in answer.split("\n") if line.split(":")[0] in keys]
 
 
+def in_one_write(*commands):
+    """Steps that send all at once, and then compare the first word of each answer."""
+    texts = ["".join(commands)] + [""] * (len(commands) - 1)
+    return [("a", text, lambda answer: answer.split()[:1]) for text in texts]
+
+
+LOOKS = ["list-tubes", "list-tubes-watched", "stats", "stats-tube @pipe", "stats-job %1", "peek %1", "peek-ready"]
+
 # `@` begins the names of tubes, so that a server that is asked twice has none of them yet. A step may have a function
 # that says what of the answer counts.
 CONVERSATIONS = {
@@ -121,6 +129,11 @@ CONVERSATIONS = {
         ("a", "use @pause\r\n"), ("a", "watch @pause\r\n"), ("a", put("x")), ("a", "pause-tube @pause 100\r\n"), ("a", "reserve-with-timeout 0\r\n"),
         ("a", "pause-tube @pause 0\r\n"), ("a", "reserve-with-timeout 5\r\n"),
     ],
+    "commands_need_not_wait_for_answers": [
+        ("a", "use @pipe\r\n"), ("a", put("x")),
+        *in_one_write(*[text for look in LOOKS for text in (look + "\r\n", put("y" * 200), look + "\r\n", "peek-ready\r\n")]),
+    ],
+    "the_largest_job": [("a", "use @large\r\n"), ("a", put("x" * 2**20)), ("a", put("x" * (2**20 + 1)))],
     "wrong_lines": [
         ("a", "nonsense\r\n"), ("a", "put 1 2 3\r\n"), ("a", "put a 0 1 1\r\n"), ("a", "use -x\r\n"), ("a", "use a b\r\n"),
         ("a", "use " + "x" * 201 + "\r\n"), ("a", "reserve x\r\n"), ("a", "delete x\r\n"), ("a", "delete 99999999999\r\n"),

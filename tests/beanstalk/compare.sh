@@ -22,7 +22,7 @@ done
 deploy/local-cluster start --dir "$work/cluster" --build "$build" >/dev/null
 gateway=$(deploy/local-cluster gateway --dir "$work/cluster")
 port=$((${gateway##*:} + 2)) # of the gateway's door; the next one is free, as the harness leaves gaps
-beanstalkd -l 127.0.0.1 -p $((port + 1)) &
+beanstalkd -z 1048576 -l 127.0.0.1 -p $((port + 1)) &
 theirs=$!
 until (exec 3<>"/dev/tcp/127.0.0.1/$((port + 1))") 2>/dev/null; do kill -0 $theirs; done
 python3 tests/beanstalk/compare.py "127.0.0.1:$((port + 1))" "127.0.0.1:$port" "$@"

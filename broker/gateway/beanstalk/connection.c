@@ -2,6 +2,7 @@
  * of their answers. See beanstalk.h and connection.h. */
 #include "broker/gateway/beanstalk/commands.h"
 #include "broker/gateway/beanstalk/gathering.h"
+#include "broker/log.h"
 #include "proto/clock.h"
 
 #include <errno.h>
@@ -31,6 +32,7 @@ struct beanstalk {
     bool any_over; /* a link is to be freed */
     struct link *links;
     size_t count;
+    int64_t told_ms; /* when the reason of an INTERNAL_ERROR was last logged */
     struct statistics statistics;
     struct gathering gathering;
 };
@@ -381,6 +383,13 @@ void answer_error(struct connection *c, const struct op_error *error)
     bool client = status_class(error->status) == STATUS_CLASS_CLIENT;
     const char *words = client ? "INTERNAL_ERROR\r\n" : "OUT_OF_MEMORY\r\n";
 
+    /* The protocol has no place for a reason. */
+    if (client && clock_mono_ms() - c->port->told_ms >= 1000) {
+        c->port->told_ms = clock_mono_ms();
+        log_line(LOG_WARN, "beanstalk", "INTERNAL_ERROR: %s: %.*s",
+                 status_name(error->status), (int)error->message.len,
+                 error->message.len > 0 ? (const char *)error->message.data : "");
+    }
     op_buffer_append(&l->out, words, strlen(words));
     end(c, true);
 }

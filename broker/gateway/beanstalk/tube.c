@@ -1,14 +1,16 @@
 /* tube.c: see tube.h. */
 #include "broker/gateway/beanstalk/tube.h"
 
+#include "broker/gateway/beanstalk/commands.h"
 #include "broker/gateway/pairs.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-#define DEFAULT_TUBE "default"
-#define BEGINS       "_:"
+#define DEFAULT_TUBE     "default"
+#define BEGINS           "_:"
+#define ATTRIBUTES_BYTES 4096u /* room for what is stored with a job */
 
 bool tube_is_name(struct slice name)
 {
@@ -119,6 +121,8 @@ void tube_make(struct connection *c, struct slice queue, asked_fn done)
 
     pairs_number(&attributes, "retention", 0);
     pairs_number(&attributes, "max_failures", 0);
+    pairs_number(&attributes, "max_message_bytes",
+                 BEANSTALK_JOB_BYTES + ATTRIBUTES_BYTES);
     create.queue_create.attributes = pairs_close(&attributes, &c->arena, &failed);
     if (failed) {
         done(c, &no_memory, NULL);

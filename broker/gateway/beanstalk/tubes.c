@@ -73,16 +73,17 @@ static void add_tube(struct op_buffer *list, const char *tube)
     op_buffer_append(list, "\n", 1);
 }
 
-static void answer_list(struct connection *c, struct op_buffer *list)
+/* Takes the list. By value: an answer begins the next command, which takes over the arena. */
+static void answer_list(struct connection *c, struct op_buffer list)
 {
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
-    if (list->failed) {
+    if (list.failed) {
         answer_error(c, &no_memory);
     } else {
-        answer_data(c, slice_of(list->data, list->len), "OK %zu", list->len);
+        answer_data(c, slice_of(list.data, list.len), "OK %zu", list.len);
     }
-    op_buffer_done(list);
+    op_buffer_done(&list);
 }
 
 void command_list_tubes_watched(struct connection *c)
@@ -93,7 +94,7 @@ void command_list_tubes_watched(struct connection *c)
     for (unsigned i = 0; i < c->watched_count; i++) {
         add_tube(&list, c->watched[i]);
     }
-    answer_list(c, &list);
+    answer_list(c, list);
 }
 
 /* A tube is there while it has jobs, or somebody uses or watches it. */
@@ -164,7 +165,7 @@ static void on_listed(struct connection *c, const struct op_error *error,
     if (reply->queue_list.more) {
         list_on(c);
     } else {
-        answer_list(c, &l->list);
+        answer_list(c, l->list);
     }
 }
 
