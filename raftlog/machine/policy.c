@@ -73,6 +73,19 @@ static bool is_full(struct machine *m, const struct op_policy_info *p)
     return false;
 }
 
+/* A deleted dead-letter queue must not keep itself from being made again, nor programs from
+ * making queues: their messages are parked. But expired ones would be deleted. */
+static bool goes_without_dead_letters(struct machine *m, struct slice name,
+                                      const struct queue_config *config)
+{
+    struct slice dead = queue_config_text(config, QUEUE_dead_letter);
+
+    return config->value[QUEUE_dead_letter] > 0 &&
+           queue_find(&m->queues, dead) == NULL &&
+           (config->value[QUEUE_on_expire] != EXPIRE_DEAD_LETTERS ||
+            slice_equal(dead, name));
+}
+
 int policy_admit(struct machine *m, struct slice name, struct queue_config *config,
                  struct op_error *error)
 {
@@ -92,10 +105,7 @@ int policy_admit(struct machine *m, struct slice name, struct queue_config *conf
                           (int)p.prefix.len, (const char *)name.data, p.queues_max);
         }
     }
-    /* A deleted dead-letter queue must not keep programs from making queues, nor itself
-     * from being made again. */
-    if (config->value[QUEUE_dead_letter] > 0 &&
-        queue_find(&m->queues, queue_config_text(config, QUEUE_dead_letter)) == NULL) {
+    if (goes_without_dead_letters(m, name, config)) {
         (void)queue_config_set_text(config, QUEUE_dead_letter,
                                     slice_text("")); /* it fits */
     }

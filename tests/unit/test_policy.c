@@ -73,6 +73,10 @@ static void a_deleted_dead_letter_queue_can_be_made_again(void **state)
     assert_int_equal(set(r, "q", dead, 0), HF_OK);
     rig_apply(r, &(struct op_request){.op = OP_QUEUE_DELETE,
                                       .queue_delete.queue = slice_text("q-dead")});
+    assert_int_equal(rig_create(r, "q-parks"), HF_OK);
+    assert_int_equal(set(r, "q-", rig_attribute_text(r, "on_expire", "dead_letter"), 0),
+                     HF_OK);
+    assert_int_equal(rig_create(r, "q-would-lose"), HF_E_INVALID_ARGUMENT);
     assert_int_equal(rig_create(r, "q-dead"), HF_OK);
     rig_create(r, "q");
     assert_false(has(r, "q-dead", dead));
