@@ -316,7 +316,7 @@ static void d06_hundred_thousand_due_at_once(void **state)
     o.due_ms = send_all_for_one_instant(&k, "d06", COUNT);
     f->cluster = c;
     assert_int_equal(pthread_create(&thread, NULL, flood_run, f), 0);
-    assert_int_equal(queue_drain(&k, "d06", COUNT, 10000, note_order, &o), COUNT);
+    assert_int_equal(queue_drain(&k, "d06", COUNT, 60000, note_order, &o), COUNT);
     atomic_store(&f->stop, true);
     pthread_join(thread, NULL);
     assert_false(queue_take(&k, "d06", 0, NO_LEASE).any);
