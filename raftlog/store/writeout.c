@@ -24,10 +24,11 @@ static void pause_ms(int64_t ms)
     (void)nanosleep(&pause, NULL); /* a shorter one does no harm */
 }
 
-/* Not every file system can do it: EINVAL, ESPIPE, ENOSYS and what else it may say. */
+/* Not every file system or sandbox has the call. Any other error is of a write. */
 static bool is_failure(int error)
 {
-    return error == EIO || error == ENOSPC || error == EDQUOT;
+    return error != EINVAL && error != ESPIPE && error != ENOSYS &&
+           error != EOPNOTSUPP && error != EPERM;
 }
 
 int writeout(const char *path, const atomic_bool *hurry)

@@ -22,7 +22,8 @@
  *
  * A file undo/fail with "COUNT ERRNO" makes one call fail: the first after COUNT that
  * changes or syncs something (ERRNO 0: a write that takes only a part). It is removed
- * then. */
+ * then. A file undo/fail-range makes the next sync_file_range that has something to
+ * write fail with ESTALE, and is removed too. */
 #include <dirent.h>
 #include <dlfcn.h>
 #include <errno.h>
@@ -564,7 +565,26 @@ static bool sync_fails(int fd)
     pthread_mutex_lock(&lock);
     failed = fails();
     if (failed && kinds[fd] == 1) {
+        int error = errno;
+
         call_clean(fd);
+        errno = error;
+    }
+    pthread_mutex_unlock(&lock);
+    return failed;
+}
+
+static bool range_fails(int fd)
+{
+    char path[PATH_MAX + 16];
+    bool failed;
+
+    snprintf(path, sizeof path, "%s/fail-range", undo_dir);
+    pthread_mutex_lock(&lock);
+    failed = find(inodes[fd])->undo >= 0 && NEXT(unlink)(path) == 0;
+    if (failed) {
+        call_clean(fd);
+        errno = ESTALE;
     }
     pthread_mutex_unlock(&lock);
     return failed;
@@ -671,7 +691,7 @@ int sync_file_range(int fd, off_t offset, off_t len, unsigned flags)
     if (!is_file(fd)) {
         return NEXT(sync_file_range)(fd, offset, len, flags);
     }
-    return sync_fails(fd) ? -1 : 0;
+    return range_fails(fd) || sync_fails(fd) ? -1 : 0;
 }
 
 /* ---- names ---- */

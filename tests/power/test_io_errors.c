@@ -14,7 +14,7 @@
 
 static void arm(struct powered *p, int node)
 {
-    static const int errors[] = {EIO, ENOSPC, EDQUOT, 0};
+    static const int errors[] = {EIO, ENOSPC, EDQUOT, ESTALE, 0};
     char path[600];
     FILE *f;
 
@@ -22,7 +22,7 @@ static void arm(struct powered *p, int node)
     f = fopen(path, "w");
     assert_non_null(f);
     fprintf(f, "%u %d\n", (unsigned)(probe_random(&p->random) % 150),
-            errors[probe_random(&p->random) % 4]);
+            errors[probe_random(&p->random) % (sizeof errors / sizeof errors[0])]);
     assert_int_equal(fclose(f), 0);
     {
         char to[600];
@@ -166,9 +166,48 @@ static void one_error_loses_nothing(void **state)
     cluster_stop(p.c);
 }
 
+/* Pages that could not be written count as clean, whatever the error is called. A
+ * checkpoint that went on would name pages that the disk does not have. */
+static void no_checkpoint_follows_a_rare_write_error(void **state)
+{
+    const struct load_options options = {
+        .queue = "errors", .senders = 3, .consumers = 1, .batch = 8, .body_bytes = 6000};
+    int64_t end = probe_mono_ms() + 60000;
+    char path[600];
+    struct powered p;
+    struct caller k;
+    struct load *l;
+    FILE *f;
+
+    (void)state;
+    powered_start(&p);
+    cluster_caller(p.c, &k, "errors");
+    assert_status(queue_create(&k, "errors", "lease=1000"), HF_OK);
+    l = load_start(p.c, &options);
+    assert_true(load_wait_confirmed(l, 200, 30000));
+    snprintf(path, sizeof path, "%s/fail-range", p.undo[2]);
+    f = fopen(path, "w");
+    assert_non_null(f);
+    assert_int_equal(fclose(f), 0);
+    while (!ended(&p, 2)) {
+        assert_true(probe_mono_ms() < end);
+        probe_pause(5);
+    }
+    power_off(&p, 2);
+    power_on(&p, 2);
+    load_stop(l);
+    load_check(l);
+    caller_done(&k);
+    cluster_agree(p.c);
+    cluster_stop(p.c);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_error_loses_nothing)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_checkpoint_follows_a_rare_write_error),
+        cmocka_unit_test(one_error_loses_nothing),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
