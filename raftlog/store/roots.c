@@ -262,16 +262,15 @@ int roots_restore(const char *dir, uint8_t roots[ROOTS_BYTES])
     if (rc != HF_OK) {
         return rc;
     }
-    fd = open(path, O_RDWR | O_CLOEXEC);
+    /* Not fdatasync: that would also wait for all that a killed process wrote after its
+     * checkpoint, which is of no use now. */
+    fd = open(path, O_RDWR | O_DSYNC | O_CLOEXEC);
     if (fd < 0) {
         return errno == ENOENT ? HF_E_CORRUPT : status_from_errno(errno);
     }
     rc = read_all(fd, former, ROOTS_BYTES, 0);
     if (rc == HF_OK) {
         rc = write_all(fd, roots, ROOTS_BYTES, 0);
-    }
-    if (rc == HF_OK && fdatasync(fd) != 0) {
-        rc = status_from_errno(errno);
     }
     close(fd);
     memcpy(roots, former, ROOTS_BYTES);
