@@ -1085,6 +1085,10 @@ typedef void (*hf_send_fn)(void *ctx, const struct hf_error *error,
 HF_API int hf_send_begin(struct hf_client *client, const char *queue,
                          const struct hf_send_entry *entries, size_t count,
                          hf_send_fn done, void *ctx, struct hf_error *error);
+/* From now on, numbered hf_send_begin of one message each that follow each other to one queue
+ * share a request. No send waits for this, and each has its own result and callback. It is
+ * off at first. */
+HF_API void hf_client_gather_sends(struct hf_client *client, int on);
 
 typedef void (*hf_publish_fn)(void *ctx, const struct hf_error *error,
                               const struct hf_publish_result *results, size_t count);

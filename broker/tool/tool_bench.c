@@ -681,6 +681,7 @@ int tool_bench(struct tool *t)
         b->load.size = (unsigned)b->size;
         b->load.batch = (unsigned)b->batch;
         b->load.inflight = (unsigned)b->inflight;
+        b->load.gather = tool_flag(t, "gather") != NULL;
         pthread_mutex_init(&b->load.lock, NULL);
         rc = run_scenario(b);
         pthread_mutex_destroy(&b->load.lock);

@@ -253,6 +253,7 @@ static const struct tool_flag bench_flags[] = {
     {"size", "B", false, "bytes of a body (100)"},
     {"batch", "N", false, "messages per request, 1 to 256"},
     {"inflight", "N", false, "requests on the wire per connection, 1 to 512"},
+    {"gather", NULL, false, "with a batch of 1: the library gathers sends into requests"},
     {"duration", "D", false, "how long to measure (10s)"},
     {"count", "N", false, "messages of delayed (10000), samedue (100000), backlog"},
     {"rate", "N", false,

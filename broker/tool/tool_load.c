@@ -461,6 +461,7 @@ static struct runner *runner_new(struct load *load, bool sender)
         runner_free(r);
         return NULL;
     }
+    hf_client_gather_sends(r->client, load->gather);
     return r;
 }
 

@@ -33,6 +33,7 @@ struct load {
     unsigned size;         /* bytes of a body */
     unsigned batch;        /* messages of a request */
     unsigned inflight;     /* requests of a thread on the wire */
+    bool gather;           /* hf_client_gather_sends */
     bool noop;             /* send commands without effect instead */
     uint64_t limit;        /* messages in all; 0 = until stop_sending */
     uint64_t ahead;        /* unacked messages at which senders pause; 0 = no limit */

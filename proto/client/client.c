@@ -81,6 +81,10 @@ static void write_waiting(struct hf_client *c, int64_t now_ms)
         if (call->node < 0 && c->flying_count >= c->inflight_max) {
             break;
         }
+        if (call->gathers && c->session_state == SESSION_OPEN) {
+            call = client_gather(c, call);
+            next = call->next;
+        }
         if (call->numbered && !client_number_send(c, call)) {
             next = call->next; /* the opening of a session may just have been added */
             continue;
@@ -458,7 +462,7 @@ int hf_poll(struct hf_client *c, struct pollfd *fds, size_t count, int64_t timeo
 
 size_t hf_pending(const struct hf_client *c)
 {
-    return c->pending;
+    return c->pending + c->gathered;
 }
 
 void hf_last_stamp(const struct hf_client *c, struct hf_stamp *out)

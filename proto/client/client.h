@@ -21,7 +21,7 @@
  * and no end of their own.
  *
  * I1: a call is in exactly one of the two lists, both in order of id, and in the table
- *     by id.
+ *     by id; or it is a member of a batch that is (client_gather.c).
  * I2: a numbered send keeps its session and sequence for every writing in doubt. */
 #ifndef HF_PROTO_CLIENT_H
 #define HF_PROTO_CLIENT_H
@@ -86,6 +86,8 @@ struct client_call {
     bool keep;
     bool whole; /* of a batch: its answer is for the caller, also when it refuses a part */
     bool heap; /* free it when it has ended */
+    bool gathers;                /* it may still become a member of a batch */
+    struct client_call *members; /* of such a batch, linked by `next` */
     bool doubt;
     bool numbered;       /* a send that takes a number when it is first written */
     uint32_t generation; /* of the session its number belongs to, 0 = it has none yet */
@@ -126,6 +128,8 @@ struct hf_client {
     struct client_list waiting, flying;
     struct client_call *buckets[CLIENT_BUCKETS];
     size_t pending;      /* calls in both lists */
+    size_t gathered;     /* members of batches, but for the first of each */
+    bool gathers;
     size_t flying_count; /* on the leader's link */
     size_t polls_flying; /* of these, receives that wait */
     uint64_t ended;      /* calls that have ended, ever */
@@ -208,6 +212,11 @@ void client_call_free(struct client_call *call);
  * now (plus the wait of a receive). Never fails. */
 void client_begin(struct hf_client *c, struct client_call *call);
 
+/* `call`, which has the id of `first`, takes the place of `count` waiting calls from `first`
+ * on. These stay linked to each other, and are the caller's. */
+void client_replace(struct hf_client *c, struct client_call *first, uint32_t count,
+                    struct client_call *call);
+
 /* NULL: it has ended. */
 struct client_call *client_find(struct hf_client *c, uint64_t id);
 /* A receive that waits: silence is natural. */
@@ -241,6 +250,10 @@ int client_no_leader(const struct hf_client *c, struct hf_error *error);
 int client_make_send(struct hf_client *c, enum op_code op, const char *queue,
                      const struct hf_send_entry *entries, size_t count, bool copy,
                      struct client_call **out, struct hf_error *error);
+
+/* A waiting call that gathers is about to be written. Returns the call that stands in its
+ * place then: a batch of it and those behind it, or itself (client_gather.c). */
+struct client_call *client_gather(struct hf_client *c, struct client_call *first);
 
 /* ---- results of batches (client_batch.c) ---- */
 

@@ -217,6 +217,26 @@ void client_begin(struct hf_client *c, struct client_call *call)
     }
 }
 
+void client_replace(struct hf_client *c, struct client_call *first, uint32_t count,
+                    struct client_call *call)
+{
+    struct client_call *last = first;
+
+    table_remove(c, first);
+    for (uint32_t i = 1; i < count; i++) {
+        last = last->next;
+        table_remove(c, last);
+    }
+    call->prev = first->prev;
+    call->next = last->next;
+    *(call->prev != NULL ? &call->prev->next : &c->waiting.first) = call;
+    *(call->next != NULL ? &call->next->prev : &c->waiting.last) = call;
+    first->prev = last->next = NULL;
+    call->chain = *bucket_of(c, call->request.id);
+    *bucket_of(c, call->request.id) = call;
+    c->pending -= count - 1;
+}
+
 void client_end(struct hf_client *c, struct client_call *call,
                 const struct hf_error *error, const struct op_reply *reply,
                 struct client_answer *kept)

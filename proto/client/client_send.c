@@ -168,6 +168,7 @@ int hf_send_begin(struct hf_client *c, const char *queue,
         return rc;
     }
     call->done = on_sent;
+    call->gathers = c->gathers && call->numbered && count == 1;
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
 }
 

@@ -113,6 +113,7 @@ void library_open(struct actor *a)
     o.name = a->name;
     o.timeout_ms = 10000;
     CHECK(hf_client_open(a->w->addresses, &o, &a->client, &error) == HF_OK);
+    hf_client_gather_sends(a->client, draw_below(a, 2) == 0);
 }
 
 void library_close(struct actor *a)

@@ -108,7 +108,7 @@ class Holdfast(System):
             return False  # an election after the rest
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
-        tools = self.build if self.own_tool and not scenario.rate else self.first_build
+        tools = self.build if self.own_tool and not (scenario.rate or scenario.gather) else self.first_build
         command = [
             "stdbuf",
             "-oL",
@@ -128,6 +128,7 @@ class Holdfast(System):
             scenario.inflight,
         ]
         command += ["--consumers", scenario.consumers] if scenario.consumers else ["--scenario", "send"]
+        command += ["--gather"] if scenario.gather else []
         return command + ["--rate", scenario.rate] if scenario.rate else command
 
 
@@ -147,7 +148,7 @@ class Peer(System):
         output("cmake", "--build", self.load.parent, "--target", self.load.name)
 
     def runs(self, scenario: Scenario) -> bool:
-        return scenario.batch == 1
+        return scenario.batch == 1 and not scenario.gather
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
         return [self.load, self.port, seconds, scenario.producers, scenario.consumers, scenario.inflight, scenario.rate]

@@ -1,0 +1,145 @@
+/* client_gather.c: sends of one message that wait side by side go out as one batch.
+ *
+ * The batch is a call of its own, with one number of the session. It takes the place of its
+ * members, which are in no list until it ends. Then each member ends with its part of the
+ * answer. A member that was refused for now, while others were not, begins again alone. */
+#include "proto/client/client.h"
+
+#include <stdlib.h>
+
+#define GATHER_CALLS 64u
+#define GATHER_BYTES (64u << 10)
+
+void hf_client_gather_sends(struct hf_client *c, int on)
+{
+    c->gathers = on != 0;
+}
+
+/* A node refuses a whole batch for one entry that it cannot read. */
+static bool is_readable(struct hf_client *c, const struct op_request *request)
+{
+    struct op_buffer bytes = {0};
+    struct op_request decoded;
+    struct op_error error;
+    int rc = op_encode_request(request, &bytes);
+
+    if (rc == HF_OK) {
+        arena_reset(&c->arena);
+        rc = op_decode_request(slice_of(bytes.data, bytes.len), &c->arena, &decoded,
+                               NULL, &error);
+    }
+    op_buffer_done(&bytes);
+    return rc == HF_OK;
+}
+
+static bool belongs_to(const struct client_call *first, const struct client_call *call)
+{
+    return call != NULL && call->gathers && call->deadline_ms == first->deadline_ms &&
+           slice_equal(call->request.send.queue, first->request.send.queue);
+}
+
+/* Count the calls from `first` on that fit into a batch. Each has this chance once: a call
+ * that was written keeps its number. */
+static uint32_t choose_members(struct client_call *first)
+{
+    uint32_t count = 0;
+    size_t bytes = 0;
+
+    for (struct client_call *call = first;
+         count < GATHER_CALLS && belongs_to(first, call); call = call->next) {
+        bytes += call->bytes.len;
+        if (count > 0 && bytes > GATHER_BYTES) {
+            break;
+        }
+        call->gathers = false;
+        count++;
+    }
+    return count;
+}
+
+static bool is_for_now(const struct op_send_result *result)
+{
+    return status_class(result->error.status) == STATUS_CLASS_RETRIABLE;
+}
+
+/* A batch of which all is refused for now is repeated as it is, and ends when time is up. */
+static bool has_time_left(const struct op_send_reply *sent)
+{
+    for (uint32_t i = 0; i < sent->count; i++) {
+        if (!is_for_now(&sent->results[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_batch(struct client_call *batch, const struct hf_error *error,
+                     const struct op_reply *reply, struct client_answer *kept)
+{
+    struct hf_client *c = batch->ctx;
+    struct client_call *next = batch->members;
+    bool matches = reply != NULL && reply->send.count == batch->request.send.count;
+    bool again = matches && has_time_left(&reply->send);
+    /* Without a result a member ends with an unknown outcome. */
+    struct op_reply part = {.op = OP_SEND, .send.count = matches ? 1 : 0};
+
+    (void)kept; /* not asked for */
+    for (uint32_t i = 0; next != NULL; i++) {
+        struct client_call *member = next;
+
+        next = member->next;
+        c->gathered -= i > 0;
+        part.send.results = matches ? &reply->send.results[i] : NULL;
+        if (again && is_for_now(part.send.results)) {
+            client_error_from_op(&member->refusal, &part.send.results->error);
+            client_begin(c, member);
+        } else {
+            member->done(member, error, reply != NULL ? &part : NULL, NULL);
+            client_call_free(member);
+        }
+    }
+}
+
+/* Its request borrows the bytes of the members. NULL: no memory. */
+static struct client_call *batch_new(const struct client_call *first, uint32_t count)
+{
+    struct client_call *batch = client_call_new(OP_SEND);
+    struct op_send_entry *entries = calloc(count, sizeof *entries);
+    const struct client_call *call = first;
+
+    if (batch == NULL || entries == NULL) {
+        free(entries);
+        free(batch);
+        return NULL;
+    }
+    for (uint32_t i = 0; i < count; i++, call = call->next) {
+        entries[i] = call->request.send.entries[0];
+    }
+    batch->array = entries;
+    batch->request = first->request;
+    batch->request.send.entries = entries;
+    batch->request.send.count = count;
+    batch->deadline_ms = first->deadline_ms;
+    batch->numbered = batch->safe = batch->whole = true;
+    batch->done = on_batch;
+    return batch;
+}
+
+struct client_call *client_gather(struct hf_client *c, struct client_call *first)
+{
+    uint32_t count = choose_members(first);
+    struct client_call *batch = count > 1 ? batch_new(first, count) : NULL;
+
+    if (batch == NULL) {
+        return first;
+    }
+    if (!is_readable(c, &batch->request)) {
+        client_call_free(batch);
+        return first;
+    }
+    batch->ctx = c;
+    batch->members = first;
+    client_replace(c, first, count, batch);
+    c->gathered += count - 1;
+    return batch;
+}
