@@ -100,8 +100,9 @@ def sqs(options, servers, nodes):
     targets = {"SQS door": ("bench_sqs", servers.address(3)), "native": ("bench_native", nodes)}
     targets["MNS door"] = ("bench_mns", servers.address(3))
     targets |= {name: ("bench_sqs", at) for name, at in servers.originals("goaws", "elasticmq", "moto").items()}
-    loads = {name: functools.partial(lives, options.build / program, at, 8) for name, (program, at) in targets.items()}
-    compare(options, "lives a second, 8 connections, batches of 10", loads)
+    for n in (8, 64):
+        loads = {name: functools.partial(lives, options.build / load, at, n) for name, (load, at) in targets.items()}
+        compare(options, f"lives a second, {n} connections, batches of 10", loads, warm=n == 8)
     for name in ("SQS door", "native"):
         profile(options, servers, *targets[name])
 
