@@ -39,6 +39,13 @@
         .offset_more = offsetof(struct s, more), .low = INT64_MIN, .high = INT64_MAX,  \
         .meaning = what                                                                \
     }
+#define RANK(s, fl, what)                                                              \
+    {                                                                                  \
+        .number = FIELD_RANK, .kind = KIND_BOUND, .flags = fl,                         \
+        .offset = offsetof(struct s, rank),                                            \
+        .offset_more = offsetof(struct s, has_rank), .high = UINT32_MAX,               \
+        .meaning = what                                                                \
+    }
 #define MAP(f, s, m, pairs, allowed, fl, what)                                         \
     {                                                                                  \
         .number = FIELD_##f, .kind = KIND_MAP, .flags = fl,                            \
@@ -275,6 +282,8 @@ static const struct field send_entry[] = {
        "Unix ms when it is READY; the past = at once. Not together with `delay`"),
     MS(TTL, op_send_entry, ttl, 1, LIMIT_DELAY_HARD_MS,
        "ms from first READY until it expires"),
+    RANK(op_send_entry, FIELD_FROM_LEVEL(2),
+         "a priority of 32 bits, which counts instead of `priority`; 0 comes first"),
 };
 
 static const struct record send_entry_record = RECORD(op_send_entry, send_entry);
@@ -328,6 +337,8 @@ static const struct field settle_entry[] = {
     TEXT(REASON, op_settle_entry, reason, 0, LIMIT_REASON, FIELD_CUT,
          "fail, reject, park: kept with the message; longer text is cut. Refused with "
          "the other kinds"),
+    RANK(op_settle_entry, FIELD_FROM_LEVEL(2),
+         "release, park: the message's new rank or priority. Refused with the other kinds"),
 };
 
 static const struct record settle_entry_record = RECORD(op_settle_entry, settle_entry);
@@ -379,9 +390,9 @@ static const struct field stats[] = {
 
 static const struct field modify[] = {
     QUEUE(op_modify, queue, FIELD_REQUIRED),
-    CHOICE(KIND, op_modify, kind, MODIFY_CANCEL, MODIFY_SET_PRIORITY, 0, FIELD_REQUIRED,
-           "cancel|reschedule|fire|priority",
-           "1 cancel, 2 reschedule, 3 fire now, 4 set priority"),
+    CHOICE(KIND, op_modify, kind, MODIFY_CANCEL, MODIFY_TAKE, 0, FIELD_REQUIRED,
+           "cancel|reschedule|fire|priority|take",
+           "1 cancel, 2 reschedule, 3 fire now, 4 set priority, 5 take"),
     MORE(KIND_OPTIONAL_ID, ID, op_modify, id, has_id, "the message; this or `key`"),
     TEXT(KEY, op_modify, key, 1, LIMIT_KEY, 0,
          "all messages that were sent with this key; this or `id`"),
@@ -401,6 +412,9 @@ static const struct field modify[] = {
         "only when the message has this version; else VersionMismatch"),
     BYTES(CURSOR, op_modify, cursor, 0, LIMIT_CURSOR, 0,
           "with `key`: from the answer before; absent = from the start"),
+    NUMBER(KIND_OPTIONAL_MS, LEASE, op_modify, lease, 0, LIMIT_LEASE_MAX_MS,
+           FIELD_FROM_LEVEL(2),
+           "take: ms that the message is ours (needed). Refused with the other kinds"),
 };
 
 static const struct field get[] = {
@@ -1050,6 +1064,7 @@ static const struct field message[] = {
     LIST(KIND_RECORDS, DEAD_LETTERS, op_message, dead_letters, dead_letter_count, 0,
          LIMIT_DEAD_LETTERS, 0, &dead_letter_record,
          "its moves to dead-letter queues, oldest first"),
+    RANK(op_message, 0, "absent = the same as `priority`"),
 };
 
 static const struct record message_record = RECORD(op_message, message);
@@ -1110,6 +1125,7 @@ static const struct field modify_reply[] = {
          "`cursor`"),
     BYTES(CURSOR, op_modify_reply, cursor, 0, LIMIT_CURSOR, 0,
           "with `more`: where to go on"),
+    BYTES(RECEIPT, op_modify_reply, receipt, 0, LIMIT_RECEIPT, 0, "take: for SETTLE"),
 };
 
 static const struct field bucket[] = {

@@ -141,6 +141,7 @@
     X(CANCEL, 124, "cancel", "fields")                                                 \
     X(LOST, 125, "lost", "maps")                                                       \
     X(INCLUDE_READY, 126, "include_ready", "bool")                                     \
+    X(RANK, 127, "rank", "int")                                                        \
     /* from here on two bytes: what is not said of every message */                    \
     X(REVOKE, 128, "revoke", "bool")                                                   \
     X(BUCKET, 129, "bucket", "int")                                                    \

@@ -1188,6 +1188,10 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
                       kind == SETTLE_EXTEND ? "a lease ends after 12 hours"
                                             : "choose a value in these bounds");
     }
+    if (entry->has_rank && kind != SETTLE_RELEASE && kind != SETTLE_PARK) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "rank",
+                      "has no meaning here: it belongs to release and park");
+    }
     if (entry->reason.data != NULL && !takes_reason) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "reason",
                       "has no meaning here: it belongs to fail, reject and park");
@@ -1280,6 +1284,7 @@ static int check_when(struct decode *d, const struct op_modify *modify)
 static int check_modify(struct decode *d, const struct op_modify *modify)
 {
     bool cancels = modify->kind == MODIFY_CANCEL;
+    bool takes = modify->kind == MODIFY_TAKE;
     bool ranks = modify->kind == MODIFY_SET_PRIORITY;
     int rc;
 
@@ -1293,6 +1298,14 @@ static int check_modify(struct decode *d, const struct op_modify *modify)
     }
     if (rc != HF_OK) {
         return rc;
+    }
+    if (takes != modify->lease.set) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "lease",
+                      takes ? "is missing: take needs it"
+                            : "has no meaning here: it belongs to take");
+    }
+    if (takes && !modify->has_id) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "id", "is missing: take needs it");
     }
     if (ranks != (modify->priority != 0)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "priority",

@@ -281,6 +281,8 @@ struct op_send_entry {
                          * LIMIT_RETRY_SETTINGS pairs text -> bool | integer | text |
                          * array of ms; absent = the queue's */
     uint32_t priority;  /* 1..16, 0 = absent (8) */
+    bool has_rank;
+    int64_t rank; /* 0..UINT32_MAX: takes the place of the priority */
     struct optional_ms delay;
     struct optional_ms deliver_at; /* not together with delay */
     struct optional_ms ttl;
@@ -323,6 +325,8 @@ struct op_settle_entry {
     struct optional_ms delay; /* EXTEND: the new lease, counted from now (required).
                                  RELEASE, FAIL: delay */
     struct slice reason;      /* FAIL, REJECT, PARK; cut at LIMIT_REASON */
+    bool has_rank;
+    int64_t rank; /* RELEASE, PARK: the new one */
 };
 
 struct op_settle {
@@ -364,7 +368,8 @@ enum modify_kind {
     MODIFY_CANCEL = 1,
     MODIFY_RESCHEDULE = 2,
     MODIFY_FIRE_NOW = 3,
-    MODIFY_SET_PRIORITY = 4
+    MODIFY_SET_PRIORITY = 4,
+    MODIFY_TAKE = 5
 };
 
 /* Schedule control: one message by id, or all that carry a key. */
@@ -377,6 +382,7 @@ struct op_modify {
     struct optional_ms deliver_at; /* RESCHEDULE: this or delay */
     struct optional_ms delay;
     uint32_t priority;   /* SET_PRIORITY: 1..LIMIT_PRIORITY */
+    struct optional_ms lease; /* TAKE */
     bool include_ready;  /* CANCEL: also READY ones that were never handed out */
     bool revoke;         /* CANCEL: also LEASED ones; their receipts become stale */
     uint64_t if_version; /* only when the message has this version; 0 = absent */
@@ -954,6 +960,8 @@ struct op_message {
     struct slice keys; /* raw */
     struct slice group;
     uint32_t priority;
+    bool has_rank; /* it is not the same as the priority */
+    int64_t rank;
     uint32_t deliveries;
     uint32_t failures;
     enum message_state state;
@@ -1010,6 +1018,7 @@ struct op_modify_reply {
     uint64_t count; /* messages changed */
     bool more;      /* a key names further ones: ask again, with the cursor */
     struct slice cursor;
+    struct slice receipt; /* TAKE */
 };
 
 struct op_bucket {

@@ -21,6 +21,8 @@
  *      a recurring rule that gets another message keeps its times, and may say the first one
  *      a queue keeps messages of any age unless its `retention` is set (4 days before)
  *      the command RECLAIM
+ *      ranks: priorities of 32 bits, given by a send, a release or a park
+ *      MODIFY takes one message under a lease
  *      the commands POLICY_SET and USER_LIMIT
  *      a redrive that moves a whole queue; so a message that moved can have a ttl
  *      `retry_max` does not cut the first wait

@@ -273,7 +273,8 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     if (state == MESSAGE_LEASED && slot.since_ms < t->leased_ms) {
         t->leased_ms = slot.since_ms;
     }
-    if ((state == MESSAGE_READY || state == MESSAGE_PARKED) &&
+    if (((state == MESSAGE_READY && slot.priority < LIMIT_RANKS_SEARCHED) ||
+         state == MESSAGE_PARKED) &&
         slot.position_ms < t->oldest_ms) {
         t->oldest_ms = slot.position_ms;
     }

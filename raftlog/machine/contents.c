@@ -30,15 +30,14 @@ static struct slice count_range(struct counting *c, struct slice prefix,
     bool more = store_seek(c->m->store, c->tree, from, &key, &value);
 
     while (more && begins_with(key, prefix) && place_slot(c->m, value, &slot)) {
-        struct op_priority_count *of =
-            &c->priorities[(slot.priority - 1) % LIMIT_PRIORITY];
+        struct op_priority_count *of = &c->priorities[rank_priority(slot.priority) - 1];
 
         if (c->left == 0) {
             return key;
         }
         c->left--;
         if (!place_is_purged(c->q, bytes_get_u64(key.data + key.len - 8), &slot)) {
-            of->priority = slot.priority;
+            of->priority = rank_priority(slot.priority);
             of->count++;
             of->bytes += slot.bytes;
             of->received += slot.deliveries > 0;

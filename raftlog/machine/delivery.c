@@ -73,7 +73,9 @@ int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
     out->tag = message.field[FIELD_TAG];
     out->keys = message.field[FIELD_KEYS];
     out->group = message.field[FIELD_GROUP];
-    out->priority = slot->priority;
+    out->priority = rank_priority(slot->priority);
+    out->has_rank = out->priority != slot->priority;
+    out->rank = out->has_rank ? slot->priority : 0;
     out->deliveries = slot->deliveries;
     out->failures = slot->failures;
     out->state = place.state;

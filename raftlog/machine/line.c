@@ -70,9 +70,8 @@ static int64_t risen(struct machine *m, const struct queue *q, const struct spot
     if (is_fair(q) && one->is_head && line_group(m, q, one, copy, &name)) {
         position_ms = group_head_position(m, q, name);
     }
-    return position_ms >= m->now_ms
-               ? one->priority
-               : (int64_t)one->priority - (m->now_ms - position_ms) / step;
+    return (int64_t)rank_priority(one->priority) -
+           (position_ms >= m->now_ms ? 0 : (m->now_ms - position_ms) / step);
 }
 
 /* Of two that are the first of their priorities. */
@@ -180,13 +179,14 @@ static void look_again(struct line *l, struct line_part *part)
         if (!one.found) {
             return;
         }
-        if (one.priority == 0 || one.priority > LIMIT_PRIORITY) {
+        if (l->m->level < 2 && /* alike at level 1, unless the state is damaged */
+            one.priority != rank_priority(one.priority)) {
             store_fail(l->m->store, HF_E_CORRUPT);
             return;
         }
-        part->first[l->rows > 1 ? one.priority - 1 : 0] = one;
-        priority = one.priority + 1;
-    } while (l->rows > 1);
+        priority = rank_priority(one.priority);
+        part->first[l->rows > 1 ? priority - 1 : 0] = one;
+    } while (++priority <= l->rows);
 }
 
 /* ---- whose turn it is ---- */

@@ -71,6 +71,12 @@ enum message_field {
 #define SLOT_GIVEN_BACK                                                                \
     2048u /* its last receipt ended the attempt, and cannot ack it any more; from level 2 on */
 
+/* What is stored as a priority may be any rank. This is the nearest priority. */
+static inline uint32_t rank_priority(uint32_t rank)
+{
+    return rank == 0 ? 1 : rank < LIMIT_PRIORITY ? rank : LIMIT_PRIORITY;
+}
+
 struct slot {
     uint16_t flags;
     uint32_t priority;

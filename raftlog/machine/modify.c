@@ -9,6 +9,8 @@
  *   PARKED            include_ready      refused                refused
  *   LEASED            revoke             InFlight               InFlight
  *
+ * Take leases a message to the caller, from every place but LEASED.
+ *
  * A key may stand for several messages: LIMIT_BATCH of them are looked at per command,
  * in the order of their ids; the cursor tells where to go on. It is an error only when
  * none of the last ones could be changed.
@@ -21,7 +23,9 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/delivery.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/refuse.h"
 
@@ -30,9 +34,9 @@ int check_modify(struct machine *m, const struct op_modify *op, struct op_error 
     if (queue_find(&m->queues, op->queue) == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
-    if (op->kind < MODIFY_CANCEL || op->kind > MODIFY_SET_PRIORITY) {
+    if (op->kind < MODIFY_CANCEL || op->kind > MODIFY_TAKE) {
         return refuse_bounds(&m->arena, error, HF_E_INVALID_ARGUMENT, "kind",
-                             MODIFY_CANCEL, MODIFY_SET_PRIORITY);
+                             MODIFY_CANCEL, MODIFY_TAKE);
     }
     if (op->cursor.data != NULL && op->cursor.len != 8) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
@@ -47,7 +51,8 @@ struct change {
     struct machine *m;
     struct queue *q;
     const struct op_modify *op;
-    int64_t due_ms; /* RESCHEDULE, FIRE_NOW */
+    struct slice actor;
+    int64_t due_ms; /* RESCHEDULE, FIRE_NOW, TAKE */
 };
 
 static const char *element_of(const struct op_modify *op)
@@ -115,6 +120,14 @@ static int may_change(struct change *c, const struct lookup *found,
     }
     if (c->op->kind == MODIFY_CANCEL) {
         rc = may_cancel(c, found, error);
+    } else if (c->op->kind == MODIFY_TAKE) {
+        if ((found->slot.flags & SLOT_GROUPED) != 0 ||
+            c->q->config.value[QUEUE_single_active_consumer] != 0) {
+            rc = refuse_state(c, state,
+                              "its group or single_active_consumer promises an order: "
+                              "receive the message in its turn",
+                              error);
+        }
     } else if (state == MESSAGE_PARKED ||
                (state == MESSAGE_READY && c->op->kind != MODIFY_SET_PRIORITY)) {
         rc = refuse_state(c, state,
@@ -161,7 +174,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
     if (c->op->kind == MODIFY_SET_PRIORITY) {
         slot->priority = c->op->priority;
         place = found->place;
-    } else {
+    } else if (found->place.state == MESSAGE_SCHEDULED) {
         if ((slot->flags & SLOT_RETRY) == 0) {
             move_ttl(c, id, slot, c->due_ms - slot->position_ms);
             slot->position_ms = c->due_ms;
@@ -177,7 +190,13 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
         (void)place_expire(c->m, c->q, id, slot);
         return false;
     }
-    place_put(c->m, c->q, id, slot, place);
+    if (c->op->kind == MODIFY_TAKE) {
+        place.state = MESSAGE_LEASED;
+        place.due_ms =
+            lease_claim(c->m, c->q, id, slot, c->actor, c->op->lease.value, 0);
+    } else {
+        place_put(c->m, c->q, id, slot, place);
+    }
     found->place = place;
     return true;
 }
@@ -231,6 +250,14 @@ static int change_one(struct change *c, struct message_id id,
         return refuse_expired(c, id, error);
     }
     c->m->chain = machine_mix(c->m->chain, id.low);
+    if (c->op->kind == MODIFY_TAKE) {
+        out->receipt = slice_of(delivery_receipt(c->m, c->q, id.low, found.slot.epoch,
+                                                 found.place.due_ms, &c->m->arena),
+                                RECEIPT_BYTES);
+        if (out->receipt.data == NULL) {
+            store_fail(c->m->store, HF_E_MEMORY_LOW);
+        }
+    }
     if (out->count++ == 0) {
         out->id = id;
         out->state_before = before;
@@ -304,9 +331,9 @@ static int decide_due(struct change *c, struct op_error *error)
 }
 
 int modify_do(struct machine *m, struct queue *q, const struct op_modify *op,
-              struct op_modify_reply *out, struct op_error *error)
+              struct slice actor, struct op_modify_reply *out, struct op_error *error)
 {
-    struct change c = {.m = m, .q = q, .op = op};
+    struct change c = {.m = m, .q = q, .op = op, .actor = actor};
     int rc = decide_due(&c, error);
 
     memset(out, 0, sizeof *out);
@@ -325,7 +352,7 @@ void apply_modify(struct machine *m, const struct apply *a)
     if (rc != HF_OK) {
         return;
     }
-    rc = modify_do(m, queue_find(&m->queues, op->queue), op, &a->reply->modify,
-                   &a->reply->error);
+    rc = modify_do(m, queue_find(&m->queues, op->queue), op, a->command->actor,
+                   &a->reply->modify, &a->reply->error);
     m->chain = machine_mix(m->chain, (uint64_t)-rc);
 }

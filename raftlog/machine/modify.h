@@ -8,8 +8,8 @@
 #define VERSION_FIRST 1u
 
 /* Do it. HF_OK: at least one message was changed, or there are more to be looked at, and
- * `out` tells; else a refusal in `error`. */
+ * `out` tells; else a refusal in `error`. `actor` holds the lease of a take. */
 int modify_do(struct machine *m, struct queue *q, const struct op_modify *op,
-              struct op_modify_reply *out, struct op_error *error);
+              struct slice actor, struct op_modify_reply *out, struct op_error *error);
 
 #endif

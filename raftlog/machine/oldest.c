@@ -38,21 +38,24 @@ static bool first_kept(struct machine *m, const struct queue *q, enum store_tree
     return false;
 }
 
-/* One look per priority in use: there are at most LIMIT_PRIORITY. */
+/* One look per rank in use. */
 static bool oldest_plain(struct machine *m, const struct queue *q, int64_t *position_ms)
 {
     uint8_t from[READY_KEY_BYTES];
     struct slice key;
-    uint32_t next = 0;
+    uint64_t next = 0;
+    uint32_t ranks = 0;
     bool found = false;
 
-    while (q->ready > q->grouped && next <= LIMIT_PRIORITY &&
-           first_kept(m, q, TREE_READY, ready_key(from, q->number, next, 0, 0), &key)) {
+    while (q->ready > q->grouped && next <= UINT32_MAX &&
+           ranks++ < LIMIT_RANKS_SEARCHED &&
+           first_kept(m, q, TREE_READY,
+                      ready_key(from, q->number, (uint32_t)next, 0, 0), &key)) {
         int64_t at = bytes_get_i64(key.data + 8);
 
         *position_ms = !found || at < *position_ms ? at : *position_ms;
         found = true;
-        next = bytes_get_u32(key.data + 4) + 1;
+        next = (uint64_t)bytes_get_u32(key.data + 4) + 1;
     }
     return found;
 }

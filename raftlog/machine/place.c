@@ -486,10 +486,12 @@ bool place_oldest_ready(struct machine *m, const struct queue *q, int64_t *posit
     struct slice key;
     struct slice value;
     uint64_t next = 0;
+    uint32_t ranks = 0;
     bool found = false;
 
-    /* One seek per priority in use: there are at most LIMIT_PRIORITY. */
-    while (next <= UINT32_MAX &&
+    /* One seek per rank in use. WEAK: a message behind more ranks than are searched may
+     * outstay the retention. No receive hands it out. */
+    while (next <= UINT32_MAX && ranks++ < LIMIT_RANKS_SEARCHED &&
            store_seek(m->store, TREE_READY,
                       ready_key(from, q->number, (uint32_t)next, 0, 0), &key, &value) &&
            bytes_get_u32(key.data) == q->number) {

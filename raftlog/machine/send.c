@@ -270,6 +270,9 @@ static int refuse_full(struct machine *m, const struct queue *q, struct op_error
 
 static uint32_t priority_of(const struct queue *q, const struct op_send_entry *e)
 {
+    if (e->has_rank) {
+        return (uint32_t)e->rank;
+    }
     return e->priority != 0 ? e->priority
                             : (uint32_t)q->config.value[QUEUE_priority_default];
 }

@@ -222,8 +222,9 @@ static void expire_ready(struct machine *m, struct queue *q, uint32_t *budget)
     struct slice key;
     struct slice value;
     uint64_t priority = 0;
+    uint32_t ranks = 0;
 
-    while (*budget > 0 && priority <= UINT32_MAX &&
+    while (*budget > 0 && priority <= UINT32_MAX && ranks < LIMIT_RANKS_SEARCHED &&
            store_seek(m->store, TREE_READY,
                       ready_key(from, q->number, (uint32_t)priority, 0, 0), &key,
                       &value) &&
@@ -244,6 +245,7 @@ static void expire_ready(struct machine *m, struct queue *q, uint32_t *budget)
             cost = 1 + place_expire(m, q, id, &slot) / 16;
         } else {
             cost = 0;
+            ranks++;
             priority++; /* the oldest of this priority may stay: so may the others */
         }
         *budget -= cost < *budget ? cost : *budget;

@@ -270,7 +270,8 @@ static int do_cancel(struct machine *m, const struct op_tx_item *item,
 {
     const struct op_modify op = cancel_of(item);
     struct op_modify_reply r;
-    int rc = modify_do(m, queue_find(&m->queues, op.queue), &op, &r, error);
+    int rc = modify_do(m, queue_find(&m->queues, op.queue), &op, (struct slice){0}, &r,
+                       error);
 
     if (rc == HF_OK && r.more) {
         return refuse(&m->arena, error, HF_E_TOO_LARGE, "cancel.key",

@@ -330,6 +330,11 @@ static void make_named(struct dice *r, bool *has_id, struct message_id *id,
 
 static void make_modify(struct dice *r, struct op_modify *modify)
 {
+    modify->lease.set = modify->kind == MODIFY_TAKE;
+    if (modify->kind == MODIFY_TAKE) {
+        modify->has_id = true;
+        modify->key = (struct slice){0};
+    }
     make_named(r, &modify->has_id, &modify->id, &modify->key);
     if (modify->has_id) {
         modify->cursor = (struct slice){0};
@@ -375,6 +380,10 @@ static void make_settle_entry(enum settle_kind kind, struct op_settle_entry *ent
         entry->delay = (struct optional_ms){true, LIMIT_LEASE_MAX_MS};
     } else if (kind != SETTLE_RELEASE && kind != SETTLE_FAIL) {
         entry->delay.set = false;
+    }
+    if (kind != SETTLE_RELEASE && kind != SETTLE_PARK) {
+        entry->has_rank = false;
+        entry->rank = 0;
     }
     if (kind <= SETTLE_RELEASE) {
         entry->reason = (struct slice){0};

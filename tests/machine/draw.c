@@ -48,6 +48,14 @@ static struct slice draw_keys(struct episode *e)
     return keys;
 }
 
+static void draw_rank(struct episode *e, bool *has_rank, int64_t *rank)
+{
+    static const uint32_t ranks[] = {0, 1, 8, 16, 17, 1024, UINT32_MAX - 1, UINT32_MAX};
+
+    *has_rank = e->model.level >= 2 && one_in(e, 4);
+    *rank = *has_rank ? ranks[below(e, sizeof ranks / sizeof ranks[0])] : 0;
+}
+
 static void draw_entry(struct episode *e, struct op_send_entry *entry)
 {
     uint32_t len = one_in(e, 300)  ? (uint32_t)below(e, BODY_MAX)
@@ -61,6 +69,7 @@ static void draw_entry(struct episode *e, struct op_send_entry *entry)
     if (one_in(e, 5)) {
         entry->priority = 1 + (uint32_t)below(e, 16);
     }
+    draw_rank(e, &entry->has_rank, &entry->rank);
     if (one_in(e, 4)) {
         entry->delay.set = true;
         entry->delay.value = one_in(e, 8) ? 0
@@ -262,6 +271,9 @@ static void draw_settle(struct episode *e, struct op_request *q)
             op->kind == SETTLE_PARK) {
             entry->reason = slice_text(reasons[below(e, 3)]);
         }
+        if (op->kind == SETTLE_RELEASE || op->kind == SETTLE_PARK) {
+            draw_rank(e, &entry->has_rank, &entry->rank);
+        }
     }
     op->undelivered = op->kind == SETTLE_RELEASE && one_in(e, 4);
     op->closed = op->kind == SETTLE_RELEASE && !op->undelivered && one_in(e, 4);
@@ -330,8 +342,12 @@ static void draw_modify(struct episode *e, struct op_request *q)
         }
     } else {
         draw_id(e, op);
+        op->kind = e->model.level >= 2 && one_in(e, 4) ? MODIFY_TAKE : op->kind;
     }
     switch (op->kind) {
+    case MODIFY_TAKE:
+        op->lease = (struct optional_ms){true, (int64_t)below(e, 20000)};
+        break;
     case MODIFY_CANCEL:
         op->include_ready = one_in(e, 3);
         op->revoke = one_in(e, 5);

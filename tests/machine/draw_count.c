@@ -23,7 +23,7 @@ static const struct {
     const char *kinds[DRAW_KINDS];
 } kinds[] = {
     {OP_SETTLE, {NULL, "ack", "extend", "release", "fail", "reject", "park"}},
-    {OP_MODIFY, {NULL, "cancel", "reschedule", "fire_now", "set_priority"}},
+    {OP_MODIFY, {NULL, "cancel", "reschedule", "fire_now", "set_priority", "take"}},
     {OP_REDRIVE_CONTROL, {NULL, "pause", "resume", "cancel"}},
     {OP_TX,
      {NULL, "ack", "extend", "release", "fail", "reject", "park", "send", "cancel"}},

@@ -209,6 +209,8 @@ struct model_recur {
     int64_t until_ms;
     uint64_t count, number, fired, skipped, last_id;
     uint32_t body_len, priority, made_up;
+    bool has_rank;
+    int64_t rank;
     uint8_t fill;
     uint32_t attribute_bytes, keys;
     int tag, group, retry_policy;

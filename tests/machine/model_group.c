@@ -121,7 +121,7 @@ static int64_t risen(const struct model *m, const struct model_message *msg)
     int64_t step = m->queues[msg->queue].config.aging;
 
     return step == 0 ? msg->priority
-                     : msg->priority - (m->now_ms - msg->position_ms) / step;
+                     : model_priority(msg) - (m->now_ms - msg->position_ms) / step;
 }
 
 struct model_message *model_line_first(struct model *m, int queue, uint32_t tags)
@@ -132,14 +132,15 @@ struct model_message *model_line_first(struct model *m, int queue, uint32_t tags
 
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
+        struct model_message **row = &first[model_priority(msg)];
 
         if (msg->queue == queue && msg->state == MESSAGE_READY &&
             (tags & 1u << msg->tag) != 0 &&
             (msg->group == 0 ||
              (q->groups[msg->group].open && head_of(m, queue, msg->group) == msg)) &&
-            (first[msg->priority] == NULL ||
-             has_turn_before(q, msg, first[msg->priority]))) {
-            first[msg->priority] = msg;
+            (*row == NULL || msg->priority < (*row)->priority ||
+             (msg->priority == (*row)->priority && has_turn_before(q, msg, *row)))) {
+            *row = msg;
         }
     }
     for (uint32_t p = 1; p <= LIMIT_PRIORITY; p++) {

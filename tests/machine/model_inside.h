@@ -117,6 +117,10 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
 void model_add_message(struct model *m, int queue, const struct op_send_entry *e,
                        int64_t due_ms);
 
+/* The nearest priority to its rank. */
+uint32_t model_priority(const struct model_message *msg);
+/* A message that has left its place is handed out. */
+void model_lease(struct model *m, struct model_message *msg, int64_t lease);
 /* In order of priority, position and id. */
 bool model_comes_before(const struct model_message *a, const struct model_message *b);
 /* A message as it is handed out or shown. */

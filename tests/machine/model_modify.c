@@ -39,7 +39,8 @@ static struct model_message *next_of_key(struct model *m, int queue, uint32_t ma
     return best;
 }
 
-static int verdict_of(const struct op_modify *op, const struct model_message *msg)
+static int verdict_of(const struct model *m, const struct op_modify *op,
+                      const struct model_message *msg)
 {
     bool returned = msg->first_received_ms != 0;
 
@@ -56,12 +57,16 @@ static int verdict_of(const struct op_modify *op, const struct model_message *ms
         }
         break;
     case MESSAGE_PARKED:
-        if (op->kind != MODIFY_CANCEL || !op->include_ready) {
+        if (op->kind != MODIFY_TAKE && (op->kind != MODIFY_CANCEL || !op->include_ready)) {
             return HF_E_INVALID_ARGUMENT;
         }
         break;
     default:
         break;
+    }
+    if (op->kind == MODIFY_TAKE &&
+        (msg->group != 0 || m->queues[msg->queue].config.single)) {
+        return HF_E_INVALID_ARGUMENT;
     }
     return op->if_version != 0 && op->if_version != msg->version + 1u
                ? HF_E_VERSION_MISMATCH
@@ -83,6 +88,8 @@ static bool change(struct model *m, const struct op_modify *op,
     msg->version++;
     if (op->kind == MODIFY_SET_PRIORITY) {
         msg->priority = op->priority;
+    } else if (state != MESSAGE_SCHEDULED) {
+        state = MESSAGE_READY; /* to be taken */
     } else {
         if (!msg->retry) {
             msg->expires_ms += msg->expires_ms != 0 ? due_ms - msg->position_ms : 0;
@@ -96,7 +103,11 @@ static bool change(struct model *m, const struct op_modify *op,
         model_expire(m, msg);
         return false;
     }
-    model_enter(m, msg, state);
+    if (op->kind == MODIFY_TAKE) {
+        model_lease(m, msg, op->lease.value);
+    } else {
+        model_enter(m, msg, state);
+    }
     return true;
 }
 
@@ -163,7 +174,7 @@ static bool modify_one(struct model *m, int queue, const struct op_modify *op,
         return check_gone(m, queue, op, reply);
     }
     before = *msg;
-    verdict = verdict_of(op, msg);
+    verdict = verdict_of(m, op, msg);
     if (verdict != HF_OK) {
         return model_same_status(m, reply->error.status, verdict) &&
                (reply->error.state == msg->state ||
@@ -199,7 +210,7 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
     }
     while ((msg = next_of_key(m, queue, mask, after)) != NULL) {
         struct model_message before = *msg;
-        int verdict = verdict_of(op, msg);
+        int verdict = verdict_of(m, op, msg);
 
         after = msg->id;
         if (verdict != HF_OK) {

@@ -123,6 +123,7 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
     msg->position_ms = due_ms;
     msg->priority = e->priority != 0 ? e->priority
                                      : (uint32_t)m->queues[msg->queue].config.priority;
+    msg->priority = e->has_rank ? (uint32_t)e->rank : msg->priority;
     msg->body_bytes = e->body.len;
     msg->bytes = e->body.len + e->attributes.len;
     msg->fill = e->body.len != 0 ? e->body.data[0] : 0;

@@ -1,6 +1,11 @@
 /* model_receive.c: the order of the line, receives, and receives that are repeated. */
 #include "tests/machine/model_inside.h"
 
+uint32_t model_priority(const struct model_message *msg)
+{
+    return msg->priority < 1 ? 1 : msg->priority > 16 ? 16 : msg->priority;
+}
+
 bool model_comes_before(const struct model_message *a, const struct model_message *b)
 {
     if (a->priority != b->priority) {
@@ -87,6 +92,27 @@ static int consumer_of(const struct op_receive *op)
     return op->attempt.data != NULL ? 1000 + op->attempt.data[0] : 0;
 }
 
+void model_lease(struct model *m, struct model_message *msg, int64_t lease)
+{
+    struct model_queue *q = &m->queues[msg->queue];
+
+    msg->epoch++;
+    msg->deliveries++;
+    msg->since_ms = m->now_ms;
+    msg->first_received_ms =
+        msg->first_received_ms != 0 ? msg->first_received_ms : m->now_ms;
+    msg->due_ms =
+        m->now_ms +
+        (lease < q->config.max_lease_total ? lease : q->config.max_lease_total);
+    msg->first_deadline_ms = msg->due_ms;
+    msg->lapsed = false;
+    msg->ended = false;
+    msg->retry = false;
+    msg->repeated = false;
+    q->received++;
+    model_enter(m, msg, MESSAGE_LEASED);
+}
+
 static bool take_from(struct model *m, int queue, const struct op_receive *op,
                       const struct op_receive_reply *got, uint32_t *n, uint64_t *bytes)
 {
@@ -135,21 +161,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             q->active_since_ms = m->now_ms;
         }
         model_leave(m, msg);
-        msg->epoch++;
-        msg->deliveries++;
-        msg->since_ms = m->now_ms;
-        msg->first_received_ms =
-            msg->first_received_ms != 0 ? msg->first_received_ms : m->now_ms;
-        msg->due_ms =
-            m->now_ms +
-            (lease < q->config.max_lease_total ? lease : q->config.max_lease_total);
-        msg->first_deadline_ms = msg->due_ms;
-        msg->lapsed = false;
-        msg->ended = false;
-        msg->retry = false;
-        msg->repeated = false;
-        q->received++;
-        model_enter(m, msg, MESSAGE_LEASED);
+        model_lease(m, msg, lease);
         model_served(m, msg, &run);
         if (*n >= got->count) {
             return model_differ(m, "message %llu was not received",

@@ -146,6 +146,8 @@ bool model_recur_set(struct model *m, const struct op_recur_set *op,
         .body_len = op->template->body.len,
         .fill = op->template->body.len != 0 ? op->template->body.data[0] : 0,
         .priority = op->template->priority,
+        .has_rank = op->template->has_rank,
+        .rank = op->template->rank,
     };
     struct model_recur *r;
     bool existed;
@@ -253,7 +255,8 @@ static bool is_there(struct model *m, const struct model_recur *r)
 
 static void fire_one(struct model *m, struct model_recur *r)
 {
-    struct op_send_entry e = {.priority = r->priority, .ttl = r->ttl};
+    struct op_send_entry e = {
+        .priority = r->priority, .has_rank = r->has_rank, .rank = r->rank, .ttl = r->ttl};
     uint8_t byte[1] = {r->fill};
     struct model_message *msg;
     int64_t due_ms;

@@ -84,6 +84,7 @@ void model_add_message(struct model *m, int queue, const struct op_send_entry *e
     msg->position_ms = due_ms;
     msg->priority =
         e->priority != 0 ? e->priority : (uint32_t)m->queues[queue].config.priority;
+    msg->priority = e->has_rank ? (uint32_t)e->rank : msg->priority;
     msg->body_bytes = e->body.len;
     msg->bytes = e->body.len + e->attributes.len;
     msg->fill = e->body.len != 0 ? e->body.data[0] : 0;

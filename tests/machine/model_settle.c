@@ -100,6 +100,10 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     msg->ended =
         m->level >= 2 && op->kind != SETTLE_EXTEND && !op->undelivered && !op->closed;
     model_leave(m, msg);
+    if (e->has_rank) {
+        msg->version += e->rank != msg->priority;
+        msg->priority = (uint32_t)e->rank;
+    }
     switch (op->kind) {
     case SETTLE_EXTEND: /* by 0 */
     case SETTLE_FAIL:

@@ -16,7 +16,8 @@ bool model_check_delivery(struct model *m, const struct model_message *msg,
                             (unsigned long long)msg->id);
     }
     if (got->deliveries != msg->deliveries || got->failures != msg->failures ||
-        got->priority != msg->priority || got->state != msg->state ||
+        (got->has_rank ? got->rank : got->priority) != msg->priority ||
+        got->priority != model_priority(msg) || got->state != msg->state ||
         got->first_received_at != msg->first_received_ms ||
         got->sent_at != msg->sent_ms || got->retry != msg->retry) {
         return model_differ(

@@ -338,6 +338,71 @@ static void priority_is_changed(void **state)
     assert_int_equal(rig_receive(r, "q", 1)->messages[0].id.low, low);
 }
 
+static uint64_t send_ranked(struct rig *r, uint32_t rank)
+{
+    struct op_send_entry e = {.body = slice_text("x"), .has_rank = true, .rank = rank};
+
+    return send_entry(r, "q", &e);
+}
+
+static void ranks_order_messages_from_level_2_on(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry e = {.body = slice_text("x"), .has_rank = true};
+    struct op_request early = {
+        .op = OP_SEND, .send = {.queue = slice_text("q"), .entries = &e, .count = 1}};
+    uint64_t urgent;
+
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_apply(r, &early)->error.status, HF_E_UNSUPPORTED);
+    rig_level(r, 2);
+    (void)send_ranked(r, UINT32_MAX);
+    urgent = send_ranked(r, UINT32_MAX - 1);
+    assert_int_equal(rig_receive(r, "q", 2)->messages[0].id.low, urgent);
+}
+
+/* The old message stands behind more ranks than are searched: it goes when they go. */
+static void retention_reaches_behind_many_ranks(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 2);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_set(r, "q", "retention", 100000), HF_OK);
+    (void)send_ranked(r, UINT32_MAX);
+    r->now_ms += 60000;
+    for (uint32_t rank = 0; rank < LIMIT_RANKS_SEARCHED; rank++) {
+        (void)send_ranked(r, rank);
+    }
+    r->now_ms += 60000;
+    (void)rig_fire_due(r);
+    rig_verify(r);
+    assert_int_equal(rig_stats(r, "q")->ready, LIMIT_RANKS_SEARCHED + 1);
+    r->now_ms += 60000;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "q")->ready, 0);
+}
+
+static void a_message_is_taken_from_where_it_waits(void **state)
+{
+    static const enum settle_kind ends[] = {SETTLE_PARK, SETTLE_RELEASE, SETTLE_ACK};
+    struct rig *r = *state;
+    struct op_modify op;
+
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    op = by_id(MODIFY_TAKE, rig_send_delayed(r, "q", "x", 1000));
+    op.lease = (struct optional_ms){true, 5000};
+    assert_int_equal(modify(r, op)->error.status, HF_E_UNSUPPORTED);
+    rig_level(r, 2);
+    for (int i = 0; i < 3; i++) {
+        struct slice receipt = modify(r, op)->modify.receipt;
+
+        expect_refused(modify(r, op), HF_E_IN_FLIGHT, MESSAGE_LEASED);
+        assert_int_equal(rig_settle(r, "q", ends[i], receipt, -1)->error.status, HF_OK);
+    }
+    assert_int_equal(modify(r, op)->error.gone, GONE_ACKED);
+}
+
 static void parked_and_versions_are_respected(void **state)
 {
     struct rig *r = *state;
@@ -771,6 +836,9 @@ int main(void)
         T(change_of_an_expired_message_is_told),
         T(fire_now_is_at_once),
         T(priority_is_changed),
+        T(ranks_order_messages_from_level_2_on),
+        T(retention_reaches_behind_many_ranks),
+        T(a_message_is_taken_from_where_it_waits),
         T(parked_and_versions_are_respected),
         T(key_finds_its_messages),
         T(cancel_by_key_takes_all_it_may),

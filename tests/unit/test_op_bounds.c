@@ -911,7 +911,7 @@ static void a_modify_names_its_message(void **state)
     accepts(x, request);
     request.modify.key.len = 0;
     refuses(x, request, HF_E_INVALID_ARGUMENT, "key");
-    request = modify_of(MODIFY_SET_PRIORITY + 1);
+    request = modify_of(MODIFY_TAKE + 1);
     refuses(x, request, HF_E_INVALID_ARGUMENT, "kind");
     request = modify_of(0);
     refuses(x, request, HF_E_INVALID_ARGUMENT, "kind");
@@ -933,6 +933,15 @@ static void a_modify_has_what_its_kind_needs(void **state)
     accepts(x, request);
     request.modify.priority = 1;
     refuses(x, request, HF_E_INVALID_ARGUMENT, "priority");
+    request = modify_of(MODIFY_TAKE);
+    refuses(x, request, HF_E_INVALID_ARGUMENT, "lease");
+    request.modify.lease.set = true;
+    refuses(x, request, HF_E_INVALID_ARGUMENT, "id");
+    request.modify.key = (struct slice){0};
+    request.modify.has_id = true;
+    accepts(x, request);
+    request.modify.kind = MODIFY_FIRE_NOW;
+    refuses(x, request, HF_E_INVALID_ARGUMENT, "lease");
     request = modify_of(MODIFY_SET_PRIORITY);
     refuses(x, request, HF_E_INVALID_ARGUMENT, "priority");
     request.modify.priority = LIMIT_PRIORITY;

@@ -150,7 +150,7 @@ static const char *why_over(const struct hold *h)
 }
 
 static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_ms,
-                struct slice reason, struct op_settle_result *r)
+                const struct op_settle_entry *e, struct op_settle_result *r)
 {
     static const enum lease_end ends[] = {
         [SETTLE_EXTEND] = LEASE_FAILED, /* extend by 0: give back now */
@@ -180,7 +180,11 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
     r->late = h->place.due_ms <= s->m->now_ms;
     place_drop(s->m, s->q, MESSAGE_LEASED);
     consumer_settled(s->m, id, &h->slot);
-    place = lease_end(s->m, s->q, id, &h->slot, how, delay_ms, reason, s->random);
+    if (e->has_rank && e->rank != h->slot.priority) {
+        h->slot.priority = (uint32_t)e->rank;
+        h->slot.version++; /* so `moved` tells its place */
+    }
+    place = lease_end(s->m, s->q, id, &h->slot, how, delay_ms, e->reason, s->random);
     r->state = place.state;
     r->next_visible_at = place.due_ms;
 }
@@ -294,10 +298,10 @@ static void settle_held(struct settling *s, const struct receipt *receipt,
             extend(s, receipt, h, delay_ms, r);
             break;
         }
-        end(s, receipt->message, h, 0, e->reason, r);
+        end(s, receipt->message, h, 0, e, r);
         break;
     default:
-        end(s, receipt->message, h, delay_ms, e->reason, r);
+        end(s, receipt->message, h, delay_ms, e, r);
         break;
     }
 }
