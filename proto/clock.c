@@ -41,3 +41,8 @@ int64_t clock_mono_ms(void)
 {
     return system_clock.mono_ms(NULL);
 }
+
+int64_t clock_wall_ms(void)
+{
+    return clock_system()->wall_ms(clock_system()->ctx);
+}

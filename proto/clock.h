@@ -17,7 +17,8 @@ struct clock_source {
 /* The clocks of this machine: CLOCK_REALTIME and CLOCK_MONOTONIC. Valid for the whole
  * program. */
 const struct clock_source *clock_system(void);
-/* What its monotonic clock says, for code that needs no clock of its own. */
+/* What they say, for code that needs no clock of its own. */
 int64_t clock_mono_ms(void);
+int64_t clock_wall_ms(void);
 
 #endif

@@ -9,6 +9,7 @@ that was put, `%2` for the second; in answers they are written back. docs/beanst
 import re
 import socket
 import sys
+import time
 import traceback
 
 
@@ -42,6 +43,8 @@ class Speaker:
             connection.file.close()
             connection.socket.close()
             return b""
+        if callable(text):
+            return text(self, self.connections[who])
         for number in range(len(self.jobs), 0, -1):
             text = text.replace(f"%{number}", self.jobs[number - 1])
         answer = self.connections[who].ask(text.replace("@", self.prefix).encode("latin-1"))
@@ -61,6 +64,24 @@ def put(body, priority=100, delay=0, ttr=60):
     return f"put {priority} {delay} {ttr} {len(body)}\r\n{body}\r\n"
 
 
+def waits_for(tube):
+    """A step that begins a reserve, and ends when the server counts it as waiting."""
+
+    def step(speaker, connection):
+        connection.ask(f"watch {tube}\r\n".replace("@", speaker.prefix).encode())
+        connection.socket.sendall(b"reserve\r\n")
+        end = time.monotonic() + 30
+        while "current-waiting: 1" not in speaker.say("onlooker", f"stats-tube {tube}\r\n"):
+            assert time.monotonic() < end, "the reserve does not wait"
+
+    return step
+
+
+def sends_no_more(_, connection):
+    connection.socket.shutdown(socket.SHUT_WR)
+    return connection.file.readline()
+
+
 def only(*keys):
     """Of YAML, these lines."""
     return lambda answer: [line for line in answer.split("\n") if line.split(":")[0] in keys]
@@ -72,6 +93,7 @@ def in_one_write(*commands):
     return [("a", text, lambda answer: answer.split()[:1]) for text in texts]
 
 
+PRIORITIES = [2**32 - 1, 2**32 - 2, 2**31 + 1, 2**31, 101, 100, 17, 16, 15, 1, 0, 100]
 LOOKS = ["list-tubes", "list-tubes-watched", "stats", "stats-tube @pipe", "stats-job %1", "peek %1", "peek-ready"]
 
 # `@` begins the names of tubes, so that a server that is asked twice has none of them yet. A step may have a function
@@ -91,6 +113,35 @@ CONVERSATIONS = {
         ("a", "release %1 300 0\r\n"), ("a", "reserve\r\n"), ("a", "bury %2 5\r\n"), ("a", "bury %2 5\r\n"), ("a", "peek-buried\r\n"),
         ("a", "kick 10\r\n"), ("a", "kick 10\r\n"), ("a", "reserve\r\n"), ("a", "touch %2\r\n"), ("a", "touch %1\r\n"),
         ("a", "release %1 1 0\r\n"),
+    ],
+    "priorities_have_32_bits": [
+        ("a", "use @bits\r\n"), ("a", "watch @bits\r\n"), *[("a", put("x", priority)) for priority in PRIORITIES],
+        *[("a", f"stats-job %{job}\r\n", only("pri")) for job in (1, 8, 11)], *[("a", "reserve\r\n")] * len(PRIORITIES),
+    ],
+    "bury_and_release_give_a_priority": [
+        ("a", "use @anew\r\n"), ("a", "watch @anew\r\n"), ("a", put("x", 100)), ("a", put("y", 101)), ("a", "reserve\r\n"),
+        ("a", "bury %1 4294967296\r\n"), ("a", "bury %1 102\r\n"), ("a", "stats-job %1\r\n", only("state", "pri", "releases", "buries")),
+        ("a", "kick 1\r\n"), ("a", "reserve\r\n"), ("a", "release %2 103 0\r\n"), ("a", "stats-job %2\r\n", only("pri", "releases")),
+        ("a", "reserve\r\n"), ("a", "stats-job %1\r\n", only("state", "pri")),
+    ],
+    "the_most_urgent_job_of_all_tubes_comes": [
+        ("a", "watch @first\r\n"), ("a", "watch @second\r\n"), ("a", "use @second\r\n"), ("a", put("x", 5)), ("a", put("x", 7)),
+        ("a", "use @first\r\n"), ("a", put("x", 6)), ("a", put("x", 7)), *[("a", "reserve\r\n")] * 4,
+    ],
+    "no_worker_gets_a_job_that_is_deleted_or_taken": [
+        ("a", "use @mine\r\n"), *[("a", put("x", delay=100))] * 2, ("b", waits_for("@mine")), ("a", "delete %1\r\n"),
+        *[("a", "reserve-job %2\r\n"), ("a", "bury %2 1\r\n")] * 2, ("a", "delete %2\r\n"), ("a", put("yours")), ("b", ""),
+    ],
+    "a_pause_hides_no_job": [
+        ("a", "use @hide\r\n"), *[("a", put("x"))] * 2, ("a", "pause-tube @hide 100\r\n"), ("a", "delete %1\r\n"),
+        ("a", "reserve-job %2\r\n"), ("a", "release %2 1 0\r\n"), ("a", "delete %2\r\n"), ("a", "peek-ready\r\n"),
+    ],
+    "a_half_closed_connection_times_out": [("a", waits_for("@half")), ("a", sends_no_more)],
+    # compare.sh gives the tubes few-* a policy that allows one queue.
+    "a_refused_tube_hinders_no_other": [
+        ("a", "use few-one\r\n"), ("a", put("x")), ("a", "watch few-two\r\n"), ("a", "watch " + "x" * 200 + "\r\n"), ("a", "watch few-one\r\n"),
+        ("a", "reserve\r\n"), ("a", "delete %1\r\n"), ("a", "reserve-with-timeout 0\r\n"), ("a", waits_for("few-one")),
+        ("b", "use few-one\r\n"), ("b", put("y")), ("a", ""), ("a", "delete %2\r\n"),
     ],
     "each_of_many_tubes_is_asked": [
         *[("a", f"watch @many{i}\r\n") for i in range(20)], ("a", "reserve-with-timeout 0\r\n"),

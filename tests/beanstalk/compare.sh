@@ -21,6 +21,10 @@ for program in python3 beanstalkd; do
 done
 deploy/local-cluster start --dir "$work/cluster" --build "$build" >/dev/null
 gateway=$(deploy/local-cluster gateway --dir "$work/cluster")
+HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
+export HOLDFAST_CLUSTER
+"$build/holdfast" cluster upgrade >/dev/null
+"$build/holdfast" policy set 'few-*' --max-queues 1 >/dev/null
 port=$((${gateway##*:} + 2)) # of the gateway's door; the next one is free, as the harness leaves gaps
 beanstalkd -z 1048576 -l 127.0.0.1 -p $((port + 1)) &
 theirs=$!
@@ -29,6 +33,6 @@ python3 tests/beanstalk/compare.py "127.0.0.1:$((port + 1))" "127.0.0.1:$port" "
 
 # The commands of the page, typed.
 said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/beanstalk.md | sed "s/11300/$port/" |
-    HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") PATH=$build:$PATH bash -e)
+    PATH=$build:$PATH bash -e)
 [[ $said == *hello* ]] || { echo "beanstalk: the commands of the page say: $said" >&2; exit 1; }
 tests/console/visited.sh "$gateway" beanstalk

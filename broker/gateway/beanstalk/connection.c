@@ -409,6 +409,12 @@ static void on_done(void *ctx, const struct op_error *error,
     a->done(a->connection, error, reply);
 }
 
+void ask_with(struct connection *c, const struct op_request *request,
+              forward_done_fn done, void *ctx)
+{
+    forward_for(&c->asker, c->port->config.cluster, request, done, ctx);
+}
+
 void ask(struct connection *c, const struct op_request *request, asked_fn done)
 {
     struct asked *a = arena_get(&c->arena, sizeof *a);
@@ -419,7 +425,7 @@ void ask(struct connection *c, const struct op_request *request, asked_fn done)
         return;
     }
     *a = (struct asked){c, done};
-    forward_for(&c->asker, c->port->config.cluster, request, on_done, a);
+    ask_with(c, request, on_done, a);
 }
 
 struct statistics *statistics_of(const struct connection *c)
@@ -464,7 +470,11 @@ static void read_all(struct link *l, bool hung_up)
         } else {
             if (n == 0 && !l->connection.waiting) {
                 l->connection.ended = true; /* what it sent before is done yet */
-            } else if (n == 0 || (errno != EAGAIN && errno != EWOULDBLOCK)) {
+            } else if (n == 0) { /* it may still read: beanstalkd ends the wait so */
+                op_buffer_append(&l->out, "TIMED_OUT\r\n", strlen("TIMED_OUT\r\n"));
+                flush(l);
+                leave(l);
+            } else if (errno != EAGAIN && errno != EWOULDBLOCK) {
                 leave(l);
             }
             return;

@@ -18,7 +18,6 @@ struct held {
     char queue[LIMIT_QUEUE_NAME + 1];
     uint8_t receipt[LIMIT_RECEIPT];
     uint32_t receipt_len;
-    uint32_t priority; /* of the message */
     int64_t ttr_ms;
     int64_t until_ms; /* of this machine's clock */
 };
@@ -67,6 +66,9 @@ void answer_error(struct connection *c, const struct op_error *error);
 typedef void (*asked_fn)(struct connection *c, const struct op_error *error,
                          const struct op_reply *reply);
 void ask(struct connection *c, const struct op_request *request, asked_fn done);
+/* The same for one of several requests that are under way together. */
+void ask_with(struct connection *c, const struct op_request *request,
+              forward_done_fn done, void *ctx);
 
 struct statistics *statistics_of(const struct connection *c);
 bool is_draining(const struct connection *c);

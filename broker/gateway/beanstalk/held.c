@@ -45,7 +45,6 @@ bool held_add(struct connection *c, const struct op_message *m, int64_t ttr_ms)
     held = &c->held[c->held_count++];
     *held = (struct held){.id = m->id.low,
                           .receipt_len = m->receipt.len,
-                          .priority = m->priority,
                           .ttr_ms = ttr_ms,
                           .until_ms = clock_mono_ms() + ttr_ms};
     memcpy(held->queue, m->queue.data, m->queue.len);

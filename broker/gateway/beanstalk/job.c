@@ -23,13 +23,9 @@ uint32_t job_priority(uint64_t given)
     return priority;
 }
 
-uint64_t job_given_priority(const struct op_message *m)
+uint32_t job_rank(const struct op_message *m)
 {
-    struct pack_scalar value;
-
-    return pairs_find(m->attributes, JOB_PRIORITY, &value) && value.type == PACK_INT
-               ? value.number.value
-               : JOB_PRIORITY_USUAL;
+    return m->has_rank ? (uint32_t)m->rank : m->priority;
 }
 
 int64_t job_ttr(const struct op_message *m)
@@ -57,7 +53,7 @@ const struct op_message *job_keep(struct connection *c, const struct op_message 
 {
     struct op_message *kept = arena_copy(&c->arena, m, sizeof *m);
     struct slice *const texts[] = {&kept->queue, &kept->receipt, &kept->body,
-                                   &kept->attributes, &kept->tag};
+                                   &kept->attributes};
 
     for (size_t i = 0; kept != NULL && i < sizeof texts / sizeof texts[0]; i++) {
         texts[i]->data = arena_copy(&c->arena, texts[i]->data, texts[i]->len);
@@ -81,8 +77,12 @@ static void on_got(struct connection *c, const struct op_error *error,
 {
     const struct op_message *m;
 
-    (void)error; /* it is not in this one */
-    if (reply == NULL || reply->receive.count == 0) {
+    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
+        answer_error(c, error);
+        return;
+    }
+    if (reply == NULL || reply->receive.count == 0 ||
+        reply->receive.messages[0].state == MESSAGE_ACKED) {
         look_on(c);
         return;
     }
@@ -104,7 +104,10 @@ static void on_listed(struct connection *c, const struct op_error *error,
 {
     struct finding *f = c->state;
 
-    (void)error;
+    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
+        answer_error(c, error);
+        return;
+    }
     f->queue_count = 0;
     f->next = 0;
     f->more = false;
@@ -173,71 +176,45 @@ void job_find(struct connection *c, uint64_t id, job_found_fn found)
 /* ---- take ---- */
 
 struct taking {
-    const struct op_message *message;
-    struct slice queue;
+    struct op_message message;
     job_found_fn taken;
-    void *state;
 };
 
 static void on_taken(struct connection *c, const struct op_error *error,
                      const struct op_reply *reply)
 {
-    const struct taking *t = c->state;
-    const struct op_message *m = NULL;
-
-    (void)error;
-    if (reply != NULL && reply->receive.count > 0) {
-        m = job_keep(c, &reply->receive.messages[0]);
-    }
-    c->state = t->state;
-    t->taken(c, m);
-}
-
-static void receive(struct connection *c)
-{
     struct taking *t = c->state;
-    struct op_request request = {
-        .op = OP_RECEIVE,
-        .receive = {.queues = &t->queue,
-                    .queue_count = 1,
-                    .max = 1,
-                    .lease = {true, job_ttr(t->message) * 1000},
-                    .filter = t->message->tag}};
 
-    ask(c, &request, on_taken);
-}
-
-static void on_ready(struct connection *c, const struct op_error *error,
-                     const struct op_reply *reply)
-{
-    (void)reply;
-    if (error != NULL) {
-        on_taken(c, error, NULL);
+    if (error == NULL) {
+        t->message.receipt = reply->modify.receipt;
+        t->taken(c, &t->message);
+    } else if (error->status == HF_E_IN_FLIGHT ||
+               error->status == HF_E_MESSAGE_NOT_FOUND ||
+               error->status == HF_E_VERSION_MISMATCH) {
+        t->taken(c, NULL);
     } else {
-        receive(c);
+        answer_error(c, error);
     }
 }
 
+/* With a version the request is not repeated when its answer is lost. A repeat would find
+ * its own lease, and the program would hear that the job is somebody else's. */
 void job_take(struct connection *c, const struct op_message *m, job_found_fn taken)
 {
     struct taking *t = arena_get(&c->arena, sizeof *t);
-    struct op_request request = {.op = OP_KICK};
+    const struct op_request request = {.op = OP_MODIFY,
+                                       .modify = {.queue = m->queue,
+                                                  .kind = MODIFY_TAKE,
+                                                  .has_id = true,
+                                                  .id = m->id,
+                                                  .if_version = m->version,
+                                                  .lease = {true, job_ttr(m) * 1000}}};
 
-    if (t == NULL || m->tag.len == 0 || m->state == MESSAGE_LEASED) {
-        taken(c, NULL);
+    if (t == NULL) {
+        answer_error(c, &(struct op_error){.status = HF_E_MEMORY_LOW});
         return;
     }
-    *t = (struct taking){m, m->queue, taken, c->state};
+    *t = (struct taking){*m, taken};
     c->state = t;
-    if (m->state == MESSAGE_PARKED) {
-        request.kick = (struct op_kick){.queue = m->queue, .has_id = true, .id = m->id};
-        ask(c, &request, on_ready);
-    } else if (m->state == MESSAGE_SCHEDULED) {
-        request.op = OP_MODIFY;
-        request.modify = (struct op_modify){
-            .queue = m->queue, .kind = MODIFY_FIRE_NOW, .has_id = true, .id = m->id};
-        ask(c, &request, on_ready);
-    } else {
-        receive(c);
-    }
+    ask(c, &request, on_taken);
 }

@@ -2,16 +2,13 @@
 #include "broker/gateway/beanstalk/commands.h"
 #include "broker/gateway/beanstalk/job.h"
 #include "broker/gateway/beanstalk/tube.h"
-#include "broker/gateway/encode.h"
 #include "broker/gateway/pairs.h"
-#include "proto/bytes.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#define TAG_BYTES 10u
-#define KICK_MAX  1000u
+#define KICK_MAX 1000u
 
 static const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
@@ -20,6 +17,14 @@ static const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 static void on_put(struct connection *c, const struct op_error *error,
                    const struct op_reply *reply)
 {
+    const struct op_request *request = c->state;
+
+    if (error != NULL && error->status == HF_E_UNSUPPORTED &&
+        request->send.entries->has_rank) {
+        request->send.entries->has_rank = false; /* the cluster is below level 2 */
+        tube_ask(c, request, request->send.queue, on_put);
+        return;
+    }
     if (error == NULL && reply->send.results[0].error.status != HF_OK) {
         error = &reply->send.results[0].error;
     }
@@ -33,27 +38,12 @@ static void on_put(struct connection *c, const struct op_error *error,
     }
 }
 
-/* Tags count up from a random start: the nodes keep them in order, and neighbours share a
- * page. */
-static struct slice new_tag(char text[HEX_BYTES(TAG_BYTES)])
-{
-    uint64_t number[2];
-    uint8_t bytes[sizeof number];
-
-    unique_number(number);
-    bytes_put_u64(bytes, number[0]);
-    bytes_put_u64(bytes + sizeof number[0], number[1]);
-    return slice_of(
-        text, hex_write(slice_of(bytes + sizeof bytes - TAG_BYTES, TAG_BYTES), text));
-}
-
 void command_put(struct connection *c)
 {
     const uint64_t *n = c->words.numbers;
     struct op_send_entry *entry = arena_get(&c->arena, sizeof *entry);
-    struct op_request request = {.op = OP_SEND};
+    struct op_request *request = arena_get(&c->arena, sizeof *request);
     struct pairs attributes = {0};
-    char *tag = arena_get(&c->arena, HEX_BYTES(TAG_BYTES));
     bool failed = false;
 
     c->producer = true;
@@ -65,9 +55,8 @@ void command_put(struct connection *c)
         answer(c, "DRAINING");
         return;
     }
-    pairs_number(&attributes, JOB_PRIORITY, (int64_t)n[0]);
     pairs_number(&attributes, JOB_TTR, n[2] == 0 ? 1 : (int64_t)n[2]);
-    if (entry == NULL || tag == NULL) {
+    if (entry == NULL || request == NULL) {
         pairs_drop(&attributes);
         answer_error(c, &no_memory);
         return;
@@ -76,86 +65,80 @@ void command_put(struct connection *c)
     entry->body = c->words.body;
     entry->priority = job_priority(n[0]);
     entry->delay = (struct optional_ms){true, (int64_t)n[1] * 1000};
-    entry->tag = new_tag(tag);
-    request.send =
+    entry->has_rank = true;
+    entry->rank = (int64_t)n[0];
+    c->state = request;
+    request->op = OP_SEND;
+    request->send =
         (struct op_send){.queue = tube_queue(c, c->used), .entries = entry, .count = 1};
-    tube_ask(c, &request, request.send.queue, on_put);
+    tube_ask(c, request, request->send.queue, on_put);
 }
 
 /* ---- settle: jobs that this connection has reserved ---- */
 
 struct settling {
-    enum settle_kind kind;
+    struct held held;
+    struct op_settle_entry entry;
+    struct op_request request;
     const char *words; /* of the answer */
-    uint64_t id;
-    struct slice queue;
-    uint32_t priority; /* the new one; 0 = as it was */
 };
 
-static void on_priority(struct connection *c, const struct op_error *error,
-                        const struct op_reply *reply)
+/* A request is repeated when the leader dies before it answers. The repeat is refused if
+ * the first one has put the job where the program wants it. */
+static bool is_done(enum settle_kind kind, const struct op_error *error)
 {
-    const struct settling *s = c->state;
+    bool stale = error->status == HF_E_STALE_RECEIPT;
 
-    (void)error; /* somebody has it already, who does not mind its priority */
-    (void)reply;
-    answer(c, "%s", s->words);
+    return error->status == HF_OK ||
+           (kind == SETTLE_RELEASE && (stale || error->gone == GONE_ACKED)) ||
+           (kind == SETTLE_PARK && stale && error->state == MESSAGE_PARKED);
 }
 
 static void on_settled(struct connection *c, const struct op_error *error,
                        const struct op_reply *reply)
 {
-    const struct settling *s = c->state;
-    struct held *held = held_find(c, s->id);
-    struct op_request request = {.op = OP_MODIFY};
+    struct settling *s = c->state;
+    struct held *held = held_find(c, s->held.id);
+    enum settle_kind kind = s->request.settle.kind;
 
+    if (error != NULL && error->status == HF_E_UNSUPPORTED && s->entry.has_rank) {
+        s->entry.has_rank = false; /* the cluster is below level 2 */
+        ask(c, &s->request, on_settled);
+        return;
+    }
+    if (error == NULL &&
+        reply->settle.results[0].error.status == HF_E_INVALID_ARGUMENT) {
+        error = &reply->settle.results[0].error; /* the delay; the job stays reserved */
+    }
     if (error != NULL) {
         answer_error(c, error);
         return;
     }
-    if (s->kind != SETTLE_EXTEND && held != NULL) {
+    if (kind != SETTLE_EXTEND && held != NULL) {
         held_drop(c, held);
     }
-    if (reply->settle.results[0].error.status != HF_OK) {
-        answer(c, "NOT_FOUND");
-    } else if (s->priority != 0) {
-        request.modify = (struct op_modify){.queue = s->queue,
-                                            .kind = MODIFY_SET_PRIORITY,
-                                            .has_id = true,
-                                            .id = {.low = s->id},
-                                            .priority = s->priority};
-        ask(c, &request, on_priority);
-    } else {
-        answer(c, "%s", s->words);
-    }
+    answer(c, "%s",
+           is_done(kind, &reply->settle.results[0].error) ? s->words : "NOT_FOUND");
 }
 
 static void settle(struct connection *c, const struct held *held, enum settle_kind kind,
-                   struct optional_ms delay, uint32_t priority, const char *words)
+                   struct op_settle_entry how, const char *words)
 {
     struct settling *s = arena_get(&c->arena, sizeof *s);
-    struct op_settle_entry *entry = arena_get(&c->arena, sizeof *entry);
-    struct op_request request = {.op = OP_SETTLE};
 
-    if (s == NULL || entry == NULL) {
+    if (s == NULL) {
         answer_error(c, &no_memory);
         return;
     }
     *s = (struct settling){
-        .kind = kind,
-        .words = words,
-        .id = held->id,
-        .queue = slice_of(arena_copy(&c->arena, held->queue, sizeof held->queue),
-                          strlen(held->queue)),
-        .priority = priority != held->priority ? priority : 0};
-    *entry = (struct op_settle_entry){
-        .receipt = slice_of(arena_copy(&c->arena, held->receipt, sizeof held->receipt),
-                            held->receipt_len),
-        .delay = delay};
+        .held = *held, .entry = how, .request.op = OP_SETTLE, .words = words};
+    s->entry.receipt = slice_of(s->held.receipt, s->held.receipt_len);
+    s->request.settle = (struct op_settle){.queue = slice_text(s->held.queue),
+                                           .kind = kind,
+                                           .entries = &s->entry,
+                                           .count = 1};
     c->state = s;
-    request.settle = (struct op_settle){
-        .queue = s->queue, .kind = kind, .entries = entry, .count = 1};
-    ask(c, &request, on_settled);
+    ask(c, &s->request, on_settled);
 }
 
 void command_release(struct connection *c)
@@ -169,19 +152,26 @@ void command_release(struct connection *c)
         answer(c, "NOT_FOUND");
     } else {
         settle(c, held, SETTLE_RELEASE,
-               (struct optional_ms){n[2] > 0, (int64_t)n[2] * 1000}, job_priority(n[1]),
+               (struct op_settle_entry){.delay = {n[2] > 0, (int64_t)n[2] * 1000},
+                                        .has_rank = true,
+                                        .rank = (int64_t)n[1]},
                "RELEASED");
     }
 }
 
 void command_bury(struct connection *c)
 {
-    const struct held *held = held_find(c, c->words.numbers[0]);
+    const uint64_t *n = c->words.numbers;
+    const struct held *held = held_find(c, n[0]);
 
-    if (held == NULL) {
+    if (n[1] > UINT32_MAX) {
+        answer(c, "BAD_FORMAT");
+    } else if (held == NULL) {
         answer(c, "NOT_FOUND");
     } else {
-        settle(c, held, SETTLE_PARK, (struct optional_ms){0}, 0, "BURIED");
+        settle(c, held, SETTLE_PARK,
+               (struct op_settle_entry){.has_rank = true, .rank = (int64_t)n[1]},
+               "BURIED");
     }
 }
 
@@ -194,8 +184,8 @@ void command_touch(struct connection *c)
         return;
     }
     held->until_ms = clock_mono_ms() + held->ttr_ms;
-    settle(c, held, SETTLE_EXTEND, (struct optional_ms){true, held->ttr_ms}, 0,
-           "TOUCHED");
+    settle(c, held, SETTLE_EXTEND,
+           (struct op_settle_entry){.delay = {true, held->ttr_ms}}, "TOUCHED");
 }
 
 /* ---- delete: also jobs that wait ---- */
@@ -207,18 +197,43 @@ static void on_taken(struct connection *c, const struct op_message *m)
     } else if (!held_add(c, m, job_ttr(m) * 1000)) {
         answer_error(c, &no_memory);
     } else {
-        settle(c, held_find(c, m->id.low), SETTLE_ACK, (struct optional_ms){0}, 0,
+        settle(c, &c->held[c->held_count - 1], SETTLE_ACK, (struct op_settle_entry){0},
                "DELETED");
+    }
+}
+
+static void on_cancelled(struct connection *c, const struct op_error *error,
+                         const struct op_reply *reply)
+{
+    (void)reply;
+    if (error == NULL ||
+        error->gone == GONE_CANCELLED) { /* by the first of two tries */
+        answer(c, "DELETED");
+    } else if (error->status == HF_E_INVALID_ARGUMENT) {
+        job_take(c, c->state, on_taken); /* ready again: only an ack removes it */
+    } else if (error->status == HF_E_IN_FLIGHT ||
+               error->status == HF_E_MESSAGE_NOT_FOUND) {
+        answer(c, "NOT_FOUND");
+    } else {
+        answer_error(c, error);
     }
 }
 
 static void on_found(struct connection *c, const struct op_message *m)
 {
-    if (m == NULL) {
+    struct op_request request = {.op = OP_MODIFY};
+
+    if (m == NULL || m->state == MESSAGE_LEASED) {
         answer(c, "NOT_FOUND");
-    } else {
-        job_take(c, m, on_taken);
+        return;
     }
+    c->state = (void *)(uintptr_t)m;
+    request.modify = (struct op_modify){.queue = m->queue,
+                                        .kind = MODIFY_CANCEL,
+                                        .has_id = true,
+                                        .id = m->id,
+                                        .include_ready = true};
+    ask(c, &request, on_cancelled);
 }
 
 void command_delete(struct connection *c)
@@ -226,7 +241,7 @@ void command_delete(struct connection *c)
     const struct held *held = held_find(c, c->words.numbers[0]);
 
     if (held != NULL) {
-        settle(c, held, SETTLE_ACK, (struct optional_ms){0}, 0, "DELETED");
+        settle(c, held, SETTLE_ACK, (struct op_settle_entry){0}, "DELETED");
     } else {
         job_find(c, c->words.numbers[0], on_found);
     }
@@ -244,12 +259,23 @@ struct kicking {
 
 static void fire_next(struct connection *c);
 
+/* The job is no longer where it was seen. */
+static bool has_moved_on(const struct op_error *error)
+{
+    return error->status == HF_E_MESSAGE_NOT_FOUND || error->status == HF_E_IN_FLIGHT ||
+           error->status == HF_E_INVALID_ARGUMENT;
+}
+
 static void on_fired(struct connection *c, const struct op_error *error,
                      const struct op_reply *reply)
 {
     struct kicking *k = c->state;
 
     (void)reply;
+    if (error != NULL && !has_moved_on(error)) {
+        answer_error(c, error);
+        return;
+    }
     k->kicked += error == NULL;
     fire_next(c);
 }
@@ -342,7 +368,11 @@ static void on_job_kicked(struct connection *c, const struct op_error *error,
                           const struct op_reply *reply)
 {
     (void)reply;
-    answer(c, error == NULL ? "KICKED" : "NOT_FOUND");
+    if (error != NULL && !has_moved_on(error)) {
+        answer_error(c, error);
+    } else {
+        answer(c, error == NULL ? "KICKED" : "NOT_FOUND");
+    }
 }
 
 static void kick_found(struct connection *c, const struct op_message *m)

@@ -11,7 +11,6 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
-#include <time.h>
 #include <unistd.h>
 
 #define PAGE 1000
@@ -51,22 +50,24 @@ static void show_job(struct connection *c, const struct op_message *m)
                                          [MESSAGE_LEASED] = "reserved",
                                          [MESSAGE_SCHEDULED] = "delayed",
                                          [MESSAGE_PARKED] = "buried"};
-    int64_t now_ms = (int64_t)time(NULL) * 1000;
+    int64_t now_ms = clock_wall_ms();
     char tube[LIMIT_QUEUE_NAME + 1];
     struct op_buffer yaml = {0};
     int64_t left_ms;
+    uint32_t others; /* deliveries that no release has ended */
 
     if (m == NULL || m->state == MESSAGE_ACKED || m->state == MESSAGE_DELETED) {
         answer(c, "NOT_FOUND");
         return;
     }
     left_ms = m->next_visible_at > now_ms ? m->next_visible_at - now_ms : 0;
+    others = m->failures + (m->state == MESSAGE_LEASED || m->state == MESSAGE_PARKED);
     tube_of_queue(m->queue, tube);
     add(&yaml, "---");
     add(&yaml, "id: %" PRIu64, m->id.low);
     add(&yaml, "tube: %s", tube);
     add(&yaml, "state: %s", states[m->state]);
-    add(&yaml, "pri: %" PRIu64, job_given_priority(m));
+    add(&yaml, "pri: %" PRIu32, job_rank(m));
     add(&yaml, "age: %" PRId64, (now_ms - m->sent_at) / 1000);
     add(&yaml, "delay: %" PRId64,
         m->state == MESSAGE_SCHEDULED ? (m->next_visible_at - m->sent_at) / 1000 : 0);
@@ -75,8 +76,7 @@ static void show_job(struct connection *c, const struct op_message *m)
     add(&yaml, "file: 0");
     add(&yaml, "reserves: %u", m->deliveries);
     add(&yaml, "timeouts: %u", m->failures);
-    add(&yaml, "releases: %u",
-        m->deliveries - m->failures - (m->state == MESSAGE_LEASED));
+    add(&yaml, "releases: %u", m->deliveries > others ? m->deliveries - others : 0);
     add(&yaml, "buries: %d", m->state == MESSAGE_PARKED);
     add(&yaml, "kicks: 0");
     answer_yaml(c, &yaml);
@@ -119,7 +119,8 @@ static void on_tube(struct connection *c, const struct op_error *error,
         reply != NULL ? &reply->queue_list.queues[0] : &none;
     struct people people = {.tube = tube};
     struct op_buffer yaml = {0};
-    int64_t left_s = q->paused_until / 1000 - (int64_t)time(NULL);
+    int64_t left_s = (q->paused_until - clock_wall_ms()) / 1000;
+    bool paused = q->paused == PAUSE_RECEIVE && q->paused_until > clock_wall_ms();
 
     if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
         answer_error(c, error);
@@ -130,7 +131,7 @@ static void on_tube(struct connection *c, const struct op_error *error,
         answer(c, "NOT_FOUND");
         return;
     }
-    left_s = q->paused == PAUSE_RECEIVE && left_s > 0 ? left_s : 0;
+    left_s = paused ? left_s : 0;
     each_connection(c, count, &people);
     add(&yaml, "---");
     add(&yaml, "name: %s", tube);
@@ -145,7 +146,7 @@ static void on_tube(struct connection *c, const struct op_error *error,
     add(&yaml, "current-waiting: %u", people.waiting);
     add(&yaml, "cmd-delete: %" PRIu64, q->acked_total);
     add(&yaml, "cmd-pause-tube: 0");
-    add(&yaml, "pause: %" PRId64, left_s);
+    add(&yaml, "pause: %" PRId64, left_s + paused);
     add(&yaml, "pause-time-left: %" PRId64, left_s);
     answer_yaml(c, &yaml);
 }

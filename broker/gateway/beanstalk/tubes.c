@@ -1,10 +1,10 @@
 /* tubes.c: which tubes a connection uses and watches, which there are, and their pauses. */
 #include "broker/gateway/beanstalk/commands.h"
 #include "broker/gateway/beanstalk/tube.h"
+#include "proto/clock.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define PAGE 1000
 
@@ -215,10 +215,10 @@ void command_pause_tube(struct connection *c)
     uint64_t seconds = c->words.numbers[0];
     struct op_request request = {
         .op = OP_PAUSE,
-        .pause = {
-            .queue = tube_queue(c, c->words.tube),
-            .mode = seconds > 0 ? PAUSE_RECEIVE : PAUSE_NONE,
-            .until = {seconds > 0, ((int64_t)time(NULL) + (int64_t)seconds) * 1000}}};
+        .pause = {.queue = tube_queue(c, c->words.tube),
+                  .mode = seconds > 0 ? PAUSE_RECEIVE : PAUSE_NONE,
+                  .until = {seconds > 0,
+                            clock_wall_ms() + (int64_t)(uint32_t)seconds * 1000}}};
 
     if (seconds > UINT32_MAX) {
         answer(c, "BAD_FORMAT");
