@@ -11,6 +11,9 @@ import java.util.List;
 import java.util.Set;
 import java.util.Vector;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -92,21 +95,40 @@ public class Day {
     /** None comes early. Gives the median of their lateness in ms. */
     private static long schedule(CloudQueue queue) {
         List<Long> late = new ArrayList<>();
+        ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
         for (int i = 0; i < 20; i++) {
-            Message message = new Message("later");
-            message.setDelaySeconds(1);
-            long sent = System.currentTimeMillis();
-            queue.putMessage(message);
-            Message received = queue.popMessage(5);
-            long wait = System.currentTimeMillis() - sent;
-            queue.deleteMessage(received.getReceiptHandle());
-            if (wait < 1000) {
-                throw new IllegalStateException("a delayed message came after " + wait + " ms");
-            }
-            late.add(wait - 1000);
+            timer.schedule(() -> {
+                Message message = new Message(Long.toString(System.currentTimeMillis() + 1000));
+                message.setDelaySeconds(1);
+                queue.putMessage(message);
+            }, 50L * i, TimeUnit.MILLISECONDS);
+        }
+        while (late.size() < 20) {
+            Message message = queue.popMessage(30);
+            late.add(System.currentTimeMillis() - Long.parseLong(message.getMessageBody()));
+            queue.deleteMessage(message.getReceiptHandle());
         }
         late.sort(null);
+        if (late.get(0) < 0) {
+            throw new IllegalStateException("a delayed message came " + -late.get(0) + " ms early");
+        }
         return late.get(late.size() / 2);
+    }
+
+    /** A manager renews the visibility in the background, beyond its first end. When it stops, the message comes again. */
+    private static void renew(CloudQueue queue) {
+        queue.putMessage(new Message("long work"));
+        String[] receipt = {queue.popMessage(30).getReceiptHandle()};
+        ScheduledExecutorService manager = Executors.newSingleThreadScheduledExecutor();
+        manager.scheduleAtFixedRate(
+            () -> receipt[0] = queue.changeMessageVisibilityTimeout(receipt[0], 4), 0, 500, TimeUnit.MILLISECONDS);
+        if (queue.popMessage(6) != null) {
+            throw new IllegalStateException("a message came again while its visibility was renewed");
+        }
+        manager.shutdown();
+        if (queue.popMessage(30).getDequeueCount() != 2) {
+            throw new IllegalStateException("a message that was not deleted did not come a second time");
+        }
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -116,7 +138,10 @@ public class Day {
         meta.setVisibilityTimeout(5L);
         meta.setPollingWaitSeconds(30);
         CloudQueue queue = client.createQueue(meta);
-        List<Thread> threads = List.of(start(() -> produce(queue)), start(() -> work(queue)), start(() -> work(queue)));
+        meta.setQueueName("day-java-long");
+        CloudQueue slow = client.createQueue(meta);
+        List<Thread> threads = List.of(
+            start(() -> renew(slow)), start(() -> produce(queue)), start(() -> work(queue)), start(() -> work(queue)));
         for (Thread thread : threads) {
             thread.join();
         }
@@ -131,7 +156,7 @@ public class Day {
         pullTopic(client);
         long late = schedule(queue);
         client.close();
-        System.out.println(TASKS + " tasks, a pull topic, delays (median lateness " + late + " ms)");
+        System.out.println(TASKS + " tasks, a renewal, a pull topic, delays (median lateness " + late + " ms)");
         System.exit(0);
     }
 }

@@ -457,6 +457,15 @@ def a_change_keeps_what_it_does_not_name(mns):
     assert fields.items() <= mns("GET", topic + "/subscriptions/s")[1].items()
 
 
+@rule
+def an_unclear_query_takes_nothing(mns):
+    queue = Queue(mns, "unclear")
+    queue.send("x")
+    for query in ("?peekonly=1", "?peekonly", "?peekonly=false&PeekOnly=true", "?=5", "?waitseconds=0&waitseconds=1"):
+        assert refused("InvalidQueryString", queue.receive, query).status == 400
+    assert queue.receive("?peekonly=False&unknown=1&")["DequeueCount"] == "1"
+
+
 def main(url, names):
     failed = 0
     for name in names or RULES:

@@ -5,6 +5,7 @@ usage: day.py ENDPOINT ID SECRET      prints "half" when half of the tasks are d
 
 import sys
 import threading
+import time
 
 from mns.account import Account
 from mns.mns_exception import MNSExceptionBase
@@ -50,6 +51,16 @@ def work():
                 print("half", flush=True)
 
 
+def forget():
+    """A message that is not deleted comes again, and not before its time."""
+    queue = account().get_queue("day-python-forgotten")
+    queue.create(QueueMeta(vis_timeout=2))
+    queue.send_message(Message("forgotten"))
+    first, second = queue.receive_message(30), queue.receive_message(30)
+    assert time.time() * 1000 >= first.next_visible_time
+    assert (second.message_id, second.dequeue_count) == (first.message_id, 2)
+
+
 def guarded(function):
     try:
         function()
@@ -78,7 +89,7 @@ def topic_day():
 def main():
     meta = QueueMeta(vis_timeout=5, polling_wait_sec=30)
     account().get_queue("day-python").create(meta)
-    threads = [threading.Thread(target=guarded, args=(f,)) for f in (produce, work, work)]
+    threads = [threading.Thread(target=guarded, args=(f,)) for f in (forget, produce, work, work)]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -23,6 +23,7 @@
     X(ARGUMENT, "InvalidArgument", 400)                                                \
     X(XML, "MalformedXML", 400)                                                        \
     X(URL, "InvalidRequestURL", 400)                                                   \
+    X(QUERY, "InvalidQueryString", 400)                                                \
     X(DIGEST, "InvalidDegist", 400)                                                    \
     X(NO_RECEIPT, "MissingReceiptHandle", 400)                                         \
     X(NO_VISIBILITY, "MissingVisibilityTimeout", 400)                                  \

@@ -184,11 +184,53 @@ static bool check_digest(const struct mns_call *c, struct mns_refusal *refusal)
                          "Content-MD5 is not that of the body that came");
 }
 
+struct query_check {
+    unsigned seen; /* a bit for each known parameter */
+    bool sound;
+    struct mns_refusal *refusal;
+};
+
+/* A guess could do harm: peekonly=1, read as false, would take the message. Unknown
+ * parameters are passed over. */
+static void check_parameter(void *ctx, const char *name, const char *text, size_t len)
+{
+    static const struct {
+        const char *name;
+        bool is_flag;
+    } known[] = {{"peekonly", true},          {"metaoverride", true},
+                 {"accountmeta", true},       {"waitseconds", false},
+                 {"numOfMessages", false},    {"ReceiptHandle", false},
+                 {"VisibilityTimeout", false}};
+    struct query_check *q = ctx;
+
+    if (name[0] == '\0' && len > 0) {
+        q->sound =
+            mns_fault_set(q->refusal, MNS_FAULT_QUERY, "a parameter has no name");
+    }
+    for (unsigned i = 0; i < sizeof known / sizeof known[0]; i++) {
+        if (strcasecmp(name, known[i].name) != 0) {
+            continue;
+        }
+        if ((q->seen & 1u << i) != 0) {
+            q->sound = mns_fault_set(q->refusal, MNS_FAULT_QUERY, "%s is given twice",
+                                     known[i].name);
+        } else if (known[i].is_flag &&
+                   !(len == 4 && strncasecmp(text, "true", 4) == 0) &&
+                   !(len == 5 && strncasecmp(text, "false", 5) == 0)) {
+            q->sound = mns_fault_set(q->refusal, MNS_FAULT_QUERY,
+                                     "%s must be true or false", known[i].name);
+        }
+        q->seen |= 1u << i;
+    }
+}
+
 static const struct route *read_request(struct mns_call *c, struct mns_refusal *refusal)
 {
     enum place place = place_of(c);
+    struct query_check query = {.sound = true, .refusal = refusal};
 
-    if (!check_name(c, place, refusal) || !check_digest(c, refusal)) {
+    http_query(c->http, check_parameter, &query);
+    if (!query.sound || !check_name(c, place, refusal) || !check_digest(c, refusal)) {
         return NULL;
     }
     if (c->http->body.len > 0) {
