@@ -2,6 +2,7 @@
 
 usage: python3 tests/rocketmq/behaviour.py HOST:PORT HOLDFAST [NAME...]
     the gRPC port of a gateway, and the tool with its cluster in HOLDFAST_CLUSTER; only these functions
+    OTHER_GATEWAY is the gRPC port of a second gateway
 """
 
 import os
@@ -355,6 +356,7 @@ def a_scheduled_message_is_recalled():
     t.settings()
     [never] = t.send("never", deliver_at=stamp(now() + 2))
     [soon] = t.send("soon", deliver_at=stamp(now() + 1), message_id="01" + "A" * 32)
+    t.send("never", deliver_at=stamp(now() + 2))  # as a client repeats it after a timeout
     assert never["recall"] and not t.send("now")[0]["recall"]
     assert t.recall(never["recall"]) == OK
     assert t.recall(never["recall"]) == NO_MESSAGE
@@ -362,6 +364,18 @@ def a_scheduled_message_is_recalled():
     assert t.bodies(wait=5) == ["soon"]
     assert t.recall(soon["recall"]) == NO_MESSAGE
     assert t.bodies(wait=1.5) == []
+
+
+@rule
+def old_and_new_messages_of_one_receive_all_come():
+    t = Topic("mixed")
+    t.send("old")
+    t.settings(PUSH)
+    t.send("a1", "a2", group="a")
+    messages = t.receive(renew=True)
+    assert [m["body"] for m in messages] == [b"old", b"a1"], messages
+    t.ack(*messages)
+    assert t.bodies(renew=True, wait=5) == ["a2"]
 
 
 @rule
@@ -532,6 +546,10 @@ def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
         )
 
     before = until()
+    # A gateway may die before it has passed the message on. Then no other one must keep it for the client.
+    beat = encode("HeartbeatRequest", {"group": t.group, "client": PUSH})
+    [answer] = Call(os.environ["OTHER_GATEWAY"], "Heartbeat", beat, "Answer", {"x-mq-client-id": "alive"}).wait()
+    assert answer["status"]["code"] == OK and until() == before
     for client in ("somebody-else", "alive"):
         time.sleep(0.05)  # so that an extended lease ends later
         beat = ask("Heartbeat", "HeartbeatRequest", "Answer", client, group=t.group, client=PUSH)

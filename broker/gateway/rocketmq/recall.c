@@ -6,12 +6,16 @@
 #include "broker/gateway/rocketmq/operations.h"
 #include "proto/limits.h"
 
+#define COPIES_MAX 16u /* of one message in one queue; clients try a send 3 times */
+
 struct recalling {
     struct slice *queues;
     uint32_t count, next;
+    uint32_t copies; /* recalled from this queue */
     bool recalled;
 };
 
+static void find(struct rocketmq_call *c);
 static void next_queue(struct rocketmq_call *c);
 
 static void on_cancelled(void *ctx, const struct op_error *error,
@@ -20,11 +24,20 @@ static void on_cancelled(void *ctx, const struct op_error *error,
     struct rocketmq_call *c = ctx;
     struct recalling *r = c->state;
 
-    if (reply == NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
+    if (reply == NULL && (status_class(error->status) != STATUS_CLASS_CLIENT ||
+                          error->status == HF_E_ACCESS_DENIED)) {
         rocketmq_refuse_error(c, error);
         return;
     }
-    r->recalled = r->recalled || reply != NULL; /* else it was too late there */
+    /* A cancel that was repeated at a new leader finds its own work. Other refusals mean
+     * that it was too late in this queue. */
+    if (reply != NULL || error->gone == GONE_CANCELLED) {
+        r->recalled = true;
+        if (++r->copies < COPIES_MAX) {
+            find(c); /* a send that the client repeated is there twice */
+            return;
+        }
+    }
     next_queue(c);
 }
 
@@ -55,18 +68,28 @@ static void on_found(void *ctx, const struct op_error *error,
     next_queue(c);
 }
 
+static void find(struct rocketmq_call *c)
+{
+    const Rmq__RecallRequest *in = (const Rmq__RecallRequest *)c->input;
+    const struct recalling *r = c->state;
+    const struct op_request request = {.op = OP_GET,
+                                       .get = {.queue = r->queues[r->next - 1],
+                                               .key = slice_text(in->recall),
+                                               .limit = LIMIT_LIST_DEFAULT}};
+
+    forward_for(&c->asker, c->cluster, &request, on_found, c);
+}
+
 static void next_queue(struct rocketmq_call *c)
 {
     const Rmq__RecallRequest *in = (const Rmq__RecallRequest *)c->input;
     struct recalling *r = c->state;
-    struct op_request request = {.op = OP_GET};
     Rmq__RecallAnswer answer = RMQ__RECALL_ANSWER__INIT;
 
     if (r->next < r->count) {
-        request.get = (struct op_get){.queue = r->queues[r->next++],
-                                      .key = slice_text(in->recall),
-                                      .limit = LIMIT_LIST_DEFAULT};
-        forward_for(&c->asker, c->cluster, &request, on_found, c);
+        r->next++;
+        r->copies = 0;
+        find(c);
     } else if (!r->recalled) {
         rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND,
                         "no scheduled message has this handle: it was delivered or "

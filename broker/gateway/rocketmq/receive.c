@@ -64,6 +64,26 @@ static void add_time(struct rocketmq_call *c)
     rocketmq_end(c);
 }
 
+/* All messages, or those that follow another of their group. They may be of two queues,
+ * and a release names one. A push consumer's heartbeats would keep any that is missed. */
+static void give_back(struct rocketmq_call *c, const struct op_receive_reply *received,
+                      bool all)
+{
+    struct op_message *copies = arena_copy(c->asker.arena, received->messages,
+                                           received->count * sizeof *copies);
+    struct op_receive_reply run = {.messages = copies};
+
+    for (uint32_t i = 0; copies != NULL && i < received->count; i++) {
+        copies[i].follows = copies[i].follows || all;
+        run.count++;
+        if (i + 1 == received->count ||
+            !slice_equal(copies[i].queue, copies[i + 1].queue)) {
+            forward_release_followers(c->cluster, &run);
+            run = (struct op_receive_reply){.messages = &copies[i + 1]};
+        }
+    }
+}
+
 /* Clients of a group that is not in order work on all messages of an answer at once: of a
  * message group they get one, and the others go back. */
 static void add_messages(struct rocketmq_call *c,
@@ -73,14 +93,14 @@ static void add_messages(struct rocketmq_call *c,
     bool left_out = false;
 
     for (uint32_t i = 0; i < received->count; i++) {
-        if (r->group.fifo || !received->messages[i].follows) {
+        if (!c->grpc->gone && (r->group.fifo || !received->messages[i].follows)) {
             add_message(c, &received->messages[i]);
         } else {
             left_out = true;
         }
     }
     if (left_out) {
-        forward_release_followers(c->cluster, received);
+        give_back(c, received, c->grpc->gone);
     }
 }
 
@@ -129,19 +149,22 @@ static void on_received(void *ctx, const struct op_error *error,
 
 static void ask(struct rocketmq_call *c, const struct group *group)
 {
+    static const bool never = false;
     struct receiving *r = c->state;
+    struct asker asker = c->asker;
     struct op_request request = {.op = OP_RECEIVE};
     uint32_t count = 0;
 
     r->group = *group;
     if (group->held) { /* what is there is older */
         r->queues[count++] = group->names.held;
+        asker.gone = &never; /* give_back sees to a client that has left */
     }
     r->queues[count++] = group->names.queue;
     r->receive.queues = r->queues;
     r->receive.queue_count = count;
     request.receive = r->receive;
-    forward_for(&c->asker, c->cluster, &request, on_received, c);
+    forward_for(&asker, c->cluster, &request, on_received, c);
 }
 
 /* A UUID. Other texts stand for themselves. */

@@ -1,6 +1,7 @@
 /* session.c: see session.h. */
 #include "broker/gateway/rocketmq/session.h"
 
+#include "broker/gateway/encode.h"
 #include "broker/gateway/rocketmq/operations.h"
 #include "proto/secret.h"
 
@@ -8,13 +9,19 @@
 
 struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
 {
+    static uint64_t gateway[2];
     const char *client = grpc_header(c->grpc, "x-mq-client-id");
-    uint8_t hash[SECRET_HASH_BYTES];
+    uint8_t member[SECRET_HASH_BYTES], hash[SECRET_HASH_BYTES];
 
     if (client == NULL || client[0] == '\0' || group == NULL) {
         return (struct slice){0};
     }
-    secret_hmac(slice_text(client), slice_text(group->name), hash);
+    if (gateway[0] == 0 && gateway[1] == 0) {
+        unique_number(gateway);
+    }
+    secret_hmac(slice_text(client), slice_text(group->name), member);
+    secret_hmac(slice_of(gateway, sizeof gateway), slice_of(member, sizeof member),
+                hash);
     return slice_of(arena_copy(c->asker.arena, hash, SESSION_BYTES), SESSION_BYTES);
 }
 

@@ -1,5 +1,8 @@
 /* session.h: the leases of a push consumer last as long as it lives: its heartbeats extend
- * them. */
+ * them.
+ *
+ * A session belongs to one run of one gateway. A gateway may die with messages that it has
+ * not passed on, and heartbeats at the next one must not keep these leased. */
 #ifndef HF_BROKER_GATEWAY_ROCKETMQ_SESSION_H
 #define HF_BROKER_GATEWAY_ROCKETMQ_SESSION_H
 
