@@ -97,8 +97,12 @@ Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
 
 Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *error)
 {
+    static char text[] = "OK";
+    static Rmq__Status ok = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor), CODE_OK,
+                             text};
+
     return error->status == HF_OK
-               ? rocketmq_status(c, CODE_OK, slice_text("OK"))
+               ? &ok
                : rocketmq_status(c, code_of(error), message_of(error));
 }
 

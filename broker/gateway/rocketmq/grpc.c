@@ -63,11 +63,14 @@ static bool begin_session(struct connection *c)
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, CALLS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_WINDOW_BYTES},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_HEADERS_BYTES}};
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_HEADERS_BYTES},
+        /* gRPC has none, and the library then keeps no tree of the streams. */
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}};
 
     return nghttp2_session_server_new2(&c->session, c->port->callbacks, c,
                                        c->port->options) == 0 &&
-           nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, settings, 3) == 0 &&
+           nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, settings,
+                                   sizeof settings / sizeof settings[0]) == 0 &&
            nghttp2_session_set_local_window_size(c->session, NGHTTP2_FLAG_NONE, 0,
                                                  4 * GRPC_WINDOW_BYTES) == 0;
 }
@@ -308,6 +311,7 @@ void grpc_close(struct grpc *g)
     while (g->connections != NULL) {
         connection_free(g->connections);
     }
+    call_free_spares(g);
     nghttp2_session_callbacks_del(g->callbacks);
     nghttp2_option_del(g->options);
     if (g->config.listen_fd >= 0) {

@@ -17,6 +17,9 @@
 /* Of all calls, in and out: above it new ones are refused. */
 #define HELD_BYTES  (256u << 20)
 #define ARENA_BYTES (64u << 20)
+/* Ended calls that are kept for their arenas, if they used no more than these bytes. */
+#define SPARES_MAX  256u
+#define SPARE_BYTES (8u << 10)
 
 static struct call *call_of(const struct grpc_call *call)
 {
@@ -33,20 +36,65 @@ static void count_held(struct call *x)
     x->held = held;
 }
 
-static void call_free(struct call *x)
+static void call_destroy(struct call *x)
 {
-    op_buffer_done(&x->in);
-    op_buffer_done(&x->message);
-    op_buffer_done(&x->out);
-    count_held(x);
     arena_done(&x->call.arena);
     arena_done(&x->kept);
     free(x);
 }
 
+static void call_free(struct call *x)
+{
+    struct grpc *g = x->port;
+
+    op_buffer_done(&x->in);
+    op_buffer_done(&x->message);
+    op_buffer_done(&x->out);
+    count_held(x);
+    if (g->spare_count == SPARES_MAX ||
+        x->call.arena.used_bytes + x->kept.used_bytes > SPARE_BYTES) {
+        call_destroy(x);
+        return;
+    }
+    arena_reset(&x->call.arena);
+    arena_reset(&x->kept);
+    x->next = g->spare;
+    g->spare = x;
+    g->spare_count++;
+}
+
+void call_free_spares(struct grpc *g)
+{
+    for (; g->spare != NULL; g->spare_count--) {
+        struct call *x = g->spare;
+
+        g->spare = x->next;
+        call_destroy(x);
+    }
+}
+
+/* Zeroed but for its empty arenas. */
+static struct call *call_blank(struct grpc *g)
+{
+    struct call *x = g->spare;
+
+    if (x != NULL) {
+        g->spare = x->next;
+        g->spare_count--;
+        *x = (struct call){.call.arena = x->call.arena, .kept = x->kept};
+        return x;
+    }
+    x = calloc(1, sizeof *x);
+    if (x != NULL) {
+        arena_init(&x->call.arena, ARENA_BYTES);
+        arena_init(&x->kept, 4 * GRPC_HEADERS_BYTES);
+    }
+    return x;
+}
+
 static struct call *call_new(struct connection *c, int32_t id)
 {
-    struct call *x = calloc(1, sizeof *x);
+    struct call *x = call_blank(c->port);
 
     if (x == NULL) {
         return NULL;
@@ -57,8 +105,6 @@ static struct call *call_new(struct connection *c, int32_t id)
     x->call.path = "";
     x->call.stopping = &c->port->stopping;
     memcpy(x->call.host, c->host, sizeof c->host);
-    arena_init(&x->call.arena, ARENA_BYTES);
-    arena_init(&x->kept, 4 * GRPC_HEADERS_BYTES);
     x->next = c->calls;
     if (x->next != NULL) {
         x->next->prev = x;

@@ -59,6 +59,8 @@ struct grpc {
     struct connection *connections;
     struct connection *touched;
     size_t count, count_max;
+    struct call *spare; /* ended calls, whose memory the next ones get */
+    size_t spare_count;
     size_t owed;
     size_t held;
     int64_t sweep_ms;
@@ -71,6 +73,7 @@ void connection_touch(struct connection *c);
 void call_set_callbacks(nghttp2_session_callbacks *callbacks);
 /* Its stream is closed: it is freed, or when the answer that is owed has come. */
 void call_leave(struct connection *c, struct call *x);
+void call_free_spares(struct grpc *g);
 /* After what was answered. Without effect the second time. */
 void call_end(struct call *x, enum grpc_status status, const char *why);
 

@@ -89,12 +89,10 @@ static struct slice read_keys(struct rocketmq_call *c, const Rmq__Properties *p)
 }
 
 /* What is told by the message itself, or at its delivery, is left out. */
-static void write_system(struct pairs *attributes, const Rmq__Properties *p)
+static struct slice read_system(struct rocketmq_call *c, const Rmq__Properties *p)
 {
     Rmq__Properties kept = *p;
-    struct op_buffer b = {0};
     uint8_t *room;
-    size_t len;
 
     kept.tag = NULL;
     kept.group = NULL;
@@ -104,16 +102,29 @@ static void write_system(struct pairs *attributes, const Rmq__Properties *p)
     kept.store_host = NULL;
     kept.invisible = NULL;
     kept.dead_letter = NULL;
-    len = protobuf_c_message_get_packed_size(&kept.base);
-    room = op_buffer_reserve(&b, len);
-    if (room != NULL) {
-        b.len = protobuf_c_message_pack(&kept.base, room);
-        pack_text(&attributes->bytes, slice_text(MESSAGE_SYSTEM));
-        pack_bytes(&attributes->bytes, slice_of(b.data, b.len));
-        attributes->count++;
+    room = arena_get(c->asker.arena, protobuf_c_message_get_packed_size(&kept.base));
+    return slice_of(room, room != NULL ? protobuf_c_message_pack(&kept.base, room) : 0);
+}
+
+/* No data: out of memory. */
+static struct slice read_attributes(struct rocketmq_call *c, const Rmq__Message *m,
+                                    const Rmq__Properties *p)
+{
+    struct slice system = read_system(c, p), packed = {0};
+    struct op_buffer b = {0};
+
+    pack_map(&b, (uint32_t)m->n_user + 1);
+    for (size_t i = 0; i < m->n_user; i++) {
+        pack_text(&b, slice_text(m->user[i]->key));
+        pack_text(&b, slice_text(m->user[i]->value));
     }
-    attributes->bytes.failed = attributes->bytes.failed || b.failed;
+    pack_text(&b, slice_text(MESSAGE_SYSTEM));
+    pack_bytes(&b, system);
+    if (system.data != NULL && !b.failed) {
+        packed = slice_of(arena_copy(c->asker.arena, b.data, b.len), b.len);
+    }
     op_buffer_done(&b);
+    return packed;
 }
 
 bool message_read(struct rocketmq_call *c, const Rmq__Message *m,
@@ -121,8 +132,6 @@ bool message_read(struct rocketmq_call *c, const Rmq__Message *m,
 {
     static const Rmq__Properties none = RMQ__PROPERTIES__INIT;
     const Rmq__Properties *p = m->properties != NULL ? m->properties : &none;
-    struct pairs attributes = {0};
-    bool failed = false;
 
     if (!check(m, p, refusal)) {
         return false;
@@ -141,12 +150,8 @@ bool message_read(struct rocketmq_call *c, const Rmq__Message *m,
         out->deliver_at = (struct optional_ms){
             true, at_ms < LIMIT_TIME_MAX_MS ? at_ms : LIMIT_TIME_MAX_MS};
     }
-    for (size_t i = 0; i < m->n_user; i++) {
-        pairs_text(&attributes, m->user[i]->key, slice_text(m->user[i]->value));
-    }
-    write_system(&attributes, p);
-    out->attributes = pairs_close(&attributes, c->asker.arena, &failed);
-    return !failed ||
+    out->attributes = read_attributes(c, m, p);
+    return out->attributes.data != NULL ||
            refuse(refusal, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
 }
 

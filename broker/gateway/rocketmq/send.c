@@ -94,7 +94,7 @@ static void publish(struct rocketmq_call *c)
  * Sends of one message that come in the same turn, to one topic and by one login, go to the
  * cluster as one: that takes a fraction of the work. Each has an end of its own. */
 
-#define TOGETHER_MAX   64u
+#define TOGETHER_MAX   128u
 #define TOGETHER_BYTES (256u << 10)
 
 struct together {
