@@ -90,7 +90,7 @@ static const struct {
     [OP_GRANT_SET] = {RIGHT_CLUSTER | ADMIN, OF(grant_set.user)},
     [OP_GRANT_LIST] = {RIGHT_CLUSTER | SELF, OF(grant_list.user)},
     [OP_USER_LIMIT] = {RIGHT_CLUSTER | ADMIN, OF(user_limit.user)},
-    [OP_POLICY_SET] = {RIGHT_CLUSTER | ADMIN, OF(policy_set.prefix)},
+    [OP_POLICY_SET] = {RIGHT_CLUSTER | ADMIN, OF(policy_set.pattern)},
     [OP_POLICY_LIST] = {RIGHT_CLUSTER, 0},
 };
 

@@ -123,6 +123,9 @@ void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
     case OP_POLICY_SET:
         put_attributes(&w, r->policy_set.attributes);
         put_limit(&w, r->policy_set.queues_max);
+        if (r->policy_set.override || r->policy_set.existing) {
+            next(&w, r->policy_set.override ? "override" : "existing");
+        }
         break;
     case OP_USER_LIMIT:
         put_limit(&w, r->user_limit.connections);

@@ -334,6 +334,12 @@ static void count_outcome(struct metrics *m, const struct op_reply *reply)
         m->messages_settled += good;
     } else if (reply->op == OP_TX) {
         count_tx(m, &reply->tx);
+    } else if (reply->op == OP_PUBLISH) {
+        for (uint32_t i = 0; i < reply->publish.count; i++) {
+            const struct op_publish_result *r = &reply->publish.results[i];
+
+            m->unrouted += r->error.status == HF_OK && r->queues == 0 && !r->duplicate;
+        }
     }
 }
 

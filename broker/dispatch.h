@@ -103,6 +103,8 @@ void dispatch_close(struct dispatch *d);
  * never 0. */
 #define DISPATCH_SAMPLE_RETRY_MS 1000u
 uint64_t dispatch_sample(struct dispatch *d);
+/* Whom a sample asks for the memory that the buffers of connections take. */
+void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void *ctx);
 
 /* To be given to leader_open, with the dispatch as its ctx. */
 extern const struct leader_callbacks dispatch_leader_callbacks;

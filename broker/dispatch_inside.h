@@ -79,6 +79,8 @@ struct dispatch {
     uint32_t sampled_len;              /* 0 = no round is under way */
     uint64_t listed_count;
     uint64_t process_due_ns; /* of the next sample; process_status.c */
+    size_t (*buffer_bytes)(void *ctx); /* may be NULL */
+    void *buffer_ctx;
     struct node_history process;
 };
 

@@ -47,6 +47,7 @@ int leader_open(uv_loop_t *loop, struct metrics *metrics,
     l->timer_ms = INT64_MAX;
     wheel_init(&l->due, 0);
     wheel_init(&l->timeouts, 0);
+    wheel_init(&l->looks, 0);
     for (uint32_t i = 0; i < LEADER_FIRES; i++) {
         l->fires[i].leader = l;
     }
@@ -131,6 +132,7 @@ static void leader_drop(struct leader *l, struct leader_queue *q)
     *at = q->hash_next;
     l->queue_count--;
     wheel_disarm(&l->due, &q->due);
+    wheel_disarm(&l->looks, &q->look);
     free(q);
 }
 
@@ -160,6 +162,9 @@ void leader_set_timer(struct leader *l)
     /* While all FIREs are in flight, their end goes on with what is due. */
     if (leader_idle_fire(l) != NULL && wheel_next_ms(&l->due) < next_ms) {
         next_ms = wheel_next_ms(&l->due);
+    }
+    if (l->looks.count > 0 && wheel_next_ms(&l->looks) < next_ms) {
+        next_ms = wheel_next_ms(&l->looks);
     }
     now_ms = raftlog_now_ms(l->log);
     if (l->incomplete && now_ms + LEADER_RETRY_MS < next_ms) {
@@ -212,7 +217,8 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     struct leader_queue *q = leader_find(l, seen->number);
 
     if (q == NULL) {
-        if (touched && seen->ready == 0 && seen->next_due_ms == INT64_MAX) {
+        if (touched && seen->ready == 0 && seen->next_due_ms == INT64_MAX &&
+            !seen->ends_unused) {
             return;
         }
         q = leader_get(l, seen->number);
@@ -229,6 +235,12 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->single = seen->single;
     q->held = seen->held;
     q->active = seen->active;
+    if (seen->ends_unused && !wheel_armed(&q->look)) {
+        q->asked = true;
+        wheel_arm(&l->looks, &q->look, raftlog_now_ms(l->log));
+    } else if (!touched) {
+        q->asked = true;
+    }
     q->deleted = q->deleted || seen->deleted; /* numbers are never used again */
     if (q->deleted) {
         leader_dismiss(l, q, HF_E_QUEUE_NOT_FOUND);
@@ -323,6 +335,7 @@ static void leader_on_timer(uv_timer_t *timer)
     while ((item = wheel_pop(&l->timeouts, now_ms)) != NULL) {
         (void)leader_time_over(l, OWNER(item, struct waiter, timeout));
     }
+    leader_delete_unused(l, now_ms);
     leader_fire_due(l, now_ms);
     leader_set_timer(l);
 }
@@ -365,6 +378,7 @@ void leader_begin(struct leader *l, struct raftlog *log, int64_t outage_ms)
     l->timer_ms = INT64_MAX;
     wheel_init(&l->due, now_ms);
     wheel_init(&l->timeouts, now_ms);
+    wheel_init(&l->looks, now_ms);
     if (!PLANTED(wheel_not_loaded)) {
         leader_load(l);
     }

@@ -26,6 +26,10 @@ struct leader_queue {
     struct waiter_line line;
     struct waiter_line aside; /* they want nothing now */
     struct wheel_item due;
+    bool asked;              /* for messages, since leader_unused.c looked last */
+    uint64_t use_mark;       /* machine_use, at that look */
+    int64_t unused_since_ms; /* by the node's own clock */
+    struct wheel_item look;
     struct leader_queue *hash_next;
     struct leader_queue *pending_next;
 };
@@ -65,6 +69,7 @@ struct leader {
     int64_t used_ms;     /* when a queue that is not deleted was touched last */
     struct wheel due;
     struct wheel timeouts;
+    struct wheel looks; /* at queues that are deleted when unused */
     struct leader_fire fires[LEADER_FIRES];
 };
 
@@ -92,5 +97,10 @@ void leader_dismiss(struct leader *l, struct leader_queue *q, int status);
 /* NULL: all FIREs are in flight. */
 struct leader_fire *leader_idle_fire(struct leader *l);
 void leader_fire_due(struct leader *l, int64_t now_ms);
+
+/* ---- leader_unused.c ---- */
+
+/* Look at the queues of `looks` that are due. */
+void leader_delete_unused(struct leader *l, int64_t now_ms);
 
 #endif

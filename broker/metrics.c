@@ -191,6 +191,8 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
          offsetof(struct op_queue_info, expired)},
         {"queue_purged_total", "counter", "Messages of a queue that were purged",
          offsetof(struct op_queue_info, purged)},
+        {"queue_displaced_total", "counter", "Messages that made room in a full queue",
+         offsetof(struct op_queue_info, displaced)},
     };
 
     metrics_head(out, "queue_messages", "gauge", "Messages of a queue by state");

@@ -44,6 +44,9 @@
       "Messages handed to consumers here")                                             \
     X(messages_settled, "messages_settled_total",                                      \
       "Acks, extends, releases and failures that succeeded here")                      \
+    X(unrouted, "unrouted_total", "Messages published here that no queue took")        \
+    X(queues_unused, "unused_queues_deleted_total",                                    \
+      "Queues deleted here for delete_unused_after")                                   \
     X(receives_empty, "receives_empty_total", "Receives answered with no message")     \
     X(receives_parked, "receives_parked_total", "Receives that had to wait")           \
     X(claims_empty, "claims_empty_total",                                              \
@@ -103,6 +106,9 @@ struct metrics {
     X(entries, "log_entries_total", "Entries proposed here")                           \
     X(commands, "log_commands_total", "Commands proposed here")                        \
     X(log_writes, "log_writes_total", "Synced writes of the log")                      \
+    X(log_write_us, "log_write_microseconds_total", "Time that these writes took")     \
+    X(peer_in, "peer_received_bytes_total", "Bytes read from other nodes")             \
+    X(peer_out, "peer_sent_bytes_total", "Bytes written to other nodes")               \
     X(store_writes, "store_writes_total",                                              \
       "Records of the state put or deleted")                                           \
     X(filed_writes, "store_file_writes_total",                                         \

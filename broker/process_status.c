@@ -8,11 +8,11 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#define MEMORY_LINE "RssAnon:"
 #define BLOCK_BYTES 512u /* of getrusage */
 
-/* Without the mapped store, which the system takes back as it needs. 0: not known. */
-static uint64_t memory_bytes(void)
+/* "RssAnon:" is without the mapped store, which the system takes back as it needs.
+ * 0: not known. */
+static uint64_t memory_bytes(const char *kind)
 {
     FILE *file = fopen("/proc/self/status", "re");
     uint64_t kib = 0;
@@ -22,8 +22,8 @@ static uint64_t memory_bytes(void)
         return 0;
     }
     while (kib == 0 && fgets(line, sizeof line, file) != NULL) {
-        if (strncmp(line, MEMORY_LINE, strlen(MEMORY_LINE)) == 0) {
-            kib = strtoull(line + strlen(MEMORY_LINE), NULL, 10);
+        if (strncmp(line, kind, strlen(kind)) == 0) {
+            kib = strtoull(line + strlen(kind), NULL, 10);
         }
     }
     (void)fclose(file); /* it was only read */
@@ -57,6 +57,12 @@ static uint64_t ms_of(struct timeval time)
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
 }
 
+void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void *ctx)
+{
+    d->buffer_bytes = bytes;
+    d->buffer_ctx = ctx;
+}
+
 void process_status_sample(struct dispatch *d)
 {
     const struct machine *m = raftlog_machine(d->log);
@@ -74,7 +80,7 @@ void process_status_sample(struct dispatch *d)
     raftlog_status(d->log, &status);
     sample = (struct op_node_sample){
         .cluster_ms = raftlog_now_ms(d->log),
-        .memory_bytes = memory_bytes(),
+        .memory_bytes = memory_bytes("RssAnon:"),
         .disk_free = status.disk_free_bytes,
         .connections = d->listed_count,
         .opened = d->connections,
@@ -83,6 +89,15 @@ void process_status_sample(struct dispatch *d)
         .disk_read = (uint64_t)used.ru_inblock * BLOCK_BYTES,
         .disk_written = (uint64_t)used.ru_oublock * BLOCK_BYTES,
         .syncs = status.log_writes,
+        .sync_us = status.log_write_us,
+        .peer_in = status.peer_in,
+        .peer_out = status.peer_out,
+        .unrouted = d->metrics->unrouted,
+        .memory_log = status.log_memory,
+        .memory_queues = status.queue_memory + queue_history_bytes(d->history) +
+                         queue_history_bytes(d->day_history),
+        .memory_buffers = d->buffer_bytes != NULL ? d->buffer_bytes(d->buffer_ctx) : 0,
+        .memory_mapped = memory_bytes("RssFile:"),
         .cpu_ms = ms_of(used.ru_utime) + ms_of(used.ru_stime),
     };
     machine_queue_churn(m, &sample.queues_made, &sample.queues_deleted);
@@ -96,7 +111,7 @@ void process_status_add(struct dispatch *d, enum history_range range,
 
     status->started_at =
         status->cluster_ms - (int64_t)((uv_hrtime() - d->opened_ns) / 1000000);
-    status->memory_bytes = memory_bytes();
+    status->memory_bytes = memory_bytes("RssAnon:");
     status->connections = d->listed_count;
     if (range == HISTORY_NONE) {
         return;

@@ -28,6 +28,8 @@ enum figure {
     FAILED,
     DEAD_LETTERED,
     REDELIVERED,
+    DISPLACED,
+    EMPTY_RECEIVES,
     FIGURES
 };
 
@@ -299,6 +301,8 @@ void queue_history_note(struct queue_history *h, const struct op_queue_info *que
         [FAILED] = queue->failed,
         [DEAD_LETTERED] = queue->dead_lettered,
         [REDELIVERED] = queue->redelivered,
+        [DISPLACED] = queue->displaced,
+        [EMPTY_RECEIVES] = queue->empty_receives,
     };
     struct track *t = advance(h, queue);
 
@@ -345,6 +349,8 @@ static struct op_sample sample_of(const uint64_t *figures, int64_t at_ms)
         .failed = figures[FAILED],
         .dead_lettered = figures[DEAD_LETTERED],
         .redelivered = figures[REDELIVERED],
+        .displaced = figures[DISPLACED],
+        .empty_receives = figures[EMPTY_RECEIVES],
     };
 }
 

@@ -38,6 +38,10 @@ void receive_answer_empty(struct request *r)
 /* "There was nothing" is a read: only who surely leads may say it. */
 static void receive_found_nothing(struct receive *r)
 {
+    for (uint32_t i = 0; i < r->waiter.want_count; i++) {
+        machine_note_empty_receive(raftlog_machine(r->request.dispatch->log),
+                                   r->waiter.wants[i].queue);
+    }
     if (raftlog_surely_leads(r->request.dispatch->log)) {
         receive_answer_empty(&r->request);
     } else {

@@ -475,6 +475,11 @@ static void server_on_sweep(uv_timer_t *timer)
     server_tell_deletions(s);
 }
 
+static size_t server_buffer_bytes(void *conns)
+{
+    return conn_set_bytes(conns);
+}
+
 static void server_on_sample(uv_timer_t *timer)
 {
     struct server *s = timer->data;
@@ -552,6 +557,9 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .entries = (int64_t)status->entries,
         .commands = (int64_t)status->commands,
         .log_writes = (int64_t)status->log_writes,
+        .log_write_us = (int64_t)status->log_write_us,
+        .peer_in = (int64_t)status->peer_in,
+        .peer_out = (int64_t)status->peer_out,
         .store_writes = (int64_t)status->store_writes,
         .filed_writes = (int64_t)status->filed_writes,
         .cpu_us = (used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000000 +
@@ -766,6 +774,7 @@ static void server_start_handles(struct server *s)
                          SERVER_SWEEP_MS) == 0);
     CHECK(uv_timer_init(&s->loop, &s->sample) == 0);
     s->sample.data = s;
+    dispatch_watch_buffers(s->dispatch, server_buffer_bytes, &s->conns);
     CHECK(uv_timer_start(&s->sample, server_on_sample, DISPATCH_SAMPLE_RETRY_MS, 0) == 0);
     for (size_t i = 0; i < 3; i++) {
         CHECK(uv_signal_init(&s->loop, &s->signals[i]) == 0);

@@ -222,6 +222,9 @@ static const struct field queue_contents[] = {
 static const struct field queue_delete[] = {
     QUEUE(op_queue_delete, queue, FIELD_REQUIRED),
     BOOL(FORCE, op_queue_delete, force, 0, "also when it holds messages"),
+    U64(IF_VERSION, op_queue_delete, if_use, 0, INT64_MAX,
+        FIELD_LOG_ONLY | FIELD_FROM_LEVEL(2),
+        "only in the log: the leader found the queue unused; refused if it was used since"),
 };
 
 static const struct field queue_purge[] = {
@@ -616,6 +619,8 @@ static const struct field topic_subscribe[] = {
               "name of the queue; it must exist"),
     TEXT(FILTER, op_topic_subscribe, filter, 0, LIMIT_FILTER, 0,
          "[tag filter](#tag-filters); absent = every message"),
+    BOOL(FALLBACK, op_topic_subscribe, fallback, FIELD_FROM_LEVEL(2),
+         "only messages that no ordinary subscription takes"),
 };
 
 static const struct field topic_unsubscribe[] = {
@@ -771,13 +776,23 @@ static const struct field user_limit[] = {
 };
 
 static const struct field policy_set[] = {
-    TEXT(PREFIX, op_policy_set, prefix, 1, LIMIT_QUEUE_NAME, FIELD_QUEUE_NAME,
-         "for queues whose names begin with it; absent = for all"),
+    TEXT(PATTERN, op_policy_set, pattern, 1, LIMIT_PATTERN, FIELD_REQUIRED,
+         "for queues whose names fit it, as `mail/*`"),
     MAP(ATTRIBUTES, op_policy_set, attributes, LIMIT_ATTRIBUTES, SETTINGS,
         FIELD_REQUIRED | FIELD_FROM_LEVEL(2),
         "the [queue attributes](#queue-attributes) that they begin with"),
     U32(LIMIT, op_policy_set, queues_max, 0, LIMIT_QUEUES, 0,
         "at most so many such queues; 0 = no limit"),
+    U32(PRIORITY, op_policy_set, priority, 0, 255, 0, "the higher one wins"),
+    BOOL(OVERRIDE, op_policy_set, override, 0,
+         "it wins over QUEUE_CREATE and QUEUE_SET; implies `existing`"),
+    BOOL(EXISTING, op_policy_set, existing, 0, "also change the queues that exist"),
+    TEXT(AFTER, op_policy_set, after, 1, LIMIT_QUEUE_NAME, FIELD_QUEUE_NAME,
+         "`after` of the answer before"),
+};
+
+static const struct field policy_list[] = {
+    QUEUE_FOR(op_policy_list, queue, 0, "only the policies that fit this name"),
 };
 
 /* ---- replies ---- */
@@ -858,6 +873,22 @@ static const struct field node_sample[] = {
     ANY(CPU_MS, op_node_sample, cpu_ms, "processor time since then"),
     ANY(QUEUES_MADE, op_node_sample, queues_made, "queues ever made in the cluster"),
     ANY(QUEUES_DELETED, op_node_sample, queues_deleted, "of these, deleted and swept"),
+    ANY(SYNC_US, op_node_sample, sync_us,
+        "microseconds that the `syncs` took together"),
+    ANY(PEER_IN, op_node_sample, peer_in,
+        "bytes read from other nodes since the node started"),
+    ANY(PEER_OUT, op_node_sample, peer_out,
+        "bytes written to other nodes since then"),
+    ANY(UNROUTED, op_node_sample, unrouted,
+        "messages published through this node that no queue took"),
+    ANY(MEMORY_LOG, op_node_sample, memory_log,
+        "of `memory`: cached entries of the log"),
+    ANY(MEMORY_QUEUES, op_node_sample, memory_queues,
+        "of `memory`: the table of queues, and their samples"),
+    ANY(MEMORY_BUFFERS, op_node_sample, memory_buffers,
+        "of `memory`: buffers of client connections"),
+    ANY(MEMORY_MAPPED, op_node_sample, memory_mapped,
+        "resident bytes of mapped files: the store and the program"),
 };
 
 static const struct record node_sample_record = RECORD(op_node_sample, node_sample);
@@ -969,6 +1000,8 @@ static const struct field queue_info[] = {
          "Unix ms when `retention` deletes the first message; 0 = there is none that it "
          "would delete"),
     ANY(SCORE, op_queue_info, score, "QUEUE_SEARCH: what it was ordered by, for the next page"),
+    ANY(DISPLACED, op_queue_info, displaced,
+        "messages that made room for newer ones (`on_full`), since the queue was created"),
 };
 
 static const struct record queue_info_record = RECORD(op_queue_info, queue_info);
@@ -1012,7 +1045,7 @@ static const struct field send_reply[] = {
 static const struct field dead_letter[] = {
     ANY_TEXT(QUEUE, op_dead_letter, queue, "where it came from"),
     ANY_TEXT(REASON, op_dead_letter, reason,
-             "why: `max_failures`, `rejected`, `expired`"),
+             "why: `max_failures`, `rejected`, `expired`, `displaced`"),
     ANY32(DELIVERIES, op_dead_letter, deliveries,
           "how often it had been handed out there"),
     ANY32(FAILURES, op_dead_letter, failures, "how often it had failed there"),
@@ -1231,6 +1264,7 @@ static const struct field subscription[] = {
     ANY_TEXT(QUEUE, op_subscription, queue, "name of the queue"),
     ANY_TEXT(FILTER, op_subscription, filter, "absent = every message"),
     MAP(LABELS, op_subscription, labels, LIMIT_LABELS, LABEL, 0, "texts kept with it"),
+    BOOL(FALLBACK, op_subscription, fallback, 0, "as given to TOPIC_SUBSCRIBE"),
 };
 
 static const struct record subscription_record = RECORD(op_subscription, subscription);
@@ -1245,6 +1279,7 @@ static const struct field topic_info[] = {
          "TOPIC_SHOW only: in order of their queues"),
     MAP(LABELS, op_topic_info, labels, LIMIT_LABELS, LABEL, 0,
         "TOPIC_SHOW only: texts kept with the topic"),
+    ANY(UNROUTED, op_topic_info, unrouted, "of `published`, those that no queue took"),
 };
 
 static const struct record topic_info_record = RECORD(op_topic_info, topic_info);
@@ -1335,6 +1370,9 @@ static const struct field sample[] = {
     ANY(DEAD_LETTERED, op_sample, dead_lettered, "messages given up until then"),
     ANY(REDELIVERED, op_sample, redelivered,
         "deliveries that were not a message's first, since this node loaded its state"),
+    ANY(DISPLACED, op_sample, displaced, "messages that made room until then"),
+    ANY(EMPTY_RECEIVES, op_sample, empty_receives,
+        "receives that this node answered with nothing, since it loaded its state"),
 };
 
 static const struct record sample_record = RECORD(op_sample, sample);
@@ -1451,17 +1489,27 @@ static const struct field grant_list_reply[] = {
          "there are further ones: ask again with `after`"),
 };
 
+static const struct field policy_set_reply[] = {
+    ANY32(COUNT, op_policy_set_reply, changed, "queues that this step changed"),
+    ANY32(SKIPPED, op_policy_set_reply, skipped,
+          "queues left as they are, because their attributes would not be valid"),
+    ANY_TEXT(AFTER, op_policy_set_reply, after,
+             "more queues are to be looked at: repeat the request with it"),
+};
+
 static const struct field policy_info[] = {
-    ANY_TEXT(PREFIX, op_policy_info, prefix, "empty = for all queues"),
+    ANY_TEXT(PATTERN, op_policy_info, pattern, "as set"),
     MAP(ATTRIBUTES, op_policy_info, attributes, LIMIT_ATTRIBUTES, SETTINGS, 0, "as set"),
     ANY32(LIMIT, op_policy_info, queues_max, "of queues; 0 = none"),
+    ANY32(PRIORITY, op_policy_info, priority, "as set"),
+    BOOL(OVERRIDE, op_policy_info, override, 0, "as set"),
 };
 
 static const struct record policy_info_record = RECORD(op_policy_info, policy_info);
 
 static const struct field policy_list_reply[] = {
     LIST(KIND_RECORDS, POLICIES, op_policy_list_reply, policies, count, 0, LIMIT_POLICIES, 0,
-         &policy_info_record, "in order of their prefixes"),
+         &policy_info_record, "the weakest first"),
 };
 
 /* ---- which record belongs to which operation ---- */
@@ -1534,7 +1582,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_GRANT_LIST] = RECORD(op_grant_list, grant_list),
     [OP_USER_LIMIT] = RECORD(op_user_limit, user_limit),
     [OP_POLICY_SET] = RECORD(op_policy_set, policy_set),
-    [OP_POLICY_LIST] = {.name = "policy_list"},
+    [OP_POLICY_LIST] = RECORD(op_policy_list, policy_list),
 };
 
 static const struct record replies[OP_NUMBERS] = {
@@ -1604,7 +1652,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_GRANT_SET] = {.name = "nothing"},
     [OP_GRANT_LIST] = RECORD(op_grant_list_reply, grant_list_reply),
     [OP_USER_LIMIT] = {.name = "nothing"},
-    [OP_POLICY_SET] = {.name = "nothing"},
+    [OP_POLICY_SET] = RECORD(op_policy_set_reply, policy_set_reply),
     [OP_POLICY_LIST] = RECORD(op_policy_list_reply, policy_list_reply),
 };
 

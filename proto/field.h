@@ -248,7 +248,21 @@
     X(LABELS, 230, "labels", "map")                                                    \
     X(CHANGED_AT, 231, "changed_at", "int")                                            \
     X(QUEUES_DELETED, 232, "queues_deleted", "uint")                                   \
-    X(POLICIES, 233, "policies", "maps")
+    X(POLICIES, 233, "policies", "maps")                                               \
+    X(PATTERN, 234, "pattern", "text")                                                 \
+    X(OVERRIDE, 235, "override", "bool")                                               \
+    X(EXISTING, 236, "existing", "bool")                                               \
+    X(FALLBACK, 237, "fallback", "bool")                                               \
+    X(UNROUTED, 238, "unrouted", "uint")                                               \
+    X(DISPLACED, 239, "displaced", "uint")                                             \
+    X(EMPTY_RECEIVES, 240, "empty_receives", "uint")                                   \
+    X(SYNC_US, 241, "sync_us", "uint")                                                 \
+    X(PEER_IN, 242, "peer_in", "uint")                                                 \
+    X(PEER_OUT, 243, "peer_out", "uint")                                               \
+    X(MEMORY_LOG, 244, "memory_log", "uint")                                           \
+    X(MEMORY_QUEUES, 245, "memory_queues", "uint")                                     \
+    X(MEMORY_BUFFERS, 246, "memory_buffers", "uint")                                   \
+    X(MEMORY_MAPPED, 247, "memory_mapped", "uint")
 
 enum op_field {
 #define X(name, number, printed, type) FIELD_##name = number,

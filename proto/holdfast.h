@@ -271,13 +271,17 @@ struct hf_queues {
 
 HF_API void hf_queues_free(struct hf_queues *queues);
 
-/* Policies: the attributes that queues begin with which are made from now on, and how many
- * there may be (0: no limit), for names that begin with `prefix` ("": all). */
+/* Messages of queues->items[which] that made room for newer ones (`on_full`). */
+HF_API uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which);
+
+/* Attributes for the queues whose names fit a pattern: see docs/semantics.md. */
 struct hf_policy {
-    struct hf_bytes prefix;
+    const char *pattern;
     const struct hf_attribute *attributes;
     size_t attribute_count;
-    unsigned queues_max;
+    unsigned queues_max; /* 0 = no limit */
+    unsigned priority;   /* 0..255; the higher one wins */
+    int override;        /* it wins over what programs say */
 };
 
 struct hf_policies {
@@ -285,13 +289,15 @@ struct hf_policies {
     size_t count;
 };
 
-/* Replaces the policy of this prefix. Without attributes and limit it is removed. */
-HF_API int hf_policy_set(struct hf_client *client, const char *prefix,
-                         const struct hf_attribute *attributes, size_t count,
-                         unsigned queues_max, struct hf_error *error);
-/* Gives all of them: hf_policies_free. */
-HF_API int hf_policy_list(struct hf_client *client, struct hf_policies **out,
-                          struct hf_error *error);
+/* Replaces the policy with this pattern and `override`. Without attributes and limit it is
+ * removed. With `existing` or `override` the queues that exist change too, in steps; after
+ * an error, call it again. *changed, *skipped (may be NULL): how many did, and could not. */
+HF_API int hf_policy_set(struct hf_client *client, const struct hf_policy *policy,
+                         int existing, uint64_t *changed, uint64_t *skipped,
+                         struct hf_error *error);
+/* Gives those for a queue (NULL: all), the weakest first: hf_policies_free. */
+HF_API int hf_policy_list(struct hf_client *client, const char *queue,
+                          struct hf_policies **out, struct hf_error *error);
 HF_API void hf_policies_free(struct hf_policies *policies);
 
 /* existed (may be NULL): it was there with equal attributes. HF_E_QUEUE_EXISTS.
@@ -447,6 +453,10 @@ HF_API int hf_topic_delete(struct hf_client *client, const char *topic, int forc
 HF_API int hf_topic_subscribe(struct hf_client *client, const char *topic,
                               const char *queue, const char *filter, int *existed,
                               struct hf_error *error);
+/* The same, but the queue gets only messages that no ordinary subscription takes. */
+HF_API int hf_topic_subscribe_fallback(struct hf_client *client, const char *topic,
+                                       const char *queue, const char *filter, int *existed,
+                                       struct hf_error *error);
 HF_API int hf_topic_unsubscribe(struct hf_client *client, const char *topic,
                                 const char *queue, struct hf_error *error);
 /* Set labels of a topic, or of the subscription of a queue (else NULL): texts that mean
@@ -464,6 +474,10 @@ HF_API const struct hf_attribute *hf_topic_labels(struct hf_topics *shown, size_
 HF_API int hf_topic_list(struct hf_client *client, const char *prefix,
                          const char *after, unsigned limit, struct hf_topics **out,
                          struct hf_error *error);
+/* Of an answer of hf_topic_show: is subscriptions[which] a fallback? */
+HF_API int hf_topic_is_fallback(const struct hf_topics *shown, size_t which);
+/* Messages published to topics->items[which] that no queue took. */
+HF_API uint64_t hf_topic_unrouted(const struct hf_topics *topics, size_t which);
 HF_API void hf_topics_free(struct hf_topics *topics);
 
 /* As hf_send_batch, to every queue that subscribes and whose filter takes the message:

@@ -80,6 +80,9 @@
 /* State machine. */
 #define LIMIT_QUEUES 100000u
 #define LIMIT_POLICIES 256u
+#define LIMIT_PATTERN 192u /* bytes of the pattern of a policy */
+#define LIMIT_DISPLACED 1024u /* messages that make room for one send */
+#define LIMIT_UNUSED_MIN_MS 1000
 #define LIMIT_USER_CONNECTIONS 20000u /* the greatest limit that a user can be given */
 #define LIMIT_FIRE 1024u                /* messages moved by one fire or sweep command */
 #define LIMIT_PRIORITY 16u

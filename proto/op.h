@@ -242,6 +242,7 @@ struct op_queue_contents {
 struct op_queue_delete {
     struct slice queue;
     bool force; /* also when it holds messages */
+    uint64_t if_use; /* log only: machine_use.mark of an unused queue; 0 = a client asks */
 };
 
 struct op_queue_purge {
@@ -534,6 +535,7 @@ struct op_topic_subscribe {
     struct slice topic;
     struct slice queue;
     struct slice filter; /* absent = every message */
+    bool fallback;       /* only messages that no ordinary subscription takes */
 };
 
 struct op_topic_unsubscribe {
@@ -701,11 +703,19 @@ struct op_user_limit {
     uint32_t connections; /* to each node; 0 = as the node's option says */
 };
 
-/* For queues that are made from now on. Without attributes and limit it is removed. */
+/* Without attributes and limit the policy is removed. */
 struct op_policy_set {
-    struct slice prefix;
+    struct slice pattern;
     struct slice attributes; /* raw msgpack map */
     uint32_t queues_max;     /* 0 = no limit */
+    uint32_t priority;
+    bool override;
+    bool existing;      /* also change the queues that exist */
+    struct slice after; /* of the answer before */
+};
+
+struct op_policy_list {
+    struct slice queue; /* absent = all policies */
 };
 
 struct op_request {
@@ -781,6 +791,7 @@ struct op_request {
         struct op_grant_list grant_list;
         struct op_user_limit user_limit;
         struct op_policy_set policy_set;
+        struct op_policy_list policy_list;
     };
 };
 
@@ -878,6 +889,8 @@ struct op_queue_info {
     int64_t changed_at;
     uint64_t score;       /* QUEUE_SEARCH */
     uint64_t redelivered; /* for the history; not on the wire, since nodes differ in it */
+    uint64_t empty_receives; /* the same */
+    uint64_t displaced;      /* by on_full, since the queue was created */
 };
 
 struct op_queue_create_reply {
@@ -897,7 +910,7 @@ struct op_sample {
     uint64_t ready, leased, scheduled, parked, overdue;
     int64_t oldest_ready_ms;
     uint64_t sent, received, acked_total, failed, dead_lettered;
-    uint64_t redelivered;
+    uint64_t redelivered, displaced, empty_receives;
 };
 
 struct op_queue_history_reply {
@@ -1124,14 +1137,21 @@ struct op_grant_list_reply {
     bool more;
 };
 
+struct op_policy_set_reply {
+    uint32_t changed, skipped; /* queues */
+    struct slice after;        /* absent = this was the last step */
+};
+
 struct op_policy_info {
-    struct slice prefix;
+    struct slice pattern;
     struct slice attributes;
     uint32_t queues_max;
+    uint32_t priority;
+    bool override;
 };
 
 struct op_policy_list_reply {
-    struct op_policy_info *policies; /* all, in the order of their prefixes */
+    struct op_policy_info *policies; /* the weakest first */
     uint32_t count;
 };
 
@@ -1139,6 +1159,7 @@ struct op_subscription {
     struct slice queue;
     struct slice filter;
     struct slice labels; /* raw msgpack map text -> text */
+    bool fallback;
 };
 
 struct op_topic_info {
@@ -1149,6 +1170,7 @@ struct op_topic_info {
     struct op_subscription *subscriptions; /* TOPIC_SHOW only, in name order */
     uint32_t subscription_count;
     struct slice labels; /* the same */
+    uint64_t unrouted;   /* of `published`: no queue took them */
 };
 
 struct op_topic_list_reply {
@@ -1239,9 +1261,11 @@ struct op_member {
 struct op_node_sample {
     int64_t cluster_ms;
     uint64_t memory_bytes, disk_free, connections;
+    uint64_t memory_log, memory_queues, memory_buffers, memory_mapped;
     /* Counters. */
     uint64_t opened, bytes_in, bytes_out, disk_read, disk_written, syncs, cpu_ms;
     uint64_t queues_made, queues_deleted;
+    uint64_t sync_us, peer_in, peer_out, unrouted;
 };
 
 struct op_node_status_reply {
@@ -1326,6 +1350,7 @@ struct op_reply {
         struct op_user_list_reply user_list;
         struct op_token_list_reply token_list;
         struct op_grant_list_reply grant_list;
+        struct op_policy_set_reply policy_set;
         struct op_policy_list_reply policy_list;
     };
 };

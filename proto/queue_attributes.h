@@ -88,7 +88,14 @@
     X(wait, 21, MS, 0, 0, LIMIT_QUEUE_WAIT_MS, "", 2,                                  \
       "how long a receive waits for a message when it does not say")                   \
     X(single_active_consumer, 22, BOOL, 0, 0, 1, "", 2,                                \
-      "one consumer at a time gets messages; the next one takes over when it is gone")
+      "one consumer at a time gets messages; the next one takes over when it is gone") \
+    X(on_full, 23, ENUM, 0, 0, 2, "refuse|dead_letter_oldest|delete_oldest", 2,        \
+      "what a send does at max_messages or max_bytes; delete_oldest loses messages")   \
+    X(delete_unused_after, 24, MS, 0, 0, LIMIT_RETENTION_MAX_MS, "", 2,                \
+      "the queue is deleted when nobody has asked it for messages for so long; at "    \
+      "least 1s, or 0 = never")                                                        \
+    X(delete_unused, 25, ENUM, 0, 0, 1, "if_empty|with_messages", 2,                   \
+      "whether delete_unused_after also deletes a queue that holds messages")
 
 /* X(word, attribute): what other brokers call them: SQS, beanstalkd, RabbitMQ, NATS,
  * Pub/Sub. Case, '-', '_' and '.' do not count. */
@@ -110,6 +117,9 @@
     X("MaximumMessageSize", max_message_bytes)                                         \
     X("x-max-length", max_messages)                                                    \
     X("x-max-length-bytes", max_bytes)                                                 \
+    X("x-overflow", on_full)                                                           \
+    X("x-expires", delete_unused_after)                                                \
+    X("auto_delete", delete_unused_after)                                              \
     X("RedrivePolicy", dead_letter)                                                    \
     X("deadLetterTargetArn", dead_letter)                                              \
     X("x-dead-letter-exchange", dead_letter)

@@ -24,6 +24,8 @@
  *      ranks: priorities of 32 bits, given by a send, a release or a park
  *      MODIFY takes one message under a lease
  *      the commands POLICY_SET and USER_LIMIT
+ *      the queue attributes `on_full`, `delete_unused_after` and `delete_unused`
+ *      fallback subscriptions; a topic counts the messages that no queue took
  *      a redrive that moves a whole queue; so a message that moved can have a ttl
  *      `retry_max` does not cut the first wait
  *      a purge of a whole queue frees its dedup ids */

@@ -155,6 +155,9 @@ struct raftlog_status {
                              ""; borrowed until the next loop turn */
     uint64_t entries, commands; /* proposed here since start */
     uint64_t log_writes;        /* fdatasyncs */
+    uint64_t log_write_us;      /* that they took together */
+    uint64_t peer_in, peer_out; /* bytes from and to other nodes */
+    uint64_t log_memory, queue_memory; /* bytes */
     uint64_t store_writes, filed_writes; /* machine_store_writes, machine_filed_writes */
     uint32_t in_flight;
     uint32_t level;         /* of the cluster, in the state applied here; 0 = no state */

@@ -334,12 +334,21 @@ static const struct tool_flag topic_delete_flags[] = {
 };
 
 static const struct tool_flag topic_subscribe_flags[] = {
+    {"fallback", NULL, false, "only messages that no ordinary subscription takes"},
     {"filter", "EXPR", false, "only these tags: `a`, or `a || b` (every message)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag policy_flags[] = {
     {"max-queues", "N", false, "refuse to make more such queues than these"},
+    {"priority", "N", false, "0 to 255: the higher one wins, then the longer pattern (0)"},
+    {"existing", NULL, false, "also change the queues that exist"},
+    {"override", NULL, false, "win over queue create and queue set; implies --existing"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag policy_remove_flags[] = {
+    {"override", NULL, false, "the overriding policy of this pattern"},
     {NULL, NULL, false, NULL},
 };
 
@@ -483,12 +492,14 @@ const struct tool_command tool_commands[] = {
      tool_redrive_resume},
     {"redrive cancel", "ID", 1, 1, "end a redrive; what has moved stays moved", NULL,
      NULL, tool_redrive_cancel},
-    {"policy set", "PREFIX* [k=v...]", 1, 65, "set attributes for queues that are made later",
-     "As in 'mail/*' max_failures=5. It replaces the policy of this prefix. A longer "
-     "prefix wins, and so does what queue create says. Queues that exist stay as they are.",
+    {"policy set", "PATTERN [k=v...]", 1, 65, "set attributes for all queues whose names fit",
+     "As in 'mail/*,!*-dead' max_failures=5. It replaces the policy of this pattern. It is "
+     "for queues that are made later, and what queue create says wins, unless a flag says more.",
      policy_flags, tool_policy_set},
-    {"policy remove", "PREFIX*", 1, 1, "remove a policy", NULL, NULL, tool_policy_remove},
-    {"policy list", "", 0, 0, "print the policies", NULL, NULL, tool_policy_list},
+    {"policy remove", "PATTERN", 1, 1, "remove a policy", "Queues keep their attributes.",
+     policy_remove_flags, tool_policy_remove},
+    {"policy list", "[Q]", 0, 1, "print the policies, or those of a queue; the last wins", NULL,
+     NULL, tool_policy_list},
     {"topic create", "T", 1, 1, "make a topic", "Making it again is no error.", NULL,
      tool_topic_create},
     {"topic delete", "T", 1, 1, "delete a topic",

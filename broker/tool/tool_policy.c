@@ -3,31 +3,35 @@
 #include "broker/tool/tool_commands.h"
 #include "proto/limits.h"
 
-#include <string.h>
+#include <inttypes.h>
 
-static int store(struct tool *t, const struct hf_attribute *attributes, size_t count,
-                 unsigned queues_max, const char *outcome)
+static int store(struct tool *t, struct hf_policy *policy, bool existing,
+                 const char *outcome)
 {
     struct hf_client *client = tool_client(t);
-    size_t len = strcspn(t->words[0], "*");
-    char prefix[LIMIT_QUEUE_NAME + 1] = "";
     struct hf_error error;
+    uint64_t changed;
+    uint64_t skipped;
 
     if (client == NULL) {
         return TOOL_USAGE;
     }
-    if (len >= sizeof prefix || strcmp(t->words[0] + len, "*") != 0) {
-        return tool_usage(t,
-                          "give the beginning of names and a star, as 'mail/*' or '*'");
-    }
-    memcpy(prefix, t->words[0], len);
-    if (hf_policy_set(client, prefix, attributes, count, queues_max, &error) != HF_OK) {
+    policy->pattern = t->words[0];
+    policy->override = tool_flag(t, "override") != NULL;
+    if (hf_policy_set(client, policy, existing, &changed, &skipped, &error) != HF_OK) {
         return tool_refused(t, NULL, &error);
     }
     if (t->json) {
-        tool_print(json_pack("{s:s}", "prefix", prefix));
-    } else {
-        printf("%s* %s; queues that exist stay as they are\n", prefix, outcome);
+        tool_print(json_pack("{s:s, s:I, s:I}", "pattern", policy->pattern, "changed",
+                             (json_int_t)changed, "skipped", (json_int_t)skipped));
+        return TOOL_DONE;
+    }
+    printf("%s %s; existing queues changed: %" PRIu64 "\n", policy->pattern, outcome,
+           changed);
+    if (skipped > 0) {
+        printf("not changed: %" PRIu64 ", whose dead letters would go round in a ring, "
+                                       "or whose retries would have no steps\n",
+               skipped);
     }
     return TOOL_DONE;
 }
@@ -37,9 +41,13 @@ int tool_policy_set(struct tool *t)
     struct hf_attribute attributes[LIMIT_ATTRIBUTES];
     char why[FORMAT_WHY];
     int64_t queues_max = 0;
+    int64_t priority = 0;
+    struct hf_policy policy = {.attributes = attributes};
     bool limited;
+    bool ranked;
 
-    if (!tool_flag_number(t, "max-queues", 1, LIMIT_QUEUES, &limited, &queues_max)) {
+    if (!tool_flag_number(t, "max-queues", 1, LIMIT_QUEUES, &limited, &queues_max) ||
+        !tool_flag_number(t, "priority", 0, 255, &ranked, &priority)) {
         return TOOL_USAGE;
     }
     if (t->word_count == 1 && !limited) {
@@ -50,18 +58,24 @@ int tool_policy_set(struct tool *t)
             return tool_usage(t, "%s", why);
         }
     }
-    return store(t, attributes, t->word_count - 1, (unsigned)queues_max,
-                 "has its policy");
+    policy.attribute_count = t->word_count - 1;
+    policy.queues_max = (unsigned)queues_max;
+    policy.priority = (unsigned)priority;
+    return store(t, &policy, tool_flag(t, "existing") != NULL, "has its policy");
 }
 
 int tool_policy_remove(struct tool *t)
 {
-    return store(t, NULL, 0, 0, "has no policy");
+    struct hf_policy none = {0};
+
+    return store(t, &none, false,
+                 tool_flag(t, "override") != NULL ? "has no overriding policy"
+                                                  : "has no ordinary policy");
 }
 
 static void print_policy(const struct hf_policy *p)
 {
-    printf("%.*s*", (int)p->prefix.len, (const char *)p->prefix.data);
+    printf("%s", p->pattern);
     for (size_t i = 0; i < p->attribute_count; i++) {
         const struct hf_attribute *a = &p->attributes[i];
 
@@ -71,7 +85,10 @@ static void print_policy(const struct hf_policy *p)
     if (p->queues_max > 0) {
         printf(" --max-queues %u", p->queues_max);
     }
-    putchar('\n');
+    if (p->priority > 0) {
+        printf(" --priority %u", p->priority);
+    }
+    puts(p->override ? " --override" : "");
 }
 
 int tool_policy_list(struct tool *t)
@@ -83,7 +100,8 @@ int tool_policy_list(struct tool *t)
     if (client == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_policy_list(client, &policies, &error) != HF_OK) {
+    if (hf_policy_list(client, t->word_count > 0 ? t->words[0] : NULL, &policies,
+                       &error) != HF_OK) {
         return tool_refused(t, NULL, &error);
     }
     for (size_t i = 0; i < policies->count; i++) {
@@ -91,9 +109,10 @@ int tool_policy_list(struct tool *t)
 
         if (t->json) {
             tool_print(json_pack(
-                "{s:s%, s:o, s:i}", "prefix", p->prefix.data, p->prefix.len,
-                "attributes", format_json_attributes(p->attributes, p->attribute_count),
-                "limit", (int)p->queues_max));
+                "{s:s, s:o, s:i, s:i, s:b}", "pattern", p->pattern, "attributes",
+                format_json_attributes(p->attributes, p->attribute_count), "limit",
+                (int)p->queues_max, "priority", (int)p->priority, "override",
+                p->override));
         } else {
             print_policy(p);
         }

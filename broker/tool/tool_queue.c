@@ -112,8 +112,18 @@ static void print_attributes(const struct hf_queue *q)
     }
 }
 
-static void print_counters(const struct hf_queue *q)
+static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes)
 {
+    json_t *json = format_json_queue(&queues->items[i], attributes, true);
+
+    json_object_set_new(json, "displaced",
+                        json_integer((json_int_t)hf_queue_displaced(queues, i)));
+    return json;
+}
+
+static void print_counters(const struct hf_queues *queues, size_t i)
+{
+    const struct hf_queue *q = &queues->items[i];
     char age[FORMAT_SPAN] = "";
 
     if (q->ready > 0) {
@@ -129,6 +139,9 @@ static void print_counters(const struct hf_queue *q)
            ", purged %" PRIu64 "\n",
            q->sent, q->received, q->acked_total, q->failed, q->dead_lettered, q->expired,
            q->purged);
+    if (hf_queue_displaced(queues, i) > 0) {
+        printf("  displaced by newer messages: %" PRIu64 "\n", hf_queue_displaced(queues, i));
+    }
     if (q->paused != HF_PAUSE_NONE) {
         char until[FORMAT_TIME] = "it is resumed";
 
@@ -160,11 +173,11 @@ int tool_queue_show(struct tool *t)
     }
     for (size_t i = 0; i < queues->count; i++) {
         if (t->json) {
-            tool_print(format_json_queue(&queues->items[i], true, true));
+            tool_print(json_of(queues, i, true));
         } else {
             print_name(&queues->items[i]);
             print_attributes(&queues->items[i]);
-            print_counters(&queues->items[i]);
+            print_counters(queues, i);
         }
     }
     hf_queues_free(queues);
@@ -195,12 +208,12 @@ static int each_page(struct tool *t, bool counters)
             const struct hf_queue *q = &queues->items[i];
 
             if (t->json) {
-                tool_print(format_json_queue(q, false, true));
+                tool_print(json_of(queues, i, false));
             } else {
                 print_name(q);
             }
             if (!t->json && counters) {
-                print_counters(q);
+                print_counters(queues, i);
             }
             snprintf(after, sizeof after, "%.*s", (int)q->name.len,
                      (const char *)q->name.data);
@@ -241,8 +254,9 @@ static struct hf_messages *find_active(struct hf_client *client, const struct to
 }
 
 static void print_stats(struct hf_client *client, const struct tool *t,
-                        const struct hf_queue *q)
+                        const struct hf_queues *queues, size_t i)
 {
+    const struct hf_queue *q = &queues->items[i];
     struct hf_messages *held = find_active(client, t, q);
     struct hf_bytes active = {"", 0};
 
@@ -250,7 +264,7 @@ static void print_stats(struct hf_client *client, const struct tool *t,
         active = held->items[0].consumer;
     }
     if (t->json) {
-        json_t *object = format_json_queue(q, false, true);
+        json_t *object = json_of(queues, i, false);
 
         if (held != NULL) {
             format_json_bytes(object, "active_consumer", active);
@@ -258,7 +272,7 @@ static void print_stats(struct hf_client *client, const struct tool *t,
         tool_print(object);
     } else {
         print_name(q);
-        print_counters(q);
+        print_counters(queues, i);
         if (held != NULL) {
             printf("  active consumer: %.*s\n", (int)active.len,
                    (const char *)active.data);
@@ -284,7 +298,7 @@ int tool_stats(struct tool *t)
         return tool_refused(t, t->words[0], &error);
     }
     for (size_t i = 0; i < queues->count; i++) {
-        print_stats(client, t, &queues->items[i]);
+        print_stats(client, t, queues, i);
     }
     hf_queues_free(queues);
     return TOOL_DONE;

@@ -64,8 +64,8 @@ int tool_topic_subscribe(struct tool *t)
     if (!tool_flag_filter(t, "filter", &filter) || client == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_topic_subscribe(client, t->words[0], t->words[1], filter, &existed, &error) !=
-        HF_OK) {
+    if ((tool_flag(t, "fallback") != NULL ? hf_topic_subscribe_fallback : hf_topic_subscribe)(
+            client, t->words[0], t->words[1], filter, &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     return done(t, existed ? "subscribed, its filter is replaced" : "subscribed");
@@ -142,9 +142,10 @@ static json_t *subscriptions(struct hf_topics *shown)
         const struct hf_subscription *s = &topic->subscriptions[i];
 
         json_array_append_new(
-            list, json_pack("{s:s%, s:s%, s:o}", "queue", s->queue.data, s->queue.len,
+            list, json_pack("{s:s%, s:s%, s:o, s:b}", "queue", s->queue.data, s->queue.len,
                             "filter", s->filter.data, s->filter.len, "labels",
-                            labels_of(shown, i + 1)));
+                            labels_of(shown, i + 1), "fallback",
+                            hf_topic_is_fallback(shown, i)));
     }
     return list;
 }
@@ -177,6 +178,8 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
         if (whole) {
             json_object_set_new(json, "labels", labels_of(shown, 0));
             json_object_set_new(json, "subscriptions", subscriptions(shown));
+            json_object_set_new(json, "unrouted",
+                                json_integer((json_int_t)hf_topic_unrouted(shown, 0)));
         }
         tool_print(json);
         return;
@@ -189,12 +192,16 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
     printf("%.*s  created %s  %" PRIu64 " published  %" PRIu64 " subscriber%s\n",
            (int)topic->name.len, (const char *)topic->name.data, text,
            topic->published, topic->subscribers, topic->subscribers == 1 ? "" : "s");
+    if (hf_topic_unrouted(shown, 0) > 0) {
+        printf("  %" PRIu64 " taken by no queue\n", hf_topic_unrouted(shown, 0));
+    }
     print_labels(shown, 0);
     for (size_t i = 0; i < topic->subscription_count; i++) {
         const struct hf_subscription *s = &topic->subscriptions[i];
 
-        printf("  %.*s  %.*s\n", (int)s->queue.len, (const char *)s->queue.data,
-               (int)s->filter.len, (const char *)s->filter.data);
+        printf("  %.*s  %.*s%s\n", (int)s->queue.len, (const char *)s->queue.data,
+               (int)s->filter.len, (const char *)s->filter.data,
+               hf_topic_is_fallback(shown, i) ? "  (fallback)" : "");
         print_labels(shown, i + 1);
     }
 }

@@ -1,28 +1,62 @@
 /* client_policy.c: the calls of holdfast.h about policies. */
 #include "proto/client/client.h"
 
-int hf_policy_set(struct hf_client *c, const char *prefix,
-                  const struct hf_attribute *attributes, size_t count,
-                  unsigned queues_max, struct hf_error *error)
+/* One step, behind the answer in *last, which it replaces. */
+static int step(struct hf_client *c, const struct hf_policy *p, bool existing,
+                struct client_answer **last, struct hf_error *error)
 {
     struct client_call *call = client_call_new(OP_POLICY_SET);
-    struct op_reply reply;
+    struct client_answer *before = *last;
+    int rc;
 
     if (call == NULL) {
         return client_out_of_memory(error);
     }
-    if (prefix != NULL && *prefix != '\0') {
-        call->request.policy_set.prefix = slice_text(prefix);
-    }
-    call->request.policy_set.queues_max = queues_max;
-    call->request.policy_set.attributes =
-        client_pack_attributes(&call->bytes, attributes, count);
+    call->request.policy_set = (struct op_policy_set){
+        .pattern = slice_text(p->pattern != NULL ? p->pattern : ""),
+        .attributes =
+            client_pack_attributes(&call->bytes, p->attributes, p->attribute_count),
+        .queues_max = p->queues_max,
+        .priority = p->priority,
+        .override = p->override != 0,
+        .existing = existing,
+        .after = before != NULL ? before->reply.policy_set.after : (struct slice){0},
+    };
     if (call->bytes.failed) {
         client_call_free(call);
         return client_out_of_memory(error);
     }
     call->safe = true;
-    return client_ask_numbers(c, call, &reply, error);
+    rc = client_ask(c, call, NULL, last, error);
+    if (rc == HF_OK) {
+        client_answer_free(before);
+    }
+    return rc;
+}
+
+int hf_policy_set(struct hf_client *c, const struct hf_policy *policy, int existing,
+                  uint64_t *changed, uint64_t *skipped, struct hf_error *error)
+{
+    struct op_policy_set_reply all = {0};
+    struct client_answer *last = NULL;
+    int rc;
+
+    while ((rc = step(c, policy, existing != 0, &last, error)) == HF_OK &&
+           last != NULL) {
+        all.changed += last->reply.policy_set.changed;
+        all.skipped += last->reply.policy_set.skipped;
+        if (last->reply.policy_set.after.len == 0) {
+            break;
+        }
+    }
+    client_answer_free(last);
+    if (changed != NULL) {
+        *changed = all.changed;
+    }
+    if (skipped != NULL) {
+        *skipped = all.skipped;
+    }
+    return rc;
 }
 
 static int convert(struct client_answer *kept)
@@ -33,7 +67,15 @@ static int convert(struct client_answer *kept)
     int rc = items != NULL ? HF_OK : HF_E_MEMORY_LOW;
 
     for (uint32_t i = 0; rc == HF_OK && i < reply->count; i++) {
-        items[i].prefix = client_bytes(reply->policies[i].prefix);
+        struct slice pattern = reply->policies[i].pattern;
+
+        items[i].pattern = arena_print(&kept->arena, "%.*s", (int)pattern.len,
+                                       (const char *)pattern.data);
+        if (items[i].pattern == NULL) {
+            return HF_E_MEMORY_LOW;
+        }
+        items[i].priority = reply->policies[i].priority;
+        items[i].override = reply->policies[i].override;
         items[i].queues_max = reply->policies[i].queues_max;
         rc = client_read_attributes(reply->policies[i].attributes, &kept->arena,
                                     &items[i].attributes, &items[i].attribute_count);
@@ -42,7 +84,7 @@ static int convert(struct client_answer *kept)
     return rc;
 }
 
-int hf_policy_list(struct hf_client *c, struct hf_policies **out,
+int hf_policy_list(struct hf_client *c, const char *queue, struct hf_policies **out,
                    struct hf_error *error)
 {
     struct client_call *call = client_call_new(OP_POLICY_LIST);
@@ -54,6 +96,9 @@ int hf_policy_list(struct hf_client *c, struct hf_policies **out,
     }
     call->safe = true;
     call->read = true;
+    if (queue != NULL) {
+        call->request.policy_list.queue = slice_text(queue);
+    }
     rc = client_ask(c, call, convert, &answer, error);
     if (rc == HF_OK) {
         *out = &answer->policies;

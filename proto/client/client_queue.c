@@ -458,3 +458,10 @@ int hf_stats(struct hf_client *c, const char *queue, const char *after, unsigned
     call->request.stats.limit = limit;
     return listing(c, call, out, error);
 }
+
+uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)queues;
+
+    return which < queues->count ? kept->reply.queue_list.queues[which].displaced : 0;
+}

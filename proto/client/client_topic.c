@@ -94,8 +94,8 @@ int hf_topic_delete(struct hf_client *c, const char *topic, int force,
     return run(c, call, NULL, error);
 }
 
-int hf_topic_subscribe(struct hf_client *c, const char *topic, const char *queue,
-                       const char *filter, int *existed, struct hf_error *error)
+static int subscribe(struct hf_client *c, const char *topic, const char *queue,
+                     const char *filter, bool fallback, int *existed, struct hf_error *error)
 {
     struct client_call *call;
     int rc = client_check_name(queue, error);
@@ -108,10 +108,23 @@ int hf_topic_subscribe(struct hf_client *c, const char *topic, const char *queue
     }
     call->request.topic_subscribe.topic = slice_text(topic);
     call->request.topic_subscribe.queue = slice_text(queue);
+    call->request.topic_subscribe.fallback = fallback;
     if (filter != NULL) {
         call->request.topic_subscribe.filter = slice_text(filter);
     }
     return run(c, call, existed, error);
+}
+
+int hf_topic_subscribe(struct hf_client *c, const char *topic, const char *queue,
+                       const char *filter, int *existed, struct hf_error *error)
+{
+    return subscribe(c, topic, queue, filter, false, existed, error);
+}
+
+int hf_topic_subscribe_fallback(struct hf_client *c, const char *topic, const char *queue,
+                                const char *filter, int *existed, struct hf_error *error)
+{
+    return subscribe(c, topic, queue, filter, true, existed, error);
 }
 
 int hf_topic_unsubscribe(struct hf_client *c, const char *topic, const char *queue,
@@ -155,6 +168,21 @@ int hf_topic_label(struct hf_client *c, const char *topic, const char *queue,
         return client_out_of_memory(error);
     }
     return run(c, call, NULL, error);
+}
+
+int hf_topic_is_fallback(const struct hf_topics *shown, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)shown;
+
+    return shown->count == 1 && which < shown->items->subscription_count &&
+           kept->reply.topic_list.topics->subscriptions[which].fallback;
+}
+
+uint64_t hf_topic_unrouted(const struct hf_topics *topics, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)topics;
+
+    return which < topics->count ? kept->reply.topic_list.topics[which].unrouted : 0;
 }
 
 const struct hf_attribute *hf_topic_labels(struct hf_topics *shown, size_t which,

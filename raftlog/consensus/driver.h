@@ -162,6 +162,8 @@ int driver_snapshot(struct driver *d, uint64_t index, uint64_t trailing_bytes);
 uint64_t driver_log_bytes(const struct driver *d);
 /* The same above this entry. */
 uint64_t driver_bytes_above(const struct driver *d, uint64_t index);
+/* Payloads of entries in memory. */
+uint64_t driver_cached_bytes(const struct driver *d);
 
 /* Leader: what the state at `index` (an applied index not yet cut off) is worth: fills
  * the mark that travels with a transfer. */

@@ -39,6 +39,11 @@ int driver_snapshot(struct driver *d, uint64_t index, uint64_t trailing_bytes)
     return d->failed ? HF_E_IO : HF_OK;
 }
 
+uint64_t driver_cached_bytes(const struct driver *d)
+{
+    return wal_cached_bytes(d->journal.wal);
+}
+
 uint64_t driver_log_bytes(const struct driver *d)
 {
     return wal_bytes_above(d->journal.wal, d->journal.mark.mark.index);

@@ -24,7 +24,7 @@
 static const struct {
     uint32_t key_min, key_max, value_min, value_max;
 } lengths[STORE_TREES] = {
-    [TREE_META] = {1, 1 + LIMIT_QUEUE_NAME, 4, ANY},
+    [TREE_META] = {1, 2 + LIMIT_PATTERN, 4, ANY},
     [TREE_QUEUE] = {4, 4, 256, 256},
     [TREE_QCONF] = {4, 4, 2, ANY},
     [TREE_QNAME] = {1, LIMIT_QUEUE_NAME, 4, 4},
@@ -46,7 +46,7 @@ static const struct {
     [TREE_RECUR] = {4 + 1, 4 + LIMIT_KEY, 64, 64},
     [TREE_RULE] = {8, 8, 1, ANY},
     [TREE_TOPIC] = {1, LIMIT_QUEUE_NAME, TOPIC_RECORD_BYTES,
-                    TOPIC_RECORD_BYTES + LIMIT_TOPIC_LABELS_BYTES},
+                    TOPIC_LABELS_AT + LIMIT_TOPIC_LABELS_BYTES},
     [TREE_TOPICSUB] = {1 + 1 + 4, LIMIT_QUEUE_NAME + 1 + 4, 1, ANY},
     [TREE_QUEUESUB] = {4 + 1, 4 + LIMIT_QUEUE_NAME, 1, 1 + LIMIT_TOPIC_LABELS_BYTES},
     [TREE_SHARED] = {8, 8, 4, 4},
@@ -132,7 +132,7 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     }
     switch (tree) {
     case TREE_META:
-        return key.data[0] == POLICY_TAG ? policy_is_sound(value) : key.len <= 5;
+        return key.data[0] == POLICY_TAG ? policy_is_sound(key, value) : key.len <= 5;
     case TREE_READY:
         return (key.len == READY_KEY_BYTES || key.len == GROUPED_KEY_BYTES) &&
                (key.len == GROUPED_KEY_BYTES) == ((key.data[0] & 0x80) != 0) &&

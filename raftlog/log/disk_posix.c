@@ -41,6 +41,7 @@ struct disk_posix {
     uint64_t written_bytes;
 
     atomic_ullong syncs;
+    atomic_ullong sync_ns;
 
     uv_mutex_t mutex; /* everything below */
     uv_cond_t writer_wakes;
@@ -116,6 +117,7 @@ static void disk_prepare_next(struct disk_posix *d)
 
 static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
 {
+    uint64_t began_ns = uv_hrtime();
     int rc = disk_select(d, w->segment);
 
     if (rc == HF_OK) {
@@ -125,6 +127,7 @@ static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
         disk_prepare_next(d);
     }
     atomic_fetch_add(&d->syncs, 1);
+    atomic_fetch_add(&d->sync_ns, uv_hrtime() - began_ns);
     return rc;
 }
 
@@ -476,6 +479,11 @@ int disk_posix_is_empty(struct disk_posix *d, bool *empty)
 int disk_posix_clear(struct disk_posix *d)
 {
     return disk_files_clear(&d->files);
+}
+
+uint64_t disk_posix_sync_us(const struct disk_posix *d)
+{
+    return atomic_load(&d->sync_ns) / 1000;
 }
 
 uint64_t disk_posix_syncs(const struct disk_posix *d)

@@ -124,6 +124,11 @@ bool wal_payload(const struct wal *w, uint64_t index, struct slice *out)
     return true;
 }
 
+uint64_t wal_cached_bytes(const struct wal *w)
+{
+    return w->cached_bytes;
+}
+
 uint64_t wal_bytes_above(const struct wal *w, uint64_t index)
 {
     const struct entry *last = entry_at(w, wal_last(w));

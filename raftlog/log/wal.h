@@ -83,6 +83,7 @@ enum record_type wal_type(const struct wal *w, uint64_t index);
 uint32_t wal_len(const struct wal *w, uint64_t index);
 /* The payload if it is in memory; borrowed until the next append, read or trim. */
 bool wal_payload(const struct wal *w, uint64_t index, struct slice *out);
+uint64_t wal_cached_bytes(const struct wal *w); /* of payloads in memory */
 uint64_t wal_bytes_above(const struct wal *w,
                          uint64_t index); /* on disk, of entries behind index */
 uint32_t wal_segment_of(const struct wal *w,

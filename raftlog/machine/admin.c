@@ -13,6 +13,7 @@
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/sweep.h"
+#include "raftlog/machine/unused.h"
 #include "raftlog/machine/routing/topic.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,
@@ -68,6 +69,11 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
             HF_OK) {
         return error->status;
     }
+    if (q != NULL) {
+        policy_keep_overridden(m, q, config);
+    } else if (policy_override(m, op->queue, config, error) != HF_OK) {
+        return error->status;
+    }
     if (q != NULL && queue_config_differs(&q->config, config) != QUEUE_ATTRIBUTES) {
         return refuse_different(m, q, config, error);
     }
@@ -97,6 +103,7 @@ void apply_queue_create(struct machine *m, const struct apply *a)
     }
     if (queue_find(&m->queues, op->queue) != NULL) {
         a->reply->queue_create.existed = true;
+        unused_renew(m, queue_find(&m->queues, op->queue));
         return;
     }
     q = queue_add(&m->queues, m->store, m->next_queue, op->queue, &config,
@@ -132,6 +139,9 @@ static int check_set(struct machine *m, const struct op_queue_set *op,
                        error) != HF_OK)) {
         return error->status;
     }
+    if (policy_check_change(m, q, config, error) != HF_OK) {
+        return error->status;
+    }
     /* What stays as it is may name a queue that was deleted since. */
     return slice_equal(queue_config_text(&q->config, QUEUE_dead_letter),
                        queue_config_text(config, QUEUE_dead_letter))
@@ -147,32 +157,21 @@ int check_queue_set(struct machine *m, const struct op_queue_set *op,
     return check_set(m, op, &config, error);
 }
 
-void apply_queue_set(struct machine *m, const struct apply *a)
+void admin_configure(struct machine *m, struct queue *q, const struct queue_config *config)
 {
-    const struct op_queue_set *op = &a->request->queue_set;
-    struct queue_config config;
-    struct queue *q;
     bool takes_turns;
     bool regroup;
     bool single;
 
-    if (check_set(m, op, &config, &a->reply->error) != HF_OK) {
-        return;
-    }
-    q = queue_find(&m->queues, op->queue);
-    if (queue_config_differs(&q->config, &config) == QUEUE_ATTRIBUTES &&
-        slice_equal(q->config.labels, config.labels)) {
-        return;
-    }
     takes_turns = q->config.value[QUEUE_fair] == FAIR_NONE;
     regroup = q->groups != 0 &&
         (q->config.value[QUEUE_max_inflight_per_group] !=
-             config.value[QUEUE_max_inflight_per_group] ||
-         q->config.value[QUEUE_fair] != config.value[QUEUE_fair] ||
-         q->config.value[QUEUE_on_group_dead] != config.value[QUEUE_on_group_dead]);
+             config->value[QUEUE_max_inflight_per_group] ||
+         q->config.value[QUEUE_fair] != config->value[QUEUE_fair] ||
+         q->config.value[QUEUE_on_group_dead] != config->value[QUEUE_on_group_dead]);
     single = q->config.value[QUEUE_single_active_consumer] != 0;
-    queue_configure(&m->queues, m->store, q, &config);
-    if (single != (config.value[QUEUE_single_active_consumer] != 0)) {
+    queue_configure(&m->queues, m->store, q, config);
+    if (single != (config->value[QUEUE_single_active_consumer] != 0)) {
         active_forget(q);
     }
     if (regroup && !group_review_all(m, q)) {
@@ -186,6 +185,23 @@ void apply_queue_set(struct machine *m, const struct apply *a)
     acked_expect(m, q);
     sweep_expect(m, q);
     m->chain = machine_mix(m->chain, q->config_version);
+}
+
+void apply_queue_set(struct machine *m, const struct apply *a)
+{
+    const struct op_queue_set *op = &a->request->queue_set;
+    struct queue_config config;
+    struct queue *q;
+
+    if (check_set(m, op, &config, &a->reply->error) != HF_OK) {
+        return;
+    }
+    q = queue_find(&m->queues, op->queue);
+    if (queue_config_differs(&q->config, &config) == QUEUE_ATTRIBUTES &&
+        slice_equal(q->config.labels, config.labels)) {
+        return;
+    }
+    admin_configure(m, q, &config);
 }
 
 /* Everything in the queue falls below a floor: gone for every reader at once, swept
@@ -250,6 +266,9 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
 
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
+    }
+    if (op->if_use != 0 && op->if_use != unused_mark(m, q)) {
+        return refuse(&m->arena, error, HF_E_IN_USE, "queue", "the queue is in use");
     }
     if (!op->force && queue_messages(q) == 0 && q->acked != 0) {
         return refuse(

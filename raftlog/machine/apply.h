@@ -35,6 +35,9 @@ void apply_heartbeat(struct machine *m, const struct apply *a);
 uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
                     uint32_t count);
 
+/* Give a queue other attributes, which were checked. */
+void admin_configure(struct machine *m, struct queue *q, const struct queue_config *config);
+
 /* One entry of a send, one receipt of a settle (op: the queue and the kind; random: of
  * the command). The request itself was checked. */
 void send_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,
@@ -91,7 +94,7 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
                   struct op_send_result *result);
 
 /* May the queue take a copy now, and when does it become ready? */
-int send_check_copy(struct machine *m, const struct queue *q,
+int send_check_copy(struct machine *m, struct queue *q,
                     const struct op_send_entry *e, int64_t *due_ms,
                     struct op_error *error);
 /* A message that shares its payload with others; send_check_copy has said yes. */

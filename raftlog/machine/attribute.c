@@ -342,6 +342,39 @@ static int malformed(struct arena *arena, struct op_error *error)
     return HF_E_INVALID_ARGUMENT;
 }
 
+/* QUEUE_ATTRIBUTES: there is none. */
+static enum queue_attribute attribute_named(struct slice name)
+{
+    unsigned a = 0;
+
+    while (a < QUEUE_ATTRIBUTES && !slice_equal(name, slice_text(attribute_table[a].name))) {
+        a++;
+    }
+    return (enum queue_attribute)a;
+}
+
+void queue_config_copy_named(struct slice attributes, const struct queue_config *from,
+                             struct queue_config *to)
+{
+    struct pack_scalar scalar;
+    struct pack_reader r;
+    struct slice name;
+    uint32_t count = 0;
+
+    pack_reader_init(&r, attributes);
+    (void)pack_read_map(&r, &count); /* it was parsed before */
+    while (count-- > 0 && pack_read_bytes(&r, &name) == HF_OK &&
+           pack_read_scalar(&r, &scalar) == HF_OK) {
+        enum queue_attribute a = attribute_named(name);
+
+        if (queue_attribute_info(a)->type == ATTRIBUTE_TEXT) {
+            (void)queue_config_set_text(to, a, queue_config_text(from, a)); /* it fits */
+        } else {
+            to->value[a] = from->value[a];
+        }
+    }
+}
+
 int queue_config_parse(struct slice attributes, const struct queue_config *unset,
                        struct arena *arena, struct queue_config *c,
                        struct op_error *error)
@@ -360,16 +393,13 @@ int queue_config_parse(struct slice attributes, const struct queue_config *unset
     for (uint32_t i = 0; i < count; i++) {
         struct slice name;
         struct pack_scalar scalar;
-        unsigned a = 0;
+        unsigned a;
 
         if (pack_read_bytes(&r, &name) != HF_OK ||
             pack_read_scalar(&r, &scalar) != HF_OK) {
             return malformed(arena, error);
         }
-        while (a < QUEUE_ATTRIBUTES &&
-               !slice_equal(name, slice_text(attribute_table[a].name))) {
-            a++;
-        }
+        a = attribute_named(name);
         if (a == QUEUE_ATTRIBUTES) {
             return refuse_name(name, arena, error);
         }
@@ -390,6 +420,11 @@ int queue_config_parse(struct slice attributes, const struct queue_config *unset
         parsed.value[QUEUE_retry_steps] == 0) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "retry_steps",
                       "retry = steps needs retry_steps, the waits, as in 1s 10s 5m");
+    }
+    if (parsed.value[QUEUE_delete_unused_after] != 0 &&
+        parsed.value[QUEUE_delete_unused_after] < LIMIT_UNUSED_MIN_MS) {
+        return refuse(arena, error, HF_E_INVALID_ARGUMENT, "delete_unused_after",
+                      "attribute delete_unused_after must be at least 1s, or 0 = never");
     }
     *c = parsed;
     return HF_OK;

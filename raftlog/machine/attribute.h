@@ -29,6 +29,8 @@ enum { RETRY_EXPONENTIAL = 0, RETRY_FIXED = 1, RETRY_LINEAR = 2, RETRY_STEPS = 3
 enum { FAIR_NONE = 0, FAIR_GROUP = 1 };
 enum { GROUP_CONTINUES = 0, GROUP_BLOCKS = 1 };
 enum { EXPIRE_DELETES = 0, EXPIRE_DEAD_LETTERS = 1 };
+enum { FULL_REFUSES = 0, FULL_DEAD_LETTERS = 1, FULL_DELETES = 2 };
+enum { UNUSED_IF_EMPTY = 0, UNUSED_WITH_MESSAGES = 1 };
 enum { BY_FAILURES = 0, BY_DELIVERIES = 1 };
 enum { DEDUP_SCOPE_QUEUE = 0, DEDUP_SCOPE_GROUP = 1 };
 enum { DEDUP_WINDOW = 0, DEDUP_UNTIL_DONE = 1, DEDUP_REPLACE = 2 };
@@ -77,6 +79,9 @@ void queue_config_defaults(struct queue_config *c, uint32_t level);
 int queue_config_parse(struct slice attributes, const struct queue_config *unset,
                        struct arena *arena, struct queue_config *c,
                        struct op_error *error);
+/* Copy the attributes that a map names which queue_config_parse has taken. */
+void queue_config_copy_named(struct slice attributes, const struct queue_config *from,
+                             struct queue_config *to);
 /* All that its level has, as a msgpack map, in the order of the table. */
 void queue_config_pack(const struct queue_config *c, struct op_buffer *out);
 /* The first attribute that differs, or QUEUE_ATTRIBUTES. */

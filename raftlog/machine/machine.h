@@ -89,6 +89,7 @@ struct machine_queue {
     int64_t next_due_ms;
     bool deleted; /* nothing to wait for; fire it while it has a deadline, then it is gone */
     bool prompt; /* a plain message that is sent now can be received at once */
+    bool ends_unused; /* it has delete_unused_after: see machine_queue_use */
     /* With single_active_consumer: who may receive while messages are leased (`held`), and
      * did so last. */
     bool single;
@@ -120,6 +121,19 @@ uint64_t machine_receiver(const struct op_receive *op);
 /* Does anything that is ready pass the filter (checked before)? */
 bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter);
 
+/* What the log knows of the use of a queue that has delete_unused_after. */
+struct machine_use {
+    struct slice name; /* borrowed until the next apply */
+    int64_t after_ms;
+    uint64_t mark; /* changes with each use; 0 while something keeps the queue */
+};
+/* False: the queue is gone, or is not to be deleted when unused. */
+bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out);
+/* Count a receive that found nothing. Memory only: such receives are not logged. */
+void machine_note_empty_receive(struct machine *m, uint32_t queue);
+/* Bytes that the table of queues takes, without labels. */
+uint64_t machine_queue_memory(const struct machine *m);
+
 /* Queues that were ever made, and those of them that are deleted and swept. */
 void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *deleted);
 
@@ -135,7 +149,8 @@ void machine_queue_list(struct machine *m, const struct op_queue_list *op,
                         int64_t now_ms, struct arena *arena, struct op_reply *reply);
 void machine_queue_contents(struct machine *m, const struct op_queue_contents *op,
                             struct arena *arena, struct op_reply *reply);
-void machine_policy_list(struct machine *m, struct arena *arena, struct op_reply *reply);
+void machine_policy_list(struct machine *m, const struct op_policy_list *op,
+                         struct arena *arena, struct op_reply *reply);
 void machine_stats(struct machine *m, const struct op_stats *op, int64_t now_ms,
                    struct arena *arena, struct op_reply *reply);
 void machine_peek(struct machine *m, const struct op_peek *op, int64_t now_ms,

@@ -65,6 +65,7 @@ static void hot_encode(const struct queue *q, uint8_t at[HOT_BYTES])
     bytes_put_u64(at + 200, q->plain_turn);
     bytes_put_u64(at + 208, q->active);
     bytes_put_i64(at + 216, q->active_since_ms);
+    bytes_put_u64(at + 224, q->displaced);
 }
 
 static void hot_decode(struct queue *q, const uint8_t at[HOT_BYTES])
@@ -91,6 +92,7 @@ static void hot_decode(struct queue *q, const uint8_t at[HOT_BYTES])
     q->plain_turn = bytes_get_u64(at + 200);
     q->active = bytes_get_u64(at + 208);
     q->active_since_ms = bytes_get_i64(at + 216);
+    q->displaced = bytes_get_u64(at + 224);
 }
 
 static uint8_t *encode_time(uint8_t *p, uint16_t number, int64_t ms)

@@ -17,7 +17,8 @@
  *   152  u32 flags    156  u32 config version    160  u64 READY messages that have a
  *        group   168  u64 heads of open groups   176  u64 last turn   184  u64 groups
  *   192  u64 bytes of acked messages   200  u64 turn of the messages without a group
- *   208  u64 active consumer   216  i64 since (active.h)   224  32 bytes reserved (0)
+ *   208  u64 active consumer   216  i64 since (active.h)   224  u64 displaced
+ *   232  24 bytes reserved (0)
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -60,6 +61,7 @@ struct queue {
     uint64_t floor_id;
     uint64_t grouped, heads, turn, plain_turn, groups; /* group.h */
     uint64_t acked_bytes;
+    uint64_t displaced; /* displace.h */
     uint64_t active; /* lease/active.h */
     int64_t active_since_ms;
     int64_t earliest_ms[LANES]; /* by lane; INT64_MAX = none. LANE_CHORE: retention */
@@ -75,6 +77,7 @@ struct queue {
     bool dirty;
     bool touched;
     uint64_t redelivered; /* of `received`, since the state was loaded */
+    uint64_t empty_receives; /* answered by this node, since then */
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */
     struct queue *next_by_number;

@@ -33,6 +33,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
         out->ready = 0;
     }
     out->wait_ms = q->config.value[QUEUE_wait];
+    out->ends_unused = q->config.value[QUEUE_delete_unused_after] != 0;
     out->next_due_ms = due_next_ms(m, q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
@@ -96,6 +97,20 @@ int machine_find_queue(struct machine *m, struct slice name, struct machine_queu
     }
     describe_queue(m, q, out);
     return HF_OK;
+}
+
+void machine_note_empty_receive(struct machine *m, uint32_t queue)
+{
+    struct queue *q = queue_find_number(&m->queues, queue);
+
+    if (q != NULL) {
+        q->empty_receives++;
+    }
+}
+
+uint64_t machine_queue_memory(const struct machine *m)
+{
+    return (uint64_t)m->queues.count * sizeof(struct queue);
 }
 
 void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *deleted)
@@ -210,6 +225,8 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     info->sent = q->sent;
     info->received = q->received;
     info->redelivered = q->redelivered;
+    info->empty_receives = q->empty_receives;
+    info->displaced = q->displaced;
     info->acked_total = q->acked_total;
     info->failed = q->failed;
     info->dead_lettered = q->dead_lettered;
@@ -725,7 +742,7 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         ROW(GRANT_LIST, machine_grant_list, &request->grant_list);
 #undef ROW
     case OP_POLICY_LIST:
-        machine_policy_list(m, arena, reply);
+        machine_policy_list(m, &request->policy_list, arena, reply);
         return;
 #define CASE_READ(name)
 #define CASE_LOGGED(name)     case OP_##name:

@@ -1,5 +1,6 @@
 /* send.c: the send command: check each entry, number it, write it, place it. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/displace.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/once.h"
@@ -88,7 +89,8 @@ int check_send(struct machine *m, const struct op_send *op, struct op_error *err
         return rc;
     }
     rc = pause_check_send(m, queue_find(&m->queues, op->queue), error);
-    if (rc == HF_OK && is_at_limit(queue_find(&m->queues, op->queue), op)) {
+    if (rc == HF_OK && is_at_limit(queue_find(&m->queues, op->queue), op) &&
+        queue_find(&m->queues, op->queue)->config.value[QUEUE_on_full] == FULL_REFUSES) {
         return refuse(
             &m->arena, error, HF_E_QUEUE_FULL, "queue",
             "the queue is at max_messages or max_bytes: consume, or raise them");
@@ -332,8 +334,11 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
         return;
     }
     if (is_full_for(q, &once, bytes)) {
-        (void)refuse_full(m, q, &result->error);
-        return;
+        if (once.kind == ONCE_REPLACE || !displace_is_possible(m, q, bytes)) {
+            (void)refuse_full(m, q, &result->error);
+            return;
+        }
+        displace_oldest(m, q, bytes);
     }
 
     if (once.kind == ONCE_REPLACE) {
@@ -355,16 +360,17 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
     answer(m, &once, result);
 }
 
-int send_check_copy(struct machine *m, const struct queue *q,
+int send_check_copy(struct machine *m, struct queue *q,
                     const struct op_send_entry *e, int64_t *due_ms,
                     struct op_error *error)
 {
+    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     int rc = check_whole(m, q, e, due_ms, error);
 
     if (rc == HF_OK) {
         rc = pause_check_send(m, q, error);
     }
-    return rc == HF_OK && queue_is_full(q, (uint64_t)e->body.len + e->attributes.len)
+    return rc == HF_OK && queue_is_full(q, bytes) && !displace_is_possible(m, q, bytes)
                ? refuse_full(m, q, error)
                : rc;
 }
@@ -373,8 +379,13 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
                int64_t due_ms, uint64_t original)
 {
     struct slot slot = {.priority = priority_of(q, e), .flags = SLOT_COPY};
-    uint64_t id = m->next_id++;
+    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
+    uint64_t id;
 
+    if (q->config.value[QUEUE_on_full] != FULL_REFUSES && queue_is_full(q, bytes)) {
+        displace_oldest(m, q, bytes);
+    }
+    id = m->next_id++;
     message_put_copy(m->store, id, q->number, m->now_ms, due_ms, slot.priority, original,
                      e);
     (void)enter(m, q, id, e, due_ms, &slot);

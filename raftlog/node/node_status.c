@@ -155,9 +155,14 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     if (r->machine != NULL) {
         out->store_writes = machine_store_writes(r->machine);
         out->filed_writes = machine_filed_writes(r->machine);
+        out->queue_memory = machine_queue_memory(r->machine);
     }
     if (r->disk != NULL) {
         out->log_writes = disk_posix_syncs(r->disk);
+        out->log_write_us = disk_posix_sync_us(r->disk);
+    }
+    if (r->net != NULL) {
+        peer_net_traffic(r->net, &out->peer_in, &out->peer_out);
     }
     if (r->driver == NULL) {
         return;
@@ -167,6 +172,7 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->last_index = driver_last_index(r->driver);
     out->first_index = driver_first_index(r->driver);
     out->log_bytes = driver_log_bytes(r->driver);
+    out->log_memory = driver_cached_bytes(r->driver);
     out->quorum_age_ms = driver_quorum_age_ms(r->driver);
     member_health((struct raftlog *)(uintptr_t)r, &out->voters, &out->silent);
     status_members(r, out);

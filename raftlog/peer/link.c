@@ -184,6 +184,7 @@ static int link_put(struct peer_link *l, const uint8_t *header, size_t header_le
     }
     bufs[0] = uv_buf_init((char *)w->header, (unsigned)header_len);
     bufs[1] = uv_buf_init((char *)payload, (unsigned)len);
+    l->net->bytes_out += header_len + len;
     n = link_try(l, bufs);
     if (n < 0 || (size_t)n == header_len + len) {
         free(payload);
@@ -589,6 +590,7 @@ static void link_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         peer_link_close(l);
         return;
     }
+    l->net->bytes_in += (uint64_t)n;
     if (l->tls != NULL) {
         link_on_cipher(l, (const uint8_t *)buf->base, (size_t)n);
     } else {

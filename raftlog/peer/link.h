@@ -87,6 +87,7 @@ struct peer_net {
     struct peer_link *links;
     struct peer_target *targets;
     uint32_t link_count;
+    uint64_t bytes_in, bytes_out;
     bool listener_gone;
     bool closing;
     void (*gone)(void *ctx);

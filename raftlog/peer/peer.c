@@ -574,3 +574,9 @@ struct peer_link *peer_net_find(struct peer_net *n, enum handshake_purpose purpo
     }
     return found;
 }
+
+void peer_net_traffic(const struct peer_net *n, uint64_t *in, uint64_t *out)
+{
+    *in = n->bytes_in;
+    *out = n->bytes_out;
+}

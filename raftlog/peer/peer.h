@@ -80,6 +80,8 @@ void peer_net_set_cluster(struct peer_net *n, uint64_t cluster_id);
 void peer_net_set_tls(struct peer_net *n, struct tls_context *tls);
 /* Every few ms: dials what is due, ends handshakes that take too long. */
 void peer_net_tick(struct peer_net *n);
+/* Bytes of all links since the open, as on the wire. */
+void peer_net_traffic(const struct peer_net *n, uint64_t *in, uint64_t *out);
 
 /* Dial until dropped. disk_id 0 = whichever disk that node has. NULL: out of memory. */
 struct peer_target *peer_target_add(struct peer_net *n,

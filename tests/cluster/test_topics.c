@@ -194,12 +194,42 @@ static void published_once_to_all_while_leaders_die(void **state)
     cluster_agree(c);
 }
 
+/* The queue of a subscriber that has left: it keeps the latest message, then goes. */
+static void a_forgotten_fallback_queue_stays_small_and_goes(void **state)
+{
+    struct cluster *c = *state;
+    int leader = cluster_leader(c, 10000);
+    struct caller k;
+    int rc = HF_OK;
+
+    tool(c, 0, "", "topic create odd");
+    tool(c, 0, "", "publish odd lost");
+    tool(c, 0, "", "queue create rest --set max_messages=1 --set on_full=delete_oldest");
+    tool(c, 0, "", "topic subscribe odd rest --fallback");
+    tool(c, 0, "", "publish odd one");
+    tool(c, 0, "", "publish odd two");
+    tool(c, 0, "1 taken by no queue\n  rest  *  (fallback)", "topic show odd");
+    tool(c, 0, "displaced by newer messages: 1", "stats rest");
+    tool(c, 0, "", "queue set rest delete_unused_after=1s delete_unused=with_messages");
+    node_kill(c, leader);
+    cluster_caller(c, &k, "odd");
+    for (int64_t end = probe_mono_ms() + 30000; rc != HF_E_QUEUE_NOT_FOUND; probe_pause(10)) {
+        assert_true(probe_mono_ms() < end);
+        (void)queue_stats(&k, "rest", &rc);
+    }
+    caller_done(&k);
+    tool(c, 0, "0 subscribers", "topic show odd");
+    node_start(c, leader);
+    cluster_agree(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cluster_unit_test(topics_are_managed_by_commands),
         cluster_unit_test(redrives_are_managed_by_commands),
         cluster_unit_test(published_once_to_all_while_leaders_die),
+        cluster_unit_test(a_forgotten_fallback_queue_stays_small_and_goes),
     };
 
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);

@@ -277,7 +277,7 @@ static void policies_are_for_administrators(void **state)
 
     make_user(c, "polly");
     expect(c, 0, "", "user grant polly p/* manage");
-    expect(c, 2, "and a star", "policy set p/ lease=7m");
+    expect(c, 1, "a pattern has", "policy set ^p/ lease=7m");
     expect(c, 0, "has its policy", "policy set p/* lease=7m --max-queues 1");
     expect(c, 0, "has its policy", "policy set * --max-queues 900");
     expect(c, 0, "* --max-queues 900\np/* lease=7m --max-queues 1\n", "policy list");
@@ -288,8 +288,13 @@ static void policies_are_for_administrators(void **state)
     expect(c, 1, "the policy for p/* allows 1", "queue create p/2");
     expect(c, 1, "no right to cluster", "policy remove p/*");
     as_root();
-    expect(c, 0, "has no policy", "policy remove p/*");
+    expect(c, 0, "has no ordinary policy", "policy remove p/*");
     expect(c, 0, "created", "queue create p/2");
+    expect(c, 0, "changed: 1", "policy set p/?,!*2 lease=9m --override --priority 3");
+    expect(c, 0, "lease=9m --priority 3 --override", "policy list p/1");
+    expect(c, 1, "a policy overrides lease", "queue set p/1 lease=1m");
+    expect(c, 0, "no overriding policy", "policy remove p/?,!*2 --override");
+    expect(c, 0, "changed: 2", "policy set p/* lease=1m --existing");
     cluster_agree(c);
 }
 

@@ -52,7 +52,7 @@ async function until(condition) {
 
 async function startGateway() {
   if (!gateway.url) {
-    const probe = net.createServer().listen(0, "127.0.0.1");
+    const probe = net.createServer().listen(BASE_PORT ? Number(BASE_PORT) + 80 : 0, "127.0.0.1");
     await once(probe, "listening");
     gateway.url = `http://127.0.0.1:${probe.address().port}`;
     await once(probe.close(), "close");

@@ -510,6 +510,9 @@ static void make_consistent(struct dice *r, struct arena *arena,
     case OP_GRANT_SET:
         make_grant(r, arena, &request->grant_set);
         break;
+    case OP_QUEUE_DELETE:
+        request->queue_delete.if_use = 0; /* only for the log; the model draws it */
+        break;
     case OP_RECUR_SET:
         make_recur(&request->recur_set);
         break;

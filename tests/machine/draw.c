@@ -440,6 +440,18 @@ static void draw_replay(struct episode *e, struct op_request *q)
     }
 }
 
+/* Mostly the right one; where the machine has none, the model must agree. */
+static uint64_t draw_mark(struct episode *e, struct slice name)
+{
+    struct machine_queue q;
+    struct machine_use use;
+
+    if (one_in(e, 5) || machine_find_queue(e->rig.machine, name, &q) != HF_OK) {
+        return MODEL_OLD_MARK;
+    }
+    return machine_queue_use(e->rig.machine, q.number, &use) && use.mark != 0 ? use.mark : 1;
+}
+
 static void draw_reclaim(struct episode *e, struct op_request *q)
 {
     const struct model *m = &e->model;
@@ -550,6 +562,9 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         q->op = OP_QUEUE_DELETE;
         q->queue_delete.queue = draw_queue_name(e);
         q->queue_delete.force = one_in(e, 2);
+        if (e->model.level >= 2 && one_in(e, 2)) {
+            q->queue_delete.if_use = draw_mark(e, q->queue_delete.queue);
+        }
     } else if (dice < 972) {
         uint8_t *id = arena_get(&e->rig.arena, 16);
 

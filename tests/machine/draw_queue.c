@@ -39,6 +39,7 @@ static const struct attribute_draw attribute_draws[] = {
     {"max_inflight_per_group", FIELD_OF(per_group), {1, 1, 2, 5}, 1},
     {"priority_aging", FIELD_OF(aging), {0, 0, 1000, 20000}, 1},
     {"wait", FIELD_OF(wait), {0, 0, 5000, 20000}, 2},
+    {"delete_unused_after", FIELD_OF(unused_after), {0, 1000, 5000, 60000}, 2},
 };
 
 struct choice_draw {
@@ -47,6 +48,8 @@ struct choice_draw {
     uint32_t one_in, count;
     const char *values[4];
 };
+
+#define CHOICES_OF_LEVEL_2 2u
 
 static const struct choice_draw choice_draws[] = {
     {"on_delay_overflow", FIELD_OF(overflow), 6, 3, {"refuse", "clamp", "deliver_now"}},
@@ -57,12 +60,16 @@ static const struct choice_draw choice_draws[] = {
     {"on_expire", FIELD_OF(on_expire), 3, 2, {"delete", "dead_letter"}},
     {"fair", FIELD_OF(fair), 4, 2, {"none", "group"}},
     {"on_group_dead", FIELD_OF(on_group_dead), 4, 2, {"continue", "block"}},
+    /* The last CHOICES_OF_LEVEL_2: */
+    {"on_full", FIELD_OF(on_full), 2, 3, {"refuse", "dead_letter_oldest", "delete_oldest"}},
+    {"delete_unused", FIELD_OF(unused_with_messages), 2, 2, {"if_empty", "with_messages"}},
 };
 
 /* A few attributes, in the wire's words and in the model's. */
 struct slice draw_attributes(struct episode *e, struct model_config *config)
 {
     struct op_buffer pairs = {0};
+    size_t unknown = e->model.level < 2 ? CHOICES_OF_LEVEL_2 : 0;
     struct op_buffer map = {0};
     uint32_t count = 0;
     struct slice slice;
@@ -84,7 +91,7 @@ struct slice draw_attributes(struct episode *e, struct model_config *config)
             count++;
         }
     }
-    for (size_t i = 0; i < sizeof choice_draws / sizeof choice_draws[0]; i++) {
+    for (size_t i = 0; i < sizeof choice_draws / sizeof choice_draws[0] - unknown; i++) {
         const struct choice_draw *c = &choice_draws[i];
         int64_t value = (int64_t)below(e, c->count);
 
@@ -221,7 +228,13 @@ void draw_policy(struct episode *e, struct op_request *q, struct model_config *c
 
     config->lease = one_in(e, 2) ? 0 : 10000 * (1 + (int64_t)below(e, 5));
     q->op = OP_POLICY_SET;
-    q->policy_set.prefix = slice_of(len > 0 ? "q1" : NULL, len);
+    q->policy_set.pattern = slice_text(len == 0 ? "*" : len == 1 ? "q*" : "q1*");
+    q->policy_set.priority = (uint32_t)below(e, 2);
+    q->policy_set.override = one_in(e, 3);
+    q->policy_set.existing = one_in(e, 2);
+    if (one_in(e, 3)) {
+        q->policy_set.after = slice_text("q1");
+    }
     q->policy_set.queues_max = one_in(e, 4) ? 2 + (uint32_t)below(e, 6) : 0;
     q->policy_set.attributes = config->lease != 0 ? rig_attribute(&e->rig, "lease", config->lease)
                                                   : slice_text("\x80");

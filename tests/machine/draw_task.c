@@ -98,6 +98,7 @@ void draw_topic(struct episode *e, struct op_request *q)
         q->op = OP_TOPIC_SUBSCRIBE;
         q->topic_subscribe.topic = topic_name(e);
         q->topic_subscribe.queue = draw_queue_name(e);
+        q->topic_subscribe.fallback = e->model.level >= 2 && one_in(e, 3);
         if (one_in(e, 2)) {
             q->topic_subscribe.filter = draw_filter(e);
         }

@@ -268,9 +268,7 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_REDRIVE_CONTROL:
         return model_redrive_control(m, &request->redrive_control, reply);
     case OP_POLICY_SET:
-        m->policies[request->policy_set.prefix.len] =
-            (struct model_policy){config->lease, request->policy_set.queues_max};
-        return model_same_status(m, reply->error.status, HF_OK);
+        return model_policy_set(m, &request->policy_set, config->lease, reply);
     case OP_USER_LIMIT:
     case OP_USER_SET:
     case OP_USER_REMOVE:

@@ -33,13 +33,14 @@ struct model_config {
         max_inflight, strict, priority, retry, retry_initial, retry_multiplier,
         retry_max, retry_jitter, dedup_window, dedup_scope, dedup_mode, max_push_back,
         retain_acked, retain_acked_bytes, on_expire, per_group, fair, on_group_dead,
-        aging, wait, single;
+        aging, wait, single, on_full, unused_after, unused_with_messages;
     char dead_letter[16]; /* a name, zero-filled */
     int64_t retry_steps;  /* which of model_steps */
 };
 
 #define MODEL_STEPS 4
 #define MODEL_POLICIES 3u
+#define MODEL_OLD_MARK 2u /* of a QUEUE_DELETE: the queue was used since */
 
 /* Lists of waits: as the wire has them, and what they come to. */
 struct model_steps {
@@ -126,7 +127,7 @@ struct model_queue {
     uint32_t number;
     struct model_config config;
     uint64_t floor_id;
-    uint64_t sent, received, acked_total, failed, dead_lettered, expired, purged;
+    uint64_t sent, received, acked_total, failed, dead_lettered, expired, purged, displaced;
     int active; /* with config.single: the consumer that was let in last; 0 = it cannot
                    come again */
     int64_t active_since_ms;
@@ -223,7 +224,8 @@ struct model_recur {
 struct model_topic {
     bool exists;
     int filter[MODEL_QUEUES]; /* 0 = it does not subscribe; else 1 + model_filters */
-    uint64_t published;
+    bool fallback[MODEL_QUEUES];
+    uint64_t published, unrouted;
 };
 
 enum model_stage { MODEL_RULES, MODEL_SCHEDULED, MODEL_READY };
@@ -257,11 +259,12 @@ struct model_attempt {
 struct model {
     uint32_t level;
     struct model_queue queues[MODEL_QUEUES];
-    /* For all queues, for q..., for q1...: the index is the length of the prefix. */
+    /* For all queues, for q..., for q1...: the index is the length of the prefix. Then the
+     * same again for those that override. */
     struct model_policy {
         int64_t lease; /* 0 = it says none */
-        uint32_t queues_max;
-    } policies[MODEL_POLICIES];
+        uint32_t queues_max, priority;
+    } policies[2 * MODEL_POLICIES];
     struct model_message *messages;
     uint32_t count, capacity;
     struct model_acked *acked;

@@ -53,6 +53,11 @@ uint64_t model_count_state(const struct model *m, int queue, enum message_state 
 uint64_t model_count_all(const struct model *m, int queue);
 uint64_t model_count_bytes(const struct model *m, int queue);
 bool model_is_full(const struct model *m, int queue, uint64_t bytes);
+/* Of a full queue: can the oldest messages make room for so many bytes? Make it. */
+bool model_can_displace(const struct model *m, int queue, uint64_t bytes);
+void model_displace(struct model *m, int queue, uint64_t bytes);
+bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t lease,
+                      const struct op_reply *reply);
 /* So large that it never has room. */
 bool model_is_too_large(const struct model *m, int queue, uint64_t bytes);
 

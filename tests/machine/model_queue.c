@@ -26,18 +26,64 @@ static int dead_letter_verdict(const struct model *m, struct slice queue,
 
 static bool policy_fits(const struct model *m, uint32_t p, struct slice name)
 {
-    return (m->policies[p].lease != 0 || m->policies[p].queues_max != 0) && name.len >= p &&
-           memcmp(name.data, "q1", p) == 0;
+    return (m->policies[p].lease != 0 || m->policies[p].queues_max != 0) &&
+           memcmp(name.data, "q1", p % MODEL_POLICIES) == 0;
 }
 
 static bool has_policy(const struct model *m, struct slice name)
 {
-    return policy_fits(m, 0, name) || policy_fits(m, 1, name) || policy_fits(m, 2, name);
+    for (uint32_t p = 0; p < 2 * MODEL_POLICIES; p++) {
+        if (policy_fits(m, p, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The lease that the strongest policy of one kind says, else `lease`. */
+static int64_t policy_lease(const struct model *m, struct slice name, bool override, int64_t lease)
+{
+    uint32_t first = override ? MODEL_POLICIES : 0;
+    uint32_t priority = 0;
+
+    for (uint32_t p = first; p < first + MODEL_POLICIES; p++) {
+        if (policy_fits(m, p, name) && m->policies[p].lease != 0 &&
+            m->policies[p].priority >= priority) {
+            priority = m->policies[p].priority;
+            lease = m->policies[p].lease;
+        }
+    }
+    return lease;
+}
+
+bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t lease,
+                      const struct op_reply *reply)
+{
+    uint32_t p = op->pattern.len - 1 + (op->override ? MODEL_POLICIES : 0);
+    uint32_t changed = 0;
+
+    m->policies[p] = (struct model_policy){lease, op->queues_max, op->priority};
+    for (int i = op->after.len > 0 ? 2 : 0; i < MODEL_QUEUES; i++) { /* after q1 */
+        struct model_queue *q = &m->queues[i];
+        struct slice name = slice_text(q->name);
+        int64_t wanted = policy_lease(m, name, true, policy_lease(m, name, false, 0));
+
+        if (lease != 0 && (op->existing || op->override) && q->exists &&
+            policy_fits(m, p, name) && q->config.lease != wanted) {
+            q->config.lease = wanted;
+            q->of_policy = true;
+            model_groups_changed(m, i, false);
+            changed++;
+        }
+    }
+    return model_same_status(m, reply->error.status, HF_OK) &&
+           (reply->policy_set.changed == changed ||
+            model_differ(m, "the policy should change %u queues", changed));
 }
 
 static bool policy_refuses(const struct model *m, struct slice name)
 {
-    for (uint32_t p = 0; p < MODEL_POLICIES; p++) {
+    for (uint32_t p = 0; p < 2 * MODEL_POLICIES; p++) {
         uint32_t max = m->policies[p].queues_max;
         uint32_t count = 0;
 
@@ -55,11 +101,7 @@ void model_policy_start(const struct model *m, struct slice name, struct model_c
 {
     int i = model_queue_of(m, name);
 
-    for (uint32_t p = 0; p < MODEL_POLICIES; p++) {
-        if (policy_fits(m, p, name) && m->policies[p].lease != 0) {
-            config->lease = m->policies[p].lease;
-        }
-    }
+    config->lease = policy_lease(m, name, false, config->lease);
     if (i >= 0 && (m->queues[i].of_policy || has_policy(m, name))) {
         *config = m->queues[i].config;
     }
@@ -69,7 +111,13 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
                         const struct model_config *config, const struct op_reply *reply)
 {
     int i = model_queue_of(m, op->queue);
+    int64_t overridden = policy_lease(m, op->queue, true, 0);
+    struct model_config own = *config;
 
+    if (overridden != 0) {
+        own.lease = i >= 0 ? m->queues[i].config.lease : overridden;
+        config = &own;
+    }
     if (i >= 0) {
         if (memcmp(&m->queues[i].config, config, sizeof *config) != 0) {
             return model_same_status(m, reply->error.status, HF_E_QUEUE_EXISTS);
@@ -97,6 +145,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     m->queues[i].dead_lettered = 0;
     m->queues[i].expired = 0;
     m->queues[i].purged = 0;
+    m->queues[i].displaced = 0;
     m->queues[i].turn = 0;
     m->queues[i].active = 0;
     m->queues[i].active_since_ms = 0;
@@ -117,6 +166,9 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
     if (memcmp(m->queues[i].config.dead_letter, config->dead_letter,
                sizeof config->dead_letter) != 0 &&
         dead_letter_verdict(m, op->queue, config) != HF_OK) {
+        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
+    if (config->lease != m->queues[i].config.lease && policy_lease(m, op->queue, true, 0) != 0) {
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
     }
     fair = config->fair != 0 && m->queues[i].config.fair == 0;
@@ -165,6 +217,25 @@ bool model_queue_purge(struct model *m, const struct op_queue_purge *op,
                          (unsigned long long)n));
 }
 
+static bool may_go_unused(const struct model *m, int queue)
+{
+    const struct model_queue *q = &m->queues[queue];
+    uint64_t bytes;
+    uint64_t held = model_count_all(m, queue) + model_count_acked(m, queue, &bytes);
+
+    for (uint32_t i = 0; i < m->recur_count; i++) {
+        held += m->recurs[i].queue == queue;
+    }
+    for (int k = 0; k < MODEL_QUEUES; k++) {
+        if (m->queues[k].exists && strcmp(m->queues[k].config.dead_letter, q->name) == 0) {
+            return false;
+        }
+    }
+    return q->config.unused_after != 0 && q->paused == PAUSE_NONE &&
+           model_count_state(m, queue, MESSAGE_LEASED) == 0 &&
+           (held == 0 || q->config.unused_with_messages != 0);
+}
+
 bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
                         const struct op_reply *reply)
 {
@@ -174,6 +245,9 @@ bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
 
     if (i < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
+    }
+    if (op->if_use != 0 && (op->if_use == MODEL_OLD_MARK || !may_go_unused(m, i))) {
+        return model_same_status(m, reply->error.status, HF_E_IN_USE);
     }
     if (!op->force &&
         (model_count_all(m, i) != 0 || model_count_acked(m, i, &bytes) != 0)) {
@@ -234,6 +308,10 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
             (unsigned long long)info->dead_lettered, (unsigned long long)q->sent,
             (unsigned long long)q->received, (unsigned long long)q->acked_total,
             (unsigned long long)q->failed, (unsigned long long)q->dead_lettered);
+    }
+    if (info->displaced != q->displaced) {
+        return model_differ(m, "%s should have displaced %llu", q->name,
+                            (unsigned long long)q->displaced);
     }
     acked = model_count_acked(m, queue, &bytes);
     if (info->expired != q->expired || info->purged != q->purged ||

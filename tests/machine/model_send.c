@@ -67,7 +67,7 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
     if (model_paused(m, queue, PAUSE_SEND)) {
         return HF_E_PAUSED;
     }
-    if (model_is_full(m, queue, bytes)) {
+    if (model_is_full(m, queue, bytes) && !model_can_displace(m, queue, bytes)) {
         return HF_E_QUEUE_FULL;
     }
     return HF_OK;
@@ -76,8 +76,10 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
 void model_add_message(struct model *m, int queue, const struct op_send_entry *e,
                        int64_t due_ms)
 {
-    struct model_message *msg = model_make_message(m);
+    struct model_message *msg;
 
+    model_displace(m, queue, (uint64_t)e->body.len + e->attributes.len);
+    msg = model_make_message(m);
     msg->id = m->next_id++;
     msg->sent_ms = m->now_ms;
     msg->queue = queue;

@@ -77,6 +77,7 @@ bool model_topic(struct model *m, const struct op_request *q,
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
     }
     t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
+    t->fallback[queue] = sub->fallback;
     return model_same_status(m, reply->error.status, HF_OK) &&
            (reply->existed.existed == existed ||
             model_differ(m, "the subscription existed: %d", existed));
@@ -95,12 +96,16 @@ static int targets_of(const struct model *m, const struct model_topic *t,
 {
     uint32_t after = 0;
     int count = 0;
+    bool taken = false;
 
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        taken = taken || (t->filter[i] != 0 && !t->fallback[i] && wants(t->filter[i], e));
+    }
     for (;;) {
         int next = -1;
 
         for (int i = 0; i < MODEL_QUEUES; i++) {
-            if (t->filter[i] != 0 && wants(t->filter[i], e) &&
+            if (t->filter[i] != 0 && wants(t->filter[i], e) && t->fallback[i] != taken &&
                 m->queues[i].number > after &&
                 (next < 0 || m->queues[i].number < m->queues[next].number)) {
                 next = i;
@@ -137,6 +142,7 @@ static bool publish_one(struct model *m, struct model_topic *t,
         model_add_message(m, targets[i], e, due_ms[i]);
     }
     t->published++;
+    t->unrouted += m->level >= 2 && count == 0;
     *accepted = true;
     return model_same_status(m, got->error.status, HF_OK) &&
            ((got->topic_message_id.low == original &&
@@ -222,6 +228,7 @@ bool model_check_topics(struct model *m, const struct op_topic_list_reply *page)
             continue;
         }
         if (n++ == page->count || got->name.data[1] - '0' != i ||
+            got->unrouted != t->unrouted ||
             got->published != t->published || got->subscribers != subscribers(t)) {
             return model_differ(m, "topic t%d is not shown as it is", i);
         }
@@ -245,7 +252,7 @@ bool model_check_topic(struct model *m, int topic, const struct op_reply *reply)
         int queue = by_name[i];
 
         if (t->filter[queue] != 0 &&
-            (n++ == got->subscription_count ||
+            (n++ == got->subscription_count || one->fallback != t->fallback[queue] ||
              !slice_equal(one->queue, slice_text(m->queues[queue].name)) ||
              model_filter_of(one->filter)->tags !=
                  model_filters[t->filter[queue] - 1].tags)) {

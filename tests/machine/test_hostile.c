@@ -331,6 +331,11 @@ static void aim(struct hostile *h, struct op_request *q)
             q->replay.id = (struct message_id){0, dice_below(&h->dice, 3000)};
         }
         break;
+    case OP_POLICY_SET:
+        if (dice_below(&h->dice, 4) != 0) {
+            q->policy_set.pattern = some_queue(h);
+        }
+        break;
     case OP_RECLAIM:
         if (q->reclaim.has_id) {
             q->reclaim.id = (struct message_id){0, dice_below(&h->dice, 3000)};

@@ -33,6 +33,9 @@ struct fake_queue {
     bool single; /* one consumer at a time */
     uint64_t leased;
     uint64_t active;
+    int64_t unused_after_ms;
+    uint64_t use_mark;
+    uint64_t empty_receives;
 };
 
 struct fake_command {
@@ -115,6 +118,7 @@ static struct machine_queue fake_describe(uint32_t place)
                                   .next_due_ms = q->next_due_ms,
                                   .deleted = q->deleted,
                                   .prompt = q->prompt,
+                                  .ends_unused = q->unused_after_ms != 0,
                                   .single = q->single,
                                   .held = q->single && q->leased > 0,
                                   .active = q->active};
@@ -351,6 +355,21 @@ void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *dele
     (void)m;
     *made = 0;
     *deleted = 0;
+}
+
+bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out)
+{
+    const struct fake_queue *q = &fake.queues[queue - 1];
+
+    (void)m;
+    *out = (struct machine_use){slice_text(q->name), q->unused_after_ms, q->use_mark};
+    return !q->deleted && q->unused_after_ms != 0;
+}
+
+void machine_note_empty_receive(struct machine *m, uint32_t queue)
+{
+    (void)m;
+    fake.queues[queue - 1].empty_receives++;
 }
 
 int machine_find_queue(struct machine *m, struct slice name, struct machine_queue *out)

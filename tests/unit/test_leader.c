@@ -1,4 +1,5 @@
 /* test_leader.c: when the leader claims, answers and sweeps, on the fakes of fake_raftlog.h. */
+#include "broker/leader_inside.h"
 #include "tests/unit/fake_client.h"
 
 /* Waiting receives are logged behind the send, the oldest first, one for each message. */
@@ -120,6 +121,48 @@ static void a_sweep_gives_way(void **state)
     assert_int_equal(proposed_after_a_round(), 1);
 }
 
+/* Let time pass until the leader proposes a deletion, at most `ms`. Returns the time. */
+static int64_t lives(int64_t ms)
+{
+    int64_t passed = 0;
+
+    for (; passed < ms && fake.count == 0; passed += 100) {
+        fake.now_ms += 100;
+        fake.clock_ms += 100;
+        leader_delete_unused(leader, fake.now_ms);
+    }
+    assert_true(fake.count == 0 || fake.commands[0].type == OP_QUEUE_DELETE);
+    fake_finish(HF_E_UNAVAILABLE);
+    return passed;
+}
+
+static void each_use_gives_an_unused_queue_its_whole_span(void **state)
+{
+    struct waiter idle = {.wants = {{.queue = 1}}, .want_count = 1};
+    struct fake_queue *q = &fake.queues[0];
+
+    (void)state;
+    q->unused_after_ms = 8000;
+    q->touched = true;
+    leader_applied(leader);
+    assert_int_equal(lives(30000), 30000); /* the state keeps it */
+    q->use_mark = 1;
+    assert_in_range(lives(30000), 8000, 10000);
+    receive(&clients[1], "a", 1, 0, 2);
+    assert_int_equal(q->empty_receives, 1);
+    assert_in_range(lives(30000), 8000, 10000);
+    assert_int_equal(leader_stand_aside(leader, &idle), HF_OK);
+    assert_int_equal(lives(30900), 30900);
+    leader_forget(leader, &idle);
+    assert_in_range(lives(30000), 8000, 10000);
+    q->use_mark = 3;
+    assert_int_equal(lives(2000), 2000);
+    fake.now_ms += 3600000; /* cluster time steps */
+    assert_in_range(lives(30000), 6000, 8000);
+    receive(&clients[1], "a", 1, 60000, 3);
+    assert_int_equal(lives(30000), 30000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +172,7 @@ int main(void)
         TEST(a_claim_in_vain_keeps_its_turn),
         TEST(a_released_message_waits_for_the_next_millisecond),
         TEST(a_sweep_gives_way),
+        TEST(each_use_gives_an_unused_queue_its_whole_span),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,9 @@
 /* test_policy.c: what policies do to the making of queues. The model draws more cases. */
 #include "proto/limits.h"
+#include "raftlog/machine/pattern.h"
 #include "tests/lib/rig.h"
 
+#include <fnmatch.h>
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -12,7 +14,10 @@
 static int set(struct rig *r, const char *prefix, struct slice attributes, uint32_t max)
 {
     const struct op_request request = {
-        .op = OP_POLICY_SET, .policy_set = {slice_text(prefix), attributes, max}};
+        .op = OP_POLICY_SET,
+        .policy_set = {.pattern = slice_text(arena_print(&r->arena, "%s*", prefix)),
+                       .attributes = attributes,
+                       .queues_max = max}};
 
     return rig_apply(r, &request)->error.status;
 }
@@ -90,13 +95,116 @@ static void the_number_of_policies_is_bounded(void **state)
 
     rig_level(r, 2);
     for (unsigned i = 0; i < LIMIT_POLICIES; i++) {
-        last = arena_print(&r->arena, "%0128u", i);
+        last = arena_print(&r->arena, "%0*u", (int)LIMIT_PATTERN - 1, i);
         assert_int_equal(set(r, last, NOTHING, 1), HF_OK);
     }
     assert_int_equal(set(r, "more", NOTHING, 1), HF_E_INVALID_ARGUMENT);
     assert_int_equal(set(r, last, NOTHING, 2), HF_OK);
     assert_int_equal(set(r, last, NOTHING, 0), HF_OK);
     assert_int_equal(set(r, "more", NOTHING, 1), HF_OK);
+}
+
+static struct op_reply *store(struct rig *r, const char *pattern,
+                              struct op_policy_set op)
+{
+    op.pattern = slice_text(pattern);
+    return rig_apply(r, &(struct op_request){.op = OP_POLICY_SET, .policy_set = op});
+}
+
+static void an_override_reaches_every_queue_and_holds(void **state)
+{
+    struct rig *r = *state;
+    struct op_policy_set op = {.attributes = rig_attribute(r, "max_messages", 7),
+                               .override = true};
+    uint32_t changed = 0;
+
+    for (unsigned i = 0; i < 600; i++) {
+        rig_create(r, arena_print(&r->arena, "q%u", i));
+    }
+    rig_level(r, 2);
+    do {
+        const struct op_reply *reply = store(r, "q*,!*9", op);
+
+        assert_in_range(reply->policy_set.changed, 1, 256);
+        changed += reply->policy_set.changed;
+        op.after = reply->policy_set.after;
+    } while (op.after.len > 0);
+    assert_int_equal(changed, 540);
+    for (int again = 0; again < 2; again++) {
+        assert_int_equal(rig_create_with(r, "q", "max_messages", 50, NULL), HF_OK);
+        assert_true(has(r, "q", op.attributes));
+    }
+    assert_int_equal(rig_set(r, "q1", "max_messages", 8), HF_E_INVALID_ARGUMENT);
+    assert_int_equal(rig_set(r, "q1", "lease", 8000), HF_OK);
+    assert_int_equal(rig_set(r, "q9", "max_messages", 8), HF_OK);
+    op.attributes = NOTHING;
+    store(r, "q*,!*9", op);
+    assert_int_equal(rig_set(r, "q1", "max_messages", 8), HF_OK);
+}
+
+static void a_policy_spares_its_dead_letter_queue_and_makes_no_ring(void **state)
+{
+    struct rig *r = *state;
+    const struct op_policy_set op = {
+        .attributes = rig_attribute_text(r, "dead_letter", "dead"), .existing = true};
+    const struct op_reply *reply;
+
+    rig_level(r, 2);
+    rig_create(r, "dead");
+    rig_create(r, "last");
+    rig_create(r, "work");
+    rig_set_text(r, "dead", "dead_letter", "last");
+    reply = store(r, "*", op);
+    assert_int_equal(reply->policy_set.changed, 1);
+    assert_int_equal(reply->policy_set.skipped, 1);
+    assert_true(has(r, "work", op.attributes));
+}
+
+static void a_policy_that_cannot_work_is_refused(void **state)
+{
+    static const char *const bad[] = {"a,",    ",a", "!a", "a,!", "[",   "[]",
+                                      "[b-a]", "a]", "^a", "a b", "a|b", "[!a]"};
+    const struct op_policy_set op = {.attributes = NOTHING, .queues_max = 1};
+    struct rig *r = *state;
+
+    rig_level(r, 2);
+    assert_int_equal(set(r, "", rig_attribute(r, "delay", 31536000000), 0), HF_OK);
+    assert_int_equal(set(r, "", rig_attribute(r, "delay", 31536000001), 0),
+                     HF_E_INVALID_ARGUMENT);
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        assert_int_equal(store(r, bad[i], op)->error.status, HF_E_INVALID_ARGUMENT);
+    }
+    store(r, "ab*,ac,!abc", op);
+    assert_int_equal(rig_create(r, "abc"), HF_OK);
+    assert_int_equal(rig_create(r, "ac"), HF_OK);
+    assert_int_equal(rig_create(r, "ab"), HF_E_INVALID_ARGUMENT);
+}
+
+/* The n-th of all texts that are made of these pieces. */
+static struct slice nth(unsigned n, const char *const *pieces, unsigned count,
+                        char text[64])
+{
+    for (char *at = text; n > 0; n = (n - 1) / count) {
+        at = stpcpy(at, pieces[(n - 1) % count]);
+    }
+    return slice_text(text);
+}
+
+static void short_patterns_match_as_in_a_shell(void **state)
+{
+    static const char *const pieces[] = {"a", "b", "-", "*", "?", "[a-b]", "[a-]"};
+    char pattern[64];
+    char name[64];
+
+    (void)state;
+    for (unsigned p = 1; p <= 2800; p++) {
+        assert_true(pattern_is_valid(nth(p, pieces, 7, pattern)));
+        for (unsigned n = 1; n <= 363; n++) {
+            bool fits = pattern_fits(slice_text(pattern), nth(n, pieces, 3, name));
+
+            assert_int_equal(fits, fnmatch(pattern, name, 0) == 0);
+        }
+    }
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
@@ -108,6 +216,10 @@ int main(void)
         TEST(a_queue_can_be_made_again_whatever_became_of_its_policy),
         TEST(a_deleted_dead_letter_queue_can_be_made_again),
         TEST(the_number_of_policies_is_bounded),
+        TEST(an_override_reaches_every_queue_and_holds),
+        TEST(a_policy_spares_its_dead_letter_queue_and_makes_no_ring),
+        TEST(a_policy_that_cannot_work_is_refused),
+        TEST(short_patterns_match_as_in_a_shell),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -197,6 +197,13 @@ int disk_posix_clear(struct disk_posix *d)
     return HF_OK;
 }
 
+/* Only people read it. */
+uint64_t disk_posix_sync_us(const struct disk_posix *d)
+{
+    (void)d;
+    return 0;
+}
+
 uint64_t disk_posix_syncs(const struct disk_posix *d)
 {
     return d->disk->writes;

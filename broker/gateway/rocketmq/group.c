@@ -159,8 +159,8 @@ static void on_dead_made(void *ctx, const struct op_error *error,
 
 static void subscribe(struct rocketmq_call *c, struct slice topic, struct slice queue)
 {
-    const struct op_request request = {.op = OP_TOPIC_SUBSCRIBE,
-                                       .topic_subscribe = {topic, queue, {0}}};
+    const struct op_request request = {
+        .op = OP_TOPIC_SUBSCRIBE, .topic_subscribe = {.topic = topic, .queue = queue}};
 
     rocketmq_forward(c, &request, look_again);
 }
@@ -182,14 +182,20 @@ static void on_let_go(void *ctx, const struct op_error *error,
     }
 }
 
-static void let_go(struct rocketmq_call *c, const struct op_reply *reply)
+/* Where a policy overrides an attribute, the queue keeps those that it has. */
+static void let_go(void *ctx, const struct op_error *error,
+                   const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const struct finding *f = c->group;
     const struct op_request request = {
         .op = OP_TOPIC_UNSUBSCRIBE,
         .topic_unsubscribe = {f->group.names.topic, f->group.names.held}};
 
-    (void)reply;
+    if (reply == NULL && error->status != HF_E_INVALID_ARGUMENT) {
+        rocketmq_refuse_error(c, error);
+        return;
+    }
     forward_for(&c->asker, c->cluster, &request, on_let_go, c);
 }
 
@@ -205,7 +211,7 @@ static void on_noted(void *ctx, const struct op_error *error,
         .queue_set = {.queue = f->group.names.held, .attributes = f->group.attributes}};
 
     if (reply != NULL) {
-        rocketmq_forward(c, &request, let_go);
+        forward_for(&c->asker, c->cluster, &request, let_go, c);
     } else if (error->status == HF_E_ACCESS_DENIED) {
         finish(c);
     } else {

@@ -21,7 +21,7 @@ const char *dead_reason_name(enum dead_reason reason)
 {
     static const char *const names[] = {"unknown", "max_failures", "max_deliveries",
                                         "rejected",
-                                        "expired"};
+                                        "expired", "displaced"};
 
     return (unsigned)reason < sizeof names / sizeof names[0] ? names[reason]
                                                              : "unknown";
@@ -278,6 +278,13 @@ static void carry(struct machine *m, struct queue *q, struct queue *to, uint64_t
     gone_moved(m, id, to->number);
 }
 
+void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint64_t id,
+                     struct slot *slot, enum dead_reason reason)
+{
+    remember(m, q, id, slot, reason);
+    carry(m, q, to, id, slot);
+}
+
 bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
                       struct slot *slot, enum dead_reason reason)
 {
@@ -289,8 +296,7 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
         m->letters_parked_in = target.len != 0 ? q->number : m->letters_parked_in;
         return false;
     }
-    remember(m, q, id, slot, reason);
-    carry(m, q, to, id, slot);
+    dead_letter_put(m, q, to, id, slot, reason);
     return true;
 }
 

@@ -24,7 +24,8 @@ enum dead_reason {
     DEAD_FAILURES = 1,   /* "max_failures" */
     DEAD_DELIVERIES = 2, /* "max_deliveries" */
     DEAD_REJECTED = 3,   /* "rejected" */
-    DEAD_EXPIRED = 4     /* "expired" */
+    DEAD_EXPIRED = 4,    /* "expired" */
+    DEAD_DISPLACED = 5   /* "displaced" */
 };
 
 /* "max_failures" and so on; "unknown" for what this version does not know. */
@@ -51,6 +52,10 @@ int dead_letter_check(struct machine *m, struct slice queue,
  * nothing changed: there is none, or it takes no more. */
 bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
                       struct slot *slot, enum dead_reason reason);
+
+/* The same, whether that queue, `to`, has room or not. */
+void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint64_t id,
+                     struct slot *slot, enum dead_reason reason);
 
 /* Bring a message whose entry was dropped to another queue that has room for it
  * (redrive.h): a new arrival there, with its history, and receipts from before are

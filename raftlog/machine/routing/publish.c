@@ -50,7 +50,7 @@ struct target {
 /* Every queue that wants the entry can take it? The number of them, or -1 with `error`
  * filled. */
 static int find_targets(struct machine *m, const struct topic_subscription *subs,
-                        uint32_t count, const struct op_send_entry *e,
+                        uint32_t count, bool fallback, const struct op_send_entry *e,
                         struct target *targets, struct op_error *error)
 {
     int found = 0;
@@ -59,7 +59,7 @@ static int find_targets(struct machine *m, const struct topic_subscription *subs
         struct target *t = &targets[found];
         char shown[65];
 
-        if (!filter_takes(subs[i].filter, e->tag)) {
+        if (subs[i].fallback != fallback || !filter_takes(subs[i].filter, e->tag)) {
             continue;
         }
         t->queue = subs[i].queue;
@@ -95,7 +95,10 @@ static void publish_one(struct machine *m, const struct topic_subscription *subs
                      "a message needs a body; it may be empty");
         return;
     }
-    found = find_targets(m, subs, count, e, targets, &result->error);
+    found = find_targets(m, subs, count, false, e, targets, &result->error);
+    if (found == 0) {
+        found = find_targets(m, subs, count, true, e, targets, &result->error);
+    }
     if (found < 0) {
         return;
     }
@@ -178,6 +181,7 @@ void apply_publish(struct machine *m, const struct apply *a)
 
         publish_one(m, subs, count, &op->entries[i], r);
         topic.published += r->error.status == HF_OK;
+        topic.unrouted += m->level >= 2 && r->error.status == HF_OK && r->queues == 0;
         m->chain = machine_mix(m->chain, r->topic_message_id.low ^
                                              ((uint64_t)(-r->error.status) << 56));
     }

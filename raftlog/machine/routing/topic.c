@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define SUB_KEY_MAX (LIMIT_QUEUE_NAME + 5u)
+#define FALLBACK    "||"
 
 static const uint8_t count_key = 'T';
 
@@ -16,16 +17,21 @@ static const uint8_t count_key = 'T';
 
 int topic_decode(struct slice value, struct topic *out)
 {
-    if (value.len < TOPIC_RECORD_BYTES ||
-        value.len > TOPIC_RECORD_BYTES + LIMIT_TOPIC_LABELS_BYTES ||
+    if ((value.len != TOPIC_RECORD_BYTES && value.len < TOPIC_LABELS_AT) ||
+        value.len > TOPIC_LABELS_AT + LIMIT_TOPIC_LABELS_BYTES ||
         value.data[0] != (value.len > TOPIC_RECORD_BYTES ? 2 : 1)) {
         return HF_E_CORRUPT;
     }
     out->subscriptions = bytes_get_u32(value.data + 4);
     out->created_ms = bytes_get_i64(value.data + 8);
     out->published = bytes_get_u64(value.data + 16);
-    out->labels_len = value.len - TOPIC_RECORD_BYTES;
-    memcpy(out->labels, value.data + TOPIC_RECORD_BYTES, out->labels_len);
+    out->unrouted = 0;
+    out->labels_len = 0;
+    if (value.len > TOPIC_RECORD_BYTES) {
+        out->unrouted = bytes_get_u64(value.data + TOPIC_RECORD_BYTES);
+        out->labels_len = value.len - TOPIC_LABELS_AT;
+        memcpy(out->labels, value.data + TOPIC_LABELS_AT, out->labels_len);
+    }
     return HF_OK;
 }
 
@@ -46,13 +52,16 @@ bool topic_find(struct machine *m, struct slice name, struct topic *out)
 
 void topic_store(struct machine *m, struct slice name, const struct topic *t)
 {
-    uint8_t at[TOPIC_RECORD_BYTES + LIMIT_TOPIC_LABELS_BYTES] = {t->labels_len > 0 ? 2 : 1};
+    bool is_long = t->labels_len > 0 || t->unrouted > 0;
+    uint8_t at[TOPIC_LABELS_AT + LIMIT_TOPIC_LABELS_BYTES] = {is_long ? 2 : 1};
 
     bytes_put_u32(at + 4, t->subscriptions);
     bytes_put_i64(at + 8, t->created_ms);
     bytes_put_u64(at + 16, t->published);
-    memcpy(at + TOPIC_RECORD_BYTES, t->labels, t->labels_len);
-    store_put(m->store, TREE_TOPIC, name, slice_of(at, TOPIC_RECORD_BYTES + t->labels_len));
+    bytes_put_u64(at + TOPIC_RECORD_BYTES, t->unrouted);
+    memcpy(at + TOPIC_LABELS_AT, t->labels, t->labels_len);
+    store_put(m->store, TREE_TOPIC, name,
+              slice_of(at, is_long ? TOPIC_LABELS_AT + t->labels_len : TOPIC_RECORD_BYTES));
 }
 
 static uint32_t count_topics(struct machine *m)
@@ -107,14 +116,16 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
         store_seek(m->store, TREE_TOPICSUB, sub_key(from, name, 0), &key, &value);
 
     while (more && is_sub_of(key, name) && count < LIMIT_SUBSCRIPTIONS) {
-        const void *filter = arena_copy(arena, value.data, value.len);
+        const uint8_t *filter = arena_copy(arena, value.data, value.len);
+        uint32_t mark = value.len > 2 && memcmp(value.data, FALLBACK, 2) == 0 ? 2 : 0;
 
         if (filter == NULL) {
             return HF_E_MEMORY_LOW;
         }
         out[count].queue =
             queue_find_number(&m->queues, bytes_get_u32(key.data + name.len + 1));
-        out[count].filter = slice_of(filter, value.len);
+        out[count].filter = slice_of(filter + mark, value.len - mark);
+        out[count].fallback = mark > 0;
         if (out[count].queue == NULL) {
             store_fail(m->store, HF_E_CORRUPT);
             return HF_E_CORRUPT;
@@ -358,6 +369,7 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
 {
     const struct op_topic_subscribe *op = &a->request->topic_subscribe;
     struct slice filter = filter_is_open(op->filter) ? slice_text("*") : op->filter;
+    uint8_t marked[2 + LIMIT_FILTER] = FALLBACK;
     uint8_t key[SUB_KEY_MAX];
     uint8_t back[SUB_KEY_MAX];
     static const uint8_t nothing[1];
@@ -372,6 +384,10 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
     q = queue_find(&m->queues, op->queue);
     a->reply->existed.existed = store_get(
         m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number), &value);
+    if (op->fallback) {
+        memcpy(marked + 2, filter.data, filter.len);
+        filter = slice_of(marked, 2 + filter.len);
+    }
     store_put(m->store, TREE_TOPICSUB, slice_of(key, op->topic.len + 5), filter);
     if (!a->reply->existed.existed) {
         store_put(m->store, TREE_QUEUESUB, back_key(back, q->number, op->topic),
@@ -454,6 +470,7 @@ static bool show_topic(struct slice name, const struct topic *topic, struct aren
     info->name = slice_of(copy, name.len);
     info->created_at = topic->created_ms;
     info->published = topic->published;
+    info->unrouted = topic->unrouted;
     info->subscribers = topic->subscriptions;
     return true;
 }
@@ -502,6 +519,7 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
         *sub = (struct op_subscription){
             .queue = slice_of(subs[i].queue->name, subs[i].queue->name_len),
             .filter = subs[i].filter,
+            .fallback = subs[i].fallback,
         };
         if (!keep(labels_of_sub(m, subs[i].queue->number, op->topic), arena,
                   &sub->labels)) {

@@ -1,9 +1,10 @@
 /* topic.h: topics: who subscribes, and what a publish comes to.
  *
  * `topic`, key name: u8 version = 1, 3 bytes reserved (0), u32 subscriptions,
- *     i64 created, u64 messages published. From level 2 on, if it has labels: version = 2,
- *     and they follow
- * `topicsub`, key topic, 0, u32 number of the queue: its filter ("*" = every message)
+ *     i64 created, u64 messages published. From level 2 on, if it has labels or
+ *     unrouted messages: version = 2, then u64 unrouted and the labels
+ * `topicsub`, key topic, 0, u32 number of the queue: its filter ("*" = every message). From
+ *     level 2 on, that of a fallback stands behind "||", which begins no filter
  * `queuesub`, key u32 number of the queue, topic: one zero byte. From level 2 on, if the
  *     subscription has labels: a byte of 1, and they follow
  * `meta`, key 'T': u32 how many topics there are.
@@ -19,11 +20,13 @@
 #include "raftlog/machine/apply.h"
 
 #define TOPIC_RECORD_BYTES 24u
+#define TOPIC_LABELS_AT    32u
 
 struct topic {
     uint32_t subscriptions;
     int64_t created_ms;
     uint64_t published;
+    uint64_t unrouted;
     uint32_t labels_len; /* 0 = it has none */
     uint8_t labels[LIMIT_TOPIC_LABELS_BYTES];
 };
@@ -32,6 +35,7 @@ struct topic {
 struct topic_subscription {
     struct queue *queue;
     struct slice filter; /* in the arena */
+    bool fallback;
 };
 
 int topic_decode(struct slice value, struct topic *out);

@@ -23,6 +23,7 @@ exports.ranks_and_expressions_go_beyond_the_first_page = async (reader) => {
 exports.a_queue_tells_its_contents_and_redeliveries = async (reader) => {
   const queue = "many/6000";
   await until(async () => (await call("queue-history", { queue })).samples); // a rate needs a sample before
+  await call("receive", { queues: [queue] });
   await fill(queue, 3, { priority: 2 });
   await fill(queue, 5);
   await consume(queue, 2, "release");
@@ -39,6 +40,7 @@ exports.a_queue_tells_its_contents_and_redeliveries = async (reader) => {
   await until(async () => (await call("queue-history", { queue })).samples.at(-1).redelivered === 1);
   await reader.open(`queue/${queue}`);
   await until(async () => /redelivered: now \S+ at most 0\.1/.test(await reader.page.content()));
+  assert.match(await reader.page.content(), /empty receives: now \S+ at most 0\.1/);
   await reader.sees("Kept up 100 %", "main", false);
 };
 
@@ -86,12 +88,20 @@ exports.programs_behind_the_gateway_are_named = async (reader) => {
 
 exports.a_node_shows_its_process = async (reader) => {
   const now = () => call("node-status", { want_process: true, range: "hour" });
+  await call("topic-create", { topic: "nowhere" });
+  await call("publish", { topic: "nowhere", entries: [{ body: "" }] });
   await call("queue-create", { queue: "brief" });
   const before = (await now()).samples.at(-1);
   await call("queue-delete", { queue: "brief" });
   await until(async () => (await now()).samples.at(-1).queues_deleted > (before.queues_deleted ?? 0));
   const { files, count, limit, samples } = await now();
   assert.ok(count < files && files < limit && samples.at(-1).syncs > before.syncs);
+  for (const figure of ["sync_us", "peer_in", "peer_out"]) {
+    assert.ok(samples.at(-1)[figure] > before[figure], figure);
+  }
+  for (const figure of ["memory_log", "memory_queues", "memory_buffers", "memory_mapped", "unrouted"]) {
+    assert.ok(samples.at(-1)[figure] > 0, figure);
+  }
   await reader.open("cluster");
   await reader.press(`Node ${await local("leader")}`);
   await reader.sees("Open files");

@@ -94,19 +94,41 @@ exports.a_policy_reaches_new_queues_and_on_request_old_ones = async (reader) => 
   const lease = async (queue) => (await stats(queue)).attributes.lease;
   await reader.open("queues");
   await reader.press("Policies");
-  await reader.does("Add a policy", { prefix: "many/020", settings: "leese=2m" }, "lease", "dialog [role=alert]");
+  await reader.does("Add a policy", { pattern: "many/020*", settings: "leese=2m" }, "lease", "dialog [role=alert]");
   await reader.answer({ settings: "lease=2m\ndead_letter=many/0200" }, "is set");
-  await reader.does("Add a policy", { prefix: "many/0209", settings: "lease=30s" }, "is set");
+  await reader.does("Add a policy", { pattern: "many/0209*", settings: "lease=30s" }, "is set");
   await reader.does(["Edit", "many/020*"], { limit: 11 }, "is set");
   await reader.sees("lease=2m");
   await reader.inspect();
   await call("queue-create", { queue: "many/020a" });
   await assert.rejects(call("queue-create", { queue: "many/020b" }), /allows 11 queues/);
   assert.deepEqual([await lease("many/020a"), await lease("many/0201")], [120000, 30000]);
-  await reader.does(["Apply to existing queues", "many/020*"], { confirmed: "many/020" }, "Changed 11 queues");
+  await reader.does(["Apply to existing queues", "many/020*"], { confirmed: "many/020*" }, "Changed 8 queues");
   assert.deepEqual([await lease("many/0201"), await lease("many/0209")], [120000, 30000]);
   await reader.does(["Remove", "many/020*"], {}, "removed");
   await reader.does(["Remove", "many/0209*"], {}, "removed");
+  await reader.sees("There is no policy");
+};
+
+exports.an_overriding_policy_holds_for_existing_queues = async (reader) => {
+  const pattern = "many/[78]*,!*9";
+  const queue = "many/8998";
+  await reader.open("policies");
+  await reader.does(
+    "Add a policy",
+    { pattern, settings: "max_messages=2\non_full=delete_oldest\ndelete_unused_after=1d", override: true },
+    "delete its oldest",
+    "dialog",
+  );
+  await reader.answer({ confirmed: pattern }, "Changed 1,800 queues");
+  await reader.inspect();
+  await fill(queue, 5);
+  await reader.open(`queue/${queue}?tab=settings`, `${pattern} overrides with 2`);
+  await reader.sees("Displaced so far: 3");
+  await reader.sees("if it is empty");
+  await reader.inspect();
+  await reader.open("policies");
+  await reader.does(["Remove", pattern], {}, "removed");
   await reader.sees("There is no policy");
 };
 
@@ -129,10 +151,10 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
     labels: { a: "b" },
   });
   await call("topic-create", { topic: "shop/t" });
-  await call("topic-subscribe", { topic: "shop/t", queue: "shop/a", filter: "red" });
+  await call("topic-subscribe", { topic: "shop/t", queue: "shop/a", filter: "red", fallback: true });
   await call("user-set", { user: "shop" });
   await call("user-limit", { user: "shop", limit: 7 });
-  await call("policy-set", { prefix: "shop/", attributes: { max_failures: 2 }, limit: 9 });
+  await call("policy-set", { pattern: "shop/*", attributes: { max_failures: 2 }, limit: 9 });
   await call("grant-set", { user: "shop", scope: "shop/*", rights: 3 });
   const state = async () => [
     (await stats("shop/a")).attributes,
@@ -150,7 +172,7 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   await call("queue-delete", { queue: "shop/a" });
   await call("queue-delete", { queue: "shop/z" });
   await call("user-remove", { user: "shop" });
-  await call("policy-set", { prefix: "shop/", attributes: {} });
+  await call("policy-set", { pattern: "shop/*", attributes: {} });
   for (const [path, ...said] of [
     [file, "Made 2 queues, 1 topic and 1 user"],
     [file, "Made 0 queues, 0 topics and 0 users"],

@@ -3,7 +3,7 @@ import { call, everything, gradually, may, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { download } from "./dom.js";
 import { some } from "./format.js";
-import { allPolicies } from "./policies.js";
+import { allPolicies, policyKey, setPolicy } from "./policies.js";
 import { settingsTable } from "./settings.js";
 
 const FORMAT = 1;
@@ -33,7 +33,7 @@ async function collect(prefix, withUsers, progress) {
     queues: (await everything("queue-list", { prefix }, "queue_infos", "name")).map(queueOf),
     topics: await gradually(await everything("topic-list", { prefix }, "topics", "name"), topicOf, progress),
     users: withUsers ? await gradually(await allUsers(), userOf, progress) : [],
-    policies: may("cluster") ? (await allPolicies()).filter((one) => one.prefix.startsWith(prefix ?? "")) : [],
+    policies: may("cluster") ? (await allPolicies()).filter((one) => one.pattern.startsWith(prefix ?? "")) : [],
   };
 }
 
@@ -66,7 +66,8 @@ async function makeQueues(queues, progress) {
   const made = (await gradually(queues, make, progress)).filter(Boolean);
   await gradually(
     made.filter(({ attributes }) => attributes?.dead_letter || attributes?.on_expire),
-    ({ name, attributes }) => call("queue-set", { queue: name, attributes }),
+    ({ name, attributes: { dead_letter, on_expire } }) =>
+      call("queue-set", { queue: name, attributes: { dead_letter, on_expire } }),
     progress,
   );
   return made;
@@ -76,7 +77,9 @@ async function makeTopic({ name: topic, labels, subscriptions = [] }) {
   if ((await call("topic-create", { topic })).existed) {
     return false;
   }
-  await gradually(subscriptions, ({ queue, filter }) => call("topic-subscribe", { topic, queue, filter }));
+  await gradually(subscriptions, ({ queue, filter, fallback }) =>
+    call("topic-subscribe", { topic, queue, filter, fallback }),
+  );
   await gradually(
     [{ labels }, ...subscriptions].filter((one) => one.labels),
     (one) => call("topic-label", { topic, queue: one.queue, labels: one.labels }),
@@ -102,10 +105,10 @@ async function makeUsers(users, progress) {
 
 /** After the queues, whose exported settings a policy would add to. */
 async function makePolicies(policies = []) {
-  const there = new Set(policies.length > 0 ? (await allPolicies()).map(({ prefix }) => prefix) : []);
+  const there = new Set(policies.length > 0 ? (await allPolicies()).map(policyKey) : []);
   await gradually(
-    policies.filter(({ prefix }) => !there.has(prefix)),
-    (one) => call("policy-set", { ...one, prefix: one.prefix || undefined }),
+    policies.filter((one) => !there.has(policyKey(one))),
+    setPolicy,
   );
 }
 
@@ -125,7 +128,7 @@ function checkNames({ queues, topics, policies = [] }) {
 export function importDefinitions() {
   ask({
     title: "Import definitions",
-    text: "Makes the queues, policies, topics and users of an exported file. Those that exist stay as they are.",
+    text: "Makes the queues, policies, topics and users of an exported file. Those that exist stay as they are, unless the file has a policy that overrides their settings.",
     fields: [{ name: "file", label: "File", type: "file", required: true }],
     action: "Import",
     act: async ({ file }, progress) => {

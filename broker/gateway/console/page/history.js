@@ -60,7 +60,8 @@ function pointsOf(samples, gap) {
   return points;
 }
 
-const ratesOf = (points) => points.slice(1).map((point, i) => ({ ...ratesBetween(points[i], point), gap: point.gap }));
+export const ratesOf = (points) =>
+  points.slice(1).map((point, i) => ({ ...ratesBetween(points[i], point), gap: point.gap }));
 
 /** The answer of `ask("hour")` with {points, rates} of the chosen range. Older ones come from `ask("day")`. */
 export async function inRange(ask) {
@@ -115,6 +116,8 @@ export function plots({ points, rates, old, total }) {
         { oldest_ready: "wait of the oldest ready message" },
         { text: span, units: [86400000, 3600000, 60000, 1000] },
       ),
+      rates.some((one) => one.empty_receives || one.displaced) &&
+        plot("Empty or full, a second", rates, { empty_receives: "empty receives", displaced: "displaced" }),
     ),
   );
 }

@@ -7,7 +7,15 @@ import { bytes, count, some, time } from "./format.js";
 import { badge, button, facts, link, notice, PAGE_ROWS, row, soft } from "./parts.js";
 
 export const STATES = ["ready", "leased", "scheduled", "parked", "acked"]; // the protocol counts them from 1
-const GONE = ["", "was acked", "expired", "became a dead letter", "was cancelled", "was purged", "went with its queue"];
+const GONE = [
+  "",
+  "was acked",
+  "expired",
+  "became a dead letter",
+  "was cancelled",
+  "was purged or displaced",
+  "went with its queue",
+];
 const DEAD_LETTERED = 3;
 const REASONS = { max_failures: "failed too often" };
 const SHOWN_CHARACTERS = 50000;

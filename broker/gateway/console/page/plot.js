@@ -1,7 +1,8 @@
 // One plot: some figures over time. Its legend has the latest values, or those under the pointer.
 import { node, patch } from "./dom.js";
-import { count, time } from "./format.js";
+import { bytes, count, SIZES, time } from "./format.js";
 
+export const AS_BYTES = { text: bytes, units: SIZES.map(([, size]) => size) };
 const PAINTING_ORDER = [1, 0, 2, 3, 4]; // dashed lines lie on top, so that equal figures both show
 let pointed = {}; // outlives a refresh
 

@@ -1,20 +1,48 @@
-// Policies: the settings that new queues begin with, and how many there may be.
+// Policies: settings for the queues whose names fit a pattern, and how many there may be.
 import { call, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
-import { count } from "./format.js";
-import { button, soft, table } from "./parts.js";
-import { changeAll, readSettings, settingLines, settingsTable } from "./settings.js";
+import { count, some } from "./format.js";
+import { badge, button, soft, table } from "./parts.js";
+import { losses, readSettings, settingLines, settingsTable } from "./settings.js";
 
 /** Nodes of an earlier version have none. */
 export const allPolicies = async () => (await call("policy-list").catch(when(["Unsupported"], {}))).policies ?? [];
 
+/** To the last step. Gives what became of the queues that exist. */
+export async function setPolicy({ key, ...policy }) {
+  let [changed, skipped, after] = [0, 0];
+  do {
+    const step = await call("policy-set", { ...policy, after });
+    changed += step.count ?? 0;
+    skipped += step.skipped ?? 0;
+    after = step.after;
+  } while (after);
+  const rest = skipped ? ` The settings would not be valid for ${some(skipped, "other")}.` : "";
+  return `Changed ${some(changed, "queue")}.${rest}`;
+}
+
+export const policyKey = ({ pattern, override = false }) => `${pattern} ${override}`;
+
+function apply(policy) {
+  ask({
+    title: `Change every queue that fits ${policy.pattern}?`,
+    text: [
+      `They get ${settingLines(policy.attributes).join(", ")}, unless a stronger policy says otherwise. `,
+      node("b", {}, losses(policy.attributes)),
+    ],
+    confirm: policy.pattern,
+    action: "Change them",
+    act: () => setPolicy({ ...policy, existing: true }),
+  });
+}
+
 function edit(old) {
   ask({
-    title: old ? `The policy for ${old.prefix}*` : "Add a policy",
-    text: "It is for queues that are made from now on, and replaces a policy of the same prefix.",
+    title: old ? `The policy for ${old.pattern}` : "Add a policy",
+    text: "It is for queues that are made from now on, unless it overrides. It replaces one of the same kind and pattern.",
     fields: [
-      !old && { name: "prefix", label: "Queues whose names begin with", hint: "Empty: all." },
+      !old && { name: "pattern", label: "Queues", hint: "As mail/* or job-[0-9],sms/* or *,!*-dead", required: true },
       {
         name: "settings",
         label: "Settings",
@@ -23,37 +51,35 @@ function edit(old) {
         value: old && settingLines(old.attributes).join("\n"),
       },
       { name: "limit", label: "At most so many queues", type: "number", hint: "Empty: no limit.", value: old?.limit },
+      {
+        name: "priority",
+        label: "Priority",
+        type: "number",
+        hint: "0 to 255. The higher one wins.",
+        value: old?.priority,
+      },
+      !old && { name: "override", label: "Override programs, in existing queues too", type: "checkbox" },
     ],
     action: "Set the policy",
-    act: async ({ prefix = old?.prefix, settings, limit }) => {
-      const attributes = await readSettings(settings);
-      if (!limit && Object.keys(attributes).length === 0) {
+    act: async ({ settings, ...given }) => {
+      const policy = { ...old, ...given, attributes: await readSettings(settings) };
+      const sets = Object.keys(policy.attributes).length > 0;
+      if (!policy.limit && !sets) {
         throw new Error("Give a setting or a limit.");
       }
-      await call("policy-set", { prefix: prefix || undefined, attributes, limit });
-      return "The policy is set.";
+      return policy.override && sets ? apply(policy) : setPolicy(policy).then(() => "The policy is set.");
     },
   });
 }
 
-function remove({ prefix }) {
+function remove({ pattern, override }) {
   ask({
-    title: `Remove the policy for ${prefix}*?`,
+    title: `Remove the policy for ${pattern}?`,
     text: "Queues that exist keep their settings.",
     action: "Remove",
     danger: true,
-    act: () => call("policy-set", { prefix: prefix || undefined, attributes: {} }).then(() => "The policy is removed."),
+    act: () => setPolicy({ pattern, override, attributes: {} }).then(() => "The policy is removed."),
   });
-}
-
-/** A queue is spared the settings that a longer prefix decides, and is not made its own dead-letter queue. */
-function apply({ prefix, attributes }, all) {
-  const spared = (queue, [setting, value]) =>
-    (setting === "dead_letter" && value === queue) ||
-    all.some((one) => one.prefix.length > prefix.length && queue.startsWith(one.prefix) && setting in one.attributes);
-  return changeAll(prefix, attributes, (queue) =>
-    Object.fromEntries(Object.entries(attributes).filter((pair) => !spared(queue, pair))),
-  );
 }
 
 export async function policies() {
@@ -64,24 +90,29 @@ export async function policies() {
     content: [
       table({
         label: "Policies",
-        items,
-        key: "prefix",
+        items: items.map((one) => ({ ...one, key: policyKey(one) })),
+        key: "key",
         none: "There is no policy. Add one to give settings to queues that programs make by themselves.",
         columns: [
-          ["Queues", ({ prefix }) => node("code", {}, `${prefix}*`), "long"],
+          [
+            "Queues",
+            ({ pattern, override }) => [node("code", {}, pattern), override && [" ", badge("overrides", "warn")]],
+            "long",
+          ],
           ["Settings", ({ attributes }) => settingLines(attributes).join(", ") || "–", "long"],
+          ["Priority", ({ priority }) => count(priority), "number"],
           ["Queues at most", ({ limit }) => (limit ? count(limit) : "–"), "number"],
           [
             "Actions",
             (one) => [
               button("Edit", () => edit(one)),
-              Object.keys(one.attributes).length > 0 && button("Apply to existing queues", () => apply(one, items)),
+              Object.keys(one.attributes).length > 0 && button("Apply to existing queues", () => apply(one)),
               button("Remove", () => remove(one), "danger"),
             ],
           ],
         ],
       }),
-      soft("A longer prefix wins over a shorter one. Settings that the maker of a queue names win over both."),
+      soft("A later row wins. Settings that the maker of a queue names win over all policies that do not override."),
     ],
   };
 }

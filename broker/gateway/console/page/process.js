@@ -1,26 +1,47 @@
 // One node: what its process uses, and how connections and queues come and go.
 import { request } from "./call.js";
 import { node } from "./dom.js";
-import { bytes, count, SIZES, time } from "./format.js";
+import { bytes, count, time } from "./format.js";
 import { inRange, rangeChoice } from "./history.js";
 import { card, cards, empty, notice, section, soft } from "./parts.js";
-import { plot } from "./plot.js";
+import { AS_BYTES, plot } from "./plot.js";
 
-const AS_BYTES = { text: bytes, units: SIZES.map(([, size]) => size) };
+const MEMORY = {
+  memory: "used",
+  memory_log: "log cache",
+  memory_queues: "queues",
+  memory_buffers: "connections",
+  other: "other",
+};
+
+const withOther = (one) => ({
+  ...one,
+  other: Math.max(0, one.memory - (one.memory_log ?? 0) - (one.memory_queues ?? 0) - (one.memory_buffers ?? 0)),
+});
+const withSyncTime = (one) => ({ ...one, mean: one.syncs && (one.sync_us ?? 0) / one.syncs });
 
 const processPlots = ({ points, rates }) =>
   node(
     "div",
     { class: "plots" },
-    plot("Memory", points, { memory: "used" }, AS_BYTES),
+    plot("Memory", points.map(withOther), MEMORY, AS_BYTES),
+    plot("Mapped files", points, { memory_mapped: "in memory that the system can take back" }, AS_BYTES),
     plot("Processor", rates, { cpu_ms: "of one core" }, { text: (ms) => `${count(ms / 10)} %` }),
     plot("Disk space", points, { disk_free: "free" }, AS_BYTES),
     plot("Disk traffic a second", rates, { disk_written: "written", disk_read: "read" }, AS_BYTES),
     plot("Syncs a second", rates, { syncs: "of the log" }),
+    plot(
+      "Disk latency",
+      rates.map(withSyncTime),
+      { mean: "mean write and sync" },
+      { text: (us = 0) => `${count(us / 1000)} ms`, units: [1000] },
+    ),
+    plot("Node traffic a second", rates, { peer_in: "from other nodes", peer_out: "to other nodes" }, AS_BYTES),
     plot("Client traffic a second", rates, { bytes_in: "from clients", bytes_out: "to clients" }, AS_BYTES),
     plot("Connections", points, { count: "open" }),
     plot("Connections a second", rates, { total: "opened", closed: "closed" }),
     plot("Queues a second", rates, { queues_made: "made", queues_deleted: "deleted" }),
+    plot("Unrouted a second", rates, { unrouted: "published, and taken by no queue" }),
   );
 
 export async function nodeProcess(name) {

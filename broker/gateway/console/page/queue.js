@@ -96,11 +96,12 @@ const totals = (one) =>
       "Given up": count(one.dead_lettered),
       Expired: count(one.expired),
       Purged: count(one.purged),
+      Displaced: count(one.displaced),
     }),
   );
 
 function notices(one) {
-  const { dead_letter } = one.attributes;
+  const { dead_letter, on_full, delete_unused_after, delete_unused } = one.attributes;
   return [
     one.paused &&
       notice(
@@ -109,6 +110,14 @@ function notices(one) {
         one.paused_until && [" until ", time(one.paused_until)],
         ". ",
         one.pause_reason && `Reason: ${one.pause_reason}`,
+      ),
+    on_full === "delete_oldest" &&
+      notice("warn", `When full, this queue deletes its oldest messages. Displaced so far: ${count(one.displaced)}.`),
+    delete_unused_after > 0 &&
+      notice(
+        "warn",
+        `This queue is deleted when no consumer has asked for ${span(delete_unused_after)}, `,
+        delete_unused === "if_empty" ? "if it is empty." : "with its messages.",
       ),
     one.first_deletion - Date.now() < 86400000 &&
       notice("warn", "Retention deletes the first message that nobody took at ", time(one.first_deletion), "."),

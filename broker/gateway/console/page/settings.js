@@ -1,5 +1,5 @@
 // The settings of queues, and the labels of queues and topics.
-import { call, everything, gradually, may, request } from "./call.js";
+import { call, everything, gradually, may, request, when } from "./call.js";
 import { ask, readPairs } from "./dialog.js";
 import { node } from "./dom.js";
 import { DURATIONS, exact, SIZES, sentence, some } from "./format.js";
@@ -10,6 +10,12 @@ const DELETING = {
   retention: ["Messages older than this are removed at once", ["ready", "scheduled", "parked"]],
   retain_acked: ["Acked messages older than this are removed at once", ["acked"]],
   retain_acked_bytes: ["Acked messages beyond this size are removed at once", ["acked"]],
+  on_full: ["With delete_oldest, sends to a full queue delete its oldest messages", ["ready"]],
+  delete_unused_after: [
+    "An unused queue is deleted, and with delete_unused=with_messages its messages too",
+    ["ready", "scheduled", "parked"],
+  ],
+  delete_unused: ["With with_messages, the messages of an unused queue are deleted", ["ready", "scheduled", "parked"]],
 };
 let known;
 
@@ -51,6 +57,9 @@ export const settingLines = (attributes) =>
     ([name, value]) => `${name}=${written(known.find((one) => one.name === name) ?? {}, value ?? "")}`,
   );
 
+/** What these settings can delete. */
+export const losses = (attributes) => Object.keys(attributes).map((name) => DELETING[name] && `${DELETING[name][0]}. `);
+
 function warning(name, queues) {
   const [effect, states = []] = DELETING[name] ?? [];
   const total = queues.flatMap((queue) => states.map((state) => queue[state] ?? 0)).reduce((a, b) => a + b, 0);
@@ -81,8 +90,8 @@ function change(queue, setting) {
   });
 }
 
-/** Ask, then change the queues with this prefix. `attributesOf(name)` may leave some out for a queue. */
-export async function changeAll(prefix, attributes, attributesOf = () => attributes) {
+/** Ask, then change the queues with this prefix. */
+async function changeAll(prefix, attributes) {
   const queues = await everything("queue-list", { prefix }, "queue_infos", "name");
   if (queues.length === 0) {
     throw new Error(`No queue begins with ${prefix}.`);
@@ -100,11 +109,9 @@ export async function changeAll(prefix, attributes, attributesOf = () => attribu
     confirm: prefix || "*",
     action: "Change them",
     act: (_, progress) =>
-      gradually(
-        queues,
-        ({ name }) => call("queue-set", { queue: name, attributes: attributesOf(name) }),
-        progress,
-      ).then(() => `Changed ${some(queues.length, "queue")}.`),
+      gradually(queues, ({ name }) => call("queue-set", { queue: name, attributes }), progress).then(
+        () => `Changed ${some(queues.length, "queue")}.`,
+      ),
   });
 }
 
@@ -159,6 +166,14 @@ export function labelSection(labels = {}, store) {
 
 export async function settings(queue) {
   const manages = may("manage", queue.name);
+  const { policies = [] } = may("cluster")
+    ? await call("policy-list", { queue: queue.name }).catch(when(["Unsupported", "AccessDenied"], {}))
+    : {};
+  const policyOf = ({ name }) => policies.findLast(({ attributes }) => name in attributes);
+  const policy = (setting, one = policyOf(setting)) =>
+    one
+      ? `${one.pattern} ${one.override ? "overrides with" : "gives new queues"} ${written(setting, one.attributes[setting.name] ?? setting.usual)}`
+      : "–";
   const changed = ({ name, usual }) => queue.attributes[name] !== usual;
   const items = (await settingsTable())
     .filter(({ name }) => name in queue.attributes)
@@ -178,8 +193,12 @@ export async function settings(queue) {
           ],
           "long",
         ],
+        policies.length > 0 && ["Policy", policy, "long"],
         ["Meaning", ({ help }) => sentence(help), "long soft"],
-        manages && ["Actions", (setting) => button("Change", () => change(queue, setting))],
+        manages && [
+          "Actions",
+          (setting) => !policyOf(setting)?.override && button("Change", () => change(queue, setting)),
+        ],
       ],
     }),
     labelSection(

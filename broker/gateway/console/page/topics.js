@@ -5,7 +5,7 @@ import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, some, time } from "./format.js";
 import { withRates } from "./history.js";
-import { button, card, cards, filter, link, PAGE_ROWS, pager, section, soft, table } from "./parts.js";
+import { badge, button, card, cards, filter, link, PAGE_ROWS, pager, section, soft, table } from "./parts.js";
 import { go } from "./route.js";
 import { labelSection } from "./settings.js";
 
@@ -35,9 +35,11 @@ function subscribe(known) {
         ? { name: "queue", label: "Queue", required: true }
         : { name: "topic", label: "Topic", required: true },
       { name: "filter", label: "Only these tags", hint: "As a, or a || b. Empty: every message." },
+      { name: "fallback", label: "Fallback: only what no ordinary subscription takes", type: "checkbox" },
     ],
     action: "Subscribe",
-    act: (given) => call("topic-subscribe", { ...known, ...given }).then(() => "Subscribed."),
+    act: (given) =>
+      call("topic-subscribe", { ...known, ...given, fallback: given.fallback || undefined }).then(() => "Subscribed."),
   });
 }
 
@@ -76,7 +78,14 @@ const subscriptionTable = (items, side, none) =>
     none,
     columns: [
       [side === "queue" ? "Queue" : "Topic", (one) => link(side, one[side]), "long"],
-      ["Tags", (one) => (one.filter && one.filter !== "*" ? one.filter : "every message"), "long"],
+      [
+        "Tags",
+        (one) => [
+          one.filter && one.filter !== "*" ? one.filter : "every message",
+          one.fallback && [" ", badge("fallback")],
+        ],
+        "long",
+      ],
       ["Actions", (one) => may("manage", one.topic) && button("Unsubscribe", () => unsubscribe(one), "danger")],
     ],
   });
@@ -126,6 +135,8 @@ export async function topic(name) {
         card("Queues", count(one.subscribers)),
         card("Published", count(one.published)),
         card("Published/s", rate(one)),
+        card("Unrouted", count(one.unrouted), one.unrouted && "warn"),
+        card("Unrouted/s", one.rates ? count(one.rates.unrouted) : "…"),
       ),
       section(
         "Subscriptions",
@@ -160,6 +171,7 @@ export async function topics(_, view) {
           ["Queues", ({ subscribers }) => count(subscribers), "number"],
           ["Published", ({ published }) => count(published), "number"],
           ["Published/s", rate, "number"],
+          ["Unrouted", ({ unrouted }) => count(unrouted), "number"],
           ["Made", ({ created_at }) => time(created_at), "number"],
         ],
       }),

@@ -1,0 +1,139 @@
+/* pattern.c: see pattern.h. */
+#include "raftlog/machine/pattern.h"
+
+static bool is_of_name(uint8_t c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+           c == '_' || c == '.' || c == '-' || c == ':' || c == '/';
+}
+
+/* The text between two commas. Begin with all zero. */
+struct part {
+    struct slice text;
+    bool excludes;
+    uint32_t next;
+};
+
+static bool next_part(struct slice pattern, struct part *p)
+{
+    uint32_t from = p->next;
+    uint32_t to = from;
+
+    if (from > pattern.len) {
+        return false;
+    }
+    while (to < pattern.len && pattern.data[to] != ',') {
+        to++;
+    }
+    p->excludes = from < to && pattern.data[from] == '!';
+    from += p->excludes;
+    p->text = slice_of(pattern.data + from, to - from);
+    p->next = to + 1;
+    return true;
+}
+
+/* Read the element at `at` that stands for one byte. Returns its end; 0: it is malformed. */
+static uint32_t element(struct slice text, uint32_t at, uint8_t c, bool *fits)
+{
+    const uint8_t *p = text.data;
+    uint32_t i = at + 1;
+
+    *fits = p[at] == '?' || p[at] == c;
+    if (p[at] != '[') {
+        return p[at] == '?' || is_of_name(p[at]) ? i : 0;
+    }
+    while (i < text.len && is_of_name(p[i])) {
+        uint32_t last =
+            i + 2 < text.len && p[i + 1] == '-' && is_of_name(p[i + 2]) ? i + 2 : i;
+
+        if (p[last] < p[i]) {
+            return 0;
+        }
+        *fits = *fits || (c >= p[i] && c <= p[last]);
+        i = last + 1;
+    }
+    return i > at + 1 && i < text.len && p[i] == ']' ? i + 1 : 0;
+}
+
+bool pattern_is_valid(struct slice pattern)
+{
+    bool includes = false;
+    bool fits;
+
+    for (struct part p = {0}; next_part(pattern, &p);) {
+        for (uint32_t at = 0; at < p.text.len;) {
+            at = p.text.data[at] == '*' ? at + 1 : element(p.text, at, 0, &fits);
+            if (at == 0) {
+                return false;
+            }
+        }
+        if (p.text.len == 0) {
+            return false;
+        }
+        includes = includes || !p.excludes;
+    }
+    return includes;
+}
+
+/* After a mismatch only the last star takes one more byte: earlier ones would gain nothing. */
+static bool part_fits(struct slice text, struct slice name)
+{
+    uint32_t behind_star = 0;
+    uint32_t taken = 0;
+    uint32_t at = 0;
+
+    for (uint32_t i = 0; i < name.len;) {
+        bool fits = false;
+
+        if (at < text.len && text.data[at] == '*') {
+            behind_star = ++at;
+            taken = i;
+            continue;
+        }
+        if (at < text.len) {
+            at = element(text, at, name.data[i++], &fits);
+        }
+        if (!fits && behind_star == 0) {
+            return false;
+        }
+        if (!fits) {
+            at = behind_star;
+            i = ++taken;
+        }
+    }
+    while (at < text.len && text.data[at] == '*') {
+        at++;
+    }
+    return at == text.len;
+}
+
+bool pattern_fits(struct slice pattern, struct slice name)
+{
+    bool fits = false;
+
+    for (struct part p = {0}; next_part(pattern, &p);) {
+        if (part_fits(p.text, name)) {
+            if (p.excludes) {
+                return false;
+            }
+            fits = true;
+        }
+    }
+    return fits;
+}
+
+struct slice pattern_stem(struct slice pattern)
+{
+    struct slice stem = pattern;
+
+    for (struct part p = {0}; next_part(pattern, &p);) {
+        uint32_t same = 0;
+
+        while (same < stem.len && same < p.text.len && is_of_name(stem.data[same]) &&
+               stem.data[same] == p.text.data[same]) {
+            same++;
+        }
+        stem.len = p.excludes ? stem.len : same;
+    }
+    return stem;
+}
