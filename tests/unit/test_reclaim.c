@@ -169,6 +169,21 @@ static void only_what_is_held_is_taken(void **state)
     assert_int_equal(reclaim_id(r, id + 1)->error.status, HF_E_MESSAGE_NOT_FOUND);
 }
 
+static void a_cursor_with_a_negative_time_is_refused(void **state)
+{
+    static const uint8_t cursor[16] = {0x80};
+    const struct op_request request = {
+        .op = OP_RECLAIM,
+        .reclaim = {.queue = slice_text("q"),
+                    .consumer = slice_text("c"),
+                    .cursor = slice_of(cursor, sizeof cursor)}};
+    struct rig *r = *state;
+
+    rig_level(r, 2);
+    rig_create(r, "q");
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_E_INVALID_ARGUMENT);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
 
 int main(void)
@@ -176,7 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_message_is_taken_by_its_id), T(all_of_a_consumer_are_taken),
         T(a_run_comes_back_in_order),    T(the_holder_hears_of_its_loss),
-        T(only_what_is_held_is_taken),
+        T(only_what_is_held_is_taken),   T(a_cursor_with_a_negative_time_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,7 +20,8 @@ int check_reclaim(struct machine *m, const struct op_reclaim *op,
     if (queue_find(&m->queues, op->queue) == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
-    if (op->cursor.data != NULL && op->cursor.len != CURSOR_BYTES) {
+    if (op->cursor.data != NULL &&
+        (op->cursor.len != CURSOR_BYTES || bytes_get_i64(op->cursor.data) < 0)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                       "this cursor is not from an answer to such a request");
     }
