@@ -45,6 +45,7 @@ static bool do_one(struct episode *e, struct op_request q,
 {
     struct op_reply *reply;
     struct op_error checked;
+    uint64_t index = e->rig.index;
     int rc = machine_check(e->rig.machine, &q, &checked);
 
     if (e->verbose) {
@@ -52,7 +53,9 @@ static bool do_one(struct episode *e, struct op_request q,
     }
     reply = rig_apply(&e->rig, &q);
     draw_count(&e->counts, &q, reply);
-    model_time(&e->model, e->rig.now_ms);
+    if (e->rig.index != index) { /* a request that is not logged brings no stamp */
+        model_time(&e->model, e->rig.now_ms);
+    }
     if (!model_apply(&e->model, &q, config, reply)) {
         (void)episode_fail(e, op_name(q.op));
         explain(e, &reply->error);
