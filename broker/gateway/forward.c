@@ -79,57 +79,6 @@ static bool give_back(struct forwarded *f, const struct op_receive_reply *receiv
     return client_forward(f->cluster, &release, on_released, f) == HF_OK;
 }
 
-/* What a release borrows that outlives its request. */
-struct release {
-    uint8_t queue[LIMIT_QUEUE_NAME];
-    uint8_t receipts[LIMIT_BATCH][LIMIT_RECEIPT];
-    struct op_settle_entry entries[LIMIT_BATCH];
-};
-
-static void free_release(struct client_call *call, const struct hf_error *error,
-                         const struct op_reply *reply, struct client_answer *kept)
-{
-    (void)error;
-    (void)reply;
-    (void)kept;
-    free(call->ctx);
-}
-
-static struct slice copy_to(uint8_t *room, size_t size, struct slice s)
-{
-    size_t len = s.len < size ? s.len : size;
-
-    return slice_of(memcpy(room, s.data, len), len);
-}
-
-void forward_release_followers(struct hf_client *cluster,
-                               const struct op_receive_reply *received)
-{
-    struct op_request request = {.op = OP_SETTLE};
-    struct release *r = malloc(sizeof *r);
-    uint32_t count = 0;
-
-    if (r == NULL) {
-        return;
-    }
-    for (uint32_t i = 0; i < received->count && i < LIMIT_BATCH; i++) {
-        if (received->messages[i].follows) {
-            r->entries[count++] = (struct op_settle_entry){
-                .receipt = copy_to(r->receipts[i], LIMIT_RECEIPT,
-                                   received->messages[i].receipt)};
-        }
-    }
-    request.settle = (struct op_settle){
-        .queue = copy_to(r->queue, sizeof r->queue, received->messages[0].queue),
-        .kind = SETTLE_RELEASE,
-        .entries = r->entries,
-        .count = count,
-        .untouched = true};
-    if (count == 0 || client_forward(cluster, &request, free_release, r) != HF_OK) {
-        free(r);
-    }
-}
-
 /* An ack that was asked for twice, because the first answer was lost, finds its message acked:
  * by itself. */
 static void forget_repeat(const struct op_settle_reply *settled)

@@ -33,12 +33,6 @@ void forward(struct http_request *http, struct hf_client *cluster,
 void forward_for(const struct asker *asker, struct hf_client *cluster,
                  const struct op_request *request, forward_done_fn done, void *ctx);
 
-/* Give back, uncounted, those messages of a reply that follow another one of their group.
- * Copies what it needs, and nobody waits for it; later calls of this client come after it.
- * If it fails, their leases run out. */
-void forward_release_followers(struct hf_client *cluster,
-                               const struct op_receive_reply *received);
-
 /* The client library's error in the words of the protocol; borrows from it. */
 struct op_error forward_error(const struct hf_error *error);
 

@@ -182,13 +182,6 @@ static void fill(struct op_reply *reply)
     }
 }
 
-void forward_release_followers(struct hf_client *cluster,
-                               const struct op_receive_reply *received)
-{
-    (void)cluster;
-    CHECK(received->count > 1);
-}
-
 void forward_for(const struct asker *asker, struct hf_client *cluster,
                  const struct op_request *request, forward_done_fn done, void *ctx)
 {

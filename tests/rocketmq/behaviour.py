@@ -5,6 +5,7 @@ usage: python3 tests/rocketmq/behaviour.py HOST:PORT HOLDFAST [NAME...]
     OTHER_GATEWAY is the gRPC port of a second gateway
 """
 
+import json
 import os
 import re
 import socket
@@ -375,6 +376,21 @@ def old_and_new_messages_of_one_receive_all_come():
     messages = t.receive(renew=True)
     assert [m["body"] for m in messages] == [b"old", b"a1"], messages
     t.ack(*messages)
+    assert t.bodies(renew=True, wait=5) == ["a2"]
+
+
+@rule
+def a_message_group_goes_on_after_a_repeated_receive():
+    t = Topic("repeated")
+    t.settings(PUSH)
+    t.send("a1", "a2", "a3", group="a")
+    # The first try, whose answer a dying leader did not send. The HTTP port is one below.
+    host, port = address.rsplit(":", 1)
+    first = {"queues": ["repeated:readers"], "max": 16, "lease": "1h", "attempt": "ab" * 16}
+    with urllib.request.urlopen(f"http://{host}:{int(port) - 1}/v1/receive", json.dumps(first).encode()) as answer:
+        assert len(json.load(answer)["messages"]) == 3
+    [message] = t.receive(renew=True, attempt=first["attempt"])
+    t.ack(message)
     assert t.bodies(renew=True, wait=5) == ["a2"]
 
 

@@ -4,6 +4,7 @@
 #include "broker/gateway/rocketmq/handle.h"
 #include "broker/gateway/rocketmq/message.h"
 #include "broker/gateway/rocketmq/operations.h"
+#include "broker/gateway/rocketmq/release.h"
 #include "broker/gateway/rocketmq/session.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
@@ -64,26 +65,6 @@ static void add_time(struct rocketmq_call *c)
     rocketmq_end(c);
 }
 
-/* All messages, or those that follow another of their group. They may be of two queues,
- * and a release names one. A push consumer's heartbeats would keep any that is missed. */
-static void give_back(struct rocketmq_call *c, const struct op_receive_reply *received,
-                      bool all)
-{
-    struct op_message *copies = arena_copy(c->asker.arena, received->messages,
-                                           received->count * sizeof *copies);
-    struct op_receive_reply run = {.messages = copies};
-
-    for (uint32_t i = 0; copies != NULL && i < received->count; i++) {
-        copies[i].follows = copies[i].follows || all;
-        run.count++;
-        if (i + 1 == received->count ||
-            !slice_equal(copies[i].queue, copies[i + 1].queue)) {
-            forward_release_followers(c->cluster, &run);
-            run = (struct op_receive_reply){.messages = &copies[i + 1]};
-        }
-    }
-}
-
 /* Clients of a group that is not in order work on all messages of an answer at once: of a
  * message group they get one, and the others go back. */
 static void add_messages(struct rocketmq_call *c,
@@ -100,7 +81,7 @@ static void add_messages(struct rocketmq_call *c,
         }
     }
     if (left_out) {
-        give_back(c, received, c->grpc->gone);
+        release_unsent(c, received, r->receive.session);
     }
 }
 
@@ -127,11 +108,15 @@ static void on_received(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
+    const struct receiving *r = c->state;
 
     if (reply == NULL && error->status == HF_E_QUEUE_NOT_FOUND && ask_again(c)) {
         return;
     }
     if (reply == NULL) {
+        if (error->status == HF_E_UNKNOWN_OUTCOME) {
+            session_abandon(r->receive.session);
+        }
         rocketmq_refuse_error(c, error);
         return;
     }
@@ -158,12 +143,12 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     r->group = *group;
     if (group->held) { /* what is there is older */
         r->queues[count++] = group->names.held;
-        asker.gone = &never; /* give_back sees to a client that has left */
     }
     r->queues[count++] = group->names.queue;
     r->receive.queues = r->queues;
     r->receive.queue_count = count;
     request.receive = r->receive;
+    asker.gone = &never; /* add_messages sees to a client that has left */
     forward_for(&asker, c->cluster, &request, on_received, c);
 }
 

@@ -3,26 +3,45 @@
 
 #include "broker/gateway/encode.h"
 #include "broker/gateway/rocketmq/operations.h"
+#include "proto/bytes.h"
 #include "proto/secret.h"
 
 #define SESSION_BYTES 16u
+#define SALTS         4096u
+
+/* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
+ * share a salt lose their sessions together, so long work of theirs may be done twice. */
+static uint64_t *salt_of(const uint8_t *session)
+{
+    static uint64_t salts[SALTS];
+
+    return &salts[bytes_get_u16(session) % SALTS];
+}
 
 struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
 {
-    static uint64_t gateway[2];
     const char *client = grpc_header(c->grpc, "x-mq-client-id");
-    uint8_t member[SECRET_HASH_BYTES], hash[SECRET_HASH_BYTES];
+    uint8_t hash[SECRET_HASH_BYTES];
+    uint64_t *salt, number[2];
 
     if (client == NULL || client[0] == '\0' || group == NULL) {
         return (struct slice){0};
     }
-    if (gateway[0] == 0 && gateway[1] == 0) {
-        unique_number(gateway);
+    secret_hmac(slice_text(client), slice_text(group->name), hash);
+    salt = salt_of(hash);
+    if (*salt == 0) {
+        unique_number(number);
+        *salt = number[0] ^ number[1];
     }
-    secret_hmac(slice_text(client), slice_text(group->name), member);
-    secret_hmac(slice_of(gateway, sizeof gateway), slice_of(member, sizeof member),
-                hash);
+    bytes_put_u64(hash + 8, bytes_get_u64(hash + 8) ^ *salt);
     return slice_of(arena_copy(c->asker.arena, hash, SESSION_BYTES), SESSION_BYTES);
+}
+
+void session_abandon(struct slice session)
+{
+    if (session.data != NULL && session.len == SESSION_BYTES) {
+        *salt_of(session.data) = 0;
+    }
 }
 
 static void answer_ok(struct rocketmq_call *c)

@@ -1,0 +1,112 @@
+/* release.c: see release.h.
+ *
+ * A release first asks that the deliveries are not counted. The cluster refuses that after
+ * a receive was repeated, as it is at a new leader; then a plain release follows. When the
+ * cluster does not answer, the session is abandoned, and the leases run out. */
+#include "broker/gateway/rocketmq/release.h"
+
+#include "broker/gateway/rocketmq/session.h"
+
+#include <stdlib.h>
+
+#define ARENA_BYTES (1u << 20)
+
+struct release {
+    struct arena arena;
+    struct hf_client *cluster;
+    struct slice session;
+    bool insists; /* also after a repeated receive */
+    struct op_request request;
+    struct op_settle_entry entries[];
+};
+
+static void ask(struct release *r);
+
+static void release_free(struct release *r)
+{
+    arena_done(&r->arena);
+    free(r);
+}
+
+static void on_released(void *ctx, const struct op_error *error,
+                        const struct op_reply *reply)
+{
+    struct release *r = ctx;
+    bool leased = false;
+
+    if (error != NULL) {
+        session_abandon(r->session);
+    }
+    for (uint32_t i = 0; reply != NULL && i < reply->settle.count; i++) {
+        leased = leased || reply->settle.results[i].error.state == MESSAGE_LEASED;
+    }
+    if (leased && r->insists && r->request.settle.untouched) {
+        r->request.settle.untouched = false;
+        ask(r);
+    } else {
+        release_free(r);
+    }
+}
+
+static void ask(struct release *r)
+{
+    static const bool no = false;
+    const struct asker asker = {.arena = &r->arena, .gone = &no, .stopping = &no};
+
+    forward_for(&asker, r->cluster, &r->request, on_released, r);
+}
+
+static bool keep(struct release *r, struct slice s, struct slice *out)
+{
+    *out = slice_of(arena_copy(&r->arena, s.data, s.len), s.len);
+    return out->data != NULL;
+}
+
+/* Of messages of one queue. False: out of memory. */
+static bool release_run(struct rocketmq_call *c, const struct op_message *messages,
+                        uint32_t count, struct slice session)
+{
+    struct release *r = calloc(1, sizeof *r + count * sizeof *r->entries);
+    struct op_settle *op;
+    bool kept;
+
+    if (r == NULL) {
+        return false;
+    }
+    arena_init(&r->arena, ARENA_BYTES);
+    r->cluster = c->cluster;
+    /* A simple consumer that left may have them by its own repeat, and its leases end. */
+    r->insists = !c->grpc->gone || session.len > 0;
+    r->request.op = OP_SETTLE;
+    op = &r->request.settle;
+    *op = (struct op_settle){
+        .kind = SETTLE_RELEASE, .entries = r->entries, .untouched = true};
+    kept = keep(r, session, &r->session) && keep(r, messages[0].queue, &op->queue);
+    for (uint32_t i = 0; i < count && kept; i++) {
+        if (c->grpc->gone || messages[i].follows) {
+            kept = keep(r, messages[i].receipt, &r->entries[op->count++].receipt);
+        }
+    }
+    if (kept && op->count > 0) {
+        ask(r);
+    } else {
+        release_free(r);
+    }
+    return kept;
+}
+
+/* The first group of a topic receives from two queues, and a release names one. */
+void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *received,
+                    struct slice session)
+{
+    const struct op_message *m = received->messages;
+
+    for (uint32_t first = 0, end = 1; end <= received->count; end++) {
+        if (end == received->count || !slice_equal(m[first].queue, m[end].queue)) {
+            if (!release_run(c, m + first, end - first, session)) {
+                session_abandon(session);
+            }
+            first = end;
+        }
+    }
+}

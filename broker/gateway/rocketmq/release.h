@@ -1,0 +1,15 @@
+/* release.h: give back messages that were received and that the client does not get.
+ *
+ * None may stay leased: the heartbeats of a push consumer would keep it for hours, and its
+ * message group would wait for it. */
+#ifndef HF_BROKER_GATEWAY_ROCKETMQ_RELEASE_H
+#define HF_BROKER_GATEWAY_ROCKETMQ_RELEASE_H
+
+#include "broker/gateway/rocketmq/call.h"
+
+/* Release the messages that follow another one of their group; all, if the client has left.
+ * `session` is that of the receive. Copies what it needs, and nobody waits for it. */
+void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *received,
+                    struct slice session);
+
+#endif
