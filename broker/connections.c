@@ -117,6 +117,10 @@ static bool describe(struct dispatch *d, const struct dispatch_session *s,
     out->use_count = usage_list(&s->usage, out->uses);
     for (uint32_t i = 0; i < out->use_count; i++) {
         describe_consumer(d, s, usage_consumer(&s->usage, i), &out->uses[i]);
+        /* Its clients settle over any connection of any gateway; it counts for them itself. */
+        if (slice_equal(out->actor, slice_text(USAGE_GATEWAY))) {
+            out->uses[i].held = 0;
+        }
     }
     return true;
 }

@@ -8,6 +8,8 @@
 #include "proto/op.h"
 
 #define USAGE_PLACES 16u
+/* The name that a gateway gives in HELLO. */
+#define USAGE_GATEWAY "gateway"
 
 struct usage_place;
 

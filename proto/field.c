@@ -1406,7 +1406,8 @@ static const struct field connection_use[] = {
     ANY(SENT, op_connection_use, sent, "messages it has sent there, refused ones included"),
     ANY(RECEIVED, op_connection_use, received, "messages it was handed"),
     ANY(HELD, op_connection_use, held,
-        "of these, those it has not settled; their leases may have ended since"),
+        "of these, those it has not settled; their leases may have ended since. Absent "
+        "for a gateway, whose clients hold them"),
     ANY(CREDIT, op_connection_use, credit,
         "messages that its subscriptions and waiting receives would take now"),
     BOOL(ACTIVE, op_connection_use, active, 0,

@@ -136,6 +136,9 @@ void forward_for(const struct asker *asker, struct hf_client *cluster,
     if (f->waits && cluster->login.token != NULL && *f->user == '\0') {
         f->user = visitor_user(client_lane(cluster));
     }
+    if (f->waits && !*asker->gone) {
+        visitor_waits(asker->visitor, f->user);
+    }
     if (client_forward(cluster, request, on_done, f) != HF_OK) {
         end(f, HF_E_MEMORY_LOW);
     }

@@ -97,8 +97,8 @@ void http_query(const struct http_request *request, http_form_fn visit, void *ct
 bool http_form(const struct http_request *request, http_form_fn visit, void *ctx);
 /* "https://HOST:PORT", as the client called this port. Lives until the answer. */
 const char *http_base(struct http_request *request);
-/* The address of its client. Borrowed until `handle` returns. */
-const char *http_host(const struct http_request *request);
+/* The connection of its client. Borrowed until `handle` returns, except in its `visitor`. */
+struct visitor_socket *http_client(const struct http_request *request);
 /* Does a browser say that a page of another site made it send this? */
 bool http_is_from_other_site(const struct http_request *request);
 /* The answer may take as long as nobody sends a message. The body, headers and

@@ -1,6 +1,7 @@
 /* http_socket.c: see http_socket.h. */
 #include "broker/gateway/http_socket.h"
 
+#include "broker/gateway/http_tls.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 
@@ -51,6 +52,7 @@ static struct http_socket *socket_new(struct http *h, int fd,
         free(s);
         return NULL;
     }
+    visitor_socket_init(&s->client, fd);
     h->connections++;
     return s;
 }
@@ -77,6 +79,7 @@ static void socket_free(struct http_socket *s)
     }
     /* A close does not end the watch while a copy of the descriptor is open. */
     (void)watch(s, EPOLL_CTL_DEL, 0);
+    visitor_socket_done(&s->client);
     s->http->connections--;
     free(s);
 }
@@ -96,14 +99,15 @@ void http_socket_close(struct http_socket *s)
     }
 }
 
-const char *http_host(const struct http_request *request)
+struct visitor_socket *http_client(const struct http_request *request)
 {
-    struct http_socket *s = exchange_of(request)->socket;
+    const struct exchange *x = exchange_of(request);
+    struct visitor_socket *client = &x->socket->client;
 
-    if (s->host[0] == '\0') {
-        visitor_host(s->fd, s->host);
+    if (x->http->config.tls && client->tls_version == NULL) {
+        http_tls_agreed(x->connection, &client->tls_version, &client->tls_cipher);
     }
-    return s->host;
+    return client;
 }
 
 /* ---- parking ---- */
@@ -136,6 +140,8 @@ bool http_socket_park(struct exchange *x, const char *version)
                 (wish != NULL && strcasestr(wish, "close") != NULL);
     s->exchange = x;
     (void)http_base(&x->request); /* kept now, while there are headers */
+    visitor_socket_move(&x->socket->client, &s->client);
+    x->request.visitor.socket = &s->client;
     x->socket->exchange = NULL;
     x->socket = s;
     x->connection = NULL;

@@ -30,11 +30,11 @@ struct http_socket {
     struct exchange *exchange; /* NULL between two requests */
     enum http_socket_state state;
     int fd;
-    char host[VISITOR_HOST]; /* empty until it is asked for */
-    bool hung_up;            /* the client will send no more */
-    bool closes;             /* after the answer of its parked request */
-    uint64_t request_bytes;  /* of all requests that came whole on it */
-    int64_t until_ms;        /* 0: it is not in the port's list of time limits */
+    struct visitor_socket client;
+    bool hung_up;           /* the client will send no more */
+    bool closes;            /* after the answer of its parked request */
+    uint64_t request_bytes; /* of all requests that came whole on it */
+    int64_t until_ms;       /* 0: it is not in the port's list of time limits */
     TAILQ_ENTRY(http_socket) timed;
 };
 

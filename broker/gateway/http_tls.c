@@ -155,3 +155,14 @@ void http_tls_options(struct MHD_OptionItem options[HTTP_TLS_OPTIONS])
                                          (void *)(uintptr_t)priorities};
     options[2] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
 }
+
+void http_tls_agreed(struct MHD_Connection *connection, const char **version,
+                     const char **cipher)
+{
+    gnutls_session_t session =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)
+            ->tls_session;
+
+    *version = gnutls_protocol_get_name(gnutls_protocol_get_version(session));
+    *cipher = gnutls_cipher_get_name(gnutls_cipher_get(session));
+}

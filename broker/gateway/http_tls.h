@@ -19,6 +19,10 @@ void http_tls_unload(void);
 /* Unix seconds when the certificate expires; 0: there is none. */
 int64_t http_tls_expires(void);
 
+/* Of a connection with TLS that has brought a request. Both are constants. */
+void http_tls_agreed(struct MHD_Connection *connection, const char **version,
+                     const char **cipher);
+
 #define HTTP_TLS_OPTIONS 3
 /* What makes a port of the library speak TLS; the last option ends the list. */
 void http_tls_options(struct MHD_OptionItem options[HTTP_TLS_OPTIONS]);

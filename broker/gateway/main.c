@@ -113,7 +113,7 @@ static void enter(struct gateway *g, struct http_request *request,
                   enum gateway_door door, const char *name)
 {
     request->door = door;
-    visitor_init(&request->visitor, &g->visitors, name, http_host(request),
+    visitor_init(&request->visitor, &g->visitors, name, http_client(request),
                  http_header(request, "User-Agent"));
 }
 
@@ -454,7 +454,7 @@ int main(int argc, char **argv)
     (void)signal(SIGPIPE, SIG_IGN);
     g.signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     hf_options_init(&login);
-    login.name = "gateway";
+    login.name = USAGE_GATEWAY;
     login.inflight_max = 512;
     login.token = g.options.token[0] != '\0' ? g.options.token : NULL;
     login.tls = g.options.cluster_tls;

@@ -1,6 +1,7 @@
 /* tool_policy.c: policy set, remove, list. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_retention.h"
 #include "proto/limits.h"
 
 #include <inttypes.h>
@@ -21,6 +22,12 @@ static int store(struct tool *t, struct hf_policy *policy, bool existing,
     if (hf_policy_set(client, policy, existing, &changed, &skipped, &error) != HF_OK) {
         return tool_refused(t, NULL, &error);
     }
+    if (changed > 0 &&
+        retention_ms_of(policy->attributes, policy->attribute_count) != 0) {
+        (void)fputs("warning: in the changed queues, messages older than this "
+                    "retention expire now\n",
+                    stderr);
+    }
     if (t->json) {
         tool_print(json_pack("{s:s, s:I, s:I}", "pattern", policy->pattern, "changed",
                              (json_int_t)changed, "skipped", (json_int_t)skipped));
@@ -30,7 +37,7 @@ static int store(struct tool *t, struct hf_policy *policy, bool existing,
            changed);
     if (skipped > 0) {
         printf("not changed: %" PRIu64 ", whose dead letters would go round in a ring, "
-                                       "or whose retries would have no steps\n",
+               "or whose retries would have no steps\n",
                skipped);
     }
     return TOOL_DONE;

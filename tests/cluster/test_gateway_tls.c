@@ -73,15 +73,21 @@ static void start(struct fixture *x)
     gateway_start(&x->gateway, x->cluster, flags);
 }
 
-/* Exit code of curl, which trusts this authority alone; *out may be NULL. */
-static int curl(const struct fixture *x, const struct authority *trusted,
-                const char *path, const char *token, char **out)
+/* Exit code of curl, which trusts this authority alone; *out may be NULL. For the console,
+ * `token` is the code of the session. */
+static int post(const struct fixture *x, const struct authority *trusted,
+                const char *path, const char *token, const char *body, char **out)
 {
     char url[128];
     char header[128];
+    char cookies[512];
     struct run r;
     const char *const argv[] = {"/usr/bin/curl",
                                 "-sS",
+                                "-b",
+                                cookies,
+                                "-c",
+                                cookies,
                                 "--noproxy",
                                 "*",
                                 "--cacert",
@@ -89,13 +95,18 @@ static int curl(const struct fixture *x, const struct authority *trusted,
                                 "-H",
                                 header,
                                 "-d",
-                                "{}",
+                                body,
+                                "-H",
+                                "Content-Type: application/json",
                                 url,
                                 NULL};
 
+    (void)snprintf(cookies, sizeof cookies, "%s/cookies", x->dir);
     (void)snprintf(url, sizeof url, "https://127.0.0.1:%u%s", x->gateway.port, path);
     (void)snprintf(header, sizeof header, "%s%s",
-                   token != NULL ? "Authorization: Bearer " : "X-Nobody: ",
+                   token == NULL                       ? "X-Nobody: "
+                   : strstr(path, "/console/") != NULL ? "X-Holdfast-Code: "
+                                                       : "Authorization: Bearer ",
                    token != NULL ? token : "1");
     run_program(argv, "", 0, BOUND_MS, &r);
     if (out != NULL) {
@@ -105,6 +116,12 @@ static int curl(const struct fixture *x, const struct authority *trusted,
     free(r.out);
     free(r.err);
     return r.exit_code;
+}
+
+static int curl(const struct fixture *x, const struct authority *trusted,
+                const char *path, const char *token, char **out)
+{
+    return post(x, trusted, path, token, "{}", out);
 }
 
 static void expect(const struct fixture *x, const char *token, const char *text)
@@ -129,6 +146,32 @@ static void over_tls_only_who_logs_in_is_served(void **state)
     expect(x, NULL, "AuthFailed");
     expect(x, "fedcba9876543210", "AuthFailed");
     assert_int_equal(probe_http(x->gateway.port, "/healthz", body, sizeof body), 0);
+    assert_int_equal(gateway_term(&x->gateway), 0);
+}
+
+static void the_console_names_the_tls_of_a_client(void **state)
+{
+    struct fixture *x = *state;
+    char login[64];
+    char code[100];
+    char *out;
+
+    start(x);
+    post(x, x->authority, "/v1/queue-create", root_token, "{\"queue\":\"q\"}", NULL);
+    post(x, x->authority, "/v1/receive", root_token, "{\"queues\":[\"q\"]}", NULL);
+    post(x, x->authority, "/v1/queue-delete", root_token, "{\"queue\":\"q\"}", NULL);
+    (void)snprintf(login, sizeof login, "{\"token\":\"%s\"}", root_token);
+    post(x, x->authority, "/console/session", NULL, login, &out);
+    assert_non_null(strstr(out, "\"code\""));
+    assert_int_equal(sscanf(strstr(out, "\"code\""), "\"code\": \"%99[^\"]", code), 1);
+    free(out);
+    assert_int_equal(curl(x, x->authority, "/console/clients", code, &out), 0);
+    assert_non_null(strstr(out, "\"TLS1.3 "));
+    free(out);
+    assert_int_equal(
+        curl(x, x->authority, "/console/clients?close=1", "fedcba9876543210", &out), 0);
+    assert_non_null(strstr(out, "AuthFailed"));
+    free(out);
     assert_int_equal(gateway_term(&x->gateway), 0);
 }
 
@@ -157,6 +200,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(over_tls_only_who_logs_in_is_served),
+        cmocka_unit_test(the_console_names_the_tls_of_a_client),
         cmocka_unit_test(a_new_certificate_needs_no_restart),
     };
 

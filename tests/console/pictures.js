@@ -48,7 +48,7 @@ async function main(folder) {
   const take = async (name, size, scheme) => {
     await reader.screen(size, scheme);
     await reader.page.mouse.move(0, 0);
-    await reader.page.screenshot({ path: `${folder}/${name}-${size}-${scheme}.png` });
+    await reader.page.screenshot({ path: `${folder}/${name}-${size}-${scheme}.png`, fullPage: name === "node" });
   };
   await start();
   await openShop();
@@ -67,6 +67,10 @@ async function main(folder) {
   }
   await reader.open(`node/${(await call("node-status")).leader_id}`);
   await take("node", "desktop", "light");
+  await reader.open("connections");
+  await reader.press("test");
+  await reader.wait(() => document.querySelector("path.line0")?.getAttribute("d").split("L").length > 6);
+  await take("connection", "desktop", "light");
   await reader.open("queue/mail-dead");
   await reader.page.click("button.text");
   await take("message", "desktop", "light");

@@ -7,6 +7,7 @@ curl -fsS --noproxy '*' -H 'Content-Type: application/json' -d '{}' "$1/console/
 import json, sys
 listed = json.load(sys.stdin)["connections"]
 own = [one for one in listed if (one["door"], one["client_address"]) == (sys.argv[1], "127.0.0.1")]
+assert any(one["bytes_in"] and one["bytes_out"] for one in own), f"the console lists no bytes: {listed}"
 for figure in "sent", "received":
     assert any(use[figure] for one in own for use in one["uses"]), f"the console lists nothing as {figure}: {listed}"
 ' "$2"

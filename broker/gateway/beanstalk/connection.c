@@ -99,6 +99,8 @@ static void leave(struct link *l)
     struct op_settle_entry *entry;
 
     if (l->fd >= 0) {
+        visitor_socket_done(&c->socket);
+        c->visitor.socket = NULL;
         (void)close(l->fd);
         l->fd = -1;
     }
@@ -501,8 +503,8 @@ static void accept_one(struct beanstalk *b, int fd)
     l->watched_events = event.events;
     c->port = b;
     c->asker = (struct asker){&c->arena, &c->gone, &b->stopping, &c->visitor};
-    visitor_init(&c->visitor, b->config.visitors, "beanstalk", NULL, NULL);
-    visitor_host(fd, c->visitor.host);
+    visitor_socket_init(&c->socket, fd);
+    visitor_init(&c->visitor, b->config.visitors, "beanstalk", &c->socket, NULL);
     arena_init(&c->arena, ARENA_BYTES);
     c->next = (struct connection *)b->links;
     if (c->next != NULL) {
@@ -613,6 +615,7 @@ void beanstalk_close(struct beanstalk *b)
     }
     while (b->links != NULL) {
         if (b->links->fd >= 0) {
+            visitor_socket_done(&b->links->connection.socket);
             (void)close(b->links->fd);
         }
         link_free(b->links);

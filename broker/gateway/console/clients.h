@@ -6,7 +6,8 @@
 #include "broker/gateway/visitors.h"
 
 /* Answers with a page in the form of CONNECTION_LIST, if `cluster` may ask for that list.
- * ?connection=N: those with a greater number. */
+ * ?connection=N: those with a greater number. ?close=N: disconnect that one instead, which
+ * needs the same right; the answer has the `count` of its connections. */
 void console_clients_list(struct hf_client *cluster, const struct visitors *visitors,
                           struct http_request *http);
 

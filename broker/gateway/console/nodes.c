@@ -2,7 +2,9 @@
  * request. */
 #include "broker/gateway/console/nodes.h"
 
+#include "proto/check.h"
 #include "proto/client/client.h"
+#include "proto/field.h"
 
 #include <inttypes.h>
 
@@ -43,24 +45,36 @@ static json_t *members_of(const struct op_node_status_reply *node)
     return members;
 }
 
+/* Every figure that the protocol has for it, zeros too. NULL: out of memory. */
+static json_t *sample_of(const struct op_node_sample *sample)
+{
+    const struct field *list = record_of_reply(OP_NODE_STATUS)->fields;
+    json_t *json = json_object();
+
+    while (list->number != FIELD_SAMPLES) {
+        list++;
+    }
+    for (uint32_t i = 0; i < list->record->count; i++) {
+        const struct field *f = &list->record->fields[i];
+        int64_t value;
+
+        CHECK(f->kind == KIND_U64 || f->kind == KIND_I64);
+        memcpy(&value, (const uint8_t *)sample + f->offset, sizeof value);
+        if (json_object_set_new(json, field_name(f->number), json_integer(value)) !=
+            0) {
+            json_decref(json);
+            return NULL;
+        }
+    }
+    return json;
+}
+
 static json_t *samples_of(const struct op_node_sample *samples, uint32_t count)
 {
     json_t *list = json_array();
 
     for (uint32_t i = 0; i < count; i++) {
-        const struct op_node_sample *s = &samples[i];
-        json_t *sample = json_pack(
-            "{sI sI sI sI sI sI sI sI sI sI sI sI sI}", "cluster_ms",
-            (json_int_t)s->cluster_ms, "memory", (json_int_t)s->memory_bytes,
-            "disk_free", (json_int_t)s->disk_free, "count", (json_int_t)s->connections,
-            "total", (json_int_t)s->opened, "bytes_in", (json_int_t)s->bytes_in,
-            "bytes_out", (json_int_t)s->bytes_out, "disk_read",
-            (json_int_t)s->disk_read, "disk_written", (json_int_t)s->disk_written,
-            "syncs", (json_int_t)s->syncs, "cpu_ms", (json_int_t)s->cpu_ms,
-            "queues_made", (json_int_t)s->queues_made, "queues_deleted",
-            (json_int_t)s->queues_deleted);
-
-        if (json_array_append_new(list, sample) != 0) {
+        if (json_array_append_new(list, sample_of(&samples[i])) != 0) {
             json_decref(list);
             return NULL;
         }

@@ -127,7 +127,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         .begun_us = now_us(),
         .input = protobuf_c_message_unpack(operations[i].input, &allocator,
                                            grpc->message.len, grpc->message.data)};
-    visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->host,
+    visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->socket,
                  grpc_header(grpc, "x-mq-client-id"));
     if (c->input == NULL) {
         rocketmq_refuse(c, CODE_BAD_REQUEST, "the message cannot be read");

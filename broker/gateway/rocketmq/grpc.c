@@ -54,6 +54,7 @@ static void connection_free(struct connection *c)
     }
     g->count--;
     nghttp2_session_del(c->session);
+    visitor_socket_done(&c->socket);
     wire_close(&c->wire);
     free(c);
 }
@@ -106,7 +107,7 @@ static void accept_one(struct grpc *g, int fd)
     c->port = g;
     c->moved_ms = clock_mono_ms();
     wire_open(&c->wire, fd, g->config.tls, g->config.plain);
-    visitor_host(fd, c->host);
+    visitor_socket_init(&c->socket, fd);
     c->next = g->connections;
     if (c->next != NULL) {
         c->next->prev = c;

@@ -38,9 +38,9 @@ struct grpc_call {
         deadline_ms; /* of CLOCK_MONOTONIC, by which the client gives up; 0: never */
     struct slice message; /* until grpc_next or grpc_end, and so is the arena */
     struct arena arena;
-    bool gone;               /* nobody is there any more to read an answer */
-    const bool *stopping;    /* grpc_stop was called */
-    char host[VISITOR_HOST]; /* of the client */
+    bool gone;                     /* nobody is there any more to read an answer */
+    const bool *stopping;          /* grpc_stop was called */
+    struct visitor_socket *socket; /* borrowed until it is `gone` */
 };
 
 struct grpc_config {

@@ -5,6 +5,7 @@
 #include "broker/gateway/rocketmq/grpc_inside.h"
 
 #include "proto/check.h"
+#include "proto/tls.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 
@@ -104,7 +105,10 @@ static struct call *call_new(struct connection *c, int32_t id)
     x->id = id;
     x->call.path = "";
     x->call.stopping = &c->port->stopping;
-    memcpy(x->call.host, c->host, sizeof c->host);
+    x->call.socket = &c->socket;
+    if (c->wire.tls != NULL && c->socket.tls_version == NULL) {
+        tls_agreed(c->wire.tls, &c->socket.tls_version, &c->socket.tls_cipher);
+    }
     x->next = c->calls;
     if (x->next != NULL) {
         x->next->prev = x;

@@ -40,7 +40,7 @@ struct connection {
     struct connection *prev, *next;
     struct connection *next_touched;
     struct wire wire;
-    char host[VISITOR_HOST];
+    struct visitor_socket socket;
     nghttp2_session *session;
     struct call *calls;
     int64_t moved_ms; /* something was read or written */

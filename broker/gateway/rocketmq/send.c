@@ -115,7 +115,7 @@ static void count_visit(const struct rocketmq_call *c, struct slice topic)
     const struct op_request own = {.op = OP_PUBLISH,
                                    .publish = {.topic = topic, .count = 1}};
 
-    if (c->visitor.all != NULL) {
+    if (c->visitor.all != NULL && !*c->asker.gone) {
         visitor_note(&c->visitor, visitor_user(c->cluster), &own, NULL);
     }
 }

@@ -83,7 +83,21 @@ exports.programs_behind_the_gateway_are_named = async (reader) => {
   assert.deepEqual(await reader.texts("tr:last-child :is([data-head=User], [data-head=Holds])"), ["poller", "3"]);
   await reader.open("connections?find=poller", MARKUP);
   assert.equal(String(await reader.texts("[data-head=Uses]")).match(/3 held/g).length, 1); // not the gateway as well
+  const { connections } = await call("connection-list");
+  assert.deepEqual(
+    connections.filter(({ user }) => user === "poller").flatMap(({ uses = [] }) => uses.map(({ held = 0 }) => held)),
+    [0],
+  );
   await reader.inspect();
+  await reader.press(MARKUP);
+  await reader.sees("held 3");
+  await call("receive", { queues: [queue], max: 200 }, token, MARKUP);
+  await until(async () => /to it: now [^,]+, at most [\d.]+&nbsp;KiB/.test(await reader.page.content()));
+  await reader.inspect();
+  const cut = assert.rejects(call("receive", { queues: [queue], wait: "20s" }, token, MARKUP), /hang up|ECONNRESET/);
+  await reader.does("Disconnect", {}, "Disconnected");
+  await cut;
+  await reader.sees("0 open sockets");
 };
 
 exports.a_node_shows_its_process = async (reader) => {
@@ -106,6 +120,9 @@ exports.a_node_shows_its_process = async (reader) => {
   await reader.press(`Node ${await local("leader")}`);
   await reader.sees("Open files");
   await reader.sees("MiB", ".legend");
+  for (const line of ["log cache", "connections", "take back", "to other nodes", "by no queue"]) {
+    assert.ok(new RegExp(`${line}: now [^:]+, at most (0\\.)?[1-9]`).test(await reader.page.content()), line);
+  }
   await reader.inspect();
   await reader.open("node/9", "does not answer");
 };

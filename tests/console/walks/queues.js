@@ -103,7 +103,7 @@ exports.a_policy_reaches_new_queues_and_on_request_old_ones = async (reader) => 
   await call("queue-create", { queue: "many/020a" });
   await assert.rejects(call("queue-create", { queue: "many/020b" }), /allows 11 queues/);
   assert.deepEqual([await lease("many/020a"), await lease("many/0201")], [120000, 30000]);
-  await reader.does(["Apply to existing queues", "many/020*"], { confirmed: "many/020*" }, "Changed 8 queues");
+  await reader.does(["Apply to existing queues", "many/020*"], { confirmed: "many/020*" }, "Changed 9 queues");
   assert.deepEqual([await lease("many/0201"), await lease("many/0209")], [120000, 30000]);
   await reader.does(["Remove", "many/020*"], {}, "removed");
   await reader.does(["Remove", "many/0209*"], {}, "removed");

@@ -3,25 +3,41 @@ import { call, may, request, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, some, time } from "./format.js";
-import { withRates } from "./history.js";
-import { badge, button, filter, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+import { ratesOf, withRates } from "./history.js";
+import { badge, button, empty, facts, filter, link, notice, PAGE_ROWS, pager, section, soft, table } from "./parts.js";
+import { AS_BYTES, plot } from "./plot.js";
+import { address } from "./route.js";
 
 const SCAN_ROWS = 500;
+const WATCHED_POINTS = 1800;
 
-function close({ connection, actor, client_address, uses = [] }) {
-  const held = uses.reduce((sum, use) => sum + (use.held ?? 0), 0);
+const cursor = ({ door, connection }) => `${door ? "g" : ""}${connection}`;
+const total = (uses, figure) => (uses ?? []).reduce((sum, use) => sum + (use[figure] ?? 0), 0);
+
+/** As it is now, or nothing. Each node numbers its own: under another leader this number is another program's. */
+async function lookAgain({ door, connection, client_address }) {
+  const { connections: [now] = [] } = await (door
+    ? request("POST", `/console/clients?connection=${connection - 1}`, {})
+    : call("connection-list", { connection: connection - 1, limit: 1 }));
+  return now?.connection === connection && now.client_address === client_address && now;
+}
+
+function close(one) {
+  const { connection, actor, client_address, door } = one;
+  const held = total(one.uses, "held");
   ask({
     title: `Disconnect ${actor || client_address}?`,
     text: `${held ? `It holds ${some(held, "message")}. ` : ""}Messages that it holds come back when their leases end, or sooner. Most programs connect again at once: to keep one out, disable its user.`,
     action: "Disconnect",
     danger: true,
     act: async () => {
-      // Each node numbers its own: under another leader this number is another program's.
-      const { connections: [now] = [] } = await call("connection-list", { connection: connection - 1, limit: 1 });
-      if (now?.connection !== connection || now.client_address !== client_address) {
+      const now = await lookAgain(one);
+      if (!now || now.actor !== actor) {
         return "That connection has ended already.";
       }
-      await call("connection-close", { connection });
+      await (door
+        ? request("POST", `/console/clients?close=${connection}`, {})
+        : call("connection-close", { connection }));
       return "Disconnected.";
     },
   });
@@ -56,7 +72,6 @@ async function pageOf(after, wanted) {
       ...(await gather((number) => request("POST", `/console/clients?connection=${number}`, {}), ofGateway, wanted)),
     );
   }
-  const cursor = ({ door, connection }) => `${door ? "g" : ""}${connection}`;
   return {
     items: found
       .slice(0, PAGE_ROWS)
@@ -67,10 +82,7 @@ async function pageOf(after, wanted) {
 
 const traffic =
   (field, text = count) =>
-  (one) => [
-    one.door && !(field in one) ? "–" : text(one[field]),
-    one.rates?.[field] && node("div", { class: "soft" }, `${text(one.rates[field])}/s`),
-  ];
+  (one) => [text(one[field]), one.rates?.[field] && node("div", { class: "soft" }, `${text(one.rates[field])}/s`)];
 
 const connectionTable = (items, none, columns) =>
   table({
@@ -81,8 +93,16 @@ const connectionTable = (items, none, columns) =>
     columns: [
       [
         "Program",
-        ({ actor, client_address, door }) => [
-          node("b", {}, actor || "no name"),
+        ({ actor, client_address, door, connection }) => [
+          node(
+            "b",
+            {},
+            node(
+              "a",
+              { href: address("connection", cursor({ door, connection }), { from: client_address }) },
+              actor || "no name",
+            ),
+          ),
           node("div", { class: "soft" }, client_address, door && `, ${door} through this gateway`),
         ],
         "long",
@@ -97,7 +117,7 @@ const connectionTable = (items, none, columns) =>
       ["Since", ({ created_at }) => time(created_at)],
       ["Last request", ({ used_at }) => time(used_at)],
       ...columns,
-      ["Actions", (one) => !one.door && button("Disconnect", () => close(one), "danger")],
+      ["Actions", (one) => one.sockets !== 0 && button("Disconnect", () => close(one), "danger")],
     ],
   });
 
@@ -169,7 +189,7 @@ export async function connections(_, { find, after }) {
     content: [
       node("div", { class: "row filters", id: "filters" }, filter("Program, user, address or queue", "find")),
       connectionTable(withRates("connection", items, "key"), "No connection matches.", [
-        ["TLS", ({ tls, door }) => tls ?? (door ? "–" : "none"), "long"],
+        ["TLS", ({ tls }) => tls ?? "none", "long"],
         ["From it", traffic("bytes_in", bytes), "number"],
         ["To it", traffic("bytes_out", bytes), "number"],
         ["Uses", ({ uses }) => uses?.map(use), "long"],
@@ -178,6 +198,59 @@ export async function connections(_, { find, after }) {
       soft(
         "First the leader's connections, then the programs that last came through this gateway. These also count in the gateway's own rows.",
       ),
+    ],
+  };
+}
+
+let watched = {}; // {key, points} of the connection whose page was shown last
+
+/** The nodes keep no samples of connections: the page takes them while it is open. */
+function watch(key, one) {
+  const points = watched.key === key ? watched.points.slice(-WATCHED_POINTS) : [];
+  const figures = Object.fromEntries(["sent", "received", "held"].map((figure) => [figure, total(one.uses, figure)]));
+  if (Date.now() - (points.at(-1)?.at ?? 0) >= 1000) {
+    points.push({ ...figures, bytes_in: one.bytes_in, bytes_out: one.bytes_out, at: Date.now(), gap: 90000 });
+  }
+  watched = { key, points };
+  const rates = ratesOf(points);
+  return rates.length === 0
+    ? empty("Plots begin with the next refresh.")
+    : node(
+        "div",
+        { class: "plots" },
+        plot("Traffic a second", rates, { bytes_in: "from it", bytes_out: "to it" }, AS_BYTES),
+        plot("Messages a second", rates, { sent: "sent", received: "received" }),
+        plot("Messages", points, { held: "held" }),
+      );
+}
+
+export async function connectionPage(name, { from }) {
+  const one = await lookAgain({
+    door: name.startsWith("g"),
+    connection: Number(name.replace("g", "")),
+    client_address: from,
+  });
+  if (!one) {
+    return { title: "Connection", content: notice("warn", "This connection has ended, or another node leads now.") };
+  }
+  return {
+    title: `Connection of ${one.actor || from}`,
+    actions: one.sockets !== 0 && button("Disconnect", () => close(one), "danger"),
+    content: [
+      node(
+        "div",
+        { class: "panel" },
+        facts({
+          Address: from,
+          Through: one.door && `${one.door} of this gateway, ${some(one.sockets, "open socket")}`,
+          User: one.user,
+          TLS: one.tls ?? "none",
+          Since: time(one.created_at),
+          "Last request": time(one.used_at),
+          Traffic: `${bytes(one.bytes_in)} from it, ${bytes(one.bytes_out)} to it`,
+        }),
+      ),
+      section("Since you opened this page", [], watch(`${name} ${from}`, one)),
     ],
   };
 }

@@ -1,7 +1,7 @@
 // Which page is shown, when it is asked for again, and how old its figures are.
 import { learnRights, may, me, ROOT, session } from "./call.js";
 import { cluster } from "./cluster.js";
-import { connections } from "./connections.js";
+import { connectionPage, connections } from "./connections.js";
 import { explain, show } from "./dialog.js";
 import { node, patch } from "./dom.js";
 import { sentence, time } from "./format.js";
@@ -17,7 +17,19 @@ import { user, users } from "./users.js";
 
 /** A page is a function of (name, view) that gives {title, actions, content, still: it is not asked for again}. */
 const PAGES = new Map(
-  Object.entries({ cluster, node: nodeProcess, queues, queue, topics, topic, policies, connections, users, user }),
+  Object.entries({
+    cluster,
+    node: nodeProcess,
+    queues,
+    queue,
+    topics,
+    topic,
+    policies,
+    connections,
+    connection: connectionPage,
+    users,
+    user,
+  }),
 );
 const SLOW_MS = 4000;
 const RETRY_MS = 2000;
