@@ -34,6 +34,8 @@ static bool may_repeat(const struct op_request *r)
     case OP_POLICY_SET:
     case OP_NOOP:
         return true;
+    case OP_TRANSFER: /* a node that leads already says yes */
+        return r->transfer.node != 0;
     case OP_RECLAIM: /* by its id it may be somebody else's by now */
         return !r->reclaim.has_id;
     case OP_MODIFY: /* not when a version was asked for, or "now" has passed */
