@@ -127,9 +127,9 @@ def rocketmq(options, servers, _):
     targets = {"door": servers.address(4), **servers.originals("rocketmq")}
     for address in targets.values():
         send_one(Connection(address), TOPIC)  # h2load does not see a refusal inside an answer
-    for count in (128, 1):
+    for count in (128, 512, 1):
         loads = {name: functools.partial(sends, at, count) for name, at in targets.items()}
-        compare(options, f"sends a second by RocketMQ's protocol, under way: {count}", loads, warm=count > 1)
+        compare(options, f"sends a second by RocketMQ's protocol, under way: {count}", loads, warm=count == 128)
 
 
 def lateness(_options, servers, _):
