@@ -17,21 +17,19 @@ static const uint8_t count_key = 'T';
 
 int topic_decode(struct slice value, struct topic *out)
 {
-    if ((value.len != TOPIC_RECORD_BYTES && value.len < TOPIC_LABELS_AT) ||
-        value.len > TOPIC_LABELS_AT + LIMIT_TOPIC_LABELS_BYTES ||
-        value.data[0] != (value.len > TOPIC_RECORD_BYTES ? 2 : 1)) {
+    bool counts = value.len >= TOPIC_LABELS_AT && value.data[0] == 3;
+    uint32_t labels_at = counts ? TOPIC_LABELS_AT : TOPIC_RECORD_BYTES;
+
+    if (value.len < labels_at || value.len > labels_at + LIMIT_TOPIC_LABELS_BYTES ||
+        (!counts && value.data[0] != (value.len > labels_at ? 2 : 1))) {
         return HF_E_CORRUPT;
     }
     out->subscriptions = bytes_get_u32(value.data + 4);
     out->created_ms = bytes_get_i64(value.data + 8);
     out->published = bytes_get_u64(value.data + 16);
-    out->unrouted = 0;
-    out->labels_len = 0;
-    if (value.len > TOPIC_RECORD_BYTES) {
-        out->unrouted = bytes_get_u64(value.data + TOPIC_RECORD_BYTES);
-        out->labels_len = value.len - TOPIC_LABELS_AT;
-        memcpy(out->labels, value.data + TOPIC_LABELS_AT, out->labels_len);
-    }
+    out->unrouted = counts ? bytes_get_u64(value.data + TOPIC_RECORD_BYTES) : 0;
+    out->labels_len = value.len - labels_at;
+    memcpy(out->labels, value.data + labels_at, out->labels_len);
     return HF_OK;
 }
 
@@ -52,16 +50,16 @@ bool topic_find(struct machine *m, struct slice name, struct topic *out)
 
 void topic_store(struct machine *m, struct slice name, const struct topic *t)
 {
-    bool is_long = t->labels_len > 0 || t->unrouted > 0;
-    uint8_t at[TOPIC_LABELS_AT + LIMIT_TOPIC_LABELS_BYTES] = {is_long ? 2 : 1};
+    uint32_t labels_at = t->unrouted > 0 ? TOPIC_LABELS_AT : TOPIC_RECORD_BYTES;
+    uint8_t at[TOPIC_LABELS_AT + LIMIT_TOPIC_LABELS_BYTES] = {
+        t->unrouted > 0 ? 3 : t->labels_len > 0 ? 2 : 1};
 
     bytes_put_u32(at + 4, t->subscriptions);
     bytes_put_i64(at + 8, t->created_ms);
     bytes_put_u64(at + 16, t->published);
     bytes_put_u64(at + TOPIC_RECORD_BYTES, t->unrouted);
-    memcpy(at + TOPIC_LABELS_AT, t->labels, t->labels_len);
-    store_put(m->store, TREE_TOPIC, name,
-              slice_of(at, is_long ? TOPIC_LABELS_AT + t->labels_len : TOPIC_RECORD_BYTES));
+    memcpy(at + labels_at, t->labels, t->labels_len);
+    store_put(m->store, TREE_TOPIC, name, slice_of(at, labels_at + t->labels_len));
 }
 
 static uint32_t count_topics(struct machine *m)

@@ -1,8 +1,8 @@
 /* topic.h: topics: who subscribes, and what a publish comes to.
  *
  * `topic`, key name: u8 version = 1, 3 bytes reserved (0), u32 subscriptions,
- *     i64 created, u64 messages published. From level 2 on, if it has labels or
- *     unrouted messages: version = 2, then u64 unrouted and the labels
+ *     i64 created, u64 messages published. From level 2 on, if it has labels: version = 2,
+ *     and they follow. If it has unrouted messages: version = 3, then u64 unrouted and the labels
  * `topicsub`, key topic, 0, u32 number of the queue: its filter ("*" = every message). From
  *     level 2 on, that of a fallback stands behind "||", which begins no filter
  * `queuesub`, key u32 number of the queue, topic: one zero byte. From level 2 on, if the
