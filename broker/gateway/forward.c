@@ -9,6 +9,7 @@
 struct forwarded {
     struct asker asker;
     bool waits;
+    uint32_t releases; /* under way, for a client that left */
     struct hf_client *cluster;
     const char *user; /* of a client, which knows it when the answer comes */
     forward_done_fn done;
@@ -46,10 +47,14 @@ static void end(const struct forwarded *f, int status)
 static void on_released(struct client_call *call, const struct hf_error *error,
                         const struct op_reply *reply, struct client_answer *kept)
 {
+    struct forwarded *f = call->ctx;
+
     (void)error; /* if it did not happen, the leases run out by themselves */
     (void)reply;
     (void)kept;
-    end(call->ctx, HF_E_CLOSED);
+    if (--f->releases == 0) {
+        end(f, HF_E_CLOSED);
+    }
 }
 
 static struct slice keep(struct forwarded *f, struct slice s)
@@ -57,26 +62,41 @@ static struct slice keep(struct forwarded *f, struct slice s)
     return slice_of(arena_copy(f->asker.arena, s.data, s.len), s.len);
 }
 
-/* Release the messages for others. They are all of one queue, since one receive takes
- * messages of one queue. False: there is nothing to release, or no memory for it. */
-static bool give_back(struct forwarded *f, const struct op_receive_reply *received)
+/* Release messages of one queue. False: no memory. */
+static bool release(struct forwarded *f, const struct op_message *messages,
+                    uint32_t count)
 {
-    struct op_request release = {.op = OP_SETTLE};
+    struct op_request request = {.op = OP_SETTLE};
     struct op_settle_entry *entries =
-        arena_get(f->asker.arena, received->count * sizeof *entries);
+        arena_get(f->asker.arena, count * sizeof *entries);
 
-    if (received->count == 0 || entries == NULL) {
+    if (entries == NULL) {
         return false;
     }
-    for (uint32_t i = 0; i < received->count; i++) {
-        entries[i].receipt = keep(f, received->messages[i].receipt);
+    for (uint32_t i = 0; i < count; i++) {
+        entries[i].receipt = keep(f, messages[i].receipt);
     }
-    release.settle = (struct op_settle){.queue = keep(f, received->messages[0].queue),
+    request.settle = (struct op_settle){.queue = keep(f, messages[0].queue),
                                         .kind = SETTLE_RELEASE,
                                         .entries = entries,
-                                        .count = received->count,
+                                        .count = count,
                                         .untouched = true};
-    return client_forward(f->cluster, &release, on_released, f) == HF_OK;
+    return client_forward(f->cluster, &request, on_released, f) == HF_OK;
+}
+
+/* Release the messages for others, queue by queue. False: nothing is being released. */
+static bool give_back(struct forwarded *f, const struct op_receive_reply *received)
+{
+    const struct op_message *all = received->messages;
+    uint32_t first = 0;
+
+    for (uint32_t i = 1; i <= received->count; i++) {
+        if (i == received->count || !slice_equal(all[i].queue, all[first].queue)) {
+            f->releases += release(f, all + first, i - first);
+            first = i;
+        }
+    }
+    return f->releases > 0;
 }
 
 /* An ack that was asked for twice, because the first answer was lost, finds its message acked:

@@ -181,6 +181,41 @@ static void a_stop_ends_what_waits(void **state)
     cluster_agree(*state);
 }
 
+/* One publish gives the receive a message of each queue. */
+static void a_client_that_left_holds_nothing_of_two_queues(void **state)
+{
+    static const char *const queues[] = {"left-a", "left-b"};
+    char text[128];
+    int fd;
+
+    gateway_expect(&gateway, "topic-create", "{\"topic\": \"both\"}", 200, "");
+    for (int i = 0; i < 2; i++) {
+        snprintf(text, sizeof text,
+                 "{\"queue\": \"%s\", \"attributes\": {\"lease\": \"1h\"}}", queues[i]);
+        gateway_expect(&gateway, "queue-create", text, 200, "");
+        snprintf(text, sizeof text, "{\"topic\": \"both\", \"queue\": \"%s\"}",
+                 queues[i]);
+        gateway_expect(&gateway, "topic-subscribe", text, 200, "");
+    }
+    fd = gateway_begin(
+        &gateway, "receive",
+        "{\"queues\": [\"left-a\", \"left-b\"], \"max\": 2, \"wait\": \"1m\"}");
+    while (metric("holdfast_gateway_receives_waiting", "") < 1) {
+        probe_pause(1);
+    }
+    (void)close(fd);
+    gateway_expect(&gateway, "publish",
+                   "{\"topic\": \"both\", \"entries\": [{\"body\": \"x\"}]}", 200, "");
+    while (metric("holdfast_gateway_receives_waiting", "") > 0) {
+        probe_pause(1);
+    }
+    for (int i = 0; i < 2; i++) {
+        snprintf(text, sizeof text, "{\"queues\": [\"%s\"]}", queues[i]);
+        gateway_expect(&gateway, "receive", text, 200, "\"body\":\"x\"");
+    }
+    cluster_agree(*state);
+}
+
 /* Whoever leaves while he waits takes nothing: the next one has it long before its lease
  * would be over. */
 static void who_left_takes_no_message(void **state)
@@ -556,6 +591,7 @@ int main(void)
         cluster_unit_test(many_wait_at_once),
         cluster_unit_test(a_stop_ends_what_waits),
         cluster_unit_test(who_left_takes_no_message),
+        cluster_unit_test(a_client_that_left_holds_nothing_of_two_queues),
         cluster_unit_test(a_subscription_goes_on_until_its_client_leaves),
         cluster_unit_test(a_subscription_waits_for_its_reader),
         cluster_unit_test(a_stopped_gateway_ends_subscriptions_in_order),
