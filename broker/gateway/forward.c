@@ -130,7 +130,7 @@ static void on_done(struct client_call *call, const struct hf_error *error,
 
         refusal.moved_to = call->moved_to;
         f->done(f->ctx, &refusal, NULL);
-    } else if (!*f->asker.gone || reply->op != OP_RECEIVE ||
+    } else if (!*f->asker.gone || f->asker.gives_back || reply->op != OP_RECEIVE ||
                !give_back(f, &reply->receive)) {
         f->done(f->ctx, NULL, reply);
     }
@@ -168,7 +168,7 @@ void forward(struct http_request *http, struct hf_client *cluster,
              const struct op_request *request, forward_done_fn done, void *ctx)
 {
     const struct asker asker = {&http->arena, &http->gone, http_stops(http),
-                                &http->visitor};
+                                &http->visitor, false};
 
     if (forward_waits(request)) {
         http_wait(http);

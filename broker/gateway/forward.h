@@ -22,6 +22,7 @@ struct asker {
     const bool *gone;              /* nobody is there any more to read the answer */
     const bool *stopping;          /* the gateway ends */
     const struct visitor *visitor; /* NULL: it is not counted */
+    bool gives_back; /* the door itself releases messages of a client that is gone */
 };
 
 /* Send the request to the cluster. Its slices must live until `done` runs: keep them in

@@ -502,7 +502,7 @@ static void accept_one(struct beanstalk *b, int fd)
     l->fd = fd;
     l->watched_events = event.events;
     c->port = b;
-    c->asker = (struct asker){&c->arena, &c->gone, &b->stopping, &c->visitor};
+    c->asker = (struct asker){&c->arena, &c->gone, &b->stopping, &c->visitor, false};
     visitor_socket_init(&c->socket, fd);
     visitor_init(&c->visitor, b->config.visitors, "beanstalk", &c->socket, NULL);
     arena_init(&c->arena, ARENA_BYTES);

@@ -121,7 +121,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
     *c = (struct rocketmq_call){
         .grpc = grpc,
         .door = ctx,
-        .asker = {&grpc->arena, &grpc->gone, grpc->stopping, &c->visitor},
+        .asker = {&grpc->arena, &grpc->gone, grpc->stopping, &c->visitor, false},
         .stream = operations[i].stream,
         .code = CODE_OK,
         .begun_us = now_us(),

@@ -134,7 +134,6 @@ static void on_received(void *ctx, const struct op_error *error,
 
 static void ask(struct rocketmq_call *c, const struct group *group)
 {
-    static const bool never = false;
     struct receiving *r = c->state;
     struct asker asker = c->asker;
     struct op_request request = {.op = OP_RECEIVE};
@@ -148,7 +147,7 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     r->receive.queues = r->queues;
     r->receive.queue_count = count;
     request.receive = r->receive;
-    asker.gone = &never; /* add_messages sees to a client that has left */
+    asker.gives_back = true; /* add_messages sees to a client that has left */
     forward_for(&asker, c->cluster, &request, on_received, c);
 }
 
