@@ -548,10 +548,12 @@ def a_listener_that_fails_gets_its_retry():
 
 @rule
 def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
-    t = Topic("hearts")
+    t, c = Topic("hearts"), Connection(address)
     t.settings(PUSH)
     t.send("long work")
-    assert t.bodies(renew=True, client="alive") == ["long work"]
+    poll = framed("ReceiveRequest", t.request(renew=True))
+    stream = c.begin("ReceiveMessage", poll, headers={"x-mq-client-id": "alive"})
+    assert c.answer(stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
 
     def until():
         return int(
@@ -571,6 +573,12 @@ def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
         beat = ask("Heartbeat", "HeartbeatRequest", "Answer", client, group=t.group, client=PUSH)
         assert beat["status"]["code"] == OK
         assert (until() > before) == (client == "alive"), client
+    # The message may have been lost with the connection. Heartbeats on the next one must not keep it.
+    before = until()
+    c.socket.shutdown(socket.SHUT_WR)
+    c.file.read()
+    beat = ask("Heartbeat", "HeartbeatRequest", "Answer", "alive", group=t.group, client=PUSH)
+    assert beat["status"]["code"] == OK and until() == before
 
 
 @rule

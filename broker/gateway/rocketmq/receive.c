@@ -125,6 +125,7 @@ static void on_received(void *ctx, const struct op_error *error,
         add_time(c);
         return;
     }
+    session_note(c, r->receive.session);
     add_status(c, CODE_OK, "OK");
     add_messages(c, &reply->receive);
     add_time(c);
