@@ -46,7 +46,7 @@ static void a_restored_directory_is_noticed(void **state)
     assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, 15000));
     node_kill(c, node);
     restore(c, node, copy);
-    rot_mend(c, node, &wiped);
+    rot_mend_under(c, node, l, &wiped);
     load_stop(l);
     load_check(l);
     assert_false(wiped);
@@ -221,7 +221,7 @@ static void every_file_may_rot(void **state)
             print_message("node %d: %s %s\n", node,
                           rot_text((enum rot_file)(which / HARMS)),
                           harm_texts[which % HARMS]);
-            rot_mend(c, node, &wiped);
+            rot_mend_under(c, node, l, &wiped);
         } else {
             node_start(c, node);
         }

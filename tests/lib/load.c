@@ -45,7 +45,7 @@ struct load {
     char *queue;
     struct sender senders[LOAD_THREADS];
     pthread_t consumers[LOAD_THREADS];
-    atomic_bool stop_senders, stop_consumers;
+    atomic_bool stop_senders, stop_consumers, hold;
     atomic_ullong confirmed, acked, delivered, repeats;
     pthread_mutex_t mutex;
     char fault[256]; /* the first rule that was broken */
@@ -84,6 +84,10 @@ static void *sender_run(void *arg)
         int64_t now;
         int rc;
 
+        if (atomic_load(&l->hold)) {
+            probe_pause(5);
+            continue;
+        }
         if (k.epoch == 0 && caller_session(&k) != HF_OK) {
             continue;
         }
@@ -275,6 +279,11 @@ int64_t load_longest_gap_ms(const struct load *l)
         gap = l->senders[i].gap_ms > gap ? l->senders[i].gap_ms : gap;
     }
     return gap;
+}
+
+void load_hold(struct load *l, bool hold)
+{
+    atomic_store(&l->hold, hold);
 }
 
 void load_stop(struct load *l)

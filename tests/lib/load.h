@@ -31,6 +31,8 @@ struct load *load_start(struct cluster *c, const struct load_options *o);
  * than the bound. */
 bool load_wait_confirmed(struct load *l, uint64_t count, int timeout_ms);
 uint64_t load_confirmed(const struct load *l);
+/* While true, the senders begin no send. */
+void load_hold(struct load *l, bool hold);
 /* End the senders, let consumers take what is there until the queue is empty, end
  * them. */
 void load_stop(struct load *l);

@@ -4,6 +4,7 @@
 #include "raftlog/log/identity.h"
 #include "raftlog/log/record.h"
 #include "tests/lib/cases.h"
+#include "tests/lib/load.h"
 #include "tests/lib/raise.h"
 
 #include <dirent.h>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #define MEND_MS 30000
+#define MEND_BUSY_TRIES 50
 
 const char *rot_text(enum rot_file file)
 {
@@ -281,6 +283,11 @@ bool rot_obey(struct cluster *c, int node, int code, bool *wiped, char text[4096
 
 int rot_mend(struct cluster *c, int node, bool *wiped)
 {
+    return rot_mend_under(c, node, NULL, wiped);
+}
+
+int rot_mend_under(struct cluster *c, int node, struct load *load, bool *wiped)
+{
     int64_t end = probe_mono_ms() + MEND_MS;
     char text[4096];
     int ends = 0, code;
@@ -289,7 +296,10 @@ int rot_mend(struct cluster *c, int node, bool *wiped)
     if (c->node[node].pid == 0) {
         node_start(c, node);
     }
-    while (!cluster_digests(c, text, sizeof text)) {
+    for (int tries = 0; !cluster_digests(c, text, sizeof text); tries++) {
+        if (load != NULL && tries == MEND_BUSY_TRIES) {
+            load_hold(load, true);
+        }
         if (probe_mono_ms() > end) {
             cluster_show_logs(c);
             fail_msg("the nodes do not agree: %s", text);
@@ -306,6 +316,9 @@ int rot_mend(struct cluster *c, int node, bool *wiped)
         }
         print_message("    node %d: %s", node, text);
         node_start(c, node);
+    }
+    if (load != NULL) {
+        load_hold(load, false);
     }
     return ends;
 }

@@ -56,5 +56,9 @@ bool rot_obey(struct cluster *c, int node, int code, bool *wiped, char text[4096
  * test when the node says nothing, or nothing of use. Returns how often it ended, and
  * in *wiped whether the directory had to be removed. */
 int rot_mend(struct cluster *c, int node, bool *wiped);
+struct load;
+/* The same beside a load. Digests agree only at one index, which a busy log seldom
+ * allows: after some tries the load is held. */
+int rot_mend_under(struct cluster *c, int node, struct load *load, bool *wiped);
 
 #endif
