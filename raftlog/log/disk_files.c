@@ -282,6 +282,13 @@ int disk_files_truncate(struct disk_files *f, uint32_t segment, uint64_t len)
     return rc;
 }
 
+static void note_made(struct disk_files *f, uint32_t segment)
+{
+    if (atomic_load(&f->made_from) == 0) {
+        atomic_store(&f->made_from, segment);
+    }
+}
+
 int disk_files_begin(struct disk_files *f, uint32_t segment, const void *data,
                      size_t len)
 {
@@ -294,6 +301,7 @@ int disk_files_begin(struct disk_files *f, uint32_t segment, const void *data,
     if (fd < 0) {
         return disk_status(errno);
     }
+    note_made(f, segment);
     rc = write_all(fd, data, len, 0);
     if (rc == HF_OK && (fsync(fd) != 0 || fsync(f->log_fd) != 0)) {
         rc = disk_status(errno);
@@ -343,9 +351,7 @@ int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *out)
     if (errno != ENOENT) {
         return disk_status(errno);
     }
-    if (atomic_load(&f->made_from) == 0) {
-        atomic_store(&f->made_from, segment);
-    }
+    note_made(f, segment);
     return segment_create(f, name, out);
 }
 

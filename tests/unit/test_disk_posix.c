@@ -378,6 +378,7 @@ static void a_dropped_segment_is_used_again(void **state)
     size_t len;
     ino_t old;
 
+    assert_int_equal(f->disk.ops->segment_begin(f->disk.ctx, 1, "x", 1), HF_OK);
     fill_calmly(f, 1);
     old = inode_of(f, 1);
     wait_for(f, 1, "spare-0"); /* made ahead */
