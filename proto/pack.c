@@ -13,6 +13,7 @@
  *
  * All lengths and numbers are big-endian. */
 #include "proto/pack.h"
+#include "proto/bytes.h"
 #include "proto/check.h"
 #include "proto/limits.h"
 
@@ -153,6 +154,9 @@ static uint64_t read_be(const uint8_t *p, unsigned bytes)
 {
     uint64_t value = 0;
 
+    if (bytes == 8) { /* as times have */
+        return bytes_get_u64(p);
+    }
     for (unsigned i = 0; i < bytes; i++) {
         value = value << 8 | p[i];
     }
