@@ -80,6 +80,7 @@ struct machine {
     uint16_t shard;
 
     bool chores_touched; /* the leader should look at queue 0 */
+    uint64_t shed_left; /* after the last step of machine_prepare_commit; not stored */
     bool dirty;
     uint64_t durable;  /* index of the newest checkpoint */
     uint64_t quota_bytes;

@@ -159,6 +159,9 @@ void applier_tick(struct raftlog *r)
         (!log_is_long(r) || now - r->checkpoint_ms < NODE_SECOND_MS / 4)) {
         return;
     }
+    if (machine_prepare_commit(r->machine)) {
+        return; /* clients are served between its steps */
+    }
     r->checkpoint_ms = now;
     rc = machine_checkpoint_begin(r->machine, &r->checkpoint);
     if (rc != HF_OK) {

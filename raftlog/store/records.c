@@ -3,7 +3,8 @@
  * A record is young (in memory, young.h) or filed (in LMDB), never both. A new record is
  * young. It is filed by the next commit, or when too many records are young. A filed record
  * is changed and deleted in LMDB. So a message that comes and goes between two checkpoints
- * costs LMDB nothing, and no marks of deleted records pile up at the head of a queue.
+ * costs LMDB nothing, and no marks of deleted records pile up at the head of a queue. A filed
+ * record that is changed twice in a row, as that of a busy producer is, becomes young again.
  *
  * No result depends on where a record is: nodes file at different moments. */
 #include "proto/check.h"
@@ -193,6 +194,15 @@ bool store_get(struct store *s, enum store_tree tree, struct slice key,
     return find(s, tree, key, value) != NOWHERE;
 }
 
+/* Was this filed record the last one of its tree that was changed? From now on it is. */
+static bool changes_again(struct tree_records *t, struct slice key)
+{
+    bool again = slice_equal(key, key_of(&t->last_changed));
+
+    key_keep(&t->last_changed, key);
+    return again;
+}
+
 static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
                     struct slice value, bool append)
 {
@@ -210,7 +220,8 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     CHECK(key.len > 0);
     CHECK(key.len <= STORE_KEY_MAX);
     s->writes_total++;
-    if (where == YOUNG || (where == NOWHERE && s->young_bytes <= YOUNG_BYTES_MAX)) {
+    if (where == YOUNG || (s->young_bytes <= YOUNG_BYTES_MAX &&
+                           (where == NOWHERE || changes_again(t, key)))) {
         room = put_young(s, &t->young, key, value, where == YOUNG);
     }
     if (room == NULL) {
@@ -218,6 +229,8 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
         if (where == YOUNG) {
             drop_young(s, &t->young);
         }
+    } else if (where == FILED) {
+        drop_filed(s, tree);
     }
     return room;
 }
@@ -373,6 +386,7 @@ static int commit_filed(struct store *s)
 {
     for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
         s->trees[tree].filed.known = false;
+        s->trees[tree].last_changed.len = 0;
     }
     return filed_commit(s);
 }
@@ -382,6 +396,15 @@ int store_trim(struct store *s)
     file_down_to(s, STORE_YOUNG_RECORDS, STORE_YOUNG_BYTES);
     return s->txn_writes >= TXN_WRITES || s->txn_bytes >= TXN_BYTES ? commit_filed(s)
                                                                     : s->status;
+}
+
+uint64_t store_shed(struct store *s)
+{
+    if (s->young_bytes <= STORE_SHED_BYTES) {
+        return 0;
+    }
+    file_down_to(s, STORE_YOUNG_RECORDS, s->young_bytes - STORE_SHED_BYTES);
+    return commit_filed(s) == HF_OK ? s->young_bytes : 0;
 }
 
 int store_commit(struct store *s)

@@ -11,6 +11,7 @@
 #include "proto/later_version.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
+#include "raftlog/store/key_order.h"
 #include "raftlog/store/store_inside.h"
 #include "raftlog/store/writeout.h"
 
@@ -169,6 +170,12 @@ static int look_for_strangers(MDB_env *env)
     return rc;
 }
 
+/* LMDB's own order, so other programs need not know of it; but short keys compare faster. */
+static int compare_keys(const MDB_val *a, const MDB_val *b)
+{
+    return key_order(slice_of_val(a), slice_of_val(b));
+}
+
 /* A tree begins with its sentinel. */
 static int make_tree(MDB_txn *txn, int tree, MDB_dbi *dbi)
 {
@@ -200,6 +207,8 @@ static int open_trees(struct store *s, bool create)
         if (rc == MDB_NOTFOUND && i >= STORE_TREES_FIRST) {
             s->dbi[i] = 0;
             rc = 0;
+        } else if (rc == 0) {
+            rc = mdb_set_compare(txn, s->dbi[i], compare_keys);
         }
     }
     if (rc != 0) {

@@ -171,6 +171,10 @@ struct undo *store_undo(struct store *s);
 /* Keep memory within its bounds: call it after each bounded amount of writes. Returns the
  * store's status. */
 int store_trim(struct store *s);
+/* Where store_trim may be called: do a step of the next commit's work now. Returns the bytes
+ * that are left for it; 0: no step was needed, or the store has failed. */
+#define STORE_SHED_BYTES (512u << 10)
+uint64_t store_shed(struct store *s);
 /* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
 

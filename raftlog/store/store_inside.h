@@ -30,6 +30,8 @@ struct tree_records {
     struct filed_answer filed;
     struct key_copy cursor; /* the key of store_seek and store_next; len 0: the end */
     struct key_copy next_filed; /* store_trim goes on from here */
+    struct key_copy
+        last_changed; /* a filed record of the open transaction; len 0: none */
     struct read_ahead ahead;
 };
 

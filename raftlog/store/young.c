@@ -20,7 +20,8 @@
 
 struct young_leaf {
     uint32_t count;
-    struct young_record *records[LEAF_RECORDS];
+    struct young_record **records; /* in `room`: the first goes without a move */
+    struct young_record *room[LEAF_RECORDS];
 };
 
 /* The records of a tree mostly have one size, and come and go in batches that are too large
@@ -83,32 +84,42 @@ void young_done(struct young *y)
 
 /* ---- the position ---- */
 
-struct young_record *young_here(const struct young *y)
-{
-    if (y->count == 0 || y->slot == y->leaves[y->leaf]->count) {
-        return NULL;
-    }
-    return y->leaves[y->leaf]->records[y->slot];
-}
-
-/* After a step forward. The end of a leaf is the beginning of the next leaf. */
-static void arrive(struct young *y)
+/* After each move. The end of a leaf is the beginning of the next leaf. */
+static inline void arrive(struct young *y)
 {
     const struct young_leaf *leaf = y->leaves[y->leaf];
 
     if (y->slot + LOOK_AHEAD < leaf->count) {
         __builtin_prefetch(leaf->records[y->slot + LOOK_AHEAD]);
     } else if (y->slot == leaf->count && y->leaf + 1 < y->leaf_count) {
-        y->leaf++;
+        leaf = y->leaves[++y->leaf];
         y->slot = 0;
     }
+    y->here = y->slot < leaf->count ? leaf->records[y->slot] : NULL;
+}
+
+static inline void step(struct young *y)
+{
+    y->before = y->here;
+    y->slot++;
+    arrive(y);
 }
 
 struct young_record *young_next(struct young *y)
 {
-    y->slot++;
+    step(y);
+    return y->here;
+}
+
+static void jump(struct young *y, uint32_t leaf, uint32_t slot)
+{
+    y->leaf = leaf;
+    y->slot = slot;
+    if (slot == 0 && leaf > 0) {
+        slot = y->leaves[--leaf]->count;
+    }
+    y->before = slot > 0 ? y->leaves[leaf]->records[slot - 1] : NULL;
     arrive(y);
-    return young_here(y);
 }
 
 static struct slice last_key(const struct young_leaf *leaf)
@@ -124,14 +135,6 @@ static inline int order_here(const struct young *y, struct slice key)
     return r != NULL ? key_order(young_key(r), key) : 1;
 }
 
-static bool all_before_are_less(const struct young *y, struct slice key)
-{
-    if (y->slot > 0) {
-        return key_order(young_key(y->leaves[y->leaf]->records[y->slot - 1]), key) < 0;
-    }
-    return y->leaf == 0 || key_order(last_key(y->leaves[y->leaf - 1]), key) < 0;
-}
-
 static void search(struct young *y, struct slice from)
 {
     uint32_t low = 0;
@@ -139,8 +142,7 @@ static void search(struct young *y, struct slice from)
     const struct young_leaf *leaf = y->leaves[high];
 
     if (key_order(last_key(leaf), from) < 0) { /* where most new records go */
-        y->leaf = high;
-        y->slot = leaf->count;
+        jump(y, high, leaf->count);
         return;
     }
     while (low < high) {
@@ -163,7 +165,7 @@ static void search(struct young *y, struct slice from)
             high = middle;
         }
     }
-    y->slot = low;
+    jump(y, y->leaf, low);
 }
 
 /* Is the place of `from` at the position or one step on? `order` is order_here then. */
@@ -171,9 +173,10 @@ static inline bool is_near(struct young *y, struct slice from, int *order)
 {
     *order = order_here(y, from);
     if (*order >= 0) {
-        return *order == 0 || all_before_are_less(y, from);
+        return *order == 0 || y->before == NULL ||
+               key_order(young_key(y->before), from) < 0;
     }
-    (void)young_next(y);
+    step(y);
     *order = order_here(y, from);
     return *order >= 0;
 }
@@ -182,30 +185,40 @@ static inline bool is_near(struct young *y, struct slice from, int *order)
  * that is only a guess. */
 static void jump_back(struct young *y, uint32_t from_leaf, uint32_t from_slot)
 {
-    uint32_t count;
+    uint32_t leaf = y->former_leaf < y->leaf_count ? y->former_leaf : y->leaf_count - 1;
+    uint32_t count = y->leaves[leaf]->count;
 
-    y->leaf = y->former_leaf < y->leaf_count ? y->former_leaf : y->leaf_count - 1;
-    count = y->leaves[y->leaf]->count;
-    y->slot = y->former_slot < count ? y->former_slot : count - 1;
+    jump(y, leaf, y->former_slot < count ? y->former_slot : count - 1);
     y->former_leaf = from_leaf;
     y->former_slot = from_slot;
 }
 
-struct young_record *young_seek(struct young *y, struct slice from, bool *exact)
+/* Apart from young_seek, so that its usual way stays short. Returns order_here. */
+__attribute__((noinline)) static int seek_far(struct young *y, struct slice from,
+                                              uint32_t leaf, uint32_t slot)
+{
+    int order;
+
+    jump_back(y, leaf, slot);
+    if (is_near(y, from, &order)) {
+        return order;
+    }
+    search(y, from);
+    return order_here(y, from);
+}
+
+__attribute__((flatten)) struct young_record *young_seek(struct young *y,
+                                                         struct slice from, bool *exact)
 {
     uint32_t leaf = y->leaf;
     uint32_t slot = y->slot;
     int order;
 
     if (!is_near(y, from, &order)) {
-        jump_back(y, leaf, slot);
-        if (!is_near(y, from, &order)) {
-            search(y, from);
-            order = order_here(y, from);
-        }
+        order = seek_far(y, from, leaf, slot);
     }
     *exact = order == 0;
-    return young_here(y);
+    return y->here;
 }
 
 /* ---- changes ---- */
@@ -248,6 +261,7 @@ static struct young_leaf *add_leaf(struct young *y, uint32_t at)
         return NULL;
     }
     leaf->count = 0;
+    leaf->records = leaf->room;
     memmove(y->leaves + at + 1, y->leaves + at, (y->leaf_count - at) * sizeof(void *));
     y->leaves[at] = leaf;
     y->leaf_count++;
@@ -284,11 +298,15 @@ bool young_insert(struct young *y, struct young_record *r)
         return false;
     }
     leaf = y->leaves[y->leaf];
+    if (leaf->records + leaf->count == leaf->room + LEAF_RECORDS) {
+        leaf->records =
+            memmove(leaf->room, leaf->records, leaf->count * sizeof(void *));
+    }
     if (y->slot < leaf->count) {
         memmove(leaf->records + y->slot + 1, leaf->records + y->slot,
                 (leaf->count - y->slot) * sizeof(void *));
     }
-    leaf->records[y->slot] = r;
+    leaf->records[y->slot] = y->here = r;
     leaf->count++;
     y->count++;
     y->bytes += room_of(r);
@@ -301,7 +319,7 @@ void young_replace(struct young *y, struct young_record *r)
 
     CHECK(former != NULL);
     y->bytes = y->bytes - room_of(former) + room_of(r);
-    y->leaves[y->leaf]->records[y->slot] = r;
+    y->leaves[y->leaf]->records[y->slot] = y->here = r;
     give_memory(y, former);
 }
 
@@ -316,8 +334,12 @@ void young_remove(struct young *y)
     give_memory(y, r);
     leaf = y->leaves[y->leaf];
     leaf->count--;
-    memmove(leaf->records + y->slot, leaf->records + y->slot + 1,
-            (leaf->count - y->slot) * sizeof(void *));
+    if (y->slot == 0) {
+        leaf->records++;
+    } else {
+        memmove(leaf->records + y->slot, leaf->records + y->slot + 1,
+                (leaf->count - y->slot) * sizeof(void *));
+    }
     if (leaf->count > 0 || y->leaf_count == 1) {
         arrive(y);
         return;
@@ -329,5 +351,6 @@ void young_remove(struct young *y)
         y->leaf--;
         y->slot = y->leaves[y->leaf]->count;
     }
+    arrive(y);
     free(leaf);
 }

@@ -22,7 +22,9 @@ struct young {
     uint32_t leaf_capacity;
     uint32_t leaf; /* the position: a record, or the end of the last leaf */
     uint32_t slot;
-    uint32_t former_leaf; /* where it was before its last jump */
+    struct young_record *here;   /* at the position; NULL: the end */
+    struct young_record *before; /* NULL: the beginning */
+    uint32_t former_leaf;        /* where it was before its last jump */
     uint32_t former_slot;
     uint32_t count;              /* of records */
     uint64_t bytes;              /* young_room of all */
@@ -60,7 +62,11 @@ void young_done(struct young *y);
  * borrowed until it is removed. `exact`: its key is `from`. */
 struct young_record *young_seek(struct young *y, struct slice from, bool *exact);
 /* The record at the position; NULL at the end. */
-struct young_record *young_here(const struct young *y);
+static inline struct young_record *young_here(const struct young *y)
+{
+    return y->here;
+}
+
 /* Move from a record to the record behind it, and return that; NULL at the end. */
 struct young_record *young_next(struct young *y);
 

@@ -124,9 +124,9 @@ static void run(struct shelf *s)
 {
     static void (*const actions[])(struct shelf *, uint32_t) = {put, put, put, get,
                                                                 erase};
-    static const uint32_t strides[] = {1, 1, KEYS - 1, 7919};
+    static const uint32_t strides[] = {1, 1, KEYS - 1, 7919, 0};
     uint32_t action = draw(s, 7);
-    uint32_t stride = strides[draw(s, 4)];
+    uint32_t stride = strides[draw(s, 5)];
     uint32_t n = draw(s, 10) == 0 ? KEYS - 1 - draw(s, 200) : draw(s, KEYS);
     uint32_t count = draw(s, 800);
 
@@ -134,6 +134,7 @@ static void run(struct shelf *s)
         walk(s, n, count, draw(s, 3) * 4);
         return;
     }
+    count = stride == 0 ? count % 8 : count;
     for (; count > 0; count--, n = (n + stride) % KEYS) {
         actions[action](s, n);
     }
@@ -184,6 +185,47 @@ static void only_what_lasts_is_filed(void **state)
     assert_int_equal(store_filed_writes_total(s->store), 0);
     assert_int_equal(store_commit(s->store), HF_OK);
     assert_int_equal(store_filed_writes_total(s->store), 1000);
+}
+
+/* A filed record that changes all the time costs LMDB one change, one deletion, and one
+ * insertion at the commit. */
+static void a_busy_record_becomes_young_again(void **state)
+{
+    struct shelf *s = *state;
+
+    for (uint32_t n = 0; n < 3; n++) {
+        put(s, n);
+    }
+    assert_int_equal(store_commit(s->store), HF_OK);
+    for (int i = 0; i < 100; i++) {
+        put(s, 1);
+        walk(s, 0, KEYS, 0);
+    }
+    assert_int_equal(store_commit(s->store), HF_OK);
+    assert_int_equal(store_filed_writes_total(s->store), 3 + 3);
+    walk(s, 0, KEYS, 0);
+}
+
+/* Steps of about STORE_SHED_BYTES leave the commit one such step, and lose nothing. */
+static void a_commit_is_prepared_in_steps(void **state)
+{
+    struct shelf *s = *state;
+    uint64_t left = UINT64_MAX;
+    uint64_t before;
+    int steps = 0;
+
+    for (uint32_t n = 0; n < KEYS; n++) {
+        put(s, n);
+    }
+    for (uint64_t now; (now = store_shed(s->store)) > 0; left = now, steps++) {
+        assert_true(now < left);
+        assert_true(steps == 0 || left - now < 2 * (uint64_t)STORE_SHED_BYTES);
+    }
+    assert_true(steps > 1);
+    before = store_filed_writes_total(s->store);
+    assert_int_equal(store_commit(s->store), HF_OK);
+    assert_in_range(store_filed_writes_total(s->store) - before, 0, KEYS / 4);
+    walk(s, 0, KEYS, 0);
 }
 
 static void expect_bound(struct shelf *s, uint32_t value_bytes, uint64_t records)
@@ -237,7 +279,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(every_answer_is_the_models),         T(room_is_known_before_the_commit),
         T(only_what_lasts_is_filed),           T(small_records_are_bounded_by_number),
-        T(large_records_are_bounded_by_bytes),
+        T(large_records_are_bounded_by_bytes), T(a_busy_record_becomes_young_again),
+        T(a_commit_is_prepared_in_steps),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
