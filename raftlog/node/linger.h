@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 #define LINGER_US      1000
-#define LINGER_RECORDS 64u /* an entry that touches this many is worth its sync */
+#define LINGER_RECORDS 16u /* an entry that touches this many is worth its sync */
 
 /* The counters of the log at a moment. */
 struct linger_count {

@@ -43,7 +43,8 @@
 #define NODE_KNOCK_MS    200
 #define NODE_SECOND_MS   1000
 #define NODE_DOUBT_MS    1000 /* so long a start waits for what the others remember */
-#define NODE_APPLY_NS    250000u /* in a turn of the loop; then others are heard */
+#define NODE_EAGER_RECORDS 32u /* an entry with this many leaves while the own disk is busy */
+#define NODE_APPLY_NS    50000u /* in a turn of the loop; then others are heard */
 /* Of a stop: how long the hand-over of leadership, and the drain, may take. */
 #define NODE_HANDOVER_MS 1500
 #define NODE_DRAIN_MS    3000

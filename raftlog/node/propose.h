@@ -55,7 +55,7 @@ int propose_add(struct propose *p, const struct command *command, raftlog_done_f
 /* Submit what waits while there is room in flight. Not from inside a callback. */
 void propose_flush(struct propose *p);
 /* The same while the disk is busy: the batch that can still grow stays. It would not be on
- * disk any sooner, and each entry wakes all followers. */
+ * this disk any sooner, and each entry wakes all followers. */
 void propose_flush_closed(struct propose *p);
 /* The records that the batch touches which can still grow; 0: there is none. */
 uint32_t propose_open_records(const struct propose *p);
