@@ -28,12 +28,14 @@
  *      fallback subscriptions; a topic counts the messages that no queue took
  *      a redrive that moves a whole queue; so a message that moved can have a ttl
  *      `retry_max` does not cut the first wait
- *      a purge of a whole queue frees its dedup ids */
+ *      a purge of a whole queue frees its dedup ids
+ *   3  a publish that one queue takes is stored as a plain message, without an original
+ *      results that have left the window of a producer session are removed 32 at a time */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
 /* That this program knows. A release keeps at least the last two. */
 #define LEVEL_LOWEST  1u
-#define LEVEL_HIGHEST 2u
+#define LEVEL_HIGHEST 3u
 
 #endif

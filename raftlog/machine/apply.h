@@ -97,9 +97,10 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
 int send_check_copy(struct machine *m, struct queue *q,
                     const struct op_send_entry *e, int64_t *due_ms,
                     struct op_error *error);
-/* A message that shares its payload with others; send_check_copy has said yes. */
+/* A message of the publish with the id `original`; send_check_copy has said yes.
+ * `shared`: its payload is stored under that id. */
 void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
-               int64_t due_ms, uint64_t original);
+               int64_t due_ms, uint64_t original, bool shared);
 
 /* An array of the reply; the store fails with HF_E_MEMORY_LOW when there is no memory.
  */

@@ -63,9 +63,10 @@ int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
         return rc == HF_E_MESSAGE_NOT_FOUND ? HF_E_CORRUPT : rc;
     }
     out->id = machine_message_id(m, message.sent_ms, id);
-    if (message.original != 0) {
-        out->topic_message_id =
-            machine_message_id(m, message.sent_ms, message.original);
+    if (message.original != 0 || message.since_publish != 0) {
+        out->topic_message_id = machine_message_id(
+            m, message.sent_ms,
+            message.original != 0 ? message.original : id - message.since_publish);
     }
     out->queue = slice_of(q->name, q->name_len);
     out->body = message.body;

@@ -271,7 +271,7 @@ static uint32_t put_parts(struct store *s, uint64_t id, bool fresh,
 
 static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
                        int64_t sent_ms, int64_t position_ms, uint32_t priority,
-                       const struct op_send_entry *e)
+                       uint64_t published, const struct op_send_entry *e)
 {
     struct slice field[FIELDS];
     uint8_t header[HEADER_BYTES] = {0};
@@ -298,6 +298,7 @@ static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
     bytes_put_u32(header + 32, priority);
     bytes_put_u32(header + 36, e->body.len);
     bytes_put_u32(header + 40, fields_len);
+    bytes_put_u32(header + 44, published != 0 ? (uint32_t)(id - published) : 0);
     crc = message_checksum_begin(slice_of(header, HEADER_BYTES));
     if (cut) {
         crc = put_parts(s, id, fresh, field, e, payload, crc);
@@ -322,14 +323,21 @@ static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
 bool message_put(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                  int64_t position_ms, uint32_t priority, const struct op_send_entry *e)
 {
-    return put_record(s, id, true, queue, sent_ms, position_ms, priority, e);
+    return put_record(s, id, true, queue, sent_ms, position_ms, priority, 0, e);
 }
 
 bool message_put_again(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                        int64_t position_ms, uint32_t priority,
                        const struct op_send_entry *e)
 {
-    return put_record(s, id, false, queue, sent_ms, position_ms, priority, e);
+    return put_record(s, id, false, queue, sent_ms, position_ms, priority, 0, e);
+}
+
+bool message_put_published(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
+                           int64_t position_ms, uint32_t priority, uint64_t published,
+                           const struct op_send_entry *e)
+{
+    return put_record(s, id, true, queue, sent_ms, position_ms, priority, published, e);
 }
 
 void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
@@ -338,7 +346,7 @@ void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
     uint8_t key[8];
     uint8_t value[4];
 
-    (void)put_record(s, id, true, 0, sent_ms, sent_ms, 0, e);
+    (void)put_record(s, id, true, 0, sent_ms, sent_ms, 0, 0, e);
     bytes_put_u32(value, references);
     store_put(s, TREE_SHARED, id_key(key, id), slice_of(value, sizeof value));
 }
@@ -386,6 +394,7 @@ static bool header_decode(struct slice value, struct message *m)
     m->priority = bytes_get_u32(at + 32);
     m->body_bytes = bytes_get_u32(at + 36);
     m->fields_bytes = bytes_get_u32(at + 40);
+    m->since_publish = bytes_get_u32(at + 44);
     m->payload = slice_of(at + HEADER_BYTES, value.len - HEADER_BYTES);
     memset(m->field, 0, sizeof m->field);
     m->body = (struct slice){NULL, 0};

@@ -14,7 +14,8 @@
  *    12  u32 queue it was sent to
  *    16  i64 sent: the stamp of the send    24  i64 position: max(sent, deliver_at)
  *    32  u32 priority    36  u32 bytes of the body    40  u32 bytes of the fields
- *    44  u32 reserved (0)
+ *    44  u32 from level 3 on, of the only message of a publish: its id less that of the
+ *        publish; else 0
  *    48  payload: fields, then body; only here when it is at most 64 KiB
  * `blob`, key id u64, part u16: 4,072 bytes of a longer payload each (one page per
  * part, so that no run of free pages is ever searched for).
@@ -119,6 +120,7 @@ struct message {
     uint32_t fields_bytes;
     bool cut;
     uint64_t original; /* of a copy; else 0 */
+    uint32_t since_publish; /* its id less that of the publish that made it alone; else 0 */
     bool is_original;
     bool grouped;
     struct slice payload; /* empty when cut and only the header was read */
@@ -134,6 +136,10 @@ bool message_put(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
 bool message_put_again(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                        int64_t position_ms, uint32_t priority,
                        const struct op_send_entry *e);
+/* As message_put, for the only message that the publish of this id makes. */
+bool message_put_published(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
+                           int64_t position_ms, uint32_t priority, uint64_t published,
+                           const struct op_send_entry *e);
 /* What several messages share: written once, in no queue. */
 void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
                           uint32_t references, const struct op_send_entry *e);

@@ -376,9 +376,9 @@ int send_check_copy(struct machine *m, struct queue *q,
 }
 
 void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
-               int64_t due_ms, uint64_t original)
+               int64_t due_ms, uint64_t original, bool shared)
 {
-    struct slot slot = {.priority = priority_of(q, e), .flags = SLOT_COPY};
+    struct slot slot = {.priority = priority_of(q, e)};
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     uint64_t id;
 
@@ -386,8 +386,14 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
         displace_oldest(m, q, bytes);
     }
     id = m->next_id++;
-    message_put_copy(m->store, id, q->number, m->now_ms, due_ms, slot.priority, original,
-                     e);
+    if (shared) {
+        slot.flags = SLOT_COPY;
+        message_put_copy(m->store, id, q->number, m->now_ms, due_ms, slot.priority,
+                         original, e);
+    } else if (message_put_published(m->store, id, q->number, m->now_ms, due_ms,
+                                     slot.priority, original, e)) {
+        slot.flags = SLOT_CUT;
+    }
     (void)enter(m, q, id, e, due_ms, &slot);
     q->sent++;
 }

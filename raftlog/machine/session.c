@@ -206,10 +206,12 @@ static void window_move(struct machine *m, struct session *session, uint64_t seq
     struct slice key;
     struct slice value;
     uint8_t from[16];
+    bool later = m->level >= 3 &&
+                 sequence / SESSION_TRIM_STEP == session->highest / SESSION_TRIM_STEP;
     bool more;
 
     session->highest = sequence;
-    if (low == 0) {
+    if (low == 0 || later) {
         return;
     }
     more = store_seek(m->store, TREE_SENT, sent_key(from, session->number, 0), &key,
@@ -228,7 +230,8 @@ bool session_knows(struct machine *m, const struct session_number *n)
     uint8_t key[16];
 
     return n->session.len == SESSION_ID_BYTES && session_load(m, n->session, &session) &&
-           session.epoch == n->epoch &&
+           session.epoch == n->epoch && n->sequence <= session.highest &&
+           n->sequence + LIMIT_SESSION_WINDOW > session.highest &&
            store_get(m->store, TREE_SENT, sent_key(key, session.number, n->sequence),
                      &value);
 }

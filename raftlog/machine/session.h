@@ -34,6 +34,9 @@
 #include "raftlog/machine/state.h"
 
 #define SESSION_ID_BYTES 16u
+/* From level 3 on, results that have left the window are removed only when the highest number
+ * reaches a multiple of this. Until then they are stored, and nothing reads them. */
+#define SESSION_TRIM_STEP 32u
 
 struct session {
     uint8_t id[SESSION_ID_BYTES];

@@ -1,4 +1,5 @@
 /* test_session.c: numbered sends: stored once, whatever is repeated. */
+#include "raftlog/machine/session.h"
 #include "tests/lib/rig.h"
 
 #include <setjmp.h>
@@ -163,6 +164,41 @@ static void window_slides(void **state)
     assert_int_equal(rig_stats(r, "q")->sent, 4);
 }
 
+/* From level 3 on old results are removed in steps. The window is as wide as before. */
+static void old_results_go_in_steps(void **state)
+{
+    struct rig *r = *state;
+    uint64_t n = 0;
+    uint64_t plain = 0;
+
+    (void)open_session(r, session_id);
+    while (n < LIMIT_SESSION_WINDOW) {
+        uint64_t before = machine_store_writes(r->machine);
+
+        rig_fresh(r);
+        (void)send_numbered(r, 1, ++n, 1);
+        plain = machine_store_writes(r->machine) - before;
+    }
+    for (uint32_t level = 2; level <= 3; level++) {
+        rig_level(r, level);
+        for (uint32_t i = 1; i <= SESSION_TRIM_STEP; i++) {
+            uint64_t before = machine_store_writes(r->machine);
+            uint64_t removed = level < 3 ? 1 : i == SESSION_TRIM_STEP ? i : 0;
+            struct session_number old = {slice_of(session_id, 16), 1, 0};
+
+            assert_int_equal(send_numbered(r, 1, ++n, 1)->error.status, HF_OK);
+            assert_int_equal(machine_store_writes(r->machine) - before, plain + removed);
+            old.sequence = n - LIMIT_SESSION_WINDOW;
+            assert_false(session_knows(r->machine, &old));
+            assert_int_equal(send_numbered(r, 1, old.sequence, 1)->error.status,
+                             HF_E_SEQUENCE_TOO_OLD);
+            old.sequence++;
+            assert_true(session_knows(r->machine, &old));
+            assert_true(send_numbered(r, 1, old.sequence, 1)->send.results[0].duplicate);
+        }
+    }
+}
+
 /* What was refused as a whole was not done: the same number is tried again. */
 static void refused_sends_are_not_remembered(void **state)
 {
@@ -247,6 +283,7 @@ int main(void)
         T(new_epoch_fences_the_old),
         T(unknown_session_is_too_old),
         T(window_slides),
+        T(old_results_go_in_steps),
         T(refused_sends_are_not_remembered),
         T(idle_sessions_are_forgotten),
         T(superseded_results_are_swept),

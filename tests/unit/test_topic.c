@@ -143,6 +143,54 @@ static void a_publish_reaches_every_subscriber_and_stores_its_body_once(void **s
     assert_int_equal(rig_stats(r, "c")->bytes, 0);
 }
 
+/* From level 3 on a publish that one queue takes costs what a send costs. Consumers see no
+ * difference, also in a body of several parts and in messages of the level before. */
+static void a_publish_for_one_queue_is_stored_like_a_send(void **state)
+{
+    static uint8_t body[200000] = "some parts";
+    static const uint32_t sizes[] = {10, sizeof body};
+    struct rig *r = *state;
+    struct message_id published[4];
+    struct op_receive_reply *got;
+    uint32_t count = 0;
+
+    topic_with(r, "t", "a", NULL, NULL);
+    assert_int_equal(rig_create(r, "plain"), HF_OK);
+    for (uint32_t level = 2; level <= 3; level++) {
+        rig_level(r, level);
+        for (int i = 0; i < 2; i++) {
+            struct op_send_entry entry = {.body = slice_of(body, sizes[i])};
+            const struct op_request send = {
+                .op = OP_SEND,
+                .send = {.queue = slice_text("plain"), .entries = &entry, .count = 1}};
+            uint64_t before = machine_store_writes(r->machine);
+            uint64_t of_send;
+
+            assert_int_equal(rig_apply(r, &send)->error.status, HF_OK);
+            of_send = machine_store_writes(r->machine) - before;
+            published[count++] = publish_entry(r, "t", &entry)->topic_message_id;
+            /* The topic counts it. Before: also an original, and its count. */
+            assert_int_equal(machine_store_writes(r->machine) - before - 2 * of_send,
+                             level < 3 ? 3 : 1);
+        }
+    }
+    rig_verify(r);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    got = rig_receive(r, "a", count);
+    assert_int_equal(got->count, count);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct op_message *m = &got->messages[i];
+
+        assert_true(slice_equal(m->body, slice_of(body, sizes[i % 2])));
+        assert_memory_equal(&m->topic_message_id, &published[i], sizeof published[i]);
+        assert_int_equal(rig_settle(r, "a", SETTLE_ACK, m->receipt, -1)->error.status,
+                         HF_OK);
+    }
+    rig_verify(r);
+    assert_int_equal(rig_stats(r, "a")->bytes, 0);
+}
+
 static void filters_choose_among_queues(void **state)
 {
     struct rig *r = *state;
@@ -510,6 +558,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_filter_takes_its_tags),
         T(a_publish_reaches_every_subscriber_and_stores_its_body_once),
+        T(a_publish_for_one_queue_is_stored_like_a_send),
         T(filters_choose_among_queues),
         T(nobody_wants_it),
         T(all_or_none),

@@ -277,7 +277,7 @@ static void a_raised_level_is_for_good(void **state)
            "queue create late --set wait=5s");
     expect(c, 0, "node 3 runs version 0.1.0: upgrade it", "cluster status");
     change(c, 3, TODAY, false);
-    expect(c, 0, "every node knows level 2", "cluster status");
+    expect(c, 0, "every node knows level 3", "cluster status");
     l = load_start(c, &o);
     more_sends(l);
     node_kill(c, 3); /* its disk will not know of it */
@@ -290,10 +290,10 @@ static void a_raised_level_is_for_good(void **state)
     start_ready(c, leader, TODAY);
     caught_up(c, leader);
     assert_int_equal(node_term(c, leader), 0); /* its state knows of it */
-    released_program_refuses(c, leader, "it belongs to shard 2, not 0");
+    released_program_refuses(c, leader, "it belongs to shard 3, not 0");
     load_stop(l);
     load_check(l);
-    expect(c, 0, "level 2", "cluster status");
+    expect(c, 0, "level 3", "cluster status");
     released_program_restores_nothing(c);
     expect(c, 0, "", "queue create late --set wait=5s");
     cluster_agree(c);

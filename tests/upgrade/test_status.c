@@ -105,7 +105,7 @@ static void two_releases(void **state)
          .may_fail = 1},
         {"all were upgraded", last_is_upgraded,
          .says = "level 1 of the cluster: every node", .may_fail = 1},
-        {"the new level is used", new_level_is_used, .says = "level 2 of the cluster",
+        {"the new level is used", new_level_is_used, .says = "level 3 of the cluster",
          .may_fail = 1},
     };
     const struct cluster_options o = {.program = RELEASED};

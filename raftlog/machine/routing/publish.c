@@ -83,6 +83,7 @@ static void publish_one(struct machine *m, const struct topic_subscription *subs
     struct target targets[LIMIT_SUBSCRIPTIONS];
     int found;
     uint64_t original;
+    bool shared;
 
     if (e->dedup_id.data != NULL) {
         (void)refuse(&m->arena, &result->error, HF_E_INVALID_ARGUMENT, "dedup_id",
@@ -103,11 +104,12 @@ static void publish_one(struct machine *m, const struct topic_subscription *subs
         return;
     }
     original = m->next_id++;
-    if (found > 0) {
+    shared = found > 1 || m->level < 3;
+    if (found > 0 && shared) {
         message_put_original(m->store, original, m->now_ms, (uint32_t)found, e);
     }
     for (int i = 0; i < found; i++) {
-        send_copy(m, targets[i].queue, e, targets[i].due_ms, original);
+        send_copy(m, targets[i].queue, e, targets[i].due_ms, original, shared);
     }
     result->topic_message_id = machine_message_id(m, m->now_ms, original);
     result->queues = (uint32_t)found;
