@@ -13,7 +13,6 @@
 
 #define LEADER_RETRY_MS     100
 #define LEADER_SWEEP_MS     5
-#define LEADER_IDLE_MS      100 /* no queue was used for so long: sweeps do not pause */
 #define LEADER_TOUCHED      64u
 #define LEADER_GRACE_MIN_MS 50 /* a shorter outage cost nobody a renewal */
 #define LEADER_TABLE_FIRST  256u
@@ -291,6 +290,7 @@ static void leader_follow(struct leader *l)
 {
     struct machine_queue touched[LEADER_TOUCHED];
     bool used = false;
+    bool shared = false;
     size_t count;
 
     do {
@@ -298,10 +298,15 @@ static void leader_follow(struct leader *l)
         for (size_t i = 0; i < count; i++) {
             leader_update(l, &touched[i], true);
             used = used || !touched[i].deleted;
+            if (!touched[i].deleted && touched[i].number != 0) {
+                shared = shared || touched[i].number != l->used_queue;
+                l->used_queue = touched[i].number;
+            }
         }
     } while (count == LEADER_TOUCHED);
     if (used) {
         l->used_ms = raftlog_now_ms(l->log);
+        l->shared_ms = shared ? l->used_ms : l->shared_ms;
     }
     leader_look(l);
 }

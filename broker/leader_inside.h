@@ -5,7 +5,8 @@
 #include "broker/leader.h"
 
 #define LEADER_FIRES   4u
-#define LEADER_BUSY_MS 10 /* the log takes nothing at the moment: fire again after */
+#define LEADER_BUSY_MS 10  /* the log takes nothing at the moment: fire again after */
+#define LEADER_IDLE_MS 100 /* no queue was used for so long: nothing gives way */
 
 #define OWNER(item, type, member)                                                      \
     ((type *)(void *)((char *)(item)-offsetof(type, member)))
@@ -67,6 +68,8 @@ struct leader {
     int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
     int64_t wake_ms;     /* cluster time at which paused answers may leave */
     int64_t used_ms;     /* when a queue that is not deleted was touched last */
+    int64_t shared_ms;   /* the same, if another queue had been touched before it */
+    uint32_t used_queue; /* the number of the last one */
     struct wheel due;
     struct wheel timeouts;
     struct wheel looks; /* at queues that are deleted when unused */

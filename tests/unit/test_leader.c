@@ -121,6 +121,35 @@ static void a_sweep_gives_way(void **state)
     assert_int_equal(proposed_after_a_round(), 1);
 }
 
+/* How many messages the FIRE moves that follows the present round, a millisecond later. */
+static uint32_t next_step(void)
+{
+    fake.now_ms++;
+    assert_int_equal(proposed_after_a_round(), 1);
+    assert_true(leader->fires[0].in_flight);
+    return leader->fires[0].limit;
+}
+
+/* A release takes half steps only when it has lasted a second, and another queue is in use. */
+static void a_long_release_gives_way(void **state)
+{
+    uint32_t whole;
+
+    (void)state;
+    make_due(&fake.queues[0]);
+    whole = next_step();
+    send_messages(&clients[0], "b", 1, 2);
+    for (int ms = 0; ms < 1100; ms++) {
+        assert_int_equal(next_step(), whole);
+    }
+    send_messages(&clients[0], "b", 1, 2);
+    assert_int_equal(next_step(), whole / 2);
+    for (int ms = 0; ms < LEADER_IDLE_MS; ms++) {
+        (void)next_step();
+    }
+    assert_int_equal(next_step(), whole);
+}
+
 /* Let time pass until the leader proposes a deletion, at most `ms`. Returns the time. */
 static int64_t lives(int64_t ms)
 {
@@ -172,6 +201,7 @@ int main(void)
         TEST(a_claim_in_vain_keeps_its_turn),
         TEST(a_released_message_waits_for_the_next_millisecond),
         TEST(a_sweep_gives_way),
+        TEST(a_long_release_gives_way),
         TEST(each_use_gives_an_unused_queue_its_whole_span),
     };
 
