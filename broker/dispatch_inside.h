@@ -45,6 +45,7 @@ struct receive {
     bool claiming;      /* its command is on its way */
     bool parked;        /* stands in line; counted in session.waiting */
     bool repeat;        /* its attempt is known: to be claimed whatever is ready */
+    bool whole;         /* as in op_receive */
     struct slice filter; /* in fields; absent: every message */
     uint32_t fields_len;
     uint8_t fields[];

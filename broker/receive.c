@@ -131,7 +131,7 @@ static bool receive_could_take(struct dispatch *d, const struct receive *r)
 {
     for (uint32_t i = 0; i < r->waiter.want_count; i++) {
         if (machine_may_receive(raftlog_machine(d->log), r->waiter.wants[i].queue,
-                                r->filter)) {
+                                r->filter, r->whole)) {
             return true;
         }
     }
@@ -282,6 +282,7 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
     memset(r, 0, sizeof *r);
     memcpy(r->fields, fields.data, fields.len);
     r->fields_len = fields.len;
+    r->whole = op->whole;
     if (op->filter.data != NULL) {
         r->filter = slice_of(r->fields + (op->filter.data - fields.data), op->filter.len);
     }

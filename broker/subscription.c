@@ -244,7 +244,7 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
     sub->in_line = false;
     if (!is_repeat(sub) &&
         !machine_may_receive(raftlog_machine(d->log), w->wants[0].queue,
-                             sub->wanted.filter)) {
+                             sub->wanted.filter, false)) {
         leader_claimed(d->leader, w);
         sub->in_line = true; /* unless a callback says otherwise */
         leader_return(d->leader, w, false);

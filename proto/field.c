@@ -326,6 +326,8 @@ static const struct field receive[] = {
     BYTES(SESSION, op_receive, session, 16, 16, 0,
           "a random number chosen by the client: the leases belong to this consumer "
           "session, and HEARTBEAT extends them together"),
+    BOOL(WHOLE, op_receive, whole, FIELD_FROM_LEVEL(3),
+         "groups come whole: `filter` applies only to messages without a group"),
 };
 
 static const struct field settle_entry[] = {

@@ -309,6 +309,7 @@ struct op_receive {
     struct slice attempt;     /* 16 bytes: a repeat returns the same; absent = none */
     struct slice filter;      /* tag filter expression; absent = every message */
     struct slice session;     /* 16 bytes: the consumer session that HEARTBEAT names */
+    bool whole;               /* the filter does not apply to messages with a group */
 };
 
 enum settle_kind {

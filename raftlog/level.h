@@ -30,6 +30,7 @@
  *      `retry_max` does not cut the first wait
  *      a purge of a whole queue frees its dedup ids
  *   3  a publish that one queue takes is stored as a plain message, without an original
+ *      a receive may take whole groups, whatever its filter says
  *      results that have left the window of a producer session are removed 32 at a time */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -91,27 +91,27 @@ static bool goes_before(struct machine *m, const struct queue *q, const struct s
 
 /* ---- parts ---- */
 
-static bool add_tag(struct line *l, struct slice tag)
+static bool add_part(struct line *l, struct slice tag, bool heads)
+{
+    struct line_part *part = &l->parts[l->count++];
+
+    *part = (struct line_part){.tag = tag, .heads = heads, .stale = true};
+    part->first = apply_array(l->m, l->rows, sizeof *part->first);
+    return part->first != NULL;
+}
+
+static bool add_tag(struct line *l, struct slice tag, bool with_heads)
 {
     for (uint32_t i = 0; i < l->count; i++) {
         if (tag.data != NULL && slice_equal(l->parts[i].tag, tag)) {
             return true; /* named twice */
         }
     }
-    for (int heads = 0; heads < 2; heads++) {
-        struct line_part *part = &l->parts[l->count++];
-
-        *part = (struct line_part){.tag = tag, .heads = heads != 0, .stale = true};
-        part->first = apply_array(l->m, l->rows, sizeof *part->first);
-        if (part->first == NULL) {
-            return false;
-        }
-    }
-    return true;
+    return add_part(l, tag, false) && (!with_heads || add_part(l, tag, true));
 }
 
 bool line_open(struct line *l, struct machine *m, const struct queue *q,
-               struct slice filter)
+               struct slice filter, bool whole)
 {
     bool open = filter_is_open(filter);
     struct slice rest = filter;
@@ -130,15 +130,15 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
         return false;
     }
     if (open) {
-        return add_tag(l, (struct slice){NULL, 0});
+        return add_tag(l, (struct slice){NULL, 0}, true);
     }
     rest = filter;
     while (filter_next(&rest, &tag)) {
-        if (!add_tag(l, tag)) {
+        if (!add_tag(l, tag, !whole)) {
             return false;
         }
     }
-    return true;
+    return !whole || add_part(l, (struct slice){NULL, 0}, true);
 }
 
 /* The first of a part, from a priority on. */

@@ -30,10 +30,10 @@ struct line {
     struct line_part *last; /* where the last one came from */
 };
 
-/* For one command: lives in its arena. The filter was checked. False: the store has
- * failed. */
+/* For one command: lives in its arena. The filter was checked. `whole`: every head passes it.
+ * False: the store has failed. */
 bool line_open(struct line *l, struct machine *m, const struct queue *q,
-               struct slice filter);
+               struct slice filter, bool whole);
 
 /* The first one. What the call before gave has been taken or removed meanwhile, and of
  * the rest nothing has changed but what line_moved was told. False: nobody is left. */

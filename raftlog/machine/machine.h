@@ -121,8 +121,9 @@ int machine_find_queue(struct machine *m, struct slice name, struct machine_queu
 bool machine_knows_attempt(struct machine *m, const struct op_receive *op);
 /* Which consumer this receive is of; 0: none but itself. */
 uint64_t machine_receiver(const struct op_receive *op);
-/* Does anything that is ready pass the filter (checked before)? */
-bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter);
+/* Does anything that is ready pass the filter (checked before)? `whole`: as in op_receive. */
+bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
+                         bool whole);
 
 /* What the log knows of the use of a queue that has delete_unused_after. */
 struct machine_use {

@@ -87,7 +87,7 @@ static bool passes(const struct taking *t, const struct claim *claim)
     struct slice tag;
 
     if ((claim->slot.flags & SLOT_GROUPED) == 0 || filter_is_open(filter) ||
-        PLANTED(run_unfiltered)) {
+        t->a->request->receive.whole || PLANTED(run_unfiltered)) {
         return true;
     }
     return (claim->slot.flags & SLOT_TAGGED) != 0 &&
@@ -227,7 +227,7 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
     struct line line;
     struct spot first;
 
-    if (!line_open(&line, t->m, q, filter)) {
+    if (!line_open(&line, t->m, q, filter, t->a->request->receive.whole)) {
         return;
     }
     while (may_go_on(t) && t->count - begin < limit) {
@@ -381,7 +381,11 @@ uint64_t machine_receiver(const struct op_receive *op)
     return number;
 }
 
-bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter)
+bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
+                         bool whole)
 {
-    return filter_is_open(filter) || tags_any(m, queue, filter);
+    const struct queue *q = whole ? queue_find_number(&m->queues, queue) : NULL;
+
+    return filter_is_open(filter) || (q != NULL && q->heads > 0) ||
+           tags_any(m, queue, filter);
 }

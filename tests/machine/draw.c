@@ -180,6 +180,7 @@ static void draw_receive(struct episode *e, struct op_request *q)
     op->max = one_in(e, 3) ? 1 + (uint32_t)below(e, 20) : 1;
     if (one_in(e, 4)) {
         op->filter = draw_filter(e);
+        op->whole = e->model.level >= 3 && one_in(e, 3);
     }
     op->wait_ms = one_in(e, 20) ? 1000 : 0; /* is over when it is a command */
     if (one_in(e, 3)) {

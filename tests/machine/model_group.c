@@ -124,7 +124,8 @@ static int64_t risen(const struct model *m, const struct model_message *msg)
                      : model_priority(msg) - (m->now_ms - msg->position_ms) / step;
 }
 
-struct model_message *model_line_first(struct model *m, int queue, uint32_t tags)
+struct model_message *model_line_first(struct model *m, int queue, uint32_t tags,
+                                       uint32_t group_tags)
 {
     const struct model_queue *q = &m->queues[queue];
     struct model_message *first[LIMIT_PRIORITY + 1] = {NULL};
@@ -135,7 +136,7 @@ struct model_message *model_line_first(struct model *m, int queue, uint32_t tags
         struct model_message **row = &first[model_priority(msg)];
 
         if (msg->queue == queue && msg->state == MESSAGE_READY &&
-            (tags & 1u << msg->tag) != 0 &&
+            ((msg->group == 0 ? tags : group_tags) & 1u << msg->tag) != 0 &&
             (msg->group == 0 ||
              (q->groups[msg->group].open && head_of(m, queue, msg->group) == msg)) &&
             (*row == NULL || msg->priority < (*row)->priority ||

@@ -80,7 +80,8 @@ int model_group_of(struct slice name);
 void model_groups_changed(struct model *m, int queue, bool fair_now);
 /* The first message of the line that has one of these tags: it has no group, or is the
  * head of one that is open. */
-struct model_message *model_line_first(struct model *m, int queue, uint32_t tags);
+struct model_message *model_line_first(struct model *m, int queue, uint32_t tags,
+                                       uint32_t group_tags);
 /* A run of one group that a receive takes. */
 struct model_run {
     int group;

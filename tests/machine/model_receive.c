@@ -119,6 +119,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     struct model_queue *q = &m->queues[queue];
     int64_t lease = op->lease.set ? op->lease.value : q->config.lease;
     uint32_t tags = model_filter_of(op->filter)->tags;
+    uint32_t group_tags = op->whole ? UINT32_MAX : tags;
     struct model_run run = {.left = 0};
     struct model_message *msg;
     int consumer = consumer_of(op);
@@ -135,12 +136,13 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             break;
         }
         msg = model_run_next(m, queue, &run);
-        if (msg != NULL && !model_is_expired(m, msg) && (tags & 1u << msg->tag) == 0) {
+        if (msg != NULL && !model_is_expired(m, msg) &&
+            (group_tags & 1u << msg->tag) == 0) {
             run.left = 0; /* what does not pass holds those behind it */
             msg = NULL;
         }
         if (msg == NULL) {
-            msg = model_line_first(m, queue, tags);
+            msg = model_line_first(m, queue, tags, group_tags);
             if (msg == NULL) {
                 break;
             }

@@ -340,7 +340,7 @@ static uint32_t look(struct machine *m, uint64_t draw)
     seen[4] = machine_rights(m, user_name(draw >> 12), name, false);
     seen[5] = machine_knows_attempt(m, &op);
     if (machine_find_queue(m, name, &queue) == HF_OK) {
-        seen[6] = machine_may_receive(m, queue.number, slice_text("tag || no"));
+        seen[6] = machine_may_receive(m, queue.number, slice_text("tag || no"), false);
     }
     return crc32c(0, seen, sizeof seen);
 }

@@ -433,10 +433,12 @@ uint64_t machine_receiver(const struct op_receive *op)
     return op->attempt.data != NULL ? op->attempt.data[0] : 0;
 }
 
-bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter)
+bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
+                         bool whole)
 {
     (void)m;
     (void)queue;
+    (void)whole;
     return filter.data == NULL || !fake.filters_match_nothing;
 }
 

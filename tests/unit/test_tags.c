@@ -251,9 +251,40 @@ static void it_is_known_beforehand_whether_anything_passes(void **state)
     put(r, "a", NULL, "1", 0);
     put(r, "b", "g", "2", 0);
     assert_int_equal(machine_find_queue(r->machine, slice_text("q"), &q), HF_OK);
-    assert_true(machine_may_receive(r->machine, q.number, slice_text("a")));
-    assert_true(machine_may_receive(r->machine, q.number, slice_text("c || b")));
-    assert_false(machine_may_receive(r->machine, q.number, slice_text("c")));
+    assert_true(machine_may_receive(r->machine, q.number, slice_text("a"), false));
+    assert_true(machine_may_receive(r->machine, q.number, slice_text("c || b"), false));
+    assert_false(machine_may_receive(r->machine, q.number, slice_text("c"), false));
+}
+
+/* With `whole` a group does not wait for a head that no filter takes. From level 3 on. */
+static void groups_may_come_whole(void **state)
+{
+    struct rig *r = *state;
+    struct slice queue = slice_text("q");
+    struct op_request request = {.op = OP_RECEIVE};
+    struct op_receive_reply *got;
+    struct machine_queue q;
+
+    request.receive = (struct op_receive){
+        .queues = &queue, .queue_count = 1, .max = 9, .filter = slice_text("a"), .whole = true};
+    put(r, "b", NULL, "1", 0);
+    assert_int_equal(machine_find_queue(r->machine, queue, &q), HF_OK);
+    assert_false(machine_may_receive(r->machine, q.number, slice_text("a"), true));
+    put(r, "b", "g", "2", 0);
+    put(r, "a", "g", "3", 0);
+    put(r, NULL, "g", "4", 0);
+    assert_false(machine_may_receive(r->machine, q.number, slice_text("a"), false));
+    assert_true(machine_may_receive(r->machine, q.number, slice_text("a"), true));
+    rig_level(r, 2);
+    assert_int_equal(rig_apply(r, &request)->receive.count, 0);
+    rig_level(r, 3);
+    put(r, "a", NULL, "5", 0);
+    got = &rig_apply(r, &request)->receive;
+    assert_int_equal(got->count, 4);
+    for (uint32_t i = 0; i < got->count; i++) {
+        assert_int_equal(got->messages[i].body.data[0], '2' + i);
+    }
+    assert_string_equal(take(r, "*", 9), "1");
 }
 
 int main(void)
@@ -271,6 +302,7 @@ int main(void)
         T(a_returned_message_passes_again),
         T(what_leaves_is_found_no_more),
         T(others_are_not_looked_at),
+        T(groups_may_come_whole),
         T(bad_filters_are_refused),
         T(it_is_known_beforehand_whether_anything_passes),
     };
