@@ -2,6 +2,7 @@ import com.aliyun.mns.client.CloudAccount;
 import com.aliyun.mns.client.CloudPullTopic;
 import com.aliyun.mns.client.CloudQueue;
 import com.aliyun.mns.client.MNSClient;
+import com.aliyun.mns.client.TransactionQueue;
 import com.aliyun.mns.model.Message;
 import com.aliyun.mns.model.QueueMeta;
 import com.aliyun.mns.model.RawTopicMessage;
@@ -92,6 +93,20 @@ public class Day {
         topic.delete();
     }
 
+    /** A message whose local transaction fails is taken back; the next one is committed. */
+    private static void transactions(MNSClient client) {
+        QueueMeta meta = new QueueMeta();
+        meta.setQueueName("day-trans");
+        TransactionQueue queue = client.createTransQueue(meta, message -> true);
+        queue.sendTransMessage(new Message("failed"), message -> false);
+        queue.sendTransMessage(new Message("done"), message -> true);
+        Message message = queue.getInnerQueue().popMessage(30);
+        if (!message.getMessageBody().equals("done") || queue.getInnerQueue().getAttributes().getDelayMessages() != 0) {
+            throw new IllegalStateException("a transaction was not committed, or not rolled back");
+        }
+        queue.stopCheckThread();
+    }
+
     /** None comes early. Gives the median of their lateness in ms. */
     private static long schedule(CloudQueue queue) {
         List<Long> late = new ArrayList<>();
@@ -154,9 +169,11 @@ public class Day {
             }
         }
         pullTopic(client);
+        transactions(client);
         long late = schedule(queue);
         client.close();
-        System.out.println(TASKS + " tasks, a renewal, a pull topic, delays (median lateness " + late + " ms)");
+        System.out.println(TASKS + " tasks, a renewal, a pull topic, transactions, delays (median lateness "
+            + late + " ms)");
         System.exit(0);
     }
 }

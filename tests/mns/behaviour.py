@@ -280,6 +280,35 @@ def a_receipt_works_once(mns):
 
 
 @rule
+def a_delayed_message_has_a_receipt(mns):
+    queue = Queue(mns, "prepared", DelaySeconds=172800)
+    path = queue.path + "/messages"
+
+    def change(message, seconds):
+        return mns("PUT", f"{path}?ReceiptHandle={message['ReceiptHandle']}&VisibilityTimeout={seconds}")[1]
+
+    taken_back = mns("POST", path, "Message", {"MessageBody": "taken back"})[1]
+    assert queue.delete(taken_back) == 204
+    refused("MessageNotExist", queue.delete, taken_back)
+    refused("MessageNotExist", change, taken_back, 1)
+    committed, dropped = mns("POST", path, "Messages", [("Message", {"MessageBody": body}) for body in "ab"])[1]
+    assert change(committed, 0)["ReceiptHandle"] == committed["ReceiptHandle"]
+    refused("MessageNotExist", queue.delete, committed)  # it is ready
+    received = queue.receive()
+    assert received["MessageBody"] == "a"
+    refused("MessageNotExist", change, committed, 60)  # a consumer has it
+    receipts = [one["ReceiptHandle"] for one in (committed, dropped, received)] + ["delayed-1"]
+    status, errors = mns("DELETE", path, "ReceiptHandles", [("ReceiptHandle", text) for text in receipts])
+    assert status == 404 and [(one["ErrorCode"], one["ReceiptHandle"]) for one in errors] == [
+        ("MessageNotExist", receipts[0]),
+        ("ReceiptHandleError", receipts[3]),
+    ]
+    counts = mns("GET", queue.path)[1]
+    assert [counts[name + "Messages"] for name in ("Active", "Inactive", "Delay")] == ["0", "0", "0"]
+    assert "ReceiptHandle" not in mns("POST", path, "Message", {"MessageBody": "now", "DelaySeconds": 0})[1]
+
+
+@rule
 def a_receive_waits_as_it_or_its_queue_says(mns):
     queue = Queue(mns, "waits", PollingWaitSeconds=10)
     for query in ("", "?waitseconds=10", "?WaitSeconds=10"):

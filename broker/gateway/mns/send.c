@@ -1,4 +1,5 @@
 /* send.c: send messages to a queue, one or several, and publish one to a topic. */
+#include "broker/gateway/mns/delayed.h"
 #include "broker/gateway/mns/operations.h"
 #include "broker/gateway/mns/properties.h"
 #include "proto/limits.h"
@@ -56,6 +57,15 @@ static void write_sent(struct message_id id, struct slice text, struct op_buffer
 
 /* ---- to a queue ---- */
 
+static void write_result(const struct op_send_result *r, struct slice text,
+                         struct op_buffer *body)
+{
+    write_sent(r->id, text, body);
+    if (r->state == MESSAGE_SCHEDULED) {
+        delayed_write(r->id, body);
+    }
+}
+
 static void one_sent(struct mns_call *c, const struct op_send_result *r)
 {
     const struct sending *s = c->state;
@@ -66,7 +76,7 @@ static void one_sent(struct mns_call *c, const struct op_send_result *r)
         return;
     }
     mns_open(&body, "Message");
-    write_sent(r->id, s->bodies[0], &body);
+    write_result(r, s->bodies[0], &body);
     xml_close(&body, "Message");
     mns_answer(c, 201, &body);
 }
@@ -88,7 +98,7 @@ static void on_sent(struct mns_call *c, const struct op_reply *reply)
 
         xml_open(&body, "Message");
         if (r->error.status == HF_OK) {
-            write_sent(r->id, s->bodies[i], &body);
+            write_result(r, s->bodies[i], &body);
         } else {
             failed = true;
             (void)mns_fault_from(&refusal, &r->error);
