@@ -449,6 +449,29 @@ def tags_are_filtered():
 
 
 @rule
+def a_filter_passes_over_messages_of_a_message_group():
+    for fifo in ("no", "yes"):
+        t = Topic("passed-" + fifo)
+        queue = t.name["name"] + ":readers"
+        holdfast("queue", "create", queue, "--set", "label.rocketmq.fifo=" + fifo)
+        t.settings()
+        t.send("no group", tag="made")
+        waiting = begin("ReceiveMessage", "ReceiveRequest", "ReceiveAnswer", t.request(1, wait=20, filter="paid"))
+        until_waiting(1)
+        for number, tag in enumerate(("made", "made", "paid", "made", "paid", "made", "paid", "made")):
+            t.send(str(number), tag=tag, group="order")
+        got, bodies = [waiting.wait()[1]["message"]], []
+        while got:
+            assert len(got) == 1 or fifo == "yes", got
+            bodies += [m["body"].decode() for m in got]
+            for message in got:
+                t.ack(message)
+            got = t.receive(filter="paid", wait=1)
+        assert bodies == ["2", "4", "6"], bodies
+        assert t.bodies() == ["no group"]
+
+
+@rule
 def a_long_poll_ends_with_the_message():
     t = Topic("waits")
     t.settings()

@@ -1,4 +1,7 @@
-/* receive.c: ReceiveMessage: a status, the messages, and the time. */
+/* receive.c: ReceiveMessage: a status, the messages, and the time.
+ *
+ * The cluster filters messages without a message group. A message group comes whole, because
+ * it would wait for ever behind a message that the filter does not take: that one is acked. */
 #include "broker/gateway/encode.h"
 #include "broker/gateway/rocketmq/group.h"
 #include "broker/gateway/rocketmq/handle.h"
@@ -8,10 +11,14 @@
 #include "broker/gateway/rocketmq/session.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
+#include "proto/tag_filter.h"
 
 #define WAIT_MS 20000 /* of a request that does not say */
 /* An answer has to be there before the client gives up. */
-#define ANSWER_MS     500
+#define ANSWER_MS 500
+/* After messages were passed over: the least wait for the next ones, and so long after the
+ * end of its wait a receive still asks again. */
+#define PASS_OVER_MS  100
 #define ATTEMPT_BYTES 16u
 
 enum { TAG = 1 };
@@ -20,6 +27,7 @@ struct receiving {
     struct group group;
     struct op_receive receive;
     struct slice queues[2];
+    int64_t until_ms; /* the end of its wait */
     unsigned missing; /* so often a queue was not there */
 };
 
@@ -66,23 +74,69 @@ static void add_time(struct rocketmq_call *c)
 }
 
 /* Clients of a group that is not in order work on all messages of an answer at once: of a
- * message group they get one, and the others go back. */
-static void add_messages(struct rocketmq_call *c,
-                         const struct op_receive_reply *received)
+ * message group they get one, and the others go back. Returns how many are sent. */
+static uint32_t choose(const struct rocketmq_call *c,
+                       const struct op_receive_reply *received, enum fate *fates)
 {
     const struct receiving *r = c->state;
-    bool left_out = false;
+    bool run_has_one = false;
+    uint32_t sent = 0;
 
     for (uint32_t i = 0; i < received->count; i++) {
-        if (!c->grpc->gone && (r->group.fifo || !received->messages[i].follows)) {
-            add_message(c, &received->messages[i]);
+        const struct op_message *m = &received->messages[i];
+
+        run_has_one = run_has_one && m->follows;
+        if (m->group.len > 0 && !filter_takes(r->receive.filter, m->tag)) {
+            fates[i] = FATE_PASSED_OVER;
+        } else if (c->grpc->gone || (run_has_one && !r->group.fifo)) {
+            fates[i] = FATE_RELEASED;
         } else {
-            left_out = true;
+            fates[i] = FATE_SENT;
+            run_has_one = true;
+            sent++;
         }
     }
-    if (left_out) {
-        release_unsent(c, received, r->receive.session);
+    return sent;
+}
+
+/* All that came was passed over. False: the time is up. */
+static bool ask_for_more(struct rocketmq_call *c)
+{
+    struct receiving *r = c->state;
+    int64_t left_ms = r->until_ms - clock_mono_ms();
+
+    if (c->grpc->gone || left_ms < -PASS_OVER_MS) {
+        return false;
     }
+    r->receive.wait_ms = left_ms > PASS_OVER_MS ? left_ms : PASS_OVER_MS;
+    ask(c, &r->group);
+    return true;
+}
+
+static void answer(struct rocketmq_call *c, const struct op_receive_reply *received)
+{
+    const struct receiving *r = c->state;
+    enum fate fates[LIMIT_BATCH];
+    uint32_t sent = choose(c, received, fates);
+
+    if (sent < received->count) {
+        release_unsent(c, received, fates, r->receive.session);
+        if (sent == 0 && ask_for_more(c)) {
+            return;
+        }
+    }
+    if (sent == 0) {
+        add_status(c, CODE_MESSAGE_NOT_FOUND, "no message came in this time");
+    } else {
+        session_note(c, r->receive.session);
+        add_status(c, CODE_OK, "OK");
+    }
+    for (uint32_t i = 0; i < received->count; i++) {
+        if (fates[i] == FATE_SENT) {
+            add_message(c, &received->messages[i]);
+        }
+    }
+    add_time(c);
 }
 
 /* A queue is gone: look for the group once more; and without the one that held its first
@@ -108,8 +162,13 @@ static void on_received(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
-    const struct receiving *r = c->state;
+    struct receiving *r = c->state;
 
+    if (reply == NULL && error->status == HF_E_UNSUPPORTED && r->receive.whole) {
+        r->receive.whole = false; /* the cluster is below level 3 */
+        ask(c, &r->group);
+        return;
+    }
     if (reply == NULL && error->status == HF_E_QUEUE_NOT_FOUND && ask_again(c)) {
         return;
     }
@@ -120,15 +179,7 @@ static void on_received(void *ctx, const struct op_error *error,
         rocketmq_refuse_error(c, error);
         return;
     }
-    if (reply->receive.count == 0) {
-        add_status(c, CODE_MESSAGE_NOT_FOUND, "no message came in this time");
-        add_time(c);
-        return;
-    }
-    session_note(c, r->receive.session);
-    add_status(c, CODE_OK, "OK");
-    add_messages(c, &reply->receive);
-    add_time(c);
+    answer(c, &reply->receive);
 }
 
 /* ---- the request ---- */
@@ -148,7 +199,7 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     r->receive.queues = r->queues;
     r->receive.queue_count = count;
     request.receive = r->receive;
-    asker.gives_back = true; /* add_messages sees to a client that has left */
+    asker.gives_back = true; /* choose sees to a client that has left */
     forward_for(&asker, c->cluster, &request, on_received, c);
 }
 
@@ -201,6 +252,7 @@ static bool read_request(struct rocketmq_call *c, struct op_receive *out)
     }
     if (in->filter != NULL && in->filter->expression[0] != '\0') {
         out->filter = slice_text(in->filter->expression);
+        out->whole = !filter_is_open(out->filter);
     }
     out->max = in->max < 1                  ? 1
                : in->max < (int)LIMIT_BATCH ? (uint32_t)in->max
@@ -229,6 +281,7 @@ void rocketmq_receive_message(struct rocketmq_call *c)
         rocketmq_refuse(c, CODE_BAD_REQUEST, "a group and a message queue are needed");
     } else if (names_read(c, in->queue->topic, in->group, &names) &&
                read_request(c, &r->receive)) {
+        r->until_ms = clock_mono_ms() + r->receive.wait_ms;
         group_recall(c, &names, ask);
     }
 }

@@ -62,11 +62,18 @@ static bool keep(struct release *r, struct slice s, struct slice *out)
     return out->data != NULL;
 }
 
-/* Of messages of one queue. False: out of memory. */
-static bool release_run(struct rocketmq_call *c, const struct op_message *messages,
-                        uint32_t count, struct slice session)
+/* Messages of one queue. */
+struct run {
+    const struct op_message *messages;
+    const enum fate *fates;
+    uint32_t count;
+};
+
+/* Settle those with this fate. False: out of memory. */
+static bool release_run(struct rocketmq_call *c, struct run run, enum fate fate,
+                        struct slice session)
 {
-    struct release *r = calloc(1, sizeof *r + count * sizeof *r->entries);
+    struct release *r = calloc(1, sizeof *r + run.count * sizeof *r->entries);
     struct op_settle *op;
     bool kept;
 
@@ -79,12 +86,14 @@ static bool release_run(struct rocketmq_call *c, const struct op_message *messag
     r->insists = !c->grpc->gone || session.len > 0;
     r->request.op = OP_SETTLE;
     op = &r->request.settle;
-    *op = (struct op_settle){
-        .kind = SETTLE_RELEASE, .entries = r->entries, .untouched = true};
-    kept = keep(r, session, &r->session) && keep(r, messages[0].queue, &op->queue);
-    for (uint32_t i = 0; i < count && kept; i++) {
-        if (c->grpc->gone || messages[i].follows) {
-            kept = keep(r, messages[i].receipt, &r->entries[op->count++].receipt);
+    *op =
+        (struct op_settle){.kind = fate == FATE_RELEASED ? SETTLE_RELEASE : SETTLE_ACK,
+                           .entries = r->entries,
+                           .untouched = fate == FATE_RELEASED};
+    kept = keep(r, session, &r->session) && keep(r, run.messages[0].queue, &op->queue);
+    for (uint32_t i = 0; i < run.count && kept; i++) {
+        if (run.fates[i] == fate) {
+            kept = keep(r, run.messages[i].receipt, &r->entries[op->count++].receipt);
         }
     }
     if (kept && op->count > 0) {
@@ -97,13 +106,17 @@ static bool release_run(struct rocketmq_call *c, const struct op_message *messag
 
 /* The first group of a topic receives from two queues, and a release names one. */
 void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *received,
-                    struct slice session)
+                    const enum fate *fates, struct slice session)
 {
     const struct op_message *m = received->messages;
 
     for (uint32_t first = 0, end = 1; end <= received->count; end++) {
         if (end == received->count || !slice_equal(m[first].queue, m[end].queue)) {
-            if (!release_run(c, m + first, end - first, session)) {
+            const struct run run = {m + first, fates + first, end - first};
+
+            /* Acks first: a release takes the later messages of its group with it. */
+            if (!release_run(c, run, FATE_PASSED_OVER, session) ||
+                !release_run(c, run, FATE_RELEASED, session)) {
                 session_abandon(session);
             }
             first = end;

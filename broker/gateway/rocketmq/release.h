@@ -1,4 +1,4 @@
-/* release.h: give back messages that were received and that the client does not get.
+/* release.h: settle messages that were received and that the client does not get.
  *
  * None may stay leased: the heartbeats of a push consumer would keep it for hours, and its
  * message group would wait for it. */
@@ -7,9 +7,15 @@
 
 #include "broker/gateway/rocketmq/call.h"
 
-/* Release the messages that follow another one of their group; all, if the client has left.
- * `session` is that of the receive. Copies what it needs, and nobody waits for it. */
+enum fate {
+    FATE_SENT,
+    FATE_RELEASED,   /* a later receive gets it */
+    FATE_PASSED_OVER /* the filter does not take it: it is acked */
+};
+
+/* Settle each message as its fate says. `session` is that of the receive. Copies what it
+ * needs, and nobody waits for it. */
 void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *received,
-                    struct slice session);
+                    const enum fate *fates, struct slice session);
 
 #endif
