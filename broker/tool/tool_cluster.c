@@ -102,12 +102,14 @@ static void print_level(const struct hf_node *best, const struct hf_node *nodes,
                         size_t count)
 {
     unsigned level = best->level != 0 ? best->level : 1;
+    unsigned common = UINT8_MAX; /* the highest level that every node knows */
     const struct hf_node *behind = NULL; /* who keeps the level from being raised */
     unsigned highest = 1;
 
     for (size_t i = 0; i < count; i++) {
         highest = level_known_to(&nodes[i]) > highest ? level_known_to(&nodes[i])
                                                       : highest;
+        common = level_known_to(&nodes[i]) < common ? level_known_to(&nodes[i]) : common;
         if (nodes[i].error.status != HF_OK || level_known_to(&nodes[i]) <= level) {
             behind = behind != NULL ? behind : &nodes[i];
         }
@@ -118,7 +120,7 @@ static void print_level(const struct hf_node *best, const struct hf_node *nodes,
         printf("level %u of the cluster: every node knows level %u, which is used ten "
                "minutes after the last upgrade, or from 'holdfast cluster upgrade' on; "
                "until then the version before can be started again\n",
-               level, highest);
+               level, common);
     } else if (tool_health_refused(behind)) {
         printf("level %u of the cluster: node %" PRIu64 " refuses this login, so whether it "
                "knows level %u cannot be seen\n",

@@ -244,7 +244,13 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
 {
     const struct hf_node *n = find_node(nodes, h->members, m->node);
 
-    if (works(nodes, h, m)) {
+    if (n != NULL && answered(n) && h->leader != NULL && h->leader->level > 1 &&
+        n->level_highest < h->leader->level) {
+        say(h, true,
+            "node %" PRIu64 " runs version %s, which does not know level %u of the "
+            "cluster: upgrade it, and remove nothing",
+            m->node, n->version, h->leader->level);
+    } else if (works(nodes, h, m)) {
         if (n != NULL && !answered(n) && !tool_health_refused(n)) {
             h->doubt = true;
             say(h, true,

@@ -171,7 +171,7 @@ static void on_need_state(void *ctx, uint64_t to)
     struct follower *p = followers_get(&d->followers, to, d);
 
     if (p != NULL) {
-        p->needs_state = true;
+        p->needs_state = p->needed_state = true;
         p->out.active = false;
     }
 }

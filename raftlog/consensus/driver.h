@@ -172,6 +172,8 @@ int driver_mark(struct driver *d, uint64_t index, struct snapshot_mark *mark);
  * releases the hold. */
 void driver_hold(struct driver *d, uint64_t index);
 void driver_transfer_done(struct driver *d, uint64_t raft_id);
+/* Leader: this follower lacks more than the log holds, also between two transfers that fail. */
+bool driver_lacks_state(const struct driver *d, uint64_t raft_id);
 
 /* Follower: a complete, verified, synced state at mark->index from the leader of `term`
  * is staged on disk. The driver gives it to the core; if the core takes it, `swap` is

@@ -81,6 +81,14 @@ void driver_transfer_done(struct driver *d, uint64_t raft_id)
     }
 }
 
+bool driver_lacks_state(const struct driver *d, uint64_t raft_id)
+{
+    const struct follower *p = followers_find(&d->followers, raft_id);
+
+    return core_role(d->core) == CORE_LEADER && p != NULL && p->needed_state &&
+           driver_match(d, raft_id) + 1 < driver_first_index(d);
+}
+
 /* The core has dropped its log for this state: mark, state and log follow. */
 static bool install(struct driver *d, const struct snapshot_mark *mark,
                     int (*swap)(void *ctx), void *ctx)

@@ -55,6 +55,7 @@ void followers_begin_term(struct followers *f)
         f->list[i]->echo_ms = -1;
         f->list[i]->answer_ms = -1;
         f->list[i]->match = 0;
+        f->list[i]->needed_state = false;
     }
 }
 

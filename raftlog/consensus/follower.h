@@ -19,6 +19,7 @@ struct follower {
     uint64_t match;    /* what it is known to have */
     int64_t match_ms;  /* since when */
     bool needs_state;
+    bool needed_state; /* at some time in this term */
     bool transferring; /* its state is on the way */
 };
 

@@ -179,7 +179,8 @@ bool replica_fills(const struct raftlog *r, uint64_t raft_id)
             return true;
         }
     }
-    return r->out != NULL && r->transfer_to == raft_id;
+    return (r->out != NULL && r->transfer_to == raft_id) ||
+           driver_lacks_state(r->driver, raft_id);
 }
 
 /* ---- as a follower ---- */

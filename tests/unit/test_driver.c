@@ -1444,6 +1444,7 @@ static void a_transfer_is_asked_for_once(void **state)
     assert_int_equal(n->transfers, 1);
     assert_int_equal(n->transfer_to, lag->id);
     driver_transfer_done(n->driver, lag->id); /* failed */
+    assert_true(driver_lacks_state(n->driver, lag->id));
     run(&r, 500);
     assert_int_equal(n->transfers, 2);
     assert_int_equal(driver_mark(n->driver, n->applied + 1, &mark),
@@ -1464,6 +1465,7 @@ static void a_transfer_is_asked_for_once(void **state)
     driver_transfer_done(n->driver, lag->id);
     assert_int_equal(driver_applied(lag->driver), mark.index);
     run(&r, 500);
+    assert_false(driver_lacks_state(n->driver, lag->id));
     assert_int_equal(lag->applied, n->applied);
     assert_int_equal(lag->hash, n->hash);
     assert_int_equal(n->transfers, 2);

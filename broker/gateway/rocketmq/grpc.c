@@ -53,9 +53,6 @@ static void connection_free(struct connection *c)
         c->next->prev = c->prev;
     }
     g->count--;
-    if (g->config.closed != NULL) {
-        g->config.closed(&c->notes);
-    }
     nghttp2_session_del(c->session);
     visitor_socket_done(&c->socket);
     wire_close(&c->wire);

@@ -32,11 +32,6 @@ enum grpc_status {
     GRPC_UNAVAILABLE = 14
 };
 
-/* The handler of calls remembers these bits for a connection. They are zeros at first. */
-struct grpc_notes {
-    uint64_t bits[64];
-};
-
 struct grpc_call {
     const char *path; /* "/package.Service/Call" */
     int64_t
@@ -46,7 +41,6 @@ struct grpc_call {
     bool gone;                     /* nobody is there any more to read an answer */
     const bool *stopping;          /* grpc_stop was called */
     struct visitor_socket *socket; /* borrowed until it is `gone` */
-    struct grpc_notes *notes;      /* the same */
 };
 
 struct grpc_config {
@@ -54,8 +48,6 @@ struct grpc_config {
     struct tls_context *tls; /* borrowed; see grpc_set_tls */
     bool plain;              /* plain text is taken, too */
     void (*handle)(void *ctx, struct grpc_call *call);
-    void (*closed)(
-        const struct grpc_notes *notes); /* a connection ended; may be NULL */
     void *ctx;
 };
 

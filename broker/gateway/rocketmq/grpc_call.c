@@ -105,7 +105,6 @@ static struct call *call_new(struct connection *c, int32_t id)
     x->id = id;
     x->call.path = "";
     x->call.stopping = &c->port->stopping;
-    x->call.notes = &c->notes;
     x->call.socket = &c->socket;
     if (c->wire.tls != NULL && c->socket.tls_version == NULL) {
         tls_agreed(c->wire.tls, &c->socket.tls_version, &c->socket.tls_cipher);

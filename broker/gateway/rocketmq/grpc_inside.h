@@ -41,7 +41,6 @@ struct connection {
     struct connection *next_touched;
     struct wire wire;
     struct visitor_socket socket;
-    struct grpc_notes notes;
     nghttp2_session *session;
     struct call *calls;
     int64_t moved_ms; /* something was read or written */

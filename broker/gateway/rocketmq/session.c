@@ -9,14 +9,12 @@
 #define SESSION_BYTES 16u
 #define SALTS         4096u
 
-_Static_assert(8 * sizeof(struct grpc_notes) == SALTS, "a bit for each salt");
-
-static uint64_t salts[SALTS];
-
 /* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
  * share a salt lose their sessions together, so long work of theirs may be done twice. */
 static uint64_t *salt_of(const uint8_t *session)
 {
+    static uint64_t salts[SALTS];
+
     return &salts[bytes_get_u16(session) % SALTS];
 }
 
@@ -43,24 +41,6 @@ void session_abandon(struct slice session)
 {
     if (session.data != NULL && session.len == SESSION_BYTES) {
         *salt_of(session.data) = 0;
-    }
-}
-
-void session_note(struct rocketmq_call *c, struct slice session)
-{
-    if (session.data != NULL && !c->grpc->gone) {
-        size_t salt = (size_t)(salt_of(session.data) - salts);
-
-        c->grpc->notes->bits[salt / 64] |= 1ull << salt % 64;
-    }
-}
-
-void session_abandon_noted(const struct grpc_notes *notes)
-{
-    for (size_t salt = 0; salt < SALTS; salt++) {
-        if ((notes->bits[salt / 64] >> salt % 64 & 1) != 0) {
-            salts[salt] = 0;
-        }
     }
 }
 

@@ -16,10 +16,5 @@ struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group);
 /* The session may hold messages that its client never got. The client gets a new one, so
  * the leases of this one run out. Does nothing for an empty slice. */
 void session_abandon(struct slice session);
-/* The answer of this call has messages of the session. Nobody knows whether they arrive, so
- * the session is abandoned when the connection ends. Does nothing for an empty slice. */
-void session_note(struct rocketmq_call *c, struct slice session);
-/* The connection with these notes has ended: abandon its sessions. */
-void session_abandon_noted(const struct grpc_notes *notes);
 
 #endif
