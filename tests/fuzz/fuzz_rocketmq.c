@@ -76,6 +76,12 @@ uint8_t *grpc_add(struct grpc_call *call, size_t len)
     return room;
 }
 
+void grpc_watch(struct grpc_call *call, const uint8_t note[GRPC_NOTE_BYTES])
+{
+    (void)call;
+    (void)note; /* every answer arrives here */
+}
+
 void grpc_next(struct grpc_call *call)
 {
     (void)call;

@@ -15,7 +15,7 @@ import time
 import traceback
 import urllib.request
 
-from frames import DATA, END_STREAM, Connection, framed
+from frames import DATA, END_STREAM, PING, Connection, framed
 from wire import Call, encode
 
 OK, MANY, BAD = 20000, 30000, 40000
@@ -238,17 +238,21 @@ def settings_have_all_that_clients_need():
 @rule
 def the_commands_of_the_page_work():
     lines = re.findall(r"```sh\n(.*?)```", open("docs/rocketmq.md").read(), re.S)
-    assert len(lines) == 2, lines
+    lines = [text for text in lines if "user grant" not in text]  # keys.py types those
+    assert len(lines) == 3, lines
     typed = {
         "shell": True,
         "check": True,
         "env": {**os.environ, "PATH": os.path.dirname(tool) + ":" + os.environ["PATH"]},
     }
-    subprocess.run("set -e\n" + lines[0], stdout=subprocess.DEVNULL, **typed)
+    subprocess.run("set -e\n" + lines[0] + lines[1], stdout=subprocess.DEVNULL, **typed)
+    Topic("unprepared", "mail").settings()
+    made, prepared = (json.loads(holdfast("queue", "show", t + ":mail", "--json")) for t in ("unprepared", "orders"))
+    assert made["attributes"] == prepared["attributes"], (made, prepared)
     orders = {"name": "orders"}
     entry = {"topic": orders, "filter": {"type": 1, "expression": "*"}}
     subscription = {"group": {"name": "mail"}, "entries": [entry]}
-    for command in (None, lines[1]):
+    for command in (None, lines[2]):
         if command is not None:
             subprocess.run("set -e\n" + command, stdout=subprocess.DEVNULL, **typed)
         settings = ask("Telemetry", "Command", "Command", settings={"client": PUSH, "subscription": subscription})[
@@ -569,39 +573,59 @@ def a_listener_that_fails_gets_its_retry():
     assert "failures" in holdfast("peek", "retries:readers", "--state", "leased", "--json")
 
 
+class Pushed:
+    """A push consumer that has asked for the one message of its topic, and has read nothing."""
+
+    def __init__(self, name, body="long work"):
+        self.name, self.topic, self.connection = name, Topic(name), Connection(address)
+        self.topic.settings(PUSH)
+        self.topic.send(body)
+        poll = framed("ReceiveRequest", self.topic.request(renew=True))
+        self.stream = self.connection.begin("ReceiveMessage", poll, headers={"x-mq-client-id": name})
+
+    def until(self):
+        return json.loads(holdfast("peek", self.name + ":readers", "--state", "leased", "--json"))["next_visible_at"]
+
+    def is_kept(self, client=None, gateway=None):
+        """Does a heartbeat extend the lease?"""
+        before = self.until()
+        beat = encode("HeartbeatRequest", {"group": self.topic.group, "client": PUSH})
+        headers = {"x-mq-client-id": client or self.name}
+        [answer] = Call(gateway or address, "Heartbeat", beat, "Answer", headers).wait()
+        assert answer["status"]["code"] == OK
+        return self.until() > before  # the start of two processes lies between the ends
+
+    def close(self):
+        self.connection.socket.shutdown(socket.SHUT_WR)
+        self.connection.file.read()
+
+
 @rule
 def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
-    t, c = Topic("hearts"), Connection(address)
-    t.settings(PUSH)
-    t.send("long work")
-    poll = framed("ReceiveRequest", t.request(renew=True))
-    stream = c.begin("ReceiveMessage", poll, headers={"x-mq-client-id": "alive"})
-    assert c.answer(stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
-
-    def until():
-        return int(
-            holdfast("peek", "hearts:readers", "--state", "leased", "--json")
-            .split('"next_visible_at":')[1]
-            .split(",")[0]
-            .strip(' }\n"')
-        )
-
-    before = until()
+    p = Pushed("hearts")
+    assert p.connection.answer(p.stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
+    assert p.connection.read() == PING
     # A gateway may die before it has passed the message on. Then no other one must keep it for the client.
-    beat = encode("HeartbeatRequest", {"group": t.group, "client": PUSH})
-    [answer] = Call(os.environ["OTHER_GATEWAY"], "Heartbeat", beat, "Answer", {"x-mq-client-id": "alive"}).wait()
-    assert answer["status"]["code"] == OK and until() == before
-    for client in ("somebody-else", "alive"):
-        time.sleep(0.05)  # so that an extended lease ends later
-        beat = ask("Heartbeat", "HeartbeatRequest", "Answer", client, group=t.group, client=PUSH)
-        assert beat["status"]["code"] == OK
-        assert (until() > before) == (client == "alive"), client
-    # The message may have been lost with the connection. Heartbeats on the next one must not keep it.
-    before = until()
-    c.socket.shutdown(socket.SHUT_WR)
-    c.file.read()
-    beat = ask("Heartbeat", "HeartbeatRequest", "Answer", "alive", group=t.group, client=PUSH)
-    assert beat["status"]["code"] == OK and until() == before
+    assert not p.is_kept(gateway=os.environ["OTHER_GATEWAY"])
+    assert not p.is_kept(client="somebody-else")
+    assert p.is_kept()
+    p.close()
+    assert p.is_kept()
+
+
+@rule
+def a_push_that_may_be_lost_is_not_kept():
+    for name, body in (("closed", "x"), ("crossed", "x"), ("cut", "x" * 100000)):
+        p = Pushed("push-" + name, body)
+        while p.connection.read() != DATA:
+            pass
+        assert p.is_kept()
+        if name == "closed":
+            p.close()
+        else:  # the answer has left whole, or waits for a window
+            p.connection.reset(p.stream)
+            p.connection.ping()
+        assert not p.is_kept(), name
 
 
 @rule

@@ -31,7 +31,7 @@ for topic in days tage; do
 done
 
 if curl --version 2>/dev/null | grep -q HTTP2; then
-    python3 tests/rocketmq/keys.py "$endpoints" "$key_id" "$key_secret"
+    PATH=$build:$PATH python3 tests/rocketmq/keys.py "$endpoints" "$key_id" "$key_secret" "$work/keys"
 else skip 'keys, for want of a curl with HTTP/2'; fi
 # Both write their logs to the home folder.
 if command -v java >/dev/null && command -v mvn >/dev/null && client_of_java >"$work/install" 2>&1; then

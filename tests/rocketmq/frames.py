@@ -10,6 +10,7 @@ DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW = 0, 1, 3, 4, 6, 7, 8
 END_STREAM = ACK = 1
 END_HEADERS = 4
 CANCEL = 8
+PONG = -1  # what read() calls the answer to a PING
 
 
 def framed(kind, values):
@@ -46,7 +47,7 @@ class Connection:
             self.data[stream] += payload
         if kind == RESET or (kind in (DATA, HEADERS) and flags & END_STREAM):
             self.ended.add(stream)
-        return kind
+        return PONG if kind == PING and flags & ACK else kind
 
     def begin(self, name, data, end=True, headers=None):
         """A call with up to 16 KiB of data; its stream."""
@@ -80,5 +81,5 @@ class Connection:
     def ping(self):
         """Wait until the server has read all that was written."""
         self.write(PING, 0, 0, bytes(8))
-        while self.read() != PING:
+        while self.read() != PONG:
             pass

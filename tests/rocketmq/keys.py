@@ -1,15 +1,18 @@
-"""Signed calls: the right key gets in, any other one does not.
+"""Signed calls: the right key gets in, any other one does not, and the rights of docs/rocketmq.md are enough.
 
-usage: python3 tests/rocketmq/keys.py HOST:PORT KEY SECRET      a gateway that checks signatures
+usage: python3 tests/rocketmq/keys.py HOST:PORT KEY SECRET KEY_SECRET_FILE
+    a gateway that checks signatures; `holdfast` is in PATH, and may make users
 """
 
 import hashlib
 import hmac
+import re
+import subprocess
 import sys
 
 from wire import Call, encode
 
-NO_TOPIC, UNAUTHORIZED = 40402, 40100
+OK, NO_TOPIC, UNAUTHORIZED = 20000, 40402, 40100
 
 
 def code(address, headers):
@@ -25,7 +28,34 @@ def signed(key, secret, time="20261224T120000Z", text=str):
     }
 
 
-def main(address, key, secret):
+def shell(commands):
+    return subprocess.run(["sh", "-ec", commands], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def the_rights_of_the_page_are_enough(address, key_secret_file):
+    """A producer comes first, then the group."""
+    shell("holdfast topic create orders; for u in shop mailer; do holdfast user create $u --no-password; done")
+    shell("\n".join(re.findall(r"^holdfast user grant .*", open("docs/rocketmq.md").read(), re.M)))
+    keys = {
+        user: re.findall(r"='?([^'\s]+)", shell(f"holdfast user key {user} one --key-secret-file {key_secret_file}"))
+        for user in ("shop", "mailer")
+    }
+
+    def call(user, verb, **values):
+        request = encode(verb + "Request", values)
+        answers = Call(address, verb + "Message", request, verb + "Answer", signed(*keys[user])).wait()
+        assert answers[0]["status"]["code"] == OK, answers
+        return answers
+
+    topic, group = {"name": "orders"}, {"name": "mail"}
+    call("shop", "Send", messages=[{"topic": topic, "body": b"first", "properties": {"encoding": 1}}])
+    got = call("mailer", "Receive", group=group, queue={"topic": topic}, max=1, invisible={"seconds": 30})[1]["message"]
+    assert got["body"] == b"first", got
+    call("mailer", "Ack", group=group, topic=topic, entries=[{"receipt": got["properties"]["receipt"]}])
+
+
+def main(address, key, secret, key_secret_file):
+    the_rights_of_the_page_are_enough(address, key_secret_file)
     # Who gets in learns that there is no such topic.
     assert code(address, signed(key, secret)) == NO_TOPIC
     assert code(address, signed(key, secret, text=str.upper)) == NO_TOPIC

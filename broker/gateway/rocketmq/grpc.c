@@ -53,6 +53,7 @@ static void connection_free(struct connection *c)
         c->next->prev = c->prev;
     }
     g->count--;
+    watch_expire(c, INT64_MAX);
     nghttp2_session_del(c->session);
     visitor_socket_done(&c->socket);
     wire_close(&c->wire);
@@ -261,6 +262,7 @@ static void sweep(struct grpc *g, int64_t at_ms)
         g->deaf = !watch_port(g, true);
     }
     for (struct connection *c = g->connections; c != NULL; c = c->next) {
+        watch_expire(c, at_ms);
         if (at_ms - c->moved_ms > IDLE_MS && is_idle(c)) {
             c->over = true;
             connection_touch(c);

@@ -32,6 +32,8 @@ enum grpc_status {
     GRPC_UNAVAILABLE = 14
 };
 
+#define GRPC_NOTE_BYTES 16u
+
 struct grpc_call {
     const char *path; /* "/package.Service/Call" */
     int64_t
@@ -48,6 +50,7 @@ struct grpc_config {
     struct tls_context *tls; /* borrowed; see grpc_set_tls */
     bool plain;              /* plain text is taken, too */
     void (*handle)(void *ctx, struct grpc_call *call);
+    void (*lost)(struct slice note); /* see grpc_watch */
     void *ctx;
 };
 
@@ -80,5 +83,9 @@ uint8_t *grpc_add(struct grpc_call *call, size_t len);
 void grpc_next(struct grpc_call *call);
 /* `why` is for people, or NULL. */
 void grpc_end(struct grpc_call *call, enum grpc_status status, const char *why);
+
+/* Before grpc_end: unless the client confirms in time that the whole answer has arrived,
+ * `lost` gets a copy of this note. That may be within this call. */
+void grpc_watch(struct grpc_call *call, const uint8_t note[GRPC_NOTE_BYTES]);
 
 #endif

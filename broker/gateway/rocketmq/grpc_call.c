@@ -386,7 +386,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
             ? nghttp2_session_get_stream_user_data(session, frame->hd.stream_id)
             : NULL;
 
-    (void)ctx;
+    watch_frame(ctx, frame);
     if (x == NULL) {
         return 0;
     }
@@ -406,9 +406,12 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *c
     const struct call *x =
         nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
-    (void)ctx;
-    if (frame->hd.type == NGHTTP2_HEADERS && x != NULL && !x->heard_all &&
-        (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+    if (frame->hd.type != NGHTTP2_HEADERS ||
+        (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
+        return 0;
+    }
+    watch_sent(ctx, frame->hd.stream_id);
+    if (x != NULL && !x->heard_all) {
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE,
                                          frame->hd.stream_id, NGHTTP2_NO_ERROR);
     }

@@ -1,4 +1,4 @@
-/* grpc_inside.h: what grpc and grpc_call share: the port, its connections and their calls. */
+/* grpc_inside.h: what the grpc files share: the port, its connections and their calls. */
 #ifndef HF_BROKER_GATEWAY_ROCKETMQ_GRPC_INSIDE_H
 #define HF_BROKER_GATEWAY_ROCKETMQ_GRPC_INSIDE_H
 
@@ -43,7 +43,8 @@ struct connection {
     struct visitor_socket socket;
     nghttp2_session *session;
     struct call *calls;
-    int64_t moved_ms; /* something was read or written */
+    struct watched *watched; /* answers that are not confirmed, the oldest first */
+    int64_t moved_ms;        /* something was read or written */
     bool touched;
     bool watches_write;
     bool over;
@@ -76,5 +77,11 @@ void call_leave(struct connection *c, struct call *x);
 void call_free_spares(struct grpc *g);
 /* After what was answered. Without effect the second time. */
 void call_end(struct call *x, enum grpc_status status, const char *why);
+
+/* Of grpc_watch.c. The last frame of this stream was sent, or any frame has come. */
+void watch_sent(struct connection *c, int32_t stream);
+void watch_frame(struct connection *c, const nghttp2_frame *frame);
+/* The answers that are not confirmed by this time are lost; INT64_MAX: all. */
+void watch_expire(struct connection *c, int64_t at_ms);
 
 #endif

@@ -128,8 +128,11 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
     if (sent == 0) {
         add_status(c, CODE_MESSAGE_NOT_FOUND, "no message came in this time");
     } else {
-        session_note(c, r->receive.session);
         add_status(c, CODE_OK, "OK");
+    }
+    if (sent > 0 && r->receive.session.data != NULL) {
+        grpc_watch(c->grpc,
+                   r->receive.session.data); /* heartbeats keep only what arrived */
     }
     for (uint32_t i = 0; i < received->count; i++) {
         if (fates[i] == FATE_SENT) {

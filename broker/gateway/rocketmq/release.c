@@ -1,8 +1,9 @@
 /* release.c: see release.h.
  *
  * A release first asks that the deliveries are not counted. The cluster refuses that after
- * a receive was repeated, as it is at a new leader; then a plain release follows. When the
- * cluster does not answer, the session is abandoned, and the leases run out. */
+ * a receive was repeated, as it is at a new leader; then a plain release follows. But a client
+ * that left may have the messages by its own repeat. In that case, and when the cluster does
+ * not answer, the session is abandoned, and the leases run out. */
 #include "broker/gateway/rocketmq/release.h"
 
 #include "broker/gateway/rocketmq/session.h"
@@ -34,18 +35,18 @@ static void on_released(void *ctx, const struct op_error *error,
     struct release *r = ctx;
     bool leased = false;
 
-    if (error != NULL) {
-        session_abandon(r->session);
-    }
     for (uint32_t i = 0; reply != NULL && i < reply->settle.count; i++) {
         leased = leased || reply->settle.results[i].error.state == MESSAGE_LEASED;
     }
     if (leased && r->insists && r->request.settle.untouched) {
         r->request.settle.untouched = false;
         ask(r);
-    } else {
-        release_free(r);
+        return;
     }
+    if (error != NULL || leased) {
+        session_abandon(r->session);
+    }
+    release_free(r);
 }
 
 static void ask(struct release *r)
@@ -82,8 +83,7 @@ static bool release_run(struct rocketmq_call *c, struct run run, enum fate fate,
     }
     arena_init(&r->arena, ARENA_BYTES);
     r->cluster = c->cluster;
-    /* A simple consumer that left may have them by its own repeat, and its leases end. */
-    r->insists = !c->grpc->gone || session.len > 0;
+    r->insists = !c->grpc->gone;
     r->request.op = OP_SETTLE;
     op = &r->request.settle;
     *op =

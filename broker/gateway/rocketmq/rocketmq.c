@@ -6,6 +6,7 @@
 #include "broker/gateway/rocketmq/dispatch.h"
 #include "broker/gateway/rocketmq/grpc.h"
 #include "broker/gateway/rocketmq/operations.h"
+#include "broker/gateway/rocketmq/session.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,8 +61,10 @@ int rocketmq_reload(struct rocketmq *r, struct config_error *error)
 int rocketmq_open(const struct rocketmq_config *config, struct rocketmq **out,
                   struct config_error *error)
 {
-    struct grpc_config port = {
-        .listen_fd = -1, .plain = config->plain, .handle = rocketmq_dispatch};
+    struct grpc_config port = {.listen_fd = -1,
+                               .plain = config->plain,
+                               .handle = rocketmq_dispatch,
+                               .lost = session_abandon};
     struct rocketmq *r = calloc(1, sizeof *r);
     int rc;
 

@@ -76,6 +76,7 @@ static struct route *make_route(struct rocketmq_call *c, Rmq__Resource *topic,
 struct looking {
     struct rocketmq_call *call;
     rocketmq_done_fn found;
+    struct slice topic;
 };
 
 static void on_looked(void *ctx, const struct op_error *error,
@@ -88,6 +89,11 @@ static void on_looked(void *ctx, const struct op_error *error,
     } else if (error->status == HF_E_QUEUE_NOT_FOUND) {
         rocketmq_refuse(l->call, CODE_TOPIC_NOT_FOUND,
                         "there are no dead letters of it");
+    } else if (error->status == HF_E_NOT_FOUND) {
+        rocketmq_refuse(
+            l->call, CODE_TOPIC_NOT_FOUND,
+            "there is no such topic: make it with 'holdfast topic create %.*s'",
+            (int)l->topic.len, (const char *)l->topic.data);
     } else {
         rocketmq_refuse_error(l->call, error);
     }
@@ -104,7 +110,7 @@ static void look(struct rocketmq_call *c, const Rmq__Resource *topic,
     if (l == NULL || !names_read(c, topic, NULL, &names)) {
         return;
     }
-    *l = (struct looking){c, found};
+    *l = (struct looking){c, found, names.topic};
     request.topic_show.topic = names.topic;
     if (names.topic.data == NULL) {
         request.op = OP_QUEUE_SHOW;

@@ -6,7 +6,7 @@
 #include "proto/bytes.h"
 #include "proto/secret.h"
 
-#define SESSION_BYTES 16u
+#define SESSION_BYTES GRPC_NOTE_BYTES /* 8 of the client's hash, and its salt */
 #define SALTS         4096u
 
 /* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
@@ -33,13 +33,14 @@ struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
         unique_number(number);
         *salt = number[0] ^ number[1];
     }
-    bytes_put_u64(hash + 8, bytes_get_u64(hash + 8) ^ *salt);
+    bytes_put_u64(hash + 8, *salt);
     return slice_of(arena_copy(c->asker.arena, hash, SESSION_BYTES), SESSION_BYTES);
 }
 
 void session_abandon(struct slice session)
 {
-    if (session.data != NULL && session.len == SESSION_BYTES) {
+    if (session.data != NULL && session.len == SESSION_BYTES &&
+        *salt_of(session.data) == bytes_get_u64(session.data + 8)) {
         *salt_of(session.data) = 0;
     }
 }
