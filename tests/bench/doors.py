@@ -160,6 +160,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=3)
     parser.add_argument("--warm", type=int, default=60, help="seconds of load before a server in Java is measured")
+    parser.add_argument("--rocketmq-syncs", action="store_true", help="RocketMQ syncs its one copy before it answers")
     for name in ("goaws", "elasticmq", "moto", "beanstalkd", "rocketmq"):
         parser.add_argument("--" + name, metavar="HOST:PORT", help="it runs there already")
     options = parser.parse_args()

@@ -103,7 +103,7 @@ class Servers(contextlib.ExitStack):
         return self.start(53, "java", *settings, "-cp", home / "jars/*", "org.elasticmq.server.Main")
 
     def rocketmq(self, home):
-        """A name server, and a proxy with its broker inside: one copy that is not synced, as it is shipped."""
+        """A name server, and a proxy with its broker inside: one copy, which is not synced as it is shipped."""
         names, here = self.address(60), "127.0.0.1"
         java = [
             "java",
@@ -126,6 +126,7 @@ class Servers(contextlib.ExitStack):
             listenPort=self.base + 64,
             haListenPort=self.base + 65,
             namesrvAddr=names,
+            flushDiskType="SYNC_FLUSH" if self.options.rocketmq_syncs else "ASYNC_FLUSH",
         )
         proxy = {
             "rocketMQClusterName": "DefaultCluster",
