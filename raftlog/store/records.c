@@ -109,6 +109,7 @@ static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice ke
                           struct slice value, bool append)
 {
     s->trees[tree].filed.known = false;
+    gaps_forget(&s->trees[tree].gaps);
     return fill(filed_put(s, tree, key, value.len, append), value);
 }
 
@@ -152,7 +153,7 @@ static void drop_young(struct store *s, struct young *y)
 
 enum where { NOWHERE, YOUNG, FILED };
 
-/* Leaves the young table at the key; and the filed answer too, unless the record is young. */
+/* Leaves the young table at the key; and the filed answer too, if the record is filed. */
 static enum where find(struct store *s, enum store_tree tree, struct slice key,
                        struct slice *value)
 {
@@ -168,10 +169,15 @@ static enum where find(struct store *s, enum store_tree tree, struct slice key,
         *value = young_value(r);
         return YOUNG;
     }
+    if (gaps_have(&t->gaps, key)) {
+        return NOWHERE;
+    }
     if (ask_filed(s, tree, key)) {
         *value = t->filed.value;
         return FILED;
     }
+    gaps_add(&t->gaps, key_of(&t->filed.from),
+             t->filed.found ? t->filed.key : slice_of(NULL, 0));
     return NOWHERE;
 }
 
@@ -210,8 +216,9 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     enum where where = find_to_change(s, tree, key);
     uint8_t *room = NULL;
 
-    if (append && (young_here(&t->young) != NULL || t->filed.found ||
-                   bytes_are_zero(key.data, key.len))) {
+    if (append && s->status == HF_OK &&
+        (young_here(&t->young) != NULL || ask_filed(s, tree, key) || t->filed.found ||
+         bytes_are_zero(key.data, key.len))) {
         store_fail(s, HF_E_CORRUPT);
     }
     if (s->status != HF_OK) {

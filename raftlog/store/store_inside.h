@@ -2,6 +2,7 @@
 #ifndef HF_RAFTLOG_STORE_INSIDE_H
 #define HF_RAFTLOG_STORE_INSIDE_H
 
+#include "raftlog/store/gaps.h"
 #include "raftlog/store/read_ahead.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/store/store.h"
@@ -28,6 +29,7 @@ struct filed_answer {
 struct tree_records {
     struct young young;
     struct filed_answer filed;
+    struct gaps gaps;
     struct key_copy cursor; /* the key of store_seek and store_next; len 0: the end */
     struct key_copy next_filed; /* store_trim goes on from here */
     struct key_copy

@@ -206,6 +206,24 @@ static void a_busy_record_becomes_young_again(void **state)
     walk(s, 0, KEYS, 0);
 }
 
+/* Keys that were asked for in vain, at more places than are remembered, are found when they
+ * have been filed. */
+static void a_gap_ends_when_a_record_is_filed(void **state)
+{
+    struct shelf *s = *state;
+
+    for (uint32_t round = 0; round < 4; round++) {
+        for (uint32_t n = 0; n < 4000; n++) {
+            get(s, n % 10 * 100 + n / 10 % 8);
+        }
+        for (uint32_t place = 0; place < 10; place++) {
+            put(s, place * 100 + 7 - 2 * round);
+        }
+        assert_int_equal(store_commit(s->store), HF_OK);
+    }
+    walk(s, 0, KEYS, 0);
+}
+
 /* Steps of about STORE_SHED_BYTES leave the commit one such step, and lose nothing. */
 static void a_commit_is_prepared_in_steps(void **state)
 {
@@ -280,7 +298,7 @@ int main(void)
         T(every_answer_is_the_models),         T(room_is_known_before_the_commit),
         T(only_what_lasts_is_filed),           T(small_records_are_bounded_by_number),
         T(large_records_are_bounded_by_bytes), T(a_busy_record_becomes_young_again),
-        T(a_commit_is_prepared_in_steps),
+        T(a_commit_is_prepared_in_steps),      T(a_gap_ends_when_a_record_is_filed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
