@@ -359,16 +359,18 @@ def a_scheduled_message_comes_at_its_time():
 def a_scheduled_message_is_recalled():
     t = Topic("recalled")
     t.settings()
-    [never] = t.send("never", deliver_at=stamp(now() + 2))
-    [soon] = t.send("soon", deliver_at=stamp(now() + 1), message_id="01" + "A" * 32)
-    t.send("never", deliver_at=stamp(now() + 2))  # as a client repeats it after a timeout
+    [never] = t.send("never", deliver_at=stamp(now() + 3600))
+    t.send("kept", deliver_at=stamp(now() + 3600))
+    t.send("never", deliver_at=stamp(now() + 3600))  # as a client repeats it after a timeout
     assert never["recall"] and not t.send("now")[0]["recall"]
     assert t.recall(never["recall"]) == OK
     assert t.recall(never["recall"]) == NO_MESSAGE
     assert t.bodies() == ["now"]
-    assert t.bodies(wait=5) == ["soon"]
+    [soon] = t.send("soon", deliver_at=stamp(now() + 0.2))
+    assert t.bodies(wait=20) == ["soon"]
     assert t.recall(soon["recall"]) == NO_MESSAGE
-    assert t.bodies(wait=1.5) == []
+    scheduled = holdfast("peek", "recalled:readers", "--state", "scheduled", "--json")
+    assert [json.loads(line)["body"] for line in scheduled.splitlines()] == ["kept"], scheduled
 
 
 @rule
