@@ -120,7 +120,7 @@ struct op_error forward_error(const struct hf_error *error)
 
 /* What a reply to each operation may hold: attributes are a map of texts, or the bytes of
  * the message as they are; its receipt and keys, too. */
-static struct {
+static struct world {
     struct op_subscription subscriptions[2];
     struct op_topic_info topic;
     struct op_queue_info queue;
@@ -196,6 +196,8 @@ void forward_for(const struct asker *asker, struct hf_client *cluster,
     struct op_error error = {.status = refusals[scene.says & 3]};
     struct op_reply reply = {.op = request->op};
     struct op_buffer map = {0}, wire = {0};
+    const struct world outer =
+        world; /* a reply stays whole while its callback asks more */
 
     (void)asker;
     (void)cluster;
@@ -218,6 +220,7 @@ void forward_for(const struct asker *asker, struct hf_client *cluster,
     fill_world(&map, request);
     fill(&reply);
     done(ctx, NULL, &reply);
+    world = outer;
     op_buffer_done(&map);
 }
 
