@@ -6,7 +6,6 @@
  * few blocks. Under the address sanitizer, bytes that are not handed out are poisoned:
  * a slice kept over a reset is found. */
 #include "proto/arena.h"
-#include "proto/check.h"
 
 #include <stdarg.h>
 #include <stdint.h>
@@ -37,7 +36,7 @@
 struct arena_block {
     struct arena_block *next;
     size_t capacity;
-    size_t used;
+    size_t used; /* of the blocks before the current one */
     size_t unused_word; /* keeps data aligned to ARENA_ALIGN */
     uint8_t data[];
 };
@@ -65,64 +64,56 @@ void arena_done(struct arena *a)
 
 void arena_reset(struct arena *a)
 {
+#ifdef ARENA_POISON
     for (struct arena_block *block = a->first; block != NULL; block = block->next) {
-        block->used = 0;
         POISON(block->data, block->capacity);
     }
-    a->current = a->first;
-    a->used_bytes = 0;
+#endif
+    *a = (struct arena){.first = a->first, .max_bytes = a->max_bytes};
 }
 
-/* A block with room for `bytes`, put behind the current one. */
-static struct arena_block *arena_grow(struct arena *a, size_t bytes)
+/* A block with room for `bytes`, to be put behind `last`, which may be NULL. */
+static struct arena_block *arena_grow(const struct arena *a,
+                                      const struct arena_block *last, size_t bytes)
 {
     struct arena_block *block;
     size_t capacity = ARENA_FIRST_BYTES;
 
-    if (a->current != NULL && a->current->capacity <= a->max_bytes / 2) {
-        capacity = a->current->capacity * 2;
+    if (last != NULL && last->capacity <= a->max_bytes / 2) {
+        capacity = last->capacity * 2;
     }
     if (capacity < bytes) {
         capacity = bytes;
     }
     block = malloc(sizeof *block + capacity);
-    if (block == NULL) {
-        return NULL;
+    if (block != NULL) {
+        *block = (struct arena_block){.capacity = capacity};
+        POISON(block->data, capacity);
     }
-    block->capacity = capacity;
-    block->used = 0;
-    POISON(block->data, capacity);
-    if (a->current == NULL) {
-        block->next = NULL;
-        a->first = block;
-    } else {
-        block->next = a->current->next;
-        a->current->next = block;
-    }
-    a->current = block;
     return block;
 }
 
-static struct arena_block *arena_room(struct arena *a, size_t bytes)
+/* Go on to a block with room for `bytes`. False: no memory. */
+static bool arena_room(struct arena *a, size_t bytes)
 {
-    struct arena_block *block = a->current;
+    while (bytes > a->free_bytes) {
+        struct arena_block **next = a->current != NULL ? &a->current->next : &a->first;
 
-    while (block != NULL) {
-        if (bytes <= block->capacity - block->used) {
-            return block;
+        if (*next == NULL && (*next = arena_grow(a, a->current, bytes)) == NULL) {
+            return false;
         }
-        if (block->next == NULL) {
-            break;
+        if (a->current != NULL) {
+            a->current->used = a->current->capacity - a->free_bytes;
         }
-        block = block->next;
-        a->current = block;
+        a->current = *next;
+        a->free = a->current->data;
+        a->free_bytes = a->current->capacity;
     }
-    return arena_grow(a, bytes);
+    return true;
 }
 
 void *arena_get(struct arena *a, size_t bytes)
 {
-    struct arena_block *block;
     void *p;
 
     if (bytes > SIZE_MAX / 2) {
@@ -130,17 +121,13 @@ void *arena_get(struct arena *a, size_t bytes)
     }
     bytes = bytes == 0 ? ARENA_ALIGN
                        : (bytes + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
-    if (bytes > a->max_bytes - a->used_bytes) {
+    if (bytes > a->max_bytes - a->used_bytes || !arena_room(a, bytes)) {
         return NULL;
     }
-    block = arena_room(a, bytes);
-    if (block == NULL) {
-        return NULL;
-    }
-    p = block->data + block->used;
-    block->used += bytes;
+    p = a->free;
+    a->free += bytes;
+    a->free_bytes -= bytes;
     a->used_bytes += bytes;
-    CHECK(block->used <= block->capacity);
     UNPOISON(p, bytes);
     memset(p, 0, bytes);
     return p;
@@ -160,12 +147,15 @@ bool arena_holds(const struct arena *a, const void *data)
 {
     uintptr_t at = (uintptr_t)data;
 
-    for (const struct arena_block *b = a->first; b != NULL; b = b->next) {
+    if (a->current == NULL) {
+        return false;
+    }
+    for (const struct arena_block *b = a->first; b != a->current; b = b->next) {
         if (at >= (uintptr_t)b->data && at - (uintptr_t)b->data < b->used) {
             return true;
         }
     }
-    return false;
+    return at >= (uintptr_t)a->current->data && at < (uintptr_t)a->free;
 }
 
 const char *arena_print(struct arena *a, const char *format, ...)

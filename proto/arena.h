@@ -12,7 +12,10 @@ struct arena_block;
 
 struct arena {
     struct arena_block *first;
-    struct arena_block *current;
+    struct arena_block *current; /* NULL: nothing was handed out since the last reset */
+    /* Its free part. Kept here, so that a block that has left the cache is not read. */
+    unsigned char *free;
+    size_t free_bytes;
     size_t used_bytes; /* since the last reset */
     size_t max_bytes;
 };
