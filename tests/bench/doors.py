@@ -38,8 +38,8 @@ def lives(program, address, connections, seconds):
     return json.loads(output(program, address, connections, seconds))["lives_per_second"]
 
 
-def sends(address, under_way, seconds):
-    line = output("tests/bench/rocketmq.sh", address, TOPIC, seconds, under_way)
+def sends(address, connections, under_way, seconds):
+    line = output("tests/bench/rocketmq.sh", address, TOPIC, seconds, under_way, connections)
     assert line.endswith(" 0 failed\n"), line
     return float(re.search(r"(\S+) sends a second", line)[1])
 
@@ -127,9 +127,10 @@ def rocketmq(options, servers, _):
     targets = {"door": servers.address(4), **servers.originals("rocketmq")}
     for address in targets.values():
         send_one(Connection(address), TOPIC)  # h2load does not see a refusal inside an answer
-    for count in (128, 512, 1):
-        loads = {name: functools.partial(sends, at, count) for name, at in targets.items()}
-        compare(options, f"sends a second by RocketMQ's protocol, under way: {count}", loads, warm=count == 128)
+    for connections, count in ((4, 256), (1, 128), (64, 1), (1, 1)):
+        loads = {name: functools.partial(sends, at, connections, count) for name, at in targets.items()}
+        title = f"sends a second by RocketMQ's protocol, connections: {connections}, under way on each: {count}"
+        compare(options, title, loads, warm=count == 256)
 
 
 def lateness(_options, servers, _):
