@@ -54,15 +54,9 @@ static struct scene {
 
 /* ---- the gRPC port ---- */
 
-const char *grpc_header(const struct grpc_call *call, const char *name)
+void grpc_warm(const struct grpc_call *call)
 {
     (void)call;
-    if (strcmp(name, "x-mq-client-id") == 0) {
-        return (scene.says & 8) != 0 ? "client" : NULL;
-    }
-    return strcmp(name, "authorization") == 0 && (scene.says & 64) != 0
-               ? "MQv2-HMAC-SHA1 Credential=a@b, SignedHeaders=x, Signature=00"
-               : NULL;
 }
 
 uint8_t *grpc_add(struct grpc_call *call, size_t len)
@@ -270,7 +264,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     config.key_secret = (scene.says & 128) != 0 ? "secret" : "";
     (void)snprintf(path, sizeof path, "/apache.rocketmq.v2.MessagingService/%s",
                    calls[scene.call].name);
-    call.path = path;
+    call.headers[GRPC_PATH] = path;
+    if ((scene.says & 8) != 0) {
+        call.headers[GRPC_CLIENT_ID] = "client";
+    }
+    if ((scene.says & 64) != 0) {
+        call.headers[GRPC_AUTHORIZATION] =
+            "MQv2-HMAC-SHA1 Credential=a@b, SignedHeaders=x, Signature=00";
+    }
     call.message = scene.body;
     arena_init(&call.arena, ARENA_BYTES);
     rocketmq_dispatch(&config, &call);

@@ -754,6 +754,18 @@ def a_long_poll_ends_before_its_deadline():
 
 
 @rule
+def a_call_with_bad_headers_is_reset_and_sends_nothing():
+    t, c = Topic("headers"), Connection(address)
+    t.settings()
+    many = {f"x-{n}": "y" * 120 for n in range(110)}  # fits a frame, but 32 bytes more count for each
+    for headers in ({"x-mq-client-id": "a\0b"}, {"authorization": "a\r\nb"}, many):
+        send = framed("SendRequest", {"messages": [t.message("bad")]})
+        assert c.answer(c.begin("SendMessage", send, headers=headers), "SendAnswer") == [], headers
+    assert c.call("Send", {"messages": [t.message("good")]})[0]["status"]["code"] == OK
+    assert t.bodies() == ["good"]
+
+
+@rule
 def noise_hurts_nobody():
     host, port = address.rsplit(":", 1)
     half = []

@@ -99,8 +99,9 @@ static bool sign_in(struct rocketmq_call *c)
 
 void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
 {
-    const char *name = strncmp(grpc->path, SERVICE, strlen(SERVICE)) == 0
-                           ? grpc->path + strlen(SERVICE)
+    const char *path = grpc->headers[GRPC_PATH];
+    const char *name = path != NULL && strncmp(path, SERVICE, strlen(SERVICE)) == 0
+                           ? path + strlen(SERVICE)
                            : "";
     ProtobufCAllocator allocator = {arena_alloc, arena_free, &grpc->arena};
     struct rocketmq_call *c;
@@ -128,7 +129,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         .input = protobuf_c_message_unpack(operations[i].input, &allocator,
                                            grpc->message.len, grpc->message.data)};
     visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->socket,
-                 grpc_header(grpc, "x-mq-client-id"));
+                 grpc->headers[GRPC_CLIENT_ID]);
     if (c->input == NULL) {
         rocketmq_refuse(c, CODE_BAD_REQUEST, "the message cannot be read");
     } else if (sign_in(c)) {

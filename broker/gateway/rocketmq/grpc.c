@@ -19,7 +19,8 @@
 #define UNSENT_BYTES   (256u << 10)
 #define EVENTS_AT_ONCE 64
 /* A connection is read on in the next turn after so many reads or calls. So it keeps no
- * other one waiting, and the nodes store its first sends while the next ones are read. */
+ * other one waiting, and the nodes store its first sends while the next ones are read. The
+ * more calls wait for the nodes already, the more are read: larger requests cost less. */
 #define READS_AT_ONCE 32
 #define CALLS_AT_ONCE 32u
 /* A connection without a call, or that does not read its answers, ends after this. */
@@ -156,7 +157,8 @@ static bool take(void *ctx, const uint8_t *data, size_t len)
 
 static void connection_read(struct connection *c)
 {
-    size_t enough = c->port->owed + CALLS_AT_ONCE;
+    size_t owed = c->port->owed;
+    size_t enough = owed + (owed / 2 > CALLS_AT_ONCE ? owed / 2 : CALLS_AT_ONCE);
     bool more = true;
 
     c->moved_ms = clock_mono_ms();
@@ -300,6 +302,8 @@ int grpc_open(const struct grpc_config *config, struct grpc **out)
     call_set_callbacks(g->callbacks);
     /* Closed streams would be kept for their priorities, and gRPC has none. */
     nghttp2_option_set_no_closed_streams(g->options, 1);
+    /* No request is passed on as HTTP. grpc_call.c checks the few headers that it keeps. */
+    nghttp2_option_set_no_http_messaging(g->options, 1);
     *out = g;
     return HF_OK;
 }

@@ -32,10 +32,21 @@ enum grpc_status {
     GRPC_UNAVAILABLE = 14
 };
 
+/* The headers that a call keeps. */
+enum grpc_header {
+    GRPC_PATH, /* "/package.Service/Call" */
+    GRPC_AUTHORIZATION,
+    GRPC_CLIENT_ID,
+    GRPC_DATE_TIME,
+    GRPC_HEADERS
+};
+
 #define GRPC_NOTE_BYTES 16u
+/* A call with a short message uses about so much of its arena, all in one block. */
+#define GRPC_USUAL_BYTES 2000u
 
 struct grpc_call {
-    const char *path; /* "/package.Service/Call" */
+    const char *headers[GRPC_HEADERS]; /* NULL: it was not sent */
     int64_t
         deadline_ms; /* of CLOCK_MONOTONIC, by which the client gives up; 0: never */
     struct slice message; /* until grpc_next or grpc_end, and so is the arena */
@@ -75,8 +86,8 @@ void grpc_flush(struct grpc *g);
 
 /* ---- for whoever answers ---- */
 
-/* A header of the call, its name in small letters, or NULL. Lives as long as the call. */
-const char *grpc_header(const struct grpc_call *call, const char *name);
+/* The call is answered soon: see warm.h. */
+void grpc_warm(const struct grpc_call *call);
 /* Append one message of the answer: the caller writes `len` bytes to where this points.
  * NULL: nobody reads it, or there is no memory, and then the call ends as unavailable. */
 uint8_t *grpc_add(struct grpc_call *call, size_t len);

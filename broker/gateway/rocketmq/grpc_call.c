@@ -4,6 +4,7 @@
  * An answer is headers, messages, and trailers that say how the call ended. */
 #include "broker/gateway/rocketmq/grpc_inside.h"
 
+#include "broker/gateway/rocketmq/warm.h"
 #include "proto/check.h"
 #include "proto/tls.h"
 #include "proto/clock.h"
@@ -13,13 +14,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PREFIX_BYTES  5u
-#define MESSAGE_BYTES LIMIT_FRAME_BYTES
+#define HEADER_OVERHEAD_BYTES 32u /* that HTTP/2 counts for each header */
+#define PREFIX_BYTES          5u
+#define MESSAGE_BYTES         LIMIT_FRAME_BYTES
 /* Of all calls, in and out: above it new ones are refused. */
 #define HELD_BYTES  (256u << 20)
 #define ARENA_BYTES (64u << 20)
 /* Ended calls that are kept for their arenas, if they used no more than these bytes. */
-#define SPARES_MAX  256u
+#define SPARES_MAX  1024u
 #define SPARE_BYTES (8u << 10)
 
 static struct call *call_of(const struct grpc_call *call)
@@ -40,7 +42,6 @@ static void count_held(struct call *x)
 static void call_destroy(struct call *x)
 {
     arena_done(&x->call.arena);
-    arena_done(&x->kept);
     free(x);
 }
 
@@ -52,13 +53,15 @@ static void call_free(struct call *x)
     op_buffer_done(&x->message);
     op_buffer_done(&x->out);
     count_held(x);
-    if (g->spare_count == SPARES_MAX ||
-        x->call.arena.used_bytes + x->kept.used_bytes > SPARE_BYTES) {
+    free(x->why);
+    for (enum grpc_header h = 0; h < GRPC_HEADERS; h++) {
+        nghttp2_rcbuf_decref(x->headers[h]);
+    }
+    if (g->spare_count == SPARES_MAX || x->call.arena.used_bytes > SPARE_BYTES) {
         call_destroy(x);
         return;
     }
     arena_reset(&x->call.arena);
-    arena_reset(&x->kept);
     x->next = g->spare;
     g->spare = x;
     g->spare_count++;
@@ -74,7 +77,7 @@ void call_free_spares(struct grpc *g)
     }
 }
 
-/* Zeroed but for its empty arenas. */
+/* Zeroed but for its empty arena. */
 static struct call *call_blank(struct grpc *g)
 {
     struct call *x = g->spare;
@@ -82,13 +85,18 @@ static struct call *call_blank(struct grpc *g)
     if (x != NULL) {
         g->spare = x->next;
         g->spare_count--;
-        *x = (struct call){.call.arena = x->call.arena, .kept = x->kept};
+        if (g->spare != NULL) {
+            warm(g->spare->next, sizeof *x);
+            warm(g->spare->call.arena.first, GRPC_USUAL_BYTES);
+        }
+        *x = (struct call){.call.arena = x->call.arena};
         return x;
     }
     x = calloc(1, sizeof *x);
     if (x != NULL) {
         arena_init(&x->call.arena, ARENA_BYTES);
-        arena_init(&x->kept, 4 * GRPC_HEADERS_BYTES);
+        (void)arena_get(&x->call.arena, GRPC_USUAL_BYTES); /* makes the first block */
+        arena_reset(&x->call.arena);
     }
     return x;
 }
@@ -103,7 +111,6 @@ static struct call *call_new(struct connection *c, int32_t id)
     x->port = c->port;
     x->connection = c;
     x->id = id;
-    x->call.path = "";
     x->call.stopping = &c->port->stopping;
     x->call.socket = &c->socket;
     if (c->wire.tls != NULL && c->socket.tls_version == NULL) {
@@ -149,11 +156,12 @@ static int add_trailer(struct call *x)
     int len = x->status == GRPC_OK
                   ? 1
                   : snprintf(status, sizeof status, "%d", (int)x->status);
+    const char *why = x->why != NULL ? x->why : "";
     const nghttp2_nv trailer[] = {HEADER("grpc-status", status, (size_t)len),
-                                  HEADER("grpc-message", x->why, strlen(x->why))};
+                                  HEADER("grpc-message", why, strlen(why))};
 
     return nghttp2_submit_trailer(x->connection->session, x->id, trailer,
-                                  x->why[0] != '\0' ? 2 : 1);
+                                  why[0] != '\0' ? 2 : 1);
 }
 
 /* The library asks for what to send next. */
@@ -215,9 +223,7 @@ void call_end(struct call *x, enum grpc_status status, const char *why)
     }
     x->ended = true;
     x->status = status;
-    if (why != NULL) {
-        (void)snprintf(x->why, sizeof x->why, "%s", why);
-    }
+    x->why = why != NULL ? strdup(why) : NULL; /* without memory the status must do */
     answer(x);
 }
 
@@ -320,32 +326,60 @@ static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *
     return nghttp2_session_set_stream_user_data(session, x->id, x);
 }
 
-static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
-                     const uint8_t *name, size_t name_len, const uint8_t *value,
-                     size_t value_len, uint8_t flags, void *ctx)
+/* NULL: it has none. Most frames are of the newest call, which needs no search. */
+static struct call *call_of_stream(const struct connection *c, int32_t id)
 {
-    struct call *x = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-    struct header *h;
-    char *text;
+    return c->calls != NULL && c->calls->id == id
+               ? c->calls
+               : nghttp2_session_get_stream_user_data(c->session, id);
+}
 
+static struct slice text_of(nghttp2_rcbuf *buffer)
+{
+    nghttp2_vec text = nghttp2_rcbuf_get_buf(buffer); /* it ends with a zero */
+
+    return slice_of(text.base, text.len);
+}
+
+/* Values are not copied: most lie in the connection's table of headers, for all calls. */
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
+                     nghttp2_rcbuf *name_buffer, nghttp2_rcbuf *value_buffer,
+                     uint8_t flags, void *ctx)
+{
+#define NAME(text)                                                                     \
+    {                                                                                  \
+        (const uint8_t *)(text), sizeof(text) - 1                                      \
+    }
+    static const struct slice names[GRPC_HEADERS] = {
+        [GRPC_PATH] = NAME(":path"),
+        [GRPC_AUTHORIZATION] = NAME("authorization"),
+        [GRPC_CLIENT_ID] = NAME("x-mq-client-id"),
+        [GRPC_DATE_TIME] = NAME("x-mq-date-time")};
+    struct call *x = call_of_stream(ctx, frame->hd.stream_id);
+    struct slice name = text_of(name_buffer), value = text_of(value_buffer);
+
+    (void)session;
     (void)flags;
-    (void)ctx;
-    if (x == NULL || x->kept.used_bytes + name_len + value_len > GRPC_HEADERS_BYTES) {
+    if (x == NULL) {
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
-    h = arena_get(&x->kept, sizeof *h + name_len + value_len + 2);
-    if (h == NULL) {
+    x->header_bytes += name.len + value.len + HEADER_OVERHEAD_BYTES;
+    if (x->header_bytes > GRPC_HEADERS_BYTES) {
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
-    text = (char *)(h + 1);
-    memcpy(text, name, name_len);
-    memcpy(text + name_len + 1, value, value_len);
-    *h = (struct header){x->headers, text, text + name_len + 1};
-    x->headers = h;
-    if (slice_equal(slice_of(name, name_len), slice_text(":path"))) {
-        x->call.path = h->value;
-    } else if (slice_equal(slice_of(name, name_len), slice_text("grpc-timeout"))) {
-        x->call.deadline_ms = read_timeout(h->value);
+    if (slice_equal(name, slice_text("grpc-timeout"))) {
+        x->call.deadline_ms = read_timeout((const char *)value.data);
+    }
+    for (enum grpc_header h = 0; h < GRPC_HEADERS; h++) {
+        /* The first of a name counts: the call may be using it when trailers come. */
+        if (x->headers[h] == NULL && slice_equal(name, names[h])) {
+            if (nghttp2_check_header_value(value.data, value.len) == 0) {
+                return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+            }
+            nghttp2_rcbuf_incref(value_buffer);
+            x->headers[h] = value_buffer;
+            x->call.headers[h] = (const char *)value.data;
+        }
     }
     return 0;
 }
@@ -353,10 +387,10 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
                    const uint8_t *data, size_t len, void *ctx)
 {
-    struct call *x = nghttp2_session_get_stream_user_data(session, id);
+    struct call *x = call_of_stream(ctx, id);
 
+    (void)session;
     (void)flags;
-    (void)ctx;
     if (x == NULL || x->ended) {
         return 0;
     }
@@ -381,11 +415,11 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
 {
-    struct call *x =
-        frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA
-            ? nghttp2_session_get_stream_user_data(session, frame->hd.stream_id)
-            : NULL;
+    struct call *x = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA
+                         ? call_of_stream(ctx, frame->hd.stream_id)
+                         : NULL;
 
+    (void)session;
     watch_frame(ctx, frame);
     if (x == NULL) {
         return 0;
@@ -403,14 +437,14 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 /* A call that ended before its client had said all is over for that one, too. */
 static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
 {
-    const struct call *x =
-        nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    const struct call *x;
 
     if (frame->hd.type != NGHTTP2_HEADERS ||
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
         return 0;
     }
     watch_sent(ctx, frame->hd.stream_id);
+    x = call_of_stream(ctx, frame->hd.stream_id);
     if (x != NULL && !x->heard_all) {
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE,
                                          frame->hd.stream_id, NGHTTP2_NO_ERROR);
@@ -432,7 +466,7 @@ static int on_closed(nghttp2_session *session, int32_t id, uint32_t code, void *
 void call_set_callbacks(nghttp2_session_callbacks *callbacks)
 {
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
-    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
+    nghttp2_session_callbacks_set_on_header_callback2(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_sent);
@@ -441,14 +475,9 @@ void call_set_callbacks(nghttp2_session_callbacks *callbacks)
 
 /* ---- for whoever answers ---- */
 
-const char *grpc_header(const struct grpc_call *call, const char *name)
+void grpc_warm(const struct grpc_call *call)
 {
-    for (const struct header *h = call_of(call)->headers; h != NULL; h = h->next) {
-        if (strcmp(h->name, name) == 0) {
-            return h->value;
-        }
-    }
-    return NULL;
+    warm(call, sizeof(struct call));
 }
 
 uint8_t *grpc_add(struct grpc_call *call, size_t len)

@@ -10,19 +10,14 @@
 #define GRPC_HEADERS_BYTES (16u << 10) /* of one call */
 #define GRPC_WINDOW_BYTES  (1 << 20)
 
-struct header {
-    struct header *next;
-    const char *name, *value;
-};
-
 struct call {
     struct grpc_call call; /* first: whoever answers has its address */
     struct grpc *port;
     struct connection *connection; /* NULL: the client has left it */
     struct call *prev, *next;
     int32_t id;
-    struct arena kept; /* as long as the call lives */
-    struct header *headers;
+    uint32_t header_bytes;
+    nghttp2_rcbuf *headers[GRPC_HEADERS]; /* hold the texts in `call` */
     struct op_buffer in, message, out;
     size_t in_read, out_sent;
     bool handing; /* hand_over runs */
@@ -32,7 +27,7 @@ struct call {
     bool answering; /* its headers are on their way */
     bool ended;
     enum grpc_status status;
-    char why[128];
+    char *why; /* or NULL */
 };
 
 struct connection {
@@ -42,7 +37,7 @@ struct connection {
     struct wire wire;
     struct visitor_socket socket;
     nghttp2_session *session;
-    struct call *calls;
+    struct call *calls;      /* the newest first */
     struct watched *watched; /* answers that are not confirmed, the oldest first */
     int64_t moved_ms;        /* something was read or written */
     bool touched;

@@ -2,6 +2,7 @@
 #include "broker/gateway/rocketmq/group.h"
 #include "broker/gateway/rocketmq/message.h"
 #include "broker/gateway/rocketmq/operations.h"
+#include "broker/gateway/rocketmq/warm.h"
 #include "proto/limits.h"
 
 #include <stdio.h>
@@ -94,98 +95,119 @@ static void publish(struct rocketmq_call *c)
  * Sends of one message that come in the same turn, to one topic and by one login, go to the
  * cluster as one: that takes a fraction of the work. Each has an end of its own. */
 
-#define TOGETHER_MAX   128u
 #define TOGETHER_BYTES (256u << 10)
 
+/* It is in the memory of its first call. */
 struct together {
-    struct rocketmq_call *calls[TOGETHER_MAX]; /* it is in the memory of the first */
     uint32_t count;
-    size_t bytes;
+    struct rocketmq_call *calls[];
 };
 
-static struct together *gathering;
+static struct {
+    struct rocketmq_call *calls[LIMIT_BATCH];
+    uint32_t count;
+    size_t bytes;
+} gathering;
 
-static const struct sending *sending_of(const struct together *t, uint32_t i)
+static struct slice topic_of(const struct rocketmq_call *c)
 {
-    return t->calls[i]->state;
+    return ((const struct sending *)c->state)->names.topic;
 }
 
-static void count_visit(const struct rocketmq_call *c, struct slice topic)
+static const struct op_send_entry *entry_of(const struct rocketmq_call *c)
+{
+    return ((const struct sending *)c->state)->entries;
+}
+
+static void count_visit(const struct rocketmq_call *c)
 {
     const struct op_request own = {.op = OP_PUBLISH,
-                                   .publish = {.topic = topic, .count = 1}};
+                                   .publish = {.topic = topic_of(c), .count = 1}};
 
     if (c->visitor.all != NULL && !*c->asker.gone) {
         visitor_note(&c->visitor, visitor_user(c->cluster), &own, NULL);
     }
 }
 
-static void on_together(void *ctx, const struct op_error *error,
-                        const struct op_reply *reply)
+static void end_together(struct rocketmq_call *const *of, uint32_t count,
+                         const struct op_error *error, const struct op_reply *reply)
 {
-    const struct together t = *(struct together *)ctx; /* it goes with the first call */
+    struct rocketmq_call *calls[LIMIT_BATCH];
     /* One of them may be at fault: then each is tried by itself. */
-    bool apart = reply == NULL && t.count > 1 &&
+    bool apart = reply == NULL && count > 1 &&
                  status_class(error->status) == STATUS_CLASS_CLIENT;
 
-    for (uint32_t i = 0; i < t.count; i++) {
+    memcpy(calls, of, count * sizeof calls[0]); /* `of` goes with the first answer */
+    for (uint32_t i = 0; i < count; i++) {
+        if (i + 2 < count) {
+            warm(calls[i + 2], GRPC_USUAL_BYTES); /* its arena begins with it */
+            grpc_warm(calls[i + 1]->grpc);
+        }
         if (reply != NULL) {
-            count_visit(t.calls[i], sending_of(&t, i)->names.topic);
-            answer(t.calls[i], &reply->publish.results[i]);
+            count_visit(calls[i]);
+            answer(calls[i], &reply->publish.results[i]);
         } else if (apart) {
-            publish(t.calls[i]);
+            publish(calls[i]);
         } else {
-            rocketmq_refuse_error(t.calls[i], error);
+            rocketmq_refuse_error(calls[i], error);
         }
     }
 }
 
+static void on_together(void *ctx, const struct op_error *error,
+                        const struct op_reply *reply)
+{
+    const struct together *t = ctx;
+
+    end_together(t->calls, t->count, error, reply);
+}
+
 void rocketmq_send_gathered(void)
 {
-    struct together *t = gathering;
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-    struct op_request request = {.op = OP_PUBLISH};
+    const struct rocketmq_call *first = gathering.calls[0];
+    uint32_t count = gathering.count;
+    struct op_request request;
     struct op_send_entry *entries;
+    struct together *t;
     struct asker asker;
 
-    if (t == NULL) {
+    if (count == 0) {
         return;
     }
-    gathering = NULL;
-    entries = arena_get(t->calls[0]->asker.arena, t->count * sizeof *entries);
-    if (entries == NULL) {
-        on_together(t, &no_memory, NULL);
+    gathering.count = 0;
+    gathering.bytes = 0;
+    t = arena_get(first->asker.arena, sizeof *t + count * sizeof t->calls[0]);
+    entries = arena_get(first->asker.arena, count * sizeof *entries);
+    if (t == NULL || entries == NULL) {
+        end_together(gathering.calls, count, &no_memory, NULL);
         return;
     }
-    for (uint32_t i = 0; i < t->count; i++) {
-        entries[i] = sending_of(t, i)->entries[0];
+    t->count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        t->calls[i] = gathering.calls[i];
+        entries[i] = *entry_of(t->calls[i]);
     }
-    request.publish = (struct op_publish){
-        .topic = sending_of(t, 0)->names.topic, .entries = entries, .count = t->count};
-    asker = t->calls[0]->asker;
+    request = (struct op_request){
+        .op = OP_PUBLISH,
+        .publish = {.topic = topic_of(first), .entries = entries, .count = count}};
+    asker = first->asker;
     asker.visitor = NULL; /* each call is counted for its own */
-    forward_for(&asker, t->calls[0]->cluster, &request, on_together, t);
+    forward_for(&asker, first->cluster, &request, on_together, t);
 }
 
 static void gather(struct rocketmq_call *c)
 {
-    const struct sending *s = c->state;
-    size_t bytes = (size_t)s->entries[0].body.len + s->entries[0].attributes.len;
+    size_t bytes = (size_t)entry_of(c)->body.len + entry_of(c)->attributes.len;
 
-    if (gathering != NULL &&
-        (gathering->count == TOGETHER_MAX ||
-         gathering->bytes + bytes > TOGETHER_BYTES ||
-         gathering->calls[0]->cluster != c->cluster ||
-         !slice_equal(sending_of(gathering, 0)->names.topic, s->names.topic))) {
+    if (gathering.count > 0 &&
+        (gathering.count == LIMIT_BATCH || gathering.bytes + bytes > TOGETHER_BYTES ||
+         gathering.calls[0]->cluster != c->cluster ||
+         !slice_equal(topic_of(gathering.calls[0]), topic_of(c)))) {
         rocketmq_send_gathered();
     }
-    if (gathering == NULL) {
-        gathering = rocketmq_memory(c, sizeof *gathering);
-    }
-    if (gathering != NULL) {
-        gathering->calls[gathering->count++] = c;
-        gathering->bytes += bytes;
-    }
+    gathering.calls[gathering.count++] = c;
+    gathering.bytes += bytes;
 }
 
 static bool same_topic(const Rmq__Message *a, const Rmq__Message *b)

@@ -20,7 +20,7 @@ static uint64_t *salt_of(const uint8_t *session)
 
 struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
 {
-    const char *client = grpc_header(c->grpc, "x-mq-client-id");
+    const char *client = c->grpc->headers[GRPC_CLIENT_ID];
     uint8_t hash[SECRET_HASH_BYTES];
     uint64_t *salt, number[2];
 

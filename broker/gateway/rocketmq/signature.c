@@ -21,8 +21,8 @@ static struct slice part(const char *header, const char *name)
 bool signature_of_call(const struct grpc_call *call, const char *key_secret,
                        char token[ACCESS_KEY_SECRET_BYTES])
 {
-    const char *header = grpc_header(call, "authorization");
-    const char *time = grpc_header(call, "x-mq-date-time");
+    const char *header = call->headers[GRPC_AUTHORIZATION];
+    const char *time = call->headers[GRPC_DATE_TIME];
     uint8_t signature[SECRET_SHA1_BYTES];
     char expected[HEX_BYTES(SECRET_SHA1_BYTES)];
     char given[sizeof expected] = "";
