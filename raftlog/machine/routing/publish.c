@@ -158,7 +158,8 @@ void apply_publish(struct machine *m, const struct apply *a)
                       &a->reply->error) != HF_OK) {
         return;
     }
-    reply->results = apply_array(m, LIMIT_BATCH, sizeof *reply->results);
+    reply->results = apply_array(m, known.items.data != NULL ? LIMIT_BATCH : op->count,
+                                 sizeof *reply->results);
     if (reply->results == NULL) {
         return;
     }
