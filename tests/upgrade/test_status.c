@@ -89,6 +89,16 @@ static void new_level_is_used(struct cluster *c)
     run_done(&r);
 }
 
+/* A new machine got the old package. */
+static void first_is_replaced_by_the_release(struct cluster *c)
+{
+    cluster_transfer(c, 3);
+    node_kill(c, 1);
+    node_wipe(c, 1);
+    c->node_program[1] = RELEASED;
+    node_start(c, 1);
+}
+
 static void two_releases(void **state)
 {
     static const struct situation situations[] = {
@@ -107,6 +117,10 @@ static void two_releases(void **state)
          .says = "level 1 of the cluster: every node", .may_fail = 1},
         {"the new level is used", new_level_is_used, .says = "level 3 of the cluster",
          .may_fail = 1},
+        {"a machine was replaced by one with the release",
+         first_is_replaced_by_the_release, 1,
+         "node 1 runs version 0.1.0, which does not know level 3", .tool_only = true},
+        {"it was upgraded", last_is_upgraded, .may_fail = 1},
     };
     const struct cluster_options o = {.program = RELEASED};
     struct cluster *c = cluster_start(&o);
