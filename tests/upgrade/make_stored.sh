@@ -2,11 +2,12 @@
 # Make the stored files of a release: what its programs leave on a disk, to be opened by
 # all later ones.
 #
-# usage: tests/upgrade/make_stored.sh RELEASED OUT.tar.xz
+# usage: [LEVEL=N] tests/upgrade/make_stored.sh RELEASED OUT.tar.xz
 #
-# RELEASED is a folder as released.sh makes it. Needs lmdb-utils. Run it once for each
-# release and commit the file, which is never made again. scenario.sh says what is in it;
-# there is a record in every tree of the state.
+# RELEASED is a folder as released.sh makes it, from level 2 on with holdfast-gateway too.
+# Needs lmdb-utils. Run it once for each release, with the highest level that it knows, and
+# commit the file, which is never made again. scenario.sh says what is in it; there is a
+# record in every tree of the state.
 set -euo pipefail
 [ $# = 2 ] || { sed -n '2,/^set -euo/p' "$0" | sed '$d; s/^# \{0,1\}//'; exit 2; }
 [ ! -e "$2" ] || { echo "make_stored: $2 is there already" >&2; exit 2; }

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # What users do with the tool, on a cluster of three: everything there is, once.
 #
-# usage: tests/upgrade/scenario.sh DAEMON TOOL SOURCE DIRECTORY
+# usage: [LEVEL=N] tests/upgrade/scenario.sh DAEMON TOOL SOURCE DIRECTORY
 #
 # DAEMON and TOOL are a holdfastd and a holdfast of any two versions; libholdfast.so
-# stands beside TOOL, and SOURCE is the source tree of both. DIRECTORY, which is made,
-# holds in the end:
+# stands beside TOOL, and SOURCE is the source tree of both. What came with a level of the
+# cluster is done up to LEVEL (1). DIRECTORY, which is made, holds in the end:
 #
 #   ended/      the data directory of a node that was ended in order: all in its state
 #   killed/     the same of a node that was killed before its first checkpoint: all in
@@ -20,6 +20,7 @@
 set -euo pipefail
 [ $# = 4 ] || { sed -n '2,/^set -euo/p' "$0" | sed '$d; s/^# \{0,1\}//'; exit 2; }
 daemon=$(realpath "$1") tool=$(realpath "$2") source=$(realpath "$3")
+level=${LEVEL:-1}
 mkdir -p "$4"
 cd "$4"
 
@@ -75,6 +76,8 @@ mkdir young
 cp -r n3/CURRENT n3/state-* young/
 start 3 n3
 await well
+
+[ "$level" = 1 ] || hf cluster upgrade
 
 # ---- queues ----
 
@@ -208,6 +211,48 @@ hf user token shop old --expires-in 300d >/dev/null
 hf user create bob --no-password
 hf user disable bob
 
+# ---- what later levels brought ----
+
+if [ "$level" -ge 2 ]; then
+    hf queue create solo --set lease=12h --set wait=5s --set single_active_consumer=true --set label.team=mail
+    hf topic label news team=press
+    hf queue create back --set lease=12h
+    for body in "given back" reclaimed; do hf send back "$body"; done
+    receipt=$(take back)
+    take back >/dev/null
+    hf release back "$receipt"
+    hf reclaim back "$(hf peek back --state leased --json | field id)"
+    hf queue create before
+    hf queue create after
+    hf send before "moved with its queue" --ttl 300d
+    hf queue move before after --wait 10s
+    hf policy set 'mail/*,!*-dead' max_failures=5 --max-queues 9 --priority 3
+    hf policy set 'mail/out*' lease=1h --override
+    hf queue create mail/out --set delete_unused_after=300d
+    hf user limit shop --connections 50
+    hf queue create newest --set max_messages=2 --set on_full=delete_oldest
+    hf topic create alerts
+    hf publish alerts "to nobody"
+    hf topic subscribe alerts red --filter red
+    hf topic subscribe alerts after --fallback
+    hf publish alerts "to the fallback" --tag green --delay 300d
+    # A rank, and more sends than the window of a producer session has: both by a gateway.
+    "$(dirname "$daemon")/holdfast-gateway" --http-listen "$(address 4 0)" --grpc-listen off \
+        --beanstalk-listen "$(address 4 1)" >>node4.log 2>&1 &
+    node[4]=$!
+    listens() { (: <"/dev/tcp/$net.4/$((port + 1))") 2>/dev/null; }
+    await listens
+    exec 3<>"/dev/tcp/$net.4/$((port + 1))"
+    {
+        printf 'use ranked\r\nput 4000000000 0 60 4\r\nlast\r\nuse newest\r\n'
+        for ((i = 0; i < 1040; i++)); do printf 'put 1 0 60 4\r\nmore\r\n'; done
+        printf 'quit\r\n'
+    } >&3
+    [ "$(grep -c INSERTED <&3)" = 1041 ]
+    exec 3<&-
+    end 4 -TERM
+fi
+
 # ---- taken home ----
 
 equal()
@@ -247,6 +292,7 @@ show() { echo "\$ $*"; hf "$@" --json --stale 2>/dev/null; }
     show schedule count work
     show topic list
     show topic show news
+    [ "$level" = 1 ] || show topic show alerts
     show redrive list
     show user list
     for user in ann bob shop; do show user show $user; done
