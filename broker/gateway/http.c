@@ -168,7 +168,20 @@ static bool has_parameters(const struct exchange *x)
                                   x->connection, MHD_GET_ARGUMENT_KIND, NULL, NULL) > 0;
 }
 
-/* The request is whole. */
+/* Such a client reads the refusal before it sends its body. */
+static bool asks_to_send_too_much(const struct http_request *request)
+{
+    const char *expect = http_header(request, "Expect");
+    const char *length;
+
+    if (expect == NULL || strcasecmp(expect, "100-continue") != 0) {
+        return false;
+    }
+    length = http_header(request, "Content-Length"); /* the library has checked it */
+    return length != NULL && strtoull(length, NULL, 10) > HTTP_BODY_BYTES;
+}
+
+/* The request is whole, or refused before its body. */
 static void hand_over(struct exchange *x)
 {
     const union MHD_ConnectionInfo *head =
@@ -206,7 +219,13 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
         return MHD_NO; /* out of memory */
     }
     if (x->request.path == NULL) {
-        return exchange_begin(x, path, method) ? MHD_YES : MHD_NO;
+        if (!exchange_begin(x, path, method)) {
+            return MHD_NO;
+        }
+        x->too_large = asks_to_send_too_much(&x->request);
+        if (!x->too_large) {
+            return MHD_YES;
+        }
     }
     if (*len > 0) {
         size_t came = *len;

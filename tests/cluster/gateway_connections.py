@@ -143,7 +143,14 @@ def a_body_is_asked_for_with_100_continue(queue, _):
         assert [m["body"] for m in call("receive", queues=[queue], max=10)["messages"]] == ["slow"]
 
 
+def a_body_that_is_too_long_is_not_asked_for(queue, _):
+    head = request(f"POST /queues/{queue}/messages", "x", "Expect: 100-continue\r\n")[:-1]
+    assert b"Content-Length: 1\r\n" in head
+    Connection(head.replace(b"Content-Length: 1\r\n", b"Content-Length: 100000000\r\n")).answer(413)
+
+
 CHECKS = (
+    a_body_that_is_too_long_is_not_asked_for,
     a_connection_serves_one_long_poll_after_the_other,
     requests_behind_a_long_poll_are_answered_in_order,
     an_answer_larger_than_the_socket_waits_for_its_reader,
