@@ -187,6 +187,15 @@ def queues_are_listed_in_pages(mns):
 
 
 @rule
+def a_native_queue_is_found_at_its_listed_url(mns):
+    mns.connection.request("POST", "/v1/queue-create", '{"queue": "shop/orders:mail"}')
+    mns.connection.getresponse().read()
+    [queue] = mns("GET", "/queues", x_mns_prefix="shop/")[1]
+    name = queue["QueueURL"].rsplit("/", 1)[1]  # as the clients take it
+    assert mns("GET", "/queues/" + name)[1]["QueueName"] == "shop/orders:mail"
+
+
+@rule
 def a_queue_is_deleted_with_its_messages(mns):
     queue = Queue(mns, "deleted")
     queue.send("x")

@@ -2,6 +2,7 @@
 #include "broker/gateway/mns/call.h"
 
 #include "broker/gateway/encode.h"
+#include "proto/limits.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -186,8 +187,18 @@ bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
 
 const char *mns_url(struct mns_call *c, const char *kind, struct slice name)
 {
-    return arena_print(&c->http->arena, "%s/%s/%.*s", http_base(c->http), kind,
-                       (int)name.len, (const char *)name.data);
+    char part[3 * LIMIT_QUEUE_NAME + 1] = "";
+    char *end = part;
+
+    /* A name of a native program may have slashes, and clients cut the URL at its last one. */
+    for (uint32_t i = 0; i < name.len && i < LIMIT_QUEUE_NAME; i++) {
+        if (name.data[i] == '/') {
+            end = stpcpy(end, "%2F");
+        } else {
+            *end++ = (char)name.data[i];
+        }
+    }
+    return arena_print(&c->http->arena, "%s/%s/%s", http_base(c->http), kind, part);
 }
 
 const char *mns_subscription_url(struct mns_call *c, struct slice name)
