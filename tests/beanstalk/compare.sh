@@ -36,3 +36,4 @@ said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/beanstalk.md | sed "s/11300/$po
     PATH=$build:$PATH bash -e)
 [[ $said == *hello* ]] || { echo "beanstalk: the commands of the page say: $said" >&2; exit 1; }
 tests/console/visited.sh "$gateway" beanstalk
+[ $# -gt 0 ] || python3 tests/beanstalk/troubles.py "127.0.0.1:$port" "$build/holdfast" "$work/cluster"

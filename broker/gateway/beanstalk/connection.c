@@ -21,6 +21,7 @@
 #define ARENA_BYTES     (16u << 20)
 #define READ_BYTES      (64u << 10)
 #define EVENTS_AT_ONCE  64
+#define WAITED_US       1000000 /* a call that fails sooner has not waited for the cluster */
 /* No more is read while so much waits in each direction. */
 #define UNSENT_BYTES (1u << 20)
 #define UNREAD_BYTES (BEANSTALK_JOB_BYTES + 2u * BEANSTALK_LINE_BYTES)
@@ -32,7 +33,7 @@ struct beanstalk {
     bool any_over; /* a link is to be freed */
     struct link *links;
     size_t count;
-    int64_t told_ms; /* when the reason of an INTERNAL_ERROR was last logged */
+    int64_t told_ms; /* when the reason of an error was last logged */
     struct statistics statistics;
     struct gathering gathering;
 };
@@ -56,6 +57,14 @@ struct link {
 static struct link *link_of(const struct connection *c)
 {
     return (struct link *)(uintptr_t)c;
+}
+
+static int64_t now_us(void)
+{
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* it is always there */
+    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
 static void link_free(struct link *l)
@@ -83,11 +92,27 @@ static void link_free(struct link *l)
 
 static void leave(struct link *l);
 
+static void close_socket(struct link *l)
+{
+    if (l->fd >= 0) {
+        visitor_socket_done(&l->connection.socket);
+        l->connection.visitor.socket = NULL;
+        (void)close(l->fd);
+        l->fd = -1;
+    }
+}
+
+/* A release that waited in vain, as for a majority, is tried again until the job's time is
+ * over. After any other failure that time runs out by itself. */
 static void on_released(struct connection *c, const struct op_error *error,
                         const struct op_reply *reply)
 {
-    (void)error; /* if it did not happen, their time runs out by itself */
     (void)reply;
+    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT &&
+        !c->port->stopping && now_us() - link_of(c)->since_us >= WAITED_US &&
+        c->held[c->held_count].until_ms > clock_mono_ms()) {
+        c->held_count++;
+    }
     c->busy = false;
     leave(link_of(c));
 }
@@ -98,12 +123,7 @@ static void leave(struct link *l)
     struct op_request request = {.op = OP_SETTLE};
     struct op_settle_entry *entry;
 
-    if (l->fd >= 0) {
-        visitor_socket_done(&c->socket);
-        c->visitor.socket = NULL;
-        (void)close(l->fd);
-        l->fd = -1;
-    }
+    close_socket(l);
     c->gone = true;
     if (c->busy) {
         return; /* its command ends first */
@@ -127,7 +147,19 @@ static void leave(struct link *l)
         .entries = entry,
         .count = 1};
     c->busy = true;
+    l->since_us = now_us();
     ask(c, &request, on_released);
+}
+
+/* The client reads no more. The jobs that a producer has sent are stored all the same. */
+static void lose_reader(struct link *l)
+{
+    if (l->connection.worker || l->quitting) {
+        leave(l);
+        return;
+    }
+    close_socket(l);
+    l->connection.ended = true;
 }
 
 /* ---- writing ---- */
@@ -163,30 +195,22 @@ static void flush(struct link *l)
         if (n < 0 && errno == EINTR) {
             continue;
         }
-        if (n <= 0) {
-            if (errno != EAGAIN && errno != EWOULDBLOCK) {
-                leave(l);
-            }
+        if (n > 0) {
+            l->out_taken += (size_t)n;
+        } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
             return;
+        } else {
+            lose_reader(l);
         }
-        l->out_taken += (size_t)n;
     }
     l->out.len = 0;
     l->out_taken = 0;
-    if (l->quitting) {
+    if (l->quitting && !l->connection.gone) {
         leave(l);
     }
 }
 
 /* ---- commands ---- */
-
-static int64_t now_us(void)
-{
-    struct timespec t = {0};
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* it is always there */
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
 
 /* The end of a line, or of as much as a line may have. False: it has not come yet. */
 static bool find_line(struct link *l, struct slice *line, size_t *len)
@@ -289,7 +313,9 @@ static bool take_command(struct link *l)
     c->waited = false;
     if (command == NULL) {
         answer(c, "%s", refusal);
-    } else if (command->run == NULL) { /* quit */
+    } else if (command->run == NULL || /* quit, or it has no use without a reader */
+               (l->fd < 0 && command->run != command_put &&
+                command->run != command_use)) {
         c->busy = false;
         l->quitting = true;
         flush(l);
@@ -304,6 +330,8 @@ static bool take_command(struct link *l)
 
 static void take_commands(struct link *l)
 {
+    bool open = l->fd >= 0;
+
     if (l->turning) {
         return; /* an answer that came at once */
     }
@@ -320,6 +348,9 @@ static void take_commands(struct link *l)
     }
     flush(l);
     watch(l);
+    if (open && l->fd < 0 && !l->connection.gone) {
+        take_commands(l); /* no event will come any more */
+    }
 }
 
 /* ---- answers ---- */
@@ -383,16 +414,17 @@ void answer_error(struct connection *c, const struct op_error *error)
     struct link *l = link_of(c);
     /* Programs of beanstalkd try again later when it is out of memory. */
     bool client = status_class(error->status) == STATUS_CLASS_CLIENT;
-    const char *words = client ? "INTERNAL_ERROR\r\n" : "OUT_OF_MEMORY\r\n";
+    const char *word = client ? "INTERNAL_ERROR" : "OUT_OF_MEMORY";
 
     /* The protocol has no place for a reason. */
-    if (client && clock_mono_ms() - c->port->told_ms >= 1000) {
+    if (!c->gone && clock_mono_ms() - c->port->told_ms >= 1000) {
         c->port->told_ms = clock_mono_ms();
-        log_line(LOG_WARN, "beanstalk", "INTERNAL_ERROR: %s: %.*s",
+        log_line(LOG_WARN, "beanstalk", "%s: %s: %.*s", word,
                  status_name(error->status), (int)error->message.len,
                  error->message.len > 0 ? (const char *)error->message.data : "");
     }
-    op_buffer_append(&l->out, words, strlen(words));
+    op_buffer_append(&l->out, word, strlen(word));
+    op_buffer_append(&l->out, "\r\n", 2);
     end(c, true);
 }
 
@@ -477,7 +509,7 @@ static void read_all(struct link *l, bool hung_up)
                 flush(l);
                 leave(l);
             } else if (errno != EAGAIN && errno != EWOULDBLOCK) {
-                leave(l);
+                lose_reader(l);
             }
             return;
         }

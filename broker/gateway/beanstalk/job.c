@@ -49,6 +49,13 @@ struct finding {
 
 static void look_on(struct connection *c);
 
+bool job_is_kept(const struct op_settle_result *extended)
+{
+    return extended->error.status == HF_OK ||
+           (extended->error.status == HF_E_LEASE_CAP_REACHED &&
+            extended->state == MESSAGE_LEASED);
+}
+
 const struct op_message *job_keep(struct connection *c, const struct op_message *m)
 {
     struct op_message *kept = arena_copy(&c->arena, m, sizeof *m);

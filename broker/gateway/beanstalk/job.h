@@ -17,6 +17,9 @@ uint32_t job_priority(uint64_t given);
 uint32_t job_rank(const struct op_message *m);
 int64_t job_ttr(const struct op_message *m); /* in seconds */
 
+/* After an extend: the job is still reserved, if only up to its queue's max_lease_total. */
+bool job_is_kept(const struct op_settle_result *extended);
+
 /* A copy that lives until the command ends. NULL: out of memory. */
 const struct op_message *job_keep(struct connection *c, const struct op_message *m);
 

@@ -85,11 +85,12 @@ struct settling {
 
 /* A request is repeated when the leader dies before it answers. The repeat is refused if
  * the first one has put the job where the program wants it. */
-static bool is_done(enum settle_kind kind, const struct op_error *error)
+static bool is_done(enum settle_kind kind, const struct op_settle_result *result)
 {
+    const struct op_error *error = &result->error;
     bool stale = error->status == HF_E_STALE_RECEIPT;
 
-    return error->status == HF_OK ||
+    return error->status == HF_OK || (kind == SETTLE_EXTEND && job_is_kept(result)) ||
            (kind == SETTLE_RELEASE && (stale || error->gone == GONE_ACKED)) ||
            (kind == SETTLE_PARK && stale && error->state == MESSAGE_PARKED);
 }
@@ -117,8 +118,7 @@ static void on_settled(struct connection *c, const struct op_error *error,
     if (kind != SETTLE_EXTEND && held != NULL) {
         held_drop(c, held);
     }
-    answer(c, "%s",
-           is_done(kind, &reply->settle.results[0].error) ? s->words : "NOT_FOUND");
+    answer(c, "%s", is_done(kind, &reply->settle.results[0]) ? s->words : "NOT_FOUND");
 }
 
 static void settle(struct connection *c, const struct held *held, enum settle_kind kind,

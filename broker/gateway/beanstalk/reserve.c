@@ -69,7 +69,7 @@ static void on_extended(struct connection *c, const struct op_error *error,
 
     if (error != NULL) {
         answer_error(c, error);
-    } else if (reply->settle.results[0].error.status != HF_OK) {
+    } else if (!job_is_kept(&reply->settle.results[0])) {
         answer_error(c, &reply->settle.results[0].error);
     } else {
         give(c, m, job_ttr(m) * 1000);
