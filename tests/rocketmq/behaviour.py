@@ -210,6 +210,10 @@ def a_namespace_is_the_beginning_of_the_names():
     t.send("blue one")
     assert "blue/orders:readers" in holdfast("queue", "list")
     assert t.bodies() == ["blue one"]
+    t.send("blue two")
+    asked = encode("ReceiveRequest", t.request(topic={"name": "orders"}))
+    answer = Call(address, "ReceiveMessage", asked, "ReceiveAnswer", {"x-mq-namespace": "blue"}).wait()
+    assert answer[1]["message"]["body"] == b"blue two", answer
 
 
 @rule

@@ -59,6 +59,8 @@ def main(address, key, secret, key_secret_file):
     # Who gets in learns that there is no such topic.
     assert code(address, signed(key, secret)) == NO_TOPIC
     assert code(address, signed(key, secret, text=str.upper)) == NO_TOPIC
+    for scope in ("//Rocketmq", "/cn-hangzhou/Rocketmq"):  # as the client for Go writes it
+        assert code(address, signed(key + scope, secret)) == NO_TOPIC
     assert code(address, signed(key, secret + "x")) == UNAUTHORIZED
     assert code(address, signed("nobody@day", secret)) == UNAUTHORIZED
     assert code(address, {**signed(key, secret), "x-mq-date-time": "another"}) == UNAUTHORIZED

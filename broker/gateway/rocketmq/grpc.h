@@ -38,6 +38,7 @@ enum grpc_header {
     GRPC_AUTHORIZATION,
     GRPC_CLIENT_ID,
     GRPC_DATE_TIME,
+    GRPC_NAMESPACE,
     GRPC_HEADERS
 };
 

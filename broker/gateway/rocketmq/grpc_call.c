@@ -354,7 +354,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
         [GRPC_PATH] = NAME(":path"),
         [GRPC_AUTHORIZATION] = NAME("authorization"),
         [GRPC_CLIENT_ID] = NAME("x-mq-client-id"),
-        [GRPC_DATE_TIME] = NAME("x-mq-date-time")};
+        [GRPC_DATE_TIME] = NAME("x-mq-date-time"),
+        [GRPC_NAMESPACE] = NAME("x-mq-namespace")};
     struct call *x = call_of_stream(ctx, frame->hd.stream_id);
     struct slice name = text_of(name_buffer), value = text_of(value_buffer);
 

@@ -42,6 +42,10 @@ bool names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
     bool dead = strncmp(name, NAMES_DEAD_TOPIC, strlen(NAMES_DEAD_TOPIC)) == 0;
 
     *out = (struct names){0};
+    /* The client for Node names it in some calls only by the header. */
+    if (space[0] == '\0' && c->grpc->headers[GRPC_NAMESPACE] != NULL) {
+        space = c->grpc->headers[GRPC_NAMESPACE];
+    }
     if (dead) {
         name += strlen(NAMES_DEAD_TOPIC);
     }

@@ -18,6 +18,20 @@ static struct slice part(const char *header, const char *name)
     return slice_of(at, strcspn(at, ", "));
 }
 
+/* The client for Go writes "ID/REGION/Rocketmq". An id may have slashes itself. */
+static struct slice id_of(struct slice credential)
+{
+    const struct slice end = slice_text("/Rocketmq");
+    const uint8_t *slash = NULL;
+
+    if (credential.len > end.len &&
+        memcmp(credential.data + credential.len - end.len, end.data, end.len) == 0) {
+        slash = memrchr(credential.data, '/', credential.len - end.len);
+    }
+    return slash != NULL ? slice_of(credential.data, (size_t)(slash - credential.data))
+                         : credential;
+}
+
 bool signature_of_call(const struct grpc_call *call, const char *key_secret,
                        char token[ACCESS_KEY_SECRET_BYTES])
 {
@@ -32,7 +46,7 @@ bool signature_of_call(const struct grpc_call *call, const char *key_secret,
     if (header == NULL || strncmp(header, ALGORITHM, strlen(ALGORITHM)) != 0) {
         return true;
     }
-    id = part(header, "Credential=");
+    id = id_of(part(header, "Credential="));
     text = part(header, "Signature=");
     if (id.len == 0) { /* a client without a key may sign with an empty one */
         return true;
