@@ -592,13 +592,15 @@ class Pushed:
     def until(self):
         return json.loads(holdfast("peek", self.name + ":readers", "--state", "leased", "--json"))["next_visible_at"]
 
-    def is_kept(self, client=None, gateway=None):
+    def say(self, name, client=None, gateway=None, kind=PUSH):
+        beat = encode("HeartbeatRequest", {"group": self.topic.group, "client": kind})
+        [answer] = Call(gateway or address, name, beat, "Answer", {"x-mq-client-id": client or self.name}).wait()
+        assert answer["status"]["code"] == OK
+
+    def is_kept(self, **how):
         """Does a heartbeat extend the lease?"""
         before = self.until()
-        beat = encode("HeartbeatRequest", {"group": self.topic.group, "client": PUSH})
-        headers = {"x-mq-client-id": client or self.name}
-        [answer] = Call(gateway or address, "Heartbeat", beat, "Answer", headers).wait()
-        assert answer["status"]["code"] == OK
+        self.say("Heartbeat", **how)
         return self.until() > before  # the start of two processes lies between the ends
 
     def close(self):
@@ -615,6 +617,7 @@ def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
     assert not p.is_kept(gateway=os.environ["OTHER_GATEWAY"])
     assert not p.is_kept(client="somebody-else")
     assert p.is_kept()
+    assert p.is_kept(kind=SIMPLE)  # as the push consumer for Go calls itself
     p.close()
     assert p.is_kept()
 
@@ -632,6 +635,14 @@ def a_push_that_may_be_lost_is_not_kept():
             p.connection.reset(p.stream)
             p.connection.ping()
         assert not p.is_kept(), name
+
+
+@rule
+def messages_of_a_push_consumer_that_ends_come_again_soon():
+    p = Pushed("ending")
+    assert p.connection.answer(p.stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
+    p.say("NotifyClientTermination")
+    assert p.topic.bodies(wait=20) == ["long work"]
 
 
 @rule

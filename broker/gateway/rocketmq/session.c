@@ -7,6 +7,7 @@
 #include "proto/secret.h"
 
 #define SESSION_BYTES GRPC_NOTE_BYTES /* 8 of the client's hash, and its salt */
+#define LAST_ACKS_MS  1000 /* so long a client that ends keeps its messages */
 #define SALTS         4096u
 
 /* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
@@ -18,17 +19,29 @@ static uint64_t *salt_of(const uint8_t *session)
     return &salts[bytes_get_u16(session) % SALTS];
 }
 
-struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
+/* The salt of this client, and its hash. NULL: it does not say who it is. */
+static uint64_t *find_salt(const struct rocketmq_call *c, const Rmq__Resource *group,
+                           uint8_t hash[SECRET_HASH_BYTES])
 {
     const char *client = c->grpc->headers[GRPC_CLIENT_ID];
-    uint8_t hash[SECRET_HASH_BYTES];
-    uint64_t *salt, number[2];
 
-    if (client == NULL || client[0] == '\0' || group == NULL) {
-        return (struct slice){0};
+    if (client == NULL || client[0] == '\0' || group == NULL ||
+        group->name[0] == '\0') {
+        return NULL;
     }
     secret_hmac(slice_text(client), slice_text(group->name), hash);
-    salt = salt_of(hash);
+    return salt_of(hash);
+}
+
+struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
+{
+    uint8_t hash[SECRET_HASH_BYTES];
+    uint64_t *salt = find_salt(c, group, hash);
+    uint64_t number[2];
+
+    if (salt == NULL) {
+        return (struct slice){0};
+    }
     if (*salt == 0) {
         unique_number(number);
         *salt = number[0] ^ number[1];
@@ -53,40 +66,45 @@ static void answer_ok(struct rocketmq_call *c)
     rocketmq_answer(c, &answer.base);
 }
 
-static void beat(struct rocketmq_call *c);
-
 static void on_extended(struct rocketmq_call *c, const struct op_reply *reply)
 {
     if (reply->heartbeat.more) {
-        beat(c);
+        rocketmq_forward(c, c->state, on_extended);
     } else {
         answer_ok(c);
     }
 }
 
-static void beat(struct rocketmq_call *c)
+/* What a client says that it is does not count: the push consumer for Go calls itself a simple
+ * one. A client that never asked for a push has no salt, unless it shares one. */
+static void extend_all(struct rocketmq_call *c, int64_t lease_ms)
 {
     const Rmq__HeartbeatRequest *in = (const Rmq__HeartbeatRequest *)c->input;
-    struct op_request request = {
-        .op = OP_HEARTBEAT,
-        .heartbeat = {.session = session_of(c, in->group),
-                      .lease = {.set = true, .value = SESSION_LEASE_MS}}};
+    uint8_t hash[SECRET_HASH_BYTES];
+    const uint64_t *salt = find_salt(c, in->group, hash);
+    struct op_request *request;
 
-    rocketmq_forward(c, &request, on_extended);
+    if (salt == NULL || *salt == 0) {
+        answer_ok(c);
+        return;
+    }
+    request = rocketmq_memory(c, sizeof *request);
+    if (request != NULL) {
+        *request =
+            (struct op_request){.op = OP_HEARTBEAT,
+                                .heartbeat = {.session = session_of(c, in->group),
+                                              .lease = {true, lease_ms}}};
+        c->state = request;
+        rocketmq_forward(c, request, on_extended);
+    }
 }
 
 void rocketmq_heartbeat(struct rocketmq_call *c)
 {
-    const Rmq__HeartbeatRequest *in = (const Rmq__HeartbeatRequest *)c->input;
-
-    if (in->client == 2 && session_of(c, in->group).data != NULL) {
-        beat(c);
-    } else {
-        answer_ok(c); /* it holds nothing, or for a time of its own */
-    }
+    extend_all(c, SESSION_LEASE_MS);
 }
 
 void rocketmq_client_termination(struct rocketmq_call *c)
 {
-    answer_ok(c); /* what it holds comes back at the end of the leases */
+    extend_all(c, LAST_ACKS_MS);
 }
