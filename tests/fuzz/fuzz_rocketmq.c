@@ -117,6 +117,7 @@ struct op_error forward_error(const struct hf_error *error)
 static struct world {
     struct op_subscription subscriptions[2];
     struct op_topic_info topic;
+    struct op_redrive_info redrive;
     struct op_queue_info queue;
     struct op_message messages[2];
     struct op_publish_result published[RESULTS];
@@ -173,6 +174,12 @@ static void fill(struct op_reply *reply)
     case OP_GET:
         reply->receive = (struct op_receive_reply){.messages = world.messages,
                                                    .count = scene.says % 3};
+        break;
+    case OP_REDRIVE_START:
+    case OP_REDRIVE_LIST:
+        world.redrive = (struct op_redrive_info){
+            .redrive = 1, .state = scene.asked < 12 ? REDRIVE_RUNNING : REDRIVE_DONE};
+        reply->redrive_list = (struct op_redrive_list_reply){&world.redrive, 1};
         break;
     case OP_HEARTBEAT:
         reply->heartbeat.more = scene.asked < 3;

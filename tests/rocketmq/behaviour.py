@@ -253,6 +253,9 @@ def the_commands_of_the_page_work():
     Topic("unprepared", "mail").settings()
     made, prepared = (json.loads(holdfast("queue", "show", t + ":mail", "--json")) for t in ("unprepared", "orders"))
     assert made["attributes"] == prepared["attributes"], (made, prepared)
+    Topic("unprepared-too", "others").settings()
+    made, prepared = (json.loads(holdfast("queue", "show", "dlq:" + g, "--json")) for g in ("others", "mail"))
+    assert made["attributes"] == prepared["attributes"], (made, prepared)
     orders = {"name": "orders"}
     entry = {"topic": orders, "filter": {"type": 1, "expression": "*"}}
     subscription = {"group": {"name": "mail"}, "entries": [entry]}
@@ -380,8 +383,10 @@ def a_scheduled_message_is_recalled():
 @rule
 def old_and_new_messages_of_one_receive_all_come():
     t = Topic("mixed")
-    t.send("old")
+    t.send("older")
     t.settings(PUSH)
+    t.ack(*t.receive(wait=5))
+    holdfast("send", "mixed:.held", "old")  # as one that could not move
     t.send("a1", "a2", group="a")
     messages = t.receive(renew=True)
     assert [m["body"] for m in messages] == [b"old", b"a1"], messages
@@ -431,6 +436,30 @@ def the_first_group_gets_what_was_sent_before_it():
     holdfast("queue", "create", "before-by-hand:readers")
     by_hand.settings()
     assert by_hand.bodies() == ["old"]
+
+
+@rule
+def a_message_group_keeps_its_order_when_the_first_group_comes():
+    """The move of the backlog takes longer than the calls behind it; another gateway receives."""
+    t, c = Topic("takeover"), Connection(os.environ["OTHER_GATEWAY"])
+    t.send("1", "2", "3", group="g")
+    lines = {"input": b"x\n" * 50000, "check": True, "capture_output": True}
+    subprocess.run([tool, "send", "takeover:.held", "--lines", "--delay", "1h"], **lines)
+    t.settings()
+    t.send("4", "5", group="g")
+    for number in b"12345":
+        [message] = [m["message"] for m in c.call("Receive", t.request(wait=20)) if m["message"]]
+        assert message["body"] == bytes([number]), message
+        t.ack(message)
+    assert "rocketmq.moving" not in holdfast("queue", "show", "takeover:readers")
+
+
+@rule
+def what_cannot_move_comes_all_the_same():
+    t = Topic("unmoved")
+    t.send("x" * 2000)
+    holdfast("queue", "create", "unmoved:readers", "--set", "max_message_bytes=1024")
+    assert t.bodies(wait=5) == ["x" * 2000]
 
 
 @rule
@@ -623,6 +652,14 @@ def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
 
 
 @rule
+def messages_of_a_push_consumer_that_ends_come_again_soon():
+    p = Pushed("ending")
+    assert p.connection.answer(p.stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
+    p.say("NotifyClientTermination")
+    assert p.topic.bodies(wait=20) == ["long work"]
+
+
+@rule
 def a_push_that_may_be_lost_is_not_kept():
     for name, body in (("closed", "x"), ("crossed", "x"), ("cut", "x" * 100000)):
         p = Pushed("push-" + name, body)
@@ -635,14 +672,6 @@ def a_push_that_may_be_lost_is_not_kept():
             p.connection.reset(p.stream)
             p.connection.ping()
         assert not p.is_kept(), name
-
-
-@rule
-def messages_of_a_push_consumer_that_ends_come_again_soon():
-    p = Pushed("ending")
-    assert p.connection.answer(p.stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
-    p.say("NotifyClientTermination")
-    assert p.topic.bodies(wait=20) == ["long work"]
 
 
 @rule

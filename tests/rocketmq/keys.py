@@ -49,8 +49,10 @@ def the_rights_of_the_page_are_enough(address, key_secret_file):
 
     topic, group = {"name": "orders"}, {"name": "mail"}
     call("shop", "Send", messages=[{"topic": topic, "body": b"first", "properties": {"encoding": 1}}])
-    got = call("mailer", "Receive", group=group, queue={"topic": topic}, max=1, invisible={"seconds": 30})[1]["message"]
+    times = {"invisible": {"seconds": 30}, "wait": {"seconds": 20}}
+    got = call("mailer", "Receive", group=group, queue={"topic": topic}, max=1, **times)[1]["message"]
     assert got["body"] == b"first", got
+    assert got["body"].decode() in shell("holdfast peek orders:mail --state leased")  # it has moved
     call("mailer", "Ack", group=group, topic=topic, entries=[{"receipt": got["properties"]["receipt"]}])
 
 

@@ -12,6 +12,7 @@
 #include "broker/gateway/rocketmq/group.h"
 
 #include "broker/gateway/pairs.h"
+#include "broker/gateway/rocketmq/move.h"
 #include "proto/limits.h"
 
 #include <stdio.h>
@@ -26,6 +27,7 @@
 struct finding {
     struct group group;
     group_fn done;
+    int64_t until_ms;
     unsigned rounds;
     bool subscribed;
     bool holds; /* a queue holds for the first group */
@@ -65,7 +67,8 @@ void group_forget(const struct names *names)
     place_of(names)->until_ms = 0;
 }
 
-void group_recall(struct rocketmq_call *c, const struct names *names, group_fn done)
+void group_recall(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
+                  group_fn done)
 {
     const struct known *k = place_of(names);
     struct group group = {.names = *names, .fifo = k->fifo, .held = k->held};
@@ -74,7 +77,7 @@ void group_recall(struct rocketmq_call *c, const struct names *names, group_fn d
         slice_equal(slice_text(k->queue), names->queue)) {
         done(c, &group);
     } else {
-        group_find(c, names, done);
+        group_find(c, names, until_ms, done);
     }
 }
 
@@ -86,8 +89,16 @@ static void finish(struct rocketmq_call *c)
 {
     const struct finding *f = c->group;
 
-    remember(&f->group);
+    if (!f->group.moving) {
+        remember(&f->group);
+    }
     f->done(c, &f->group);
+}
+
+static void on_moved(struct rocketmq_call *c, bool moving)
+{
+    ((struct finding *)c->group)->group.moving = moving;
+    finish(c);
 }
 
 static void look_again(struct rocketmq_call *c, const struct op_reply *reply)
@@ -178,7 +189,7 @@ static void on_let_go(void *ctx, const struct op_error *error,
         rocketmq_refuse_error(c, error);
     } else {
         f->group.held = true;
-        finish(c);
+        move_go_on(c, &f->group.names, slice_text(MOVE_WANTED), f->until_ms, on_moved);
     }
 }
 
@@ -219,7 +230,8 @@ static void on_noted(void *ctx, const struct op_error *error,
     }
 }
 
-/* First it is written down who receives from it, then it gets nothing more. */
+/* First it is written down who receives from it, then it gets nothing more, then its
+ * messages move. */
 static void take_over(struct rocketmq_call *c)
 {
     const struct finding *f = c->group;
@@ -230,6 +242,7 @@ static void take_over(struct rocketmq_call *c)
     bool failed = false;
 
     pairs_text(&labels, GROUP_LABEL_HELD, f->group.names.held);
+    pairs_text(&labels, MOVE_LABEL, slice_text(MOVE_WANTED));
     request.queue_set.labels = pairs_close(&labels, c->asker.arena, &failed);
     if (failed) {
         rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
@@ -258,17 +271,19 @@ static void on_queue(void *ctx, const struct op_error *error,
         subscribe(c, f->group.names.topic, f->group.names.queue);
     } else {
         const struct op_queue_info *queue = &reply->queue_list.queues[0];
+        void *kept =
+            arena_copy(c->asker.arena, queue->attributes.data, queue->attributes.len);
 
-        f->group.attributes = queue->attributes;
+        f->group.attributes = slice_of(kept, kept != NULL ? queue->attributes.len : 0);
         f->group.held = pairs_find(queue->labels, GROUP_LABEL_HELD, &value);
         f->group.fifo = pairs_find(queue->labels, GROUP_LABEL_FIFO, &value) &&
                         slice_equal(value.bytes, slice_text("yes"));
         if (f->holds) {
-            f->group.attributes =
-                slice_of(arena_copy(c->asker.arena, queue->attributes.data,
-                                    queue->attributes.len),
-                         queue->attributes.len);
             take_over(c);
+        } else if (f->group.names.topic.data != NULL &&
+                   pairs_find(queue->labels, MOVE_LABEL, &value) &&
+                   value.type == PACK_TEXT) {
+            move_go_on(c, &f->group.names, value.bytes, f->until_ms, on_moved);
         } else {
             finish(c);
         }
@@ -318,13 +333,15 @@ static void look(struct rocketmq_call *c)
     }
 }
 
-void group_find(struct rocketmq_call *c, const struct names *names, group_fn done)
+void group_find(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
+                group_fn done)
 {
     struct finding *f = rocketmq_memory(c, sizeof *f);
 
     if (f != NULL) {
         f->group.names = *names;
         f->done = done;
+        f->until_ms = until_ms;
         c->group = f;
         look(c);
     }

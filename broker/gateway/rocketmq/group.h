@@ -3,8 +3,7 @@
  *
  * A queue gets the messages that are sent after it subscribed. But who writes a producer
  * first, and then a consumer, wants what was sent already. So a topic without any queue
- * gets one that holds its messages, and the first group that comes receives from that one,
- * too. */
+ * gets one that holds its messages, and the first group that comes gets these (move.h). */
 #ifndef HF_BROKER_GATEWAY_ROCKETMQ_GROUP_H
 #define HF_BROKER_GATEWAY_ROCKETMQ_GROUP_H
 
@@ -22,16 +21,21 @@ struct group {
     struct names names;
     bool fifo;
     bool held;
+    bool
+        moving; /* held messages are on their way to its queue: it must not receive yet */
     struct slice
         attributes; /* of its queue: a raw map; borrowed for the call of `done` */
 };
 
 typedef void (*group_fn)(struct rocketmq_call *c, const struct group *group);
 
-/* Find the group, or make what is missing of it. Refuses the call if that cannot be. */
-void group_find(struct rocketmq_call *c, const struct names *names, group_fn done);
+/* Find the group, or make what is missing of it. Refuses the call if that cannot be. While
+ * it is `moving` this waits, up to `until_ms` of the monotonic clock. */
+void group_find(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
+                group_fn done);
 /* The same, but what was found in the last minute will do; without attributes. */
-void group_recall(struct rocketmq_call *c, const struct names *names, group_fn done);
+void group_recall(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
+                  group_fn done);
 /* It is not as it was found. */
 void group_forget(const struct names *names);
 

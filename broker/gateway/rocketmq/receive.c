@@ -18,7 +18,9 @@
 #define ANSWER_MS 500
 /* After messages were passed over: the least wait for the next ones, and so long after the
  * end of its wait a receive still asks again. */
-#define PASS_OVER_MS  100
+#define PASS_OVER_MS 100
+/* So long after the end of its wait a receive still waits for a move. */
+#define MOVE_MS       300
 #define ATTEMPT_BYTES 16u
 
 enum { TAG = 1 };
@@ -151,7 +153,7 @@ static bool ask_again(struct rocketmq_call *c)
 
     if (++r->missing == 1) {
         group_forget(&own.names);
-        group_find(c, &own.names, ask);
+        group_find(c, &own.names, r->until_ms + MOVE_MS, ask);
     } else if (own.held) {
         own.held = false;
         ask(c, &own);
@@ -195,10 +197,19 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     uint32_t count = 0;
 
     r->group = *group;
+    if (group->moving) {
+        answer(c, &(struct op_receive_reply){0});
+        return;
+    }
     if (group->held) { /* what is there is older */
         r->queues[count++] = group->names.held;
     }
     r->queues[count++] = group->names.queue;
+    if (r->receive.wait_ms > PASS_OVER_MS) { /* finding the group took a part of it */
+        int64_t left_ms = r->until_ms - clock_mono_ms();
+
+        r->receive.wait_ms = left_ms > PASS_OVER_MS ? left_ms : PASS_OVER_MS;
+    }
     r->receive.queues = r->queues;
     r->receive.queue_count = count;
     request.receive = r->receive;
@@ -285,6 +296,6 @@ void rocketmq_receive_message(struct rocketmq_call *c)
     } else if (names_read(c, in->queue->topic, in->group, &names) &&
                read_request(c, &r->receive)) {
         r->until_ms = clock_mono_ms() + r->receive.wait_ms;
-        group_recall(c, &names, ask);
+        group_recall(c, &names, r->until_ms + MOVE_MS, ask);
     }
 }

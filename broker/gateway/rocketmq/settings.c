@@ -143,7 +143,7 @@ static void subscribe_next(struct rocketmq_call *c)
         answer(c);
     } else if (names_read(c, subscription->entries[s->next]->topic, subscription->group,
                           &names)) {
-        group_find(c, &names, on_group);
+        group_find(c, &names, 0, on_group);
     }
 }
 
