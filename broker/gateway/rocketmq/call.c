@@ -136,6 +136,21 @@ void rocketmq_forward(struct rocketmq_call *c, const struct op_request *request,
     }
 }
 
+void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
+                         struct pairs *labels, forward_done_fn done, void *ctx)
+{
+    struct op_request request = {
+        .op = OP_QUEUE_SET, .queue_set = {.queue = queue, .attributes = PAIRS_NONE}};
+    bool failed = false;
+
+    request.queue_set.labels = pairs_close(labels, c->asker.arena, &failed);
+    if (failed) {
+        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
+    } else {
+        forward_for(&c->asker, c->cluster, &request, done, ctx);
+    }
+}
+
 /* ---- memory ---- */
 
 void *rocketmq_memory(struct rocketmq_call *c, size_t bytes)

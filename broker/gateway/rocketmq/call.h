@@ -6,6 +6,7 @@
 #define HF_BROKER_GATEWAY_ROCKETMQ_CALL_H
 
 #include "broker/gateway/forward.h"
+#include "broker/gateway/pairs.h"
 #include "broker/gateway/rocketmq/code.h"
 #include "broker/gateway/rocketmq/grpc.h"
 
@@ -49,6 +50,10 @@ Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *
 typedef void (*rocketmq_done_fn)(struct rocketmq_call *c, const struct op_reply *reply);
 void rocketmq_forward(struct rocketmq_call *c, const struct op_request *request,
                       rocketmq_done_fn done);
+
+/* Change labels of a queue; ends `labels`. Without memory the call is refused instead. */
+void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
+                         struct pairs *labels, forward_done_fn done, void *ctx);
 
 /* Memory until the answer; zeroed. NULL: the call was refused for want of it. */
 void *rocketmq_memory(struct rocketmq_call *c, size_t bytes);

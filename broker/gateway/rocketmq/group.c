@@ -235,20 +235,11 @@ static void on_noted(void *ctx, const struct op_error *error,
 static void take_over(struct rocketmq_call *c)
 {
     const struct finding *f = c->group;
-    struct op_request request = {
-        .op = OP_QUEUE_SET,
-        .queue_set = {.queue = f->group.names.queue, .attributes = PAIRS_NONE}};
     struct pairs labels = {0};
-    bool failed = false;
 
     pairs_text(&labels, GROUP_LABEL_HELD, f->group.names.held);
     pairs_text(&labels, MOVE_LABEL, slice_text(MOVE_WANTED));
-    request.queue_set.labels = pairs_close(&labels, c->asker.arena, &failed);
-    if (failed) {
-        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
-    } else {
-        forward_for(&c->asker, c->cluster, &request, on_noted, c);
-    }
+    rocketmq_set_labels(c, f->group.names.queue, &labels, on_noted, c);
 }
 
 /* ---- one round ---- */

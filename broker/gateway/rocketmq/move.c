@@ -2,7 +2,6 @@
  * nothing is left to move. */
 #include "broker/gateway/rocketmq/move.h"
 
-#include "broker/gateway/pairs.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -33,11 +32,7 @@ static bool has_failed(const struct move *m, const struct op_error *error)
 static void note(struct move *m, uint64_t redrive, forward_done_fn done)
 {
     struct rocketmq_call *c = m->call;
-    struct op_request request = {
-        .op = OP_QUEUE_SET,
-        .queue_set = {.queue = m->names->queue, .attributes = PAIRS_NONE}};
     struct pairs labels = {0};
-    bool failed = false;
 
     if (redrive != 0) {
         pairs_text(&labels, MOVE_LABEL,
@@ -45,12 +40,7 @@ static void note(struct move *m, uint64_t redrive, forward_done_fn done)
     } else {
         pairs_nil(&labels, MOVE_LABEL);
     }
-    request.queue_set.labels = pairs_close(&labels, c->asker.arena, &failed);
-    if (failed) {
-        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
-    } else {
-        forward_for(&c->asker, c->cluster, &request, done, m);
-    }
+    rocketmq_set_labels(c, m->names->queue, &labels, done, m);
 }
 
 static void on_ended(void *ctx, const struct op_error *error,
