@@ -652,11 +652,12 @@ def messages_of_a_push_consumer_are_kept_by_its_heartbeats():
 
 
 @rule
-def messages_of_a_push_consumer_that_ends_come_again_soon():
+def a_push_consumer_that_ends_may_finish_its_work():
     p = Pushed("ending")
     assert p.connection.answer(p.stream, "ReceiveAnswer")[1]["message"]["body"] == b"long work"
+    before = p.until()
     p.say("NotifyClientTermination")
-    assert p.topic.bodies(wait=20) == ["long work"]
+    assert p.until() == before
 
 
 @rule

@@ -7,7 +7,6 @@
 #include "proto/secret.h"
 
 #define SESSION_BYTES GRPC_NOTE_BYTES /* 8 of the client's hash, and its salt */
-#define LAST_ACKS_MS  1000 /* so long a client that ends keeps its messages */
 #define SALTS         4096u
 
 /* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
@@ -77,7 +76,7 @@ static void on_extended(struct rocketmq_call *c, const struct op_reply *reply)
 
 /* What a client says that it is does not count: the push consumer for Go calls itself a simple
  * one. A client that never asked for a push has no salt, unless it shares one. */
-static void extend_all(struct rocketmq_call *c, int64_t lease_ms)
+void rocketmq_heartbeat(struct rocketmq_call *c)
 {
     const Rmq__HeartbeatRequest *in = (const Rmq__HeartbeatRequest *)c->input;
     uint8_t hash[SECRET_HASH_BYTES];
@@ -93,18 +92,15 @@ static void extend_all(struct rocketmq_call *c, int64_t lease_ms)
         *request =
             (struct op_request){.op = OP_HEARTBEAT,
                                 .heartbeat = {.session = session_of(c, in->group),
-                                              .lease = {true, lease_ms}}};
+                                              .lease = {true, SESSION_LEASE_MS}}};
         c->state = request;
         rocketmq_forward(c, request, on_extended);
     }
 }
 
-void rocketmq_heartbeat(struct rocketmq_call *c)
-{
-    extend_all(c, SESSION_LEASE_MS);
-}
-
+/* What it holds comes back at the end of the leases, and no sooner: clients for Java say this
+ * while their listeners still work. */
 void rocketmq_client_termination(struct rocketmq_call *c)
 {
-    extend_all(c, LAST_ACKS_MS);
+    answer_ok(c);
 }
