@@ -455,6 +455,21 @@ def a_message_group_keeps_its_order_when_the_first_group_comes():
 
 
 @rule
+def a_group_is_made_by_hand_after_the_first_send():
+    t = Topic("late", "mail")
+    t.send("old")
+    holdfast("queue", "create", "late:mail")
+    holdfast("topic", "subscribe", "late", "late:mail")
+    for command in re.findall(r"`holdfast ([^`]*orders:\.held[^`]*)`", open("docs/rocketmq.md").read()):
+        holdfast(*command.replace("orders", "late").split())
+    t.send("new")
+    seen = []
+    while len(seen) < 2:
+        seen += t.bodies(wait=5) or ["nothing"]
+    assert sorted(seen) == ["new", "old"] and t.bodies() == [], seen
+
+
+@rule
 def what_cannot_move_comes_all_the_same():
     t = Topic("unmoved")
     t.send("x" * 2000)

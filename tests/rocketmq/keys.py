@@ -54,6 +54,16 @@ def the_rights_of_the_page_are_enough(address, key_secret_file):
     assert got["body"] == b"first", got
     assert got["body"].decode() in shell("holdfast peek orders:mail --state leased")  # it has moved
     call("mailer", "Ack", group=group, topic=topic, entries=[{"receipt": got["properties"]["receipt"]}])
+    # Now that the group is there, less will do.
+    for user, right in (("shop", "send"), ("mailer", "receive")):
+        shell(f"holdfast user grant {user} orders {right}; holdfast user revoke {user} 'orders:*'")
+    shell("holdfast user revoke mailer dlq:mail; holdfast user grant mailer 'orders:*' receive")
+    subscription = {"group": group, "entries": [{"topic": topic}]}
+    settings = encode("Command", {"settings": {"client": 3, "subscription": subscription}})
+    [answer] = Call(address, "Telemetry", settings, "Command", signed(*keys["mailer"])).wait()
+    assert answer["status"]["code"] == OK, answer
+    call("shop", "Send", messages=[{"topic": topic, "body": b"second", "properties": {"encoding": 1}}])
+    assert call("mailer", "Receive", group=group, queue={"topic": topic}, **times)[1]["message"]["body"] == b"second"
 
 
 def main(address, key, secret, key_secret_file):
