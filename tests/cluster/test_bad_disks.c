@@ -412,7 +412,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
     assert_true(load_wait_confirmed(l, 50, 15000));
     node_kill(c, node);
     rot_entry(c->node[node].data);
-    assert_true(rot_mend(c, node, &wiped) > 0);
+    assert_true(rot_mend_under(c, node, l, &wiped) > 0);
     assert_false(wiped);
     assert_true(node_log_contains(c, node, "it contradicts itself"));
     load_stop(l);
