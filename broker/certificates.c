@@ -3,6 +3,8 @@
 
 #include "proto/status.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -69,7 +71,7 @@ static int load(const struct files *f, bool all, struct tls_context **out,
                                   .key = f->key,
                                   .ca = f->ca[0] != '\0' ? f->ca : NULL,
                                   .demand = f->demand};
-    char why[TLS_WHY + 2 * CONFIG_PATH_BYTES];
+    char why[TLS_WHY + 2 * PATH_MAX];
     int rc = check_together(f, all, error);
 
     if (rc != HF_OK || f->cert[0] == '\0') {
@@ -95,21 +97,26 @@ static enum tls_demand demand_of(const char *word)
                                           : TLS_DEMAND_NONE;
 }
 
-int certificates_load(const struct config *config, struct certificates *out,
+static const char *or_empty(const char *value)
+{
+    return value != NULL ? value : "";
+}
+
+int certificates_load(struct certificate_paths paths, struct certificates *out,
                       struct config_error *error)
 {
     const struct files client = {.port = "for clients",
                                  .prefix = "",
-                                 .cert = config->tls_cert,
-                                 .key = config->tls_key,
-                                 .ca = config->tls_ca,
-                                 .demand = demand_of(config->tls_client_auth)};
+                                 .cert = or_empty(paths.cert),
+                                 .key = or_empty(paths.key),
+                                 .ca = or_empty(paths.ca),
+                                 .demand = demand_of(or_empty(paths.client_auth))};
     const struct files peer = {.port = "between nodes",
                                .prefix = "peer-",
-                               .cert = config->peer_tls_cert,
-                               .key = config->peer_tls_key,
-                               .ca = config->peer_tls_ca,
-                               .demand = config->peer_tls_cert[0] != '\0'
+                               .cert = or_empty(paths.peer_cert),
+                               .key = or_empty(paths.peer_key),
+                               .ca = or_empty(paths.peer_ca),
+                               .demand = or_empty(paths.peer_cert)[0] != '\0'
                                              ? TLS_DEMAND_ALWAYS
                                              : TLS_DEMAND_NONE};
     struct certificates fresh = {0};
@@ -126,11 +133,11 @@ int certificates_load(const struct config *config, struct certificates *out,
     return HF_OK;
 }
 
-int certificates_reload(const struct config *config, struct certificates *c,
+int certificates_reload(struct certificate_paths paths, struct certificates *c,
                         struct config_error *error)
 {
     struct certificates fresh;
-    int rc = certificates_load(config, &fresh, error);
+    int rc = certificates_load(paths, &fresh, error);
 
     if (rc != HF_OK) {
         return rc;

@@ -3,8 +3,19 @@
 #ifndef HF_BROKER_CERTIFICATES_H
 #define HF_BROKER_CERTIFICATES_H
 
-#include "broker/config.h"
+#include "broker/config_error.h"
 #include "proto/tls.h"
+
+/* The values of the TLS options. NULL and "" both mean "not set". */
+struct certificate_paths {
+    const char *cert;
+    const char *key;
+    const char *ca;
+    const char *client_auth; /* "request" or "require" */
+    const char *peer_cert;
+    const char *peer_key;
+    const char *peer_ca;
+};
 
 /* NULL: plain text. */
 struct certificates {
@@ -14,11 +25,11 @@ struct certificates {
 
 /* Read the files that the options name. HF_E_INVALID_ARGUMENT, HF_E_MEMORY_LOW: *out is
  * as it was, and error says why. */
-int certificates_load(const struct config *config, struct certificates *out,
+int certificates_load(struct certificate_paths paths, struct certificates *out,
                       struct config_error *error);
 /* The same for a node that runs: the old ones are exchanged for what can be used, which
  * an expired certificate cannot; connections that are open keep them. */
-int certificates_reload(const struct config *config, struct certificates *c,
+int certificates_reload(struct certificate_paths paths, struct certificates *c,
                         struct config_error *error);
 void certificates_done(struct certificates *c);
 

@@ -1035,3 +1035,14 @@ void config_page(const struct config_option *o, char *page, size_t size)
         o->initial[0] != '\0' ? "`" : "", o->initial[0] != '\0' ? o->initial : "none",
         o->initial[0] != '\0' ? "`" : "", bounds, o->reloadable ? "SIGHUP" : "restart");
 }
+
+struct certificate_paths config_certificates(const struct config *config)
+{
+    return (struct certificate_paths){.cert = config->tls_cert,
+                                      .key = config->tls_key,
+                                      .ca = config->tls_ca,
+                                      .client_auth = config->tls_client_auth,
+                                      .peer_cert = config->peer_tls_cert,
+                                      .peer_key = config->peer_tls_key,
+                                      .peer_ca = config->peer_tls_ca};
+}

@@ -13,6 +13,8 @@
 #ifndef HF_BROKER_CONFIG_H
 #define HF_BROKER_CONFIG_H
 
+#include "broker/certificates.h"
+#include "broker/config_error.h"
 #include "proto/limits.h"
 
 #include <stdbool.h>
@@ -147,13 +149,6 @@ struct config_peer {
     char address[LIMIT_ADDRESS + 1];
 };
 
-/* What is wrong, why, and the way out; each a phrase without a full stop. */
-struct config_error {
-    char what[512];
-    char why[512];
-    char remedy[512];
-};
-
 struct config {
 #define X(field, name, kind, initial, low, high, reload, help)                         \
     CONFIG_TYPE_##kind(field);
@@ -196,6 +191,9 @@ enum config_action {
     CONFIG_MAN_FILE, /* --man-config: and holdfastd.conf.5 */
     CONFIG_VERSION /* --version */
 };
+
+/* The TLS options of a node. The result borrows its strings from config. */
+struct certificate_paths config_certificates(const struct config *config);
 
 /* The table; *count entries. */
 const struct config_option *config_options(size_t *count);

@@ -47,7 +47,7 @@ int main(int argc, char **argv)
                  : config_finish(&config, &error);
     }
     if (rc == HF_OK && action == CONFIG_CHECK) {
-        rc = certificates_load(&config, &certificates, &error);
+        rc = certificates_load(config_certificates(&config), &certificates, &error);
     }
     if (rc != HF_OK) {
         log_fatal(error.what, error.why, error.remedy);

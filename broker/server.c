@@ -272,7 +272,8 @@ static void server_reload_certificates(struct server *s)
     if (certificates_expire(&s->certificates) == 0) {
         return; /* there are none */
     }
-    if (certificates_reload(s->config, &s->certificates, &error) != HF_OK) {
+    if (certificates_reload(config_certificates(s->config), &s->certificates, &error) !=
+        HF_OK) {
         log_line(LOG_ERROR, "server", "the certificates in use stay: %s: %s: %s",
                  error.what, error.why, error.remedy);
         return;
@@ -810,7 +811,7 @@ static void server_raise_limits(struct server *s)
 static int server_open_certificates(struct server *s)
 {
     struct config_error error;
-    int rc = certificates_load(s->config, &s->certificates, &error);
+    int rc = certificates_load(config_certificates(s->config), &s->certificates, &error);
 
     if (rc != HF_OK) {
         server_fail(error.what, error.why, error.remedy);

@@ -63,21 +63,15 @@ static int read_files(const char *cert, const char *key, struct credential *c)
 static int check_files(const char *cert, const char *key, int64_t *expires_s,
                        struct config_error *error)
 {
-    struct config *config = calloc(1, sizeof *config);
+    const struct certificate_paths paths = {.cert = cert, .key = key};
     struct certificates checked = {0};
-    int rc = HF_E_MEMORY_LOW;
+    int rc = (credentials == NULL ? certificates_load
+                                  : certificates_reload)(paths, &checked, error);
 
-    if (config != NULL) {
-        (void)snprintf(config->tls_cert, sizeof config->tls_cert, "%s", cert);
-        (void)snprintf(config->tls_key, sizeof config->tls_key, "%s", key);
-        rc = (credentials == NULL ? certificates_load
-                                  : certificates_reload)(config, &checked, error);
-    }
     if (rc == HF_OK) {
         *expires_s = certificates_expire(&checked);
         certificates_done(&checked);
     }
-    free(config);
     return rc;
 }
 

@@ -6,7 +6,7 @@
 #ifndef HF_BROKER_GATEWAY_HTTP_TLS_H
 #define HF_BROKER_GATEWAY_HTTP_TLS_H
 
-#include "broker/config.h"
+#include "broker/config_error.h"
 
 #include <microhttpd.h>
 

@@ -21,19 +21,11 @@ struct rocketmq {
 /* The files are judged as those of holdfastd are. */
 static int load_files(struct rocketmq *r, struct config_error *error)
 {
-    struct config *config = calloc(1, sizeof *config);
-    int rc = HF_E_MEMORY_LOW;
+    const struct certificate_paths paths = {.cert = r->config.cert,
+                                            .key = r->config.key};
 
-    *error = (struct config_error){
-        .what = "TLS", .why = "out of memory", .remedy = "free memory, then try again"};
-    if (config != NULL) {
-        (void)snprintf(config->tls_cert, sizeof config->tls_cert, "%s", r->config.cert);
-        (void)snprintf(config->tls_key, sizeof config->tls_key, "%s", r->config.key);
-        rc = (r->files.client == NULL ? certificates_load
-                                      : certificates_reload)(config, &r->files, error);
-    }
-    free(config);
-    return rc;
+    return (r->files.client == NULL ? certificates_load
+                                    : certificates_reload)(paths, &r->files, error);
 }
 
 static int make_certificate(struct rocketmq *r, struct config_error *error)

@@ -3,7 +3,7 @@
 #ifndef HF_BROKER_GATEWAY_ROCKETMQ_ROCKETMQ_H
 #define HF_BROKER_GATEWAY_ROCKETMQ_ROCKETMQ_H
 
-#include "broker/config.h"
+#include "broker/config_error.h"
 
 #include <stdbool.h>
 #include <stdint.h>
