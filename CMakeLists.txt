@@ -123,25 +123,27 @@ set_target_properties(holdfast_shared PROPERTIES OUTPUT_NAME holdfast VERSION ${
 target_include_directories(holdfast_shared PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(holdfast_shared PRIVATE PkgConfig::MSGPACK PkgConfig::OPENSSL Threads::Threads m)
 
-# broker/main.c is holdfastd; broker/tool/ is holdfast, a client like any other; the rest is shared with the
-# tests.
-file(GLOB BROKER_SOURCES CONFIGURE_DEPENDS broker/*.c)
-file(GLOB TOOL_SOURCES CONFIGURE_DEPENDS broker/tool/tool_*.c)
-list(REMOVE_ITEM BROKER_SOURCES ${CMAKE_SOURCE_DIR}/broker/main.c)
+# Each program is its main file and a library, which the tests link too. All three use base.
+file(GLOB BASE_SOURCES CONFIGURE_DEPENDS broker/base/*.c)
+add_library(base STATIC ${BASE_SOURCES})
+target_compile_definitions(base PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
+target_link_libraries(base PUBLIC proto)
+
+file(GLOB_RECURSE DAEMON_SOURCES CONFIGURE_DEPENDS broker/daemon/*.c)
+list(REMOVE_ITEM DAEMON_SOURCES ${CMAKE_SOURCE_DIR}/broker/daemon/main.c)
 # The console page becomes an array of bytes.
-file(READ broker/console.html CONSOLE_HEX HEX)
+file(READ broker/daemon/console.html CONSOLE_HEX HEX)
 string(REGEX REPLACE "(..)" "0x\\1," CONSOLE_BYTES "${CONSOLE_HEX}")
 file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/console_html.c CONTENT
-"#include \"broker/console.h\"
+"#include \"broker/daemon/console.h\"
 const unsigned char console_html[] = {${CONSOLE_BYTES}};
 const size_t console_html_bytes = sizeof console_html;
 ")
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS broker/console.html)
-add_library(broker STATIC ${BROKER_SOURCES} ${CMAKE_BINARY_DIR}/console_html.c)
-target_compile_definitions(broker PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
-target_link_libraries(broker PUBLIC raftlog PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::JANSSON)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS broker/daemon/console.html)
+add_library(daemon STATIC ${DAEMON_SOURCES} ${CMAKE_BINARY_DIR}/console_html.c)
+target_link_libraries(daemon PUBLIC base raftlog PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::JANSSON)
 
-add_executable(holdfastd broker/main.c)
+add_executable(holdfastd broker/daemon/main.c)
 # A released node is compiled as a whole, which saves a tenth of its processor time. The libraries are not: each test
 # would pay for it when it is linked. None is the build type of Debian packages.
 include(CheckIPOSupported)
@@ -149,14 +151,14 @@ if(CMAKE_BUILD_TYPE MATCHES "^(Release|None)$" AND CMAKE_C_COMPILER_ID STREQUAL 
     check_ipo_supported(RESULT NODE_AS_A_WHOLE)
 endif()
 if(NODE_AS_A_WHOLE)
-    target_sources(holdfastd PRIVATE ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ${BROKER_SOURCES}
+    target_sources(holdfastd PRIVATE ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ${BASE_SOURCES} ${DAEMON_SOURCES}
                    ${CMAKE_BINARY_DIR}/console_html.c)
     set_target_properties(holdfastd PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON EXPORT_COMPILE_COMMANDS OFF)
     target_include_directories(holdfastd PRIVATE ${CMAKE_SOURCE_DIR})
     target_compile_definitions(holdfastd PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
-    foreach(layer broker raftlog proto)
+    foreach(layer daemon raftlog proto)
         get_target_property(packages ${layer} LINK_LIBRARIES)
-        list(REMOVE_ITEM packages raftlog proto)
+        list(REMOVE_ITEM packages base raftlog proto)
         target_link_libraries(holdfastd PRIVATE ${packages})
     endforeach()
     if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
@@ -164,31 +166,30 @@ if(NODE_AS_A_WHOLE)
         target_compile_options(holdfastd PRIVATE -mstringop-strategy=libcall)
     endif()
 else()
-    target_link_libraries(holdfastd PRIVATE broker)
+    target_link_libraries(holdfastd PRIVATE daemon)
 endif()
 
-add_library(tool STATIC ${TOOL_SOURCES} broker/roff.c broker/invisible.c broker/streams.c broker/text_input.c
-            broker/units.c)
-target_compile_definitions(tool PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
-target_link_libraries(tool PUBLIC proto PkgConfig::JANSSON)
+file(GLOB_RECURSE TOOL_SOURCES CONFIGURE_DEPENDS broker/tool/tool_*.c)
+add_library(tool STATIC ${TOOL_SOURCES})
+target_link_libraries(tool PUBLIC base PkgConfig::JANSSON)
 add_executable(holdfast broker/tool/tool.c)
 target_link_libraries(holdfast PRIVATE tool)
 
 # holdfast-gateway: a client like any other, too.
-file(GLOB GATEWAY_SOURCES CONFIGURE_DEPENDS broker/gateway/*.c broker/gateway/*/*.c)
+file(GLOB_RECURSE GATEWAY_SOURCES CONFIGURE_DEPENDS broker/gateway/*.c)
 list(REMOVE_ITEM GATEWAY_SOURCES ${CMAKE_SOURCE_DIR}/broker/gateway/main.c)
 # What the messages of RocketMQ are, in C.
 add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/generated/rocketmq.pb-c.c ${CMAKE_BINARY_DIR}/generated/rocketmq.pb-c.h
-    DEPENDS broker/gateway/rocketmq/rocketmq.proto VERBATIM
+    DEPENDS broker/gateway/doors/rocketmq/rocketmq.proto VERBATIM
     COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/generated
     COMMAND ${PROTOC} --plugin=protoc-gen-c=${PROTOC_GEN_C} --c_out=${CMAKE_BINARY_DIR}/generated
-            --proto_path=${CMAKE_SOURCE_DIR}/broker/gateway/rocketmq rocketmq.proto)
+            --proto_path=${CMAKE_SOURCE_DIR}/broker/gateway/doors/rocketmq rocketmq.proto)
 add_library(rocketmq_messages STATIC ${CMAKE_BINARY_DIR}/generated/rocketmq.pb-c.c)
 target_compile_options(rocketmq_messages PRIVATE -w)
 target_include_directories(rocketmq_messages SYSTEM PUBLIC ${CMAKE_BINARY_DIR}/generated)
 target_link_libraries(rocketmq_messages PUBLIC PkgConfig::PROTOBUF_C)
 # The files of the console become arrays of bytes.
-file(GLOB PAGE_FILES CONFIGURE_DEPENDS broker/gateway/console/page/*)
+file(GLOB PAGE_FILES CONFIGURE_DEPENDS broker/gateway/doors/console/page/*)
 set(PAGE_ARRAYS "")
 set(PAGE_ROWS "")
 foreach(file ${PAGE_FILES})
@@ -200,14 +201,12 @@ foreach(file ${PAGE_FILES})
     string(APPEND PAGE_ROWS "{\"${name}\", ${symbol}, sizeof ${symbol}}, ")
 endforeach()
 file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/console_files.c CONTENT
-"#include \"broker/gateway/console/files.h\"
+"#include \"broker/gateway/doors/console/files.h\"
 ${PAGE_ARRAYS}const struct console_file console_files[] = {${PAGE_ROWS}{NULL, NULL, 0}};
 ")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PAGE_FILES})
-add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c broker/address.c broker/certificates.c broker/invisible.c broker/log.c
-            broker/usage.c broker/metrics.c broker/roff.c broker/service_manager.c broker/streams.c broker/text_input.c broker/units.c)
-target_compile_definitions(gateway PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
-target_link_libraries(gateway PUBLIC proto PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
+add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c)
+target_link_libraries(gateway PUBLIC base PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
                       PkgConfig::YAJL PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)
 add_executable(holdfast-gateway broker/gateway/main.c)
 target_link_libraries(holdfast-gateway PRIVATE gateway)

@@ -1,9 +1,9 @@
 # Each folder of tests has its own label, so that `ctest -L unit` runs one layer.
-# unit/test_<module>.c is one cmocka binary per module.
+# unit/<subject>/test_<module>.c is one cmocka binary per module.
 file(GLOB TEST_LIB_SOURCES CONFIGURE_DEPENDS lib/*.c)
 if(TEST_LIB_SOURCES)
     add_library(testlib STATIC ${TEST_LIB_SOURCES})
-    target_link_libraries(testlib PUBLIC broker PkgConfig::CMOCKA)
+    target_link_libraries(testlib PUBLIC daemon PkgConfig::CMOCKA)
 endif()
 
 # What the programs of several folders share is compiled once, when one of them is built:
@@ -27,12 +27,12 @@ endforeach()
 # Programs that only ask and compare are not optimized: that takes a third of the time to compile. What they test is.
 set(ASKING -O0)
 
-file(GLOB UNIT_SOURCES CONFIGURE_DEPENDS unit/test_*.c)
+file(GLOB UNIT_SOURCES CONFIGURE_DEPENDS unit/*/test_*.c)
 foreach(source ${UNIT_SOURCES})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})
     target_compile_options(${name} PRIVATE ${ASKING})
-    target_link_libraries(${name} PRIVATE broker tool PkgConfig::CMOCKA PkgConfig::JANSSON)
+    target_link_libraries(${name} PRIVATE daemon tool PkgConfig::CMOCKA PkgConfig::JANSSON)
     if(TEST_LIB_SOURCES)
         target_link_libraries(${name} PRIVATE testlib)
     endif()
@@ -64,17 +64,17 @@ add_test(NAME test_clocks_long COMMAND test_clocks)
 set_tests_properties(test_clocks_long PROPERTIES LABELS "unit;slow" TIMEOUT 1800 ENVIRONMENT HOLDFAST_LONG=1)
 
 # holdfast.h, the two libraries and docs/client.md, from outside.
-add_test(NAME library COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/library.sh ${CMAKE_BINARY_DIR}
+add_test(NAME library COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/library.sh ${CMAKE_BINARY_DIR}
          ${CMAKE_C_COMPILER})
 set_tests_properties(library PROPERTIES LABELS unit TIMEOUT 120)
 # Man pages and completion, which the build makes.
-add_test(NAME written COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/written.sh ${CMAKE_BINARY_DIR})
+add_test(NAME written COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/written.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(written PROPERTIES LABELS unit TIMEOUT 120)
 # The number of the release, and what its programs carry.
-add_test(NAME release COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/release.sh ${CMAKE_BINARY_DIR})
+add_test(NAME release COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/release.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(release PROPERTIES LABELS unit TIMEOUT 120)
 # Secrets, certificates and configuration of a node, made as the documents say.
-add_test(NAME recipes COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/recipes.sh ${CMAKE_BINARY_DIR})
+add_test(NAME recipes COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/recipes.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(recipes PROPERTIES LABELS unit TIMEOUT 120)
 if(CMAKE_BUILD_TYPE STREQUAL Sanitize)
     set_tests_properties(library PROPERTIES ENVIRONMENT "CFLAGS_EXTRA=-fsanitize=address,undefined")

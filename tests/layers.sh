@@ -9,11 +9,11 @@
 # - broker sees of raftlog only raftlog.h and command.h (and machine.h, which raftlog.h brings); broker/tool sees nothing
 #   of it: the tool is a client like any other.
 # - holdfast.h, which is installed, includes nothing of ours.
-# - The doors of the gateway (broker/gateway/*/) stand on its floor and never on each other; its main.c opens them.
+# - The doors of the gateway (broker/gateway/doors/*/) stand on its floor and never on each other; its main.c opens them.
 # - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
 #   hashes in proto/secret.c and raftlog/peer/handshake.c, its TLS in proto/tls.c.
-# - <nghttp2/nghttp2.h> lives in broker/gateway/rocketmq/grpc_inside.h.
-# - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/http_tls.c.
+# - <nghttp2/nghttp2.h> lives in broker/gateway/net/grpc_inside.h.
+# - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/net/http_tls.c.
 # - <uv.h> stays out of proto, and in raftlog out of everything that the simulator runs.
 # - Includes of ours are written from the repository root, so that the direction can be seen in each file.
 #
@@ -41,16 +41,22 @@ raftlog/log:        proto
 raftlog/consensus:  proto raftlog/log
 raftlog/peer:       proto interface raftlog/log
 raftlog/node:       proto interface raftlog/store raftlog/machine raftlog/image raftlog/log raftlog/consensus raftlog/peer
-broker:             proto proto/client interface
-broker/tool:        proto proto/client broker
-broker/gateway:     proto proto/client broker
-broker/gateway/api: proto proto/client broker broker/gateway
-broker/gateway/sqs: proto proto/client broker broker/gateway
-broker/gateway/rocketmq: proto proto/client broker broker/gateway
-broker/gateway/mns: proto proto/client broker broker/gateway
-broker/gateway/console: proto proto/client broker broker/gateway
-broker/gateway/beanstalk: proto proto/client broker broker/gateway
-gateway program:    proto proto/client broker broker/gateway broker/gateway/api broker/gateway/sqs broker/gateway/rocketmq broker/gateway/mns broker/gateway/beanstalk broker/gateway/console
+broker/base:        proto
+broker/daemon/leader: proto interface broker/base
+broker/daemon/request: proto proto/client interface broker/base broker/daemon/leader
+broker/daemon:      proto proto/client interface broker/base broker/daemon/leader broker/daemon/request
+broker/tool:        proto proto/client broker/base
+broker/tool/bench:  proto proto/client broker/base broker/tool
+broker/gateway/codec: proto
+broker/gateway/net: proto proto/client broker/base
+broker/gateway/call: proto proto/client broker/base broker/gateway/codec broker/gateway/net
+broker/gateway/doors/api: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway/doors/sqs: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway/doors/rocketmq: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway/doors/mns: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway/doors/beanstalk: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway:     proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
 '
 declare -A may
 while IFS=: read -r room others; do
@@ -67,7 +73,6 @@ room_of()
     case "$1" in
         raftlog/raftlog.h|raftlog/command.[ch]|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/schedule/zone.h) room=interface ;;
         raftlog/machine/*) room=raftlog/machine ;;
-        broker/gateway/main.c) room='gateway program' ;;
         *) room=${1%/*} ;;
     esac
 }
@@ -116,12 +121,12 @@ while IFS=: read -r file line text; do
         openssl/ssl.h|openssl/x509*|openssl/bio.h|openssl/pem.h|openssl/err.h)
             [ "$file" = proto/tls.c ] || refuse "$where" "<$target> belongs to proto/tls.c" ;;
         nghttp2/*)
-            [ "$file" = broker/gateway/rocketmq/grpc_inside.h ] ||
-                refuse "$where" "<$target> belongs to broker/gateway/rocketmq/grpc_inside.h" ;;
+            [ "$file" = broker/gateway/net/grpc_inside.h ] ||
+                refuse "$where" "<$target> belongs to broker/gateway/net/grpc_inside.h" ;;
         gnutls/*)
-            [ "$file" = broker/gateway/http_tls.c ] || refuse "$where" "<$target> belongs to broker/gateway/http_tls.c" ;;
+            [ "$file" = broker/gateway/net/http_tls.c ] || refuse "$where" "<$target> belongs to broker/gateway/net/http_tls.c" ;;
         openssl/*)
-            case "$file" in proto/secret.c|raftlog/peer/handshake.c|broker/gateway/encode.c) ;;
+            case "$file" in proto/secret.c|raftlog/peer/handshake.c|broker/gateway/codec/encode.c) ;;
                 *) refuse "$where" "<$target> belongs to proto/secret.c" ;;
             esac ;;
         uv.h)

@@ -2,7 +2,7 @@
 #ifndef HF_BROKER_GATEWAY_HEALTH_H
 #define HF_BROKER_GATEWAY_HEALTH_H
 
-#include "broker/gateway/http.h"
+#include "broker/gateway/net/http.h"
 #include "proto/client/client.h"
 
 /* 200 when a leader that has a majority answers within HEALTH_MS, else 503 with the

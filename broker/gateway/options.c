@@ -1,10 +1,10 @@
 /* options.c: see options.h. */
 #include "broker/gateway/options.h"
 
-#include "broker/address.h"
-#include "broker/log.h"
-#include "broker/roff.h"
-#include "broker/text_input.h"
+#include "broker/base/address.h"
+#include "broker/base/log.h"
+#include "broker/base/roff.h"
+#include "broker/base/text_input.h"
 #include "proto/host_port.h"
 #include "proto/limits.h"
 

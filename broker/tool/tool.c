@@ -1,5 +1,5 @@
 /* tool.c: the program `holdfast`. */
-#include "broker/streams.h"
+#include "broker/base/streams.h"
 #include "broker/tool/tool_command.h"
 
 int main(int argc, char **argv)

@@ -1,7 +1,7 @@
 /* tool_cluster.c: cluster status, digest, add, promote, remove, transfer, upgrade. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/units.h"
+#include "broker/base/units.h"
 #include "broker/tool/tool_health.h"
 #include "proto/clock.h"
 

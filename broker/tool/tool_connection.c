@@ -1,7 +1,7 @@
 /* tool_connection.c: connection list, close. A connection is named NODE.NUMBER. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/units.h"
+#include "broker/base/units.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* tool_format.c: values of the command line into numbers, and numbers back. */
 #include "broker/tool/tool_format.h"
 
-#include "broker/invisible.h"
-#include "broker/units.h"
+#include "broker/base/invisible.h"
+#include "broker/base/units.h"
 #include "proto/queue_attributes.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* tool_login.c: who the tool says it is: --user with a password, or a token; and reading
  * secrets from files and people. */
 #include "broker/tool/tool_login.h"
-#include "broker/text_input.h"
+#include "broker/base/text_input.h"
 
 #include <errno.h>
 #include <stdlib.h>

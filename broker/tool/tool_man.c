@@ -1,5 +1,5 @@
 /* tool_man.c: holdfast.1, from the command table. */
-#include "broker/roff.h"
+#include "broker/base/roff.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_setting.h"

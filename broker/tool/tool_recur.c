@@ -1,5 +1,5 @@
 /* tool_recur.c: recur set, remove, list. */
-#include "broker/invisible.h"
+#include "broker/base/invisible.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_template.h"

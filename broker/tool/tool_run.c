@@ -1,10 +1,10 @@
 /* tool_run.c: one run of the tool: parsing, and how refusals are told. */
 #include "broker/tool/tool_command.h"
-#include "broker/invisible.h"
-#include "broker/text_input.h"
+#include "broker/base/invisible.h"
+#include "broker/base/text_input.h"
 #include "broker/tool/tool_login.h"
 #include "broker/tool/tool_near.h"
-#include "broker/units.h"
+#include "broker/base/units.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

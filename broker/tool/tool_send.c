@@ -6,7 +6,7 @@
  * more to say right now, so that a slow producer is not held back. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/text_input.h"
+#include "broker/base/text_input.h"
 #include "broker/tool/tool_template.h"
 #include "proto/clock.h"
 #include "proto/crc32c.h"

@@ -5,10 +5,10 @@
  *     {"do": "cancel", "queue": "out", "key": "order-7"}
  *
  * The lines stay in memory until it is done: the items point into them. */
-#include "broker/text_input.h"
+#include "broker/base/text_input.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/units.h"
+#include "broker/base/units.h"
 
 #include <ctype.h>
 #include <errno.h>

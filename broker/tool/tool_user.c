@@ -1,6 +1,6 @@
 /* tool_user.c: user create, password, disable, enable, delete, list, show, grant, revoke,
  * token, revoke-token. */
-#include "broker/text_input.h"
+#include "broker/base/text_input.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_login.h"
 #include "proto/access_key.h"

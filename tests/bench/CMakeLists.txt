@@ -29,7 +29,7 @@ target_link_libraries(bench_beanstalk PRIVATE Threads::Threads)
 # The load for other brokers. The script `peers` builds these; no other target needs their libraries.
 foreach(peer rabbitmq nats redis)
     add_executable(bench_${peer} EXCLUDE_FROM_ALL peer/${peer}.c peer/load.c
-                   ${CMAKE_SOURCE_DIR}/broker/tool/tool_histogram.c)
+                   ${CMAKE_SOURCE_DIR}/broker/tool/bench/tool_histogram.c)
     target_include_directories(bench_${peer} PRIVATE ${CMAKE_SOURCE_DIR})
     string(REPLACE redis hiredis client ${peer})
     target_link_libraries(bench_${peer} PRIVATE ${client} PkgConfig::JANSSON Threads::Threads m)

@@ -23,7 +23,7 @@ from statistics import median
 
 from servers import TOPIC, Servers
 
-sys.path.append("tests/rocketmq")
+sys.path.append("tests/doors/rocketmq")
 from frames import Connection  # noqa: E402
 
 OK = 20000

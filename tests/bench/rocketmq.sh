@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 message=$(mktemp)
 trap 'rm -f "$message"' EXIT
-PYTHONPATH=tests/rocketmq python3 - "$2" >"$message" <<'PYTHON'
+PYTHONPATH=tests/doors/rocketmq python3 - "$2" >"$message" <<'PYTHON'
 import struct
 import sys
 

@@ -27,8 +27,8 @@ function(add_cluster_test name program labels seconds)
 endfunction()
 
 # A node whose calls of LMDB can fail: test_store.
-add_executable(holdfastd_failing ${CMAKE_SOURCE_DIR}/broker/main.c failing_store.c)
-target_link_libraries(holdfastd_failing PRIVATE broker testlib)
+add_executable(holdfastd_failing ${CMAKE_SOURCE_DIR}/broker/daemon/main.c failing_store.c)
+target_link_libraries(holdfastd_failing PRIVATE daemon testlib)
 target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 
 # A node whose state has one tree more, as one of a later release: test_later_version. All that knows how many there are.
@@ -38,8 +38,8 @@ add_library(more_trees OBJECT ${more}/store/store.c ${more}/store/records.c ${mo
             ${more}/node/rescue.c)
 target_compile_definitions(more_trees PUBLIC STORE_TREE_MORE)
 target_link_libraries(more_trees PUBLIC raftlog)
-add_executable(holdfastd_more_trees ${CMAKE_SOURCE_DIR}/broker/main.c $<TARGET_OBJECTS:more_trees>)
-target_link_libraries(holdfastd_more_trees PRIVATE broker)
+add_executable(holdfastd_more_trees ${CMAKE_SOURCE_DIR}/broker/daemon/main.c $<TARGET_OBJECTS:more_trees>)
+target_link_libraries(holdfastd_more_trees PRIVATE daemon)
 
 file(GLOB CLUSTER_SOURCES CONFIGURE_DEPENDS test_*.c slow_*.c)
 foreach(source ${CLUSTER_SOURCES})
@@ -83,23 +83,23 @@ foreach(source ${CLUSTER_SOURCES})
 endforeach()
 
 # The examples of docs/http.md, typed.
-add_cluster_test(http ${CMAKE_SOURCE_DIR}/tests/http.sh cluster 120)
+add_cluster_test(http ${CMAKE_SOURCE_DIR}/tests/doors/api/http.sh cluster 120)
 add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_connections.sh cluster 120)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
-add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/sqs/behaviour.sh cluster 180)
-add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/sqs/clients.sh cluster 300)
+add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh cluster 180)
+add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh cluster 300)
 # The console: what people do in it, and who gets in.
-add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/console/console.sh cluster 300)
-add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/console/console.sh "cluster;slow" 1800 HOLDFAST_LONG=1)
+add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh cluster 300)
+add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh "cluster;slow" 1800 HOLDFAST_LONG=1)
 set_tests_properties(console console_long PROPERTIES SKIP_RETURN_CODE 77)
-add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/console/sign_in.sh cluster 120)
-add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/beanstalk/compare.sh cluster 180)
-add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/beanstalk/clients.sh cluster 300)
-add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/mns/behaviour.sh cluster 300)
-add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/mns/clients.sh cluster 300)
+add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in.sh cluster 120)
+add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh cluster 180)
+add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh cluster 300)
+add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh cluster 300)
+add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh cluster 300)
 # The same for RocketMQ.
-add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/rocketmq/behaviour.sh cluster 180)
-add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/rocketmq/clients.sh cluster 300)
+add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh cluster 180)
+add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh cluster 300)
 
 # What follows builds programs for itself, in its own way, or tries files that sanitizers do not see.
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
@@ -109,37 +109,37 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
 endif()
 
 # The tool at a terminal, and in a script.
-add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/terminal.py cluster 120)
+add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/cluster/terminal.py cluster 120)
 # Three hosts by one command on each.
-add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/setup.sh cluster 100)
+add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/install/setup.sh cluster 100)
 # The client library from outside of this tree.
-add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/outside.sh cluster 200)
+add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh cluster 200)
 # The pods of deploy/kubernetes, as processes.
-add_cluster_test(kubernetes ${CMAKE_SOURCE_DIR}/tests/kubernetes.sh cluster 200)
+add_cluster_test(kubernetes ${CMAKE_SOURCE_DIR}/tests/install/kubernetes.sh cluster 200)
 # Alarms and dashboard.
-add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/monitoring.sh cluster 120)
+add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/install/monitoring.sh cluster 120)
 
 # Debian packages; with `slow` on three machines that run them.
-add_test(NAME packages COMMAND ${CMAKE_SOURCE_DIR}/tests/packages ${CMAKE_BINARY_DIR})
+add_test(NAME packages COMMAND ${CMAKE_SOURCE_DIR}/tests/install/packages ${CMAKE_BINARY_DIR})
 set_tests_properties(packages PROPERTIES LABELS cluster TIMEOUT 600 PROCESSORS 3 COST 100 SKIP_RETURN_CODE 77)
 foreach(release bookworm trixie)
     add_test(NAME packages_${release}
              COMMAND ${CMAKE_SOURCE_DIR}/tests/upgrade/released.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER}
-                     ${CMAKE_SOURCE_DIR}/tests/packages ${CMAKE_BINARY_DIR} ${release})
+                     ${CMAKE_SOURCE_DIR}/tests/install/packages ${CMAKE_BINARY_DIR} ${release})
     set_tests_properties(packages_${release} PROPERTIES LABELS "cluster;slow" TIMEOUT 1200 RUN_SERIAL ON
                          SKIP_RETURN_CODE 77)
 endforeach()
 
 # Every command of the operator's pages has its place in a story; with `slow` that story is typed on machines.
-add_cluster_test(manual "${CMAKE_SOURCE_DIR}/tests/manual/story.py;all_named" cluster 60)
+add_cluster_test(manual "${CMAKE_SOURCE_DIR}/tests/install/manual/story.py;all_named" cluster 60)
 foreach(release bookworm trixie)
-    add_cluster_test(manual_${release} "${CMAKE_SOURCE_DIR}/tests/manual/run;${CMAKE_BINARY_DIR};${release}"
+    add_cluster_test(manual_${release} "${CMAKE_SOURCE_DIR}/tests/install/manual/run;${CMAKE_BINARY_DIR};${release}"
                      "cluster;slow" 3600)
 endforeach()
 # The image, and the compose files.
-add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/image/run;${CMAKE_BINARY_DIR}" "cluster;slow" 3600)
+add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINARY_DIR}" "cluster;slow" 3600)
 set_tests_properties(manual_bookworm manual_trixie image PROPERTIES SKIP_RETURN_CODE 77)
 
 # The first minutes of a newcomer. It builds all of Holdfast.
-add_test(NAME readme COMMAND ${CMAKE_SOURCE_DIR}/tests/readme.sh)
+add_test(NAME readme COMMAND ${CMAKE_SOURCE_DIR}/tests/install/readme.sh)
 set_tests_properties(readme PROPERTIES LABELS cluster TIMEOUT 600 PROCESSORS 3 COST 100)

@@ -9,7 +9,7 @@ if(CMAKE_C_COMPILER_ID MATCHES Clang)
     # Everything once more, instrumented, so that libFuzzer sees the branches it takes.
     set(FUZZ_FLAGS -fsanitize=address,undefined)
     add_library(fuzzed STATIC ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ../lib/op_random.c
-                ${CMAKE_SOURCE_DIR}/broker/config.c ${CMAKE_SOURCE_DIR}/broker/address.c)
+                ${CMAKE_SOURCE_DIR}/broker/daemon/config.c ${CMAKE_SOURCE_DIR}/broker/base/address.c)
     target_compile_options(fuzzed PRIVATE -fsanitize=fuzzer-no-link ${FUZZ_FLAGS})
     target_compile_definitions(fuzzed PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
     target_include_directories(fuzzed PUBLIC ${CMAKE_SOURCE_DIR})

@@ -2,8 +2,8 @@
  * tube has a queue that leads back to it.
  *
  * Input: a line without its end. */
-#include "broker/gateway/beanstalk/commands.h"
-#include "broker/gateway/beanstalk/tube.h"
+#include "broker/gateway/doors/beanstalk/commands.h"
+#include "broker/gateway/doors/beanstalk/tube.h"
 #include "proto/check.h"
 #include "tests/fuzz/fuzz.h"
 

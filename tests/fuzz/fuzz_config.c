@@ -2,7 +2,7 @@
  * why, and the way out.
  *
  * Input: the file. */
-#include "broker/config.h"
+#include "broker/daemon/config.h"
 #include "proto/check.h"
 #include "proto/status.h"
 #include "tests/fuzz/fuzz.h"

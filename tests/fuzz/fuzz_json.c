@@ -3,8 +3,8 @@
  * alone would give.
  *
  * Input: one byte that chooses the operation, then the body of the HTTP request. */
-#include "broker/gateway/api/json_fields.h"
-#include "broker/gateway/json_read.h"
+#include "broker/gateway/doors/api/json_fields.h"
+#include "broker/gateway/codec/json_read.h"
 #include "proto/check.h"
 #include "proto/field.h"
 #include "tests/fuzz/fuzz.h"

@@ -4,10 +4,10 @@
  * Input: one byte that chooses method and place, one that chooses what the cluster answers,
  * a line with the value of every parameter, then the body. What the door stands on is played
  * here: the HTTP port and the call to the cluster. */
-#include "broker/gateway/forward.h"
-#include "broker/gateway/logins.h"
-#include "broker/gateway/mns/mns.h"
-#include "broker/gateway/xml.h"
+#include "broker/gateway/call/forward.h"
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/mns/mns.h"
+#include "broker/gateway/codec/xml.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"

@@ -4,11 +4,11 @@
  * Input: one byte that chooses the call, one that chooses what the cluster answers, then the
  * message. What the door stands on is played here: the gRPC port and the calls to the
  * cluster. */
-#include "broker/gateway/forward.h"
-#include "broker/gateway/logins.h"
-#include "broker/gateway/rocketmq/dispatch.h"
-#include "broker/gateway/rocketmq/operations.h"
-#include "broker/gateway/rocketmq/rocketmq.h"
+#include "broker/gateway/call/forward.h"
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/rocketmq/dispatch.h"
+#include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"

@@ -4,9 +4,9 @@
  * Input: one byte that chooses operation and protocol, one that chooses what the cluster
  * answers, then the body. What the door stands on is played here: the HTTP port and the
  * call to the cluster. */
-#include "broker/gateway/forward.h"
-#include "broker/gateway/logins.h"
-#include "broker/gateway/sqs/sqs.h"
+#include "broker/gateway/call/forward.h"
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/sqs/sqs.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"

@@ -7,8 +7,8 @@
  * Whatever fails, each request has exactly one answer: its own, or MemoryLow; the
  * requests after it are served; or the node ends, because the state machine could not
  * go on. */
-#include "broker/dispatch.h"
-#include "broker/log.h"
+#include "broker/daemon/request/dispatch.h"
+#include "broker/base/log.h"
 #include "proto/check.h"
 #include "tests/machine/faults.h"
 #include "tests/machine/script.h"

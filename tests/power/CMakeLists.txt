@@ -6,10 +6,10 @@ target_link_libraries(power_shim PRIVATE ${CMAKE_DL_LIBS} Threads::Threads)
 # A node that uses its log segments again within the seconds that it lives here: what knows how long one is, compiled
 # for short ones.
 set(segments ${CMAKE_SOURCE_DIR}/raftlog/log)
-add_executable(holdfastd_small_segments ${CMAKE_SOURCE_DIR}/broker/main.c ${segments}/wal.c ${segments}/spare.c
+add_executable(holdfastd_small_segments ${CMAKE_SOURCE_DIR}/broker/daemon/main.c ${segments}/wal.c ${segments}/spare.c
                ${segments}/disk_posix.c)
 target_compile_definitions(holdfastd_small_segments PRIVATE DISK_SEGMENT_BYTES=262144u)
-target_link_libraries(holdfastd_small_segments PRIVATE broker)
+target_link_libraries(holdfastd_small_segments PRIVATE daemon)
 
 function(power_test name many)
     add_executable(${name} test_${name}.c power.c powered.c)

@@ -6,8 +6,8 @@
 #include "tests/whole/net.h"
 #include "tests/whole/posix.h"
 
-#include "broker/conn.h"
-#include "broker/server.h"
+#include "broker/daemon/request/conn.h"
+#include "broker/daemon/server.h"
 #include "proto/check.h"
 #include "raftlog/machine/state.h"
 

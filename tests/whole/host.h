@@ -1,4 +1,4 @@
-/* host.h: a machine with a node on it: what broker/server.c is to a process.
+/* host.h: a machine with a node on it: what broker/daemon/server.c is to a process.
  *
  * The node is whole: raftlog with its log, state machine, links and transfers, and the
  * broker's connections, dispatch and leader. What is missing is what server.c does for

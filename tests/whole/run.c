@@ -9,7 +9,7 @@
 #include "tests/whole/net.h"
 #include "tests/whole/posix.h"
 
-#include "broker/log.h"
+#include "broker/base/log.h"
 #include "proto/check.h"
 #include "tests/attack/queues.h"
 #include "tests/lib/probe.h"

@@ -3,11 +3,11 @@
  * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE
  *
  * With 0 consumers it only sends; a rate of 0 is full speed. Threads, bounds and the
- * names in the line of JSON are those of broker/tool/tool_bench.c. The queue is deleted
+ * names in the line of JSON are those of broker/tool/bench/tool_bench.c. The queue is deleted
  * when standard input ends, so that the caller can first read what the load cost. */
 #include "tests/bench/peer/load.h"
 
-#include "broker/tool/tool_histogram.h"
+#include "broker/tool/bench/tool_histogram.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

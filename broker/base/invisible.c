@@ -1,0 +1,167 @@
+/* invisible.c: see invisible.h. */
+#include "broker/base/invisible.h"
+
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct range {
+    uint32_t first, last;
+};
+
+/* Those that look like a space, or like nothing at the end of a text. */
+static const struct range spaces[] = {
+    {0x09, 0x0d},     {0x20, 0x20},     {0x85, 0x85},     {0xa0, 0xa0},
+    {0x1680, 0x1680}, {0x180e, 0x180e}, {0x2000, 0x200f}, {0x2028, 0x202f},
+    {0x205f, 0x2064}, {0x3000, 0x3000}, {0xfeff, 0xfeff}, {0, 0},
+};
+
+/* Further ones that cannot be seen. */
+static const struct range hidden[] = {
+    {0x01, 0x1f},     {0x7f, 0x9f},       {0xad, 0xad},
+    {0x34f, 0x34f},   {0x61c, 0x61c},     {0x2065, 0x206f},
+    {0xfff9, 0xfffb}, {0xe0000, 0xe007f}, {0, 0},
+};
+
+static bool is_in(const struct range *ranges, uint32_t c)
+{
+    for (; ranges->last != 0; ranges++) {
+        if (c >= ranges->first && c <= ranges->last) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The character at `text` and its length; a byte that is no UTF-8 counts as 1 and leaves
+ * *c at UINT32_MAX. */
+static size_t character(const char *text, uint32_t *c)
+{
+    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
+    const unsigned char *at = (const unsigned char *)text;
+    size_t len = at[0] < 0x80 ? 1 : at[0] >> 5 == 6 ? 2 : at[0] >> 4 == 14 ? 3 : 4;
+
+    *c = len == 1 ? at[0] : at[0] & (0x7fu >> len);
+    for (size_t i = 1; i < len; i++) {
+        if (at[i] >> 6 != 2) { /* the zero at the end is none either */
+            *c = UINT32_MAX;
+            return 1;
+        }
+        *c = *c << 6 | (at[i] & 0x3f);
+    }
+    if (len == 4 && (at[0] >> 3 != 30 || *c > 0x10ffff)) {
+        *c = UINT32_MAX;
+        return 1;
+    }
+    if (*c < least[len]) {
+        *c = UINT32_MAX;
+        return 1;
+    }
+    return len;
+}
+
+char *invisible_trim(char *text)
+{
+    char *end;
+    uint32_t c;
+
+    while (*text != '\0') {
+        size_t len = character(text, &c);
+
+        if (!is_in(spaces, c)) {
+            break;
+        }
+        text += len;
+    }
+    end = text;
+    for (char *at = text; *at != '\0';) {
+        at += character(at, &c);
+        end = is_in(spaces, c) ? end : at;
+    }
+    *end = '\0';
+    return text;
+}
+
+char *invisible_to_spaces(char *text)
+{
+    char *to = text;
+    uint32_t c;
+
+    for (const char *at = text; *at != '\0';) {
+        size_t len = character(at, &c);
+
+        if (is_in(spaces, c)) {
+            *to++ = ' ';
+        } else {
+            memmove(to, at, len);
+            to += len;
+        }
+        at += len;
+    }
+    *to = '\0';
+    return invisible_trim(text);
+}
+
+static bool is_invisible(uint32_t c)
+{
+    return c != ' ' && (is_in(spaces, c) || is_in(hidden, c));
+}
+
+bool invisible_inside(const char *text)
+{
+    uint32_t c;
+
+    while (*text != '\0') {
+        text += character(text, &c);
+        if (c == UINT32_MAX || is_invisible(c)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void print_escape(FILE *out, uint32_t c)
+{
+    static const char *const names[] = {['\t'] = "\\t", ['\n'] = "\\n", ['\r'] = "\\r"};
+
+    if (c < sizeof names / sizeof names[0] && names[c] != NULL) {
+        fputs(names[c], out);
+    } else {
+        fprintf(out, c < 0x80 ? "\\x%02x" : "\\u%04x", (unsigned)c);
+    }
+}
+
+static void escape(FILE *out, const char *text)
+{
+    while (*text != '\0') {
+        uint32_t c;
+        size_t len = character(text, &c);
+
+        if (c == UINT32_MAX) {
+            fprintf(out, "\\x%02x", (unsigned char)*text);
+        } else if (is_invisible(c)) {
+            print_escape(out, c);
+        } else {
+            fwrite(text, 1, len, out);
+        }
+        text += len;
+    }
+}
+
+/* In one piece: stderr has no buffer, and others write to it too. */
+void invisible_print(FILE *out, const char *text)
+{
+    char *shown = NULL;
+    size_t len = 0;
+    FILE *memory = open_memstream(&shown, &len);
+
+    if (memory == NULL) {
+        escape(out, text);
+        return;
+    }
+    escape(memory, text);
+    if (fclose(memory) == 0) {
+        fputs(shown, out);
+    }
+    free(shown);
+}

@@ -1,0 +1,271 @@
+/* units.c: see units.h. */
+#include "broker/base/units.h"
+#include "proto/queue_attributes.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#define SPAN_MAX_MS ((int64_t)315360000000) /* 10 years */
+#define DAY_MS      ((int64_t)86400000)
+/* March 1973. As seconds such numbers reach beyond the year 5000: below it somebody means
+ * seconds. */
+#define UNIX_MS_MIN ((int64_t)100000000000)
+
+const struct unit unit_durations[] = {
+    {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", DAY_MS}, {NULL, 0},
+};
+
+const struct unit unit_sizes[] = {
+    {"B", 1},           {"KiB", 1ll << 10}, {"MiB", 1ll << 20},
+    {"GiB", 1ll << 30}, {"TiB", 1ll << 40}, {"KB", 1000},
+    {"MB", 1000000},    {"GB", 1000000000}, {"TB", 1000000000000},
+    {"k", 1ll << 10}, /* as head, dd and Java have it */
+    {"m", 1ll << 20},   {"g", 1ll << 30},   {"t", 1ll << 40},
+    {NULL, 0},
+};
+
+static const struct unit percents[] = {{"%", 1}, {NULL, 0}};
+
+/* ---- numbers ---- */
+
+bool unit_read_number(const char *text, int64_t low, int64_t high, int64_t *out)
+{
+    const char *digits = text[0] == '-' ? text + 1 : text;
+    long long number;
+
+    if (digits[0] == '\0' || strspn(digits, "0123456789") != strlen(digits)) {
+        return false;
+    }
+    errno = 0;
+    number = strtoll(text, NULL, 10);
+    if (errno != 0 || number < low || number > high) {
+        return false;
+    }
+    *out = number;
+    return true;
+}
+
+/* Up to three decimals at *at, in thousandths. */
+static bool read_decimals(const char **at, int64_t *thousandths)
+{
+    size_t count = strspn(*at, "0123456789");
+    int64_t place = 100;
+
+    for (size_t i = 0; i < count && i < 3; i++) {
+        *thousandths += ((*at)[i] - '0') * place;
+        place /= 10;
+    }
+    *at += count;
+    return count > 0 && count <= 3;
+}
+
+bool unit_read(const char *text, const struct unit *units, int64_t max, int64_t *out)
+{
+    size_t whole = strspn(text, "0123456789");
+    const char *unit = text + whole;
+    int64_t thousandths;
+
+    if (whole == 0 || whole > 12) {
+        return false;
+    }
+    thousandths = strtoll(text, NULL, 10) * 1000;
+    if (*unit == '.') {
+        unit++;
+        if (!read_decimals(&unit, &thousandths)) {
+            return false;
+        }
+    }
+    unit += strspn(unit, " ");
+    for (; units->name != NULL; units++) {
+        if (strcasecmp(units->name, unit) == 0) {
+            if (thousandths / 1000 > max / units->factor) {
+                return false;
+            }
+            *out = thousandths / 1000 * units->factor +
+                   thousandths % 1000 * units->factor / 1000;
+            return *out <= max;
+        }
+    }
+    return false;
+}
+
+enum unit_kind unit_kind_of(const char *setting, size_t len)
+{
+    enum { MS = UNIT_MS, BYTES = UNIT_BYTES, PERCENT = UNIT_PERCENT };
+    enum { COUNT = UNIT_NONE, BOOL = UNIT_NONE, ENUM = UNIT_NONE, TEXT = UNIT_TEXT };
+
+#define X(name, number, type, fallback, low, high, choices, level, help)               \
+    if (sizeof #name - 1 == len && memcmp(setting, #name, len) == 0) {                 \
+        return (enum unit_kind)type;                                                   \
+    }
+    QUEUE_ATTRIBUTE_MAP(X)
+#undef X
+    return len > 6 && memcmp(setting, "label.", 6) == 0 ? UNIT_TEXT : UNIT_ANY;
+}
+
+bool unit_read_amount(const char *text, enum unit_kind kind, int64_t *out)
+{
+    switch (kind) {
+    case UNIT_MS:
+        return unit_read(text, unit_durations, INT64_MAX, out);
+    case UNIT_BYTES:
+        return unit_read(text, unit_sizes, INT64_MAX, out);
+    case UNIT_PERCENT:
+        return unit_read(text, percents, INT64_MAX, out);
+    case UNIT_ANY:
+        return unit_read(text, unit_durations, INT64_MAX, out) ||
+               unit_read(text, unit_sizes, INT64_MAX, out);
+    case UNIT_NONE:
+    case UNIT_TEXT:
+        break;
+    }
+    return false;
+}
+
+bool unit_read_duration(const char *text, int64_t *ms)
+{
+    if (strcmp(text, "0") == 0) {
+        *ms = 0;
+        return true;
+    }
+    return unit_read(text, unit_durations, SPAN_MAX_MS, ms);
+}
+
+/* ---- times ---- */
+
+static bool read_field(const char **at, size_t digits, int low, int high, int *out)
+{
+    int value = 0;
+
+    for (size_t i = 0; i < digits; i++) {
+        char c = (*at)[i];
+
+        if (c < '0' || c > '9') {
+            return false;
+        }
+        value = value * 10 + (c - '0');
+    }
+    *at += digits;
+    *out = value;
+    return value >= low && value <= high;
+}
+
+static bool skip_char(const char **at, const char *any_of)
+{
+    if (**at == '\0' || strchr(any_of, **at) == NULL) {
+        return false;
+    }
+    (*at)++;
+    return true;
+}
+
+static bool read_date(const char **at, struct tm *tm)
+{
+    int year;
+    int month;
+
+    if (!read_field(at, 4, 1970, 9999, &year) || !skip_char(at, "-") ||
+        !read_field(at, 2, 1, 12, &month) || !skip_char(at, "-") ||
+        !read_field(at, 2, 1, 31, &tm->tm_mday) || !skip_char(at, "Tt ") ||
+        !read_field(at, 2, 0, 23, &tm->tm_hour) || !skip_char(at, ":") ||
+        !read_field(at, 2, 0, 59, &tm->tm_min) ||
+        (skip_char(at, ":") && !read_field(at, 2, 0, 60, &tm->tm_sec))) {
+        return false;
+    }
+    tm->tm_year = year - 1900;
+    tm->tm_mon = month - 1;
+    return true;
+}
+
+static int64_t read_fraction(const char **at)
+{
+    int64_t ms = 0;
+    int64_t place = 100;
+
+    if (**at != '.' && **at != ',') {
+        return 0;
+    }
+    for ((*at)++; **at >= '0' && **at <= '9'; (*at)++) {
+        ms += (**at - '0') * place;
+        place /= 10;
+    }
+    return ms;
+}
+
+static bool read_offset(const char **at, int64_t *ms)
+{
+    int sign;
+    int hours;
+    int minutes = 0;
+
+    (void)skip_char(at, " ");
+    sign = **at == '-' ? -1 : 1;
+    if (skip_char(at, "Zz")) {
+        *ms = 0;
+        return true;
+    }
+    if (!skip_char(at, "+-") || !read_field(at, 2, 0, 23, &hours)) {
+        return false;
+    }
+    if ((skip_char(at, ":") || **at != '\0') && !read_field(at, 2, 0, 59, &minutes)) {
+        return false;
+    }
+    *ms = sign * (hours * 3600000ll + minutes * 60000ll);
+    return true;
+}
+
+bool unit_is_seconds(int64_t ms)
+{
+    return ms > 0 && ms < UNIX_MS_MIN;
+}
+
+bool unit_read_time(const char *text, int64_t *ms)
+{
+    struct tm tm = {0};
+    struct tm checked;
+    int64_t fraction;
+    int64_t offset;
+    time_t seconds;
+
+    if (text[0] != '\0' && strspn(text, "0123456789") == strlen(text)) {
+        errno = 0;
+        *ms = strtoll(text, NULL, 10);
+        return errno == 0 && !unit_is_seconds(*ms);
+    }
+    if (!read_date(&text, &tm)) {
+        return false;
+    }
+    fraction = read_fraction(&text);
+    if (!read_offset(&text, &offset) || *text != '\0') {
+        return false;
+    }
+    checked = tm;
+    seconds = timegm(&checked);
+    if (checked.tm_mday != tm.tm_mday) {
+        return false; /* the 31st of a month of 30 days */
+    }
+    *ms = (int64_t)seconds * 1000 + fraction - offset;
+    return true;
+}
+
+const char *unit_time_doubt(const char *text)
+{
+    struct tm tm = {0};
+    const char *at = text;
+    int64_t offset;
+
+    if (!read_date(&at, &tm)) {
+        return NULL;
+    }
+    (void)read_fraction(&at);
+    if (*at == '\0') {
+        return "it has no time zone: put Z for UTC, or an offset like +01:00, behind "
+               "it";
+    }
+    return !read_offset(&at, &offset) || *at != '\0'
+               ? "its time zone must be Z for UTC, or an offset like +01:00"
+               : "there is no such day";
+}

@@ -1,0 +1,102 @@
+/* dev_gateway.c: see dev_gateway.h. */
+#include "broker/daemon/dev_gateway.h"
+
+#include "broker/base/log.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/pidfd.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define END_MS 2000
+
+/* It lies beside this program. */
+static bool find_program(char path[PATH_MAX])
+{
+    static const char name[] = "holdfast-gateway";
+    ssize_t len = readlink("/proc/self/exe", path, PATH_MAX - sizeof name);
+    char *slash;
+
+    if (len <= 0) {
+        return false;
+    }
+    path[len] = '\0';
+    slash = strrchr(path, '/');
+    memcpy(slash + 1, name, sizeof name);
+    return access(path, X_OK) == 0;
+}
+
+/* In the child: only calls that may follow a fork of a process with threads. */
+static void become_gateway(char *const argv[], pid_t parent)
+{
+    sigset_t none;
+
+    (void)sigemptyset(&none);
+    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+    if (getppid() == parent) { /* else it ended before that */
+        (void)execv(argv[0], argv);
+    }
+    _exit(127);
+}
+
+pid_t dev_gateway_start(const struct config *config)
+{
+    char path[PATH_MAX];
+    char cluster[LIMIT_ADDRESS + 1];
+    char listen[LIMIT_ADDRESS + 1];
+    char *const argv[] = {path,   "--cluster", cluster, "--http-listen",
+                          listen, "--hints",   NULL};
+    pid_t parent = getpid();
+    pid_t gateway;
+
+    if (!config->dev || strcmp(config->gateway_listen, "off") == 0) {
+        return 0;
+    }
+    if (config->tls_cert[0] != '\0' || !find_program(path)) {
+        log_line(LOG_INFO, "server", "no gateway is started: %s",
+                 config->tls_cert[0] != '\0' ? "it would need the authority of tls-cert"
+                                             : "there is none beside this program");
+        return 0;
+    }
+    memcpy(cluster, config->advertise, sizeof cluster);
+    memcpy(listen, config->gateway_listen, sizeof listen);
+    gateway = fork();
+    if (gateway == 0) {
+        become_gateway(argv, parent);
+    }
+    if (gateway < 0) {
+        log_line(LOG_WARN, "server", "no gateway is started: %s", strerror(errno));
+        return 0;
+    }
+    return gateway;
+}
+
+void dev_gateway_stop(pid_t gateway)
+{
+    if (gateway > 0) {
+        (void)kill(gateway, SIGTERM); /* it may have ended */
+    }
+}
+
+void dev_gateway_wait(pid_t gateway)
+{
+    struct pollfd end = {.events = POLLIN};
+
+    if (gateway <= 0) {
+        return;
+    }
+    end.fd = pidfd_open(gateway, 0);
+    if (end.fd < 0 || poll(&end, 1, END_MS) != 1) {
+        (void)kill(gateway, SIGKILL);
+    }
+    (void)waitpid(gateway, NULL, 0); /* it is ours */
+    if (end.fd >= 0) {
+        (void)close(end.fd);
+    }
+}

@@ -1,0 +1,155 @@
+/* leader_fire.c: propose FIRE commands for the queues in which something is due.
+ *
+ * The wheel says which queues have something due; the state machine decides what.
+ * A queue with a million messages due in one millisecond is fired again and again, and
+ * between two of its FIREs the commands of clients go in. These wait while a FIRE is
+ * applied, on each node; so it moves the more messages, the longer ago the one before
+ * was: few where rounds are short, many where the disks or the network are what takes
+ * long. The queue that stood first in a FIRE stands last in the next, so that one full
+ * queue cannot keep the others from being fired.
+ *
+ * A release that lasts longer than a second takes half steps while other queues are in use.
+ * It ends about a quarter later, and their clients wait a third less all that time. */
+#include "broker/daemon/leader/leader_inside.h"
+#include "proto/check.h"
+
+#define LEADER_FIRE_PER_MS 50  /* messages of a full FIRE, for a round of 1 ms */
+#define LEADER_FIRE_MIN    256 /* but this many at least, and LIMIT_FIRE at most */
+#define LEADER_LONG_MS     1000
+
+struct leader_fire *leader_idle_fire(struct leader *l)
+{
+    for (uint32_t i = 0; i < LEADER_FIRES; i++) {
+        if (!l->fires[i].in_flight) {
+            return &l->fires[i];
+        }
+    }
+    return NULL;
+}
+
+static void leader_fire_done(void *ctx, int status, const struct op_reply *reply)
+{
+    struct leader_fire *fire = ctx;
+    struct leader *l = fire->leader;
+    int64_t now_ms;
+
+    fire->in_flight = false;
+    if (fire->generation != l->generation || l->log == NULL) {
+        return;
+    }
+    now_ms = raftlog_now_ms(l->log);
+    if (status == HF_OK) {
+        l->metrics->fires++;
+    }
+    for (uint32_t i = 0; i < fire->count; i++) {
+        struct leader_queue *q = leader_find(l, fire->queues[i]);
+        int64_t late_ms = now_ms - fire->due_ms[i];
+
+        if (q == NULL) {
+            continue;
+        }
+        q->firing = false;
+        if (status == HF_OK) {
+            l->released_ms = q->deleted ? l->released_ms : reply->stamp.cluster_ms;
+            histogram_add(&l->metrics->lateness,
+                          late_ms > 0 ? (uint64_t)late_ms * 1000 : 0);
+            /* The list is last in, first out: the first of the FIRE is armed last. */
+            leader_look_later(l, q);
+        } else {
+            wheel_arm(&l->due, &q->due, now_ms + LEADER_BUSY_MS);
+        }
+    }
+    leader_set_timer(l);
+}
+
+static int leader_propose_fire(struct leader *l, struct leader_fire *fire)
+{
+    uint8_t body[COMMAND_FIRE_BYTES(LIMIT_FIRE)];
+    struct command command = {.type = COMMAND_FIRE, .random = random_next(&l->random)};
+    int rc;
+
+    command.actor = slice_of("", 0);
+    command.body = slice_of(body, command_pack_fire(fire->limit, fire->queues,
+                                                    fire->count, body, sizeof body));
+    command.records = fire->records;
+    fire->generation = l->generation;
+    fire->in_flight = true;
+    rc = raftlog_propose(l->log, &command, leader_fire_done, fire);
+    if (rc != HF_OK) {
+        fire->in_flight = false;
+    }
+    return rc;
+}
+
+static uint32_t leader_fire_limit(int64_t since_ms)
+{
+    int64_t limit = since_ms * LEADER_FIRE_PER_MS;
+
+    limit = limit > LEADER_FIRE_MIN ? limit : LEADER_FIRE_MIN;
+    return limit < LIMIT_FIRE ? (uint32_t)limit : LIMIT_FIRE;
+}
+
+static void leader_give_way(const struct leader *l, struct leader_fire *fire,
+                            int64_t now_ms)
+{
+    if (fire->count == 1 && now_ms - fire->due_ms[0] > LEADER_LONG_MS &&
+        now_ms - l->shared_ms < LEADER_IDLE_MS &&
+        !leader_find(l, fire->queues[0])->deleted) { /* a sweep has its own pace */
+        fire->limit /= 2;
+        fire->records = fire->records < fire->limit ? fire->records : fire->limit;
+    }
+}
+
+void leader_fire_due(struct leader *l, int64_t now_ms)
+{
+    struct leader_fire *fire;
+
+    while ((fire = leader_idle_fire(l)) != NULL) {
+        struct wheel_item *item;
+
+        fire->limit = LIMIT_FIRE;
+        fire->count = fire->records = 0;
+        while (fire->count < fire->limit &&
+               (item = wheel_pop(&l->due, now_ms)) != NULL) {
+            struct leader_queue *q = OWNER(item, struct leader_queue, due);
+
+            if (fire->count == 0) {
+                fire->limit = leader_fire_limit(now_ms - q->fired_ms);
+            }
+            /* What was due at its last FIRE and still is has more than that took. */
+            fire->records =
+                q->next_due_ms <= q->fired_ms ? fire->limit : fire->records + 1;
+            q->firing = true;
+            q->fired_ms = now_ms;
+            fire->due_ms[fire->count] = q->next_due_ms;
+            fire->queues[fire->count++] = q->number;
+        }
+        if (fire->count == 0) {
+            return;
+        }
+        leader_give_way(l, fire, now_ms);
+        if (leader_propose_fire(l, fire) != HF_OK) {
+            /* The log is full, or the term is ending: once more in a moment. */
+            for (uint32_t i = 0; i < fire->count; i++) {
+                struct leader_queue *q = leader_find(l, fire->queues[i]);
+
+                CHECK(q != NULL);
+                q->firing = false;
+                wheel_arm(&l->due, &q->due, now_ms + LEADER_BUSY_MS);
+            }
+            return;
+        }
+    }
+}
+
+int64_t leader_just_fired(struct leader *l)
+{
+    if (l->released_ms == 0 || l->log == NULL ||
+        l->released_ms != raftlog_now_ms(l->log)) {
+        l->released_ms = 0;
+        return 0;
+    }
+    l->wake_ms = l->released_ms + 1;
+    leader_set_timer(l);
+    return l->released_ms;
+}

@@ -1,0 +1,109 @@
+/* leader_inside.h: what the files of the leader share. */
+#ifndef HF_BROKER_DAEMON_LEADER_LEADER_INSIDE_H
+#define HF_BROKER_DAEMON_LEADER_LEADER_INSIDE_H
+
+#include "broker/daemon/leader/leader.h"
+
+#define LEADER_FIRES   4u
+#define LEADER_BUSY_MS 10  /* the log takes nothing at the moment: fire again after */
+#define LEADER_IDLE_MS 100 /* no queue was used for so long: nothing gives way */
+
+#define OWNER(item, type, member)                                                      \
+    ((type *)(void *)((char *)(item)-offsetof(type, member)))
+
+struct leader_queue {
+    uint32_t number;
+    bool deleted;
+    bool firing;  /* in a FIRE that is not applied yet */
+    bool pending; /* in the list of queues to look at after the next apply */
+    bool single;  /* single, held and active: see machine_queue */
+    bool held;
+    bool kept; /* the active consumer is here: in line, or aside */
+    uint64_t active;
+    uint64_t ready;
+    uint64_t claimed;
+    int64_t next_due_ms;
+    int64_t fired_ms; /* when it was put into a FIRE last */
+    struct waiter_line line;
+    struct waiter_line aside; /* they want nothing now */
+    struct wheel_item due;
+    bool asked;              /* for messages, since leader_unused.c looked last */
+    uint64_t use_mark;       /* machine_use, at that look */
+    int64_t unused_since_ms; /* by the node's own clock */
+    struct wheel_item look;
+    struct leader_queue *hash_next;
+    struct leader_queue *pending_next;
+};
+
+struct leader_fire {
+    struct leader *leader;
+    uint64_t generation;
+    bool in_flight;
+    uint32_t limit; /* of the messages it moves */
+    uint32_t count;
+    uint32_t records;
+    uint32_t queues[LIMIT_FIRE];
+    int64_t due_ms[LIMIT_FIRE];
+};
+
+struct leader {
+    uv_timer_t timer;
+    struct raftlog *log; /* NULL between terms */
+    struct metrics *metrics;
+    const struct leader_callbacks *callbacks;
+    void *ctx;
+    struct random random;
+    uint64_t generation; /* of terms: what an older one proposed is ignored */
+    uint64_t tickets;
+    struct leader_queue **table;
+    size_t table_size; /* a power of two */
+    size_t queue_count;
+    struct leader_queue *pending;
+    struct waiter_line last_look;  /* their time is over: see leader_wake_receives.c */
+    bool incomplete;               /* a record could not be made */
+    const struct waiter *newcomer; /* whom leader_wait is about; NULL once it has been
+                                      offered something */
+    int64_t timer_ms;              /* cluster time for which the timer is set */
+    int64_t timer_wake_ms;         /* when it runs, by the monotonic clock */
+    int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
+    int64_t wake_ms;     /* cluster time at which paused answers may leave */
+    int64_t used_ms;     /* when a queue that is not deleted was touched last */
+    int64_t shared_ms;   /* the same, if another queue had been touched before it */
+    uint32_t used_queue; /* the number of the last one */
+    struct wheel due;
+    struct wheel timeouts;
+    struct wheel looks; /* at queues that are deleted when unused */
+    struct leader_fire fires[LEADER_FIRES];
+};
+
+/* ---- leader.c ---- */
+
+/* NULL: the queue has no record. */
+struct leader_queue *leader_find(const struct leader *l, uint32_t number);
+/* Makes the record if there is none. NULL: no memory. */
+struct leader_queue *leader_get(struct leader *l, uint32_t number);
+/* Arm and serve the queue after the next apply. */
+void leader_look_later(struct leader *l, struct leader_queue *q);
+void leader_set_timer(struct leader *l);
+
+/* ---- leader_wake_receives.c ---- */
+
+/* Offer the ready messages of the queue to its line. */
+void leader_serve(struct leader *l, struct leader_queue *q);
+bool leader_time_over(struct leader *l, struct waiter *w);
+void leader_end_last_looks(struct leader *l);
+/* End every wait for the queue with this status. */
+void leader_dismiss(struct leader *l, struct leader_queue *q, int status);
+
+/* ---- leader_fire.c ---- */
+
+/* NULL: all FIREs are in flight. */
+struct leader_fire *leader_idle_fire(struct leader *l);
+void leader_fire_due(struct leader *l, int64_t now_ms);
+
+/* ---- leader_unused.c ---- */
+
+/* Look at the queues of `looks` that are due. */
+void leader_delete_unused(struct leader *l, int64_t now_ms);
+
+#endif

@@ -1,0 +1,91 @@
+/* leader_unused.c: delete the queues that were unused for their `delete_unused_after`.
+ *
+ * The leader looks at such a queue a few times in that span. Any sign of use since the last
+ * look begins the span anew, and so does a new term: a queue may go late, never early. The
+ * span is measured by the node's own clock, since cluster time can step forward.
+ * raftlog/machine/unused.h has the other half. */
+#include "broker/daemon/leader/leader_inside.h"
+#include "broker/base/log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define LOOKS_PER_SPAN 8
+#define LOOK_MS_MAX    10000
+#define LOOKS_PER_TURN 256u
+
+struct deletion {
+    struct metrics *metrics;
+    char queue[LIMIT_QUEUE_NAME + 1];
+};
+
+static void on_deleted(void *ctx, int status, const struct op_reply *reply)
+{
+    struct deletion *d = ctx;
+
+    if (status == HF_OK && reply->error.status == HF_OK) {
+        d->metrics->queues_unused++;
+        log_line(reply->count.count > 0 ? LOG_WARN : LOG_INFO, "queue",
+                 "%s is deleted with %" PRIu64
+                 " messages, as its delete_unused_after says",
+                 d->queue, reply->count.count);
+    }
+    free(d);
+}
+
+/* When this fails, the next look tries again. */
+static void propose(struct leader *l, const struct machine_use *use)
+{
+    const struct op_request request = {
+        .op = OP_QUEUE_DELETE,
+        .queue_delete = {.queue = use->name, .force = true, .if_use = use->mark}};
+    struct command command = {.type = OP_QUEUE_DELETE,
+                              .random = random_next(&l->random),
+                              .actor = slice_text("")};
+    struct deletion *d = calloc(1, sizeof *d);
+    struct op_buffer fields = {0};
+    int rc = d != NULL ? op_encode_fields(&request, &fields) : HF_E_MEMORY_LOW;
+
+    if (rc == HF_OK) {
+        d->metrics = l->metrics;
+        memcpy(d->queue, use->name.data, use->name.len);
+        command.body = slice_of(fields.data, fields.len);
+        rc = raftlog_propose(l->log, &command, on_deleted, d);
+    }
+    if (rc != HF_OK) {
+        free(d);
+    }
+    op_buffer_done(&fields);
+}
+
+static void look(struct leader *l, struct leader_queue *q, int64_t now_ms)
+{
+    bool awaited = q->line.count > 0 || q->aside.count > 0 || q->claimed > 0;
+    int64_t clock_ms = raftlog_clock_ms(l->log);
+    struct machine_use use;
+    int64_t step_ms;
+
+    if (!machine_queue_use(raftlog_machine(l->log), q->number, &use)) {
+        return;
+    }
+    if (awaited || q->asked || use.mark == 0 || use.mark != q->use_mark) {
+        q->unused_since_ms = clock_ms;
+    } else if (clock_ms - q->unused_since_ms > use.after_ms) {
+        propose(l, &use);
+    }
+    q->asked = awaited; /* a waiter may stay until just before the next look */
+    q->use_mark = use.mark;
+    step_ms = use.after_ms / LOOKS_PER_SPAN;
+    wheel_arm(&l->looks, &q->look,
+              now_ms + (step_ms < LOOK_MS_MAX ? step_ms : LOOK_MS_MAX));
+}
+
+void leader_delete_unused(struct leader *l, int64_t now_ms)
+{
+    struct wheel_item *item;
+
+    for (uint32_t n = 0;
+         n < LOOKS_PER_TURN && (item = wheel_pop(&l->looks, now_ms)) != NULL; n++) {
+        look(l, OWNER(item, struct leader_queue, look), now_ms);
+    }
+}

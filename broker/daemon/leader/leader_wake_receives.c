@@ -1,0 +1,362 @@
+/* leader_wake_receives.c: offer messages to waiting receives and subscriptions.
+ *
+ * LAST LOOK. A claim on its way reserves as many messages as it could take, and may take
+ * fewer: one run of a group, what passes its filter, 1 MiB. So a waiter without time left
+ * is not told yet that there is nothing when all ready messages are reserved. It stays in
+ * its lines, and in one more (last_look), until it is served or nothing is ready that it
+ * has not looked at. That is soon: it stands before all who come later.
+ *
+ * SINGLE_ACTIVE_CONSUMER. The state machine gives nothing of such a queue to others while its
+ * active consumer has a lease; between its leases it is offered what comes as long as it is
+ * here: in line, or aside. Else the next in line may take over. One claim at a time: it
+ * decides who is active. */
+#include "broker/daemon/leader/leader_inside.h"
+#include "proto/check.h"
+
+static void leader_reserve(struct leader *l, struct leader_queue *q, struct waiter *w,
+                           uint64_t wanted)
+{
+    w->term = l->generation;
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct waiter_want *want = &w->wants[i];
+
+        if (want->queue == q->number) {
+            want->reserved += (uint32_t)wanted;
+            q->claimed += wanted;
+            return;
+        }
+    }
+}
+
+/* Note what each line looks like now, and set aside from the other queues of the waiter
+ * what fits, if nobody else waits for it. */
+static uint32_t leader_reserve_more(struct leader *l, struct waiter *w, uint32_t share)
+{
+    bool contested = false;
+
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct leader_queue *q = leader_find(l, w->wants[i].queue);
+        uint64_t free_count;
+
+        if (q == NULL) {
+            continue;
+        }
+        w->wants[i].version = q->line.version;
+        if (q->line.count > 0 || q->single) {
+            contested = true;
+            continue;
+        }
+        free_count = q->ready > q->claimed ? q->ready - q->claimed : 0;
+        if (free_count > w->max - share) {
+            free_count = w->max - share;
+        }
+        leader_reserve(l, q, w, free_count);
+        share += (uint32_t)free_count;
+    }
+    return contested ? share
+                     : w->max; /* alone, it may have what comes until then, too */
+}
+
+static bool leader_is_active(const struct leader_queue *q, const struct waiter *w)
+{
+    return q->active != 0 && q->active == w->consumer;
+}
+
+static bool leader_has_active(const struct leader_queue *q,
+                              const struct waiter_line *line)
+{
+    const struct waiter_place *place = line->first;
+
+    while (place != NULL && !leader_is_active(q, place->waiter)) {
+        place = place->next;
+    }
+    return place != NULL;
+}
+
+/* Whose turn it is in a queue that serves one consumer at a time; NULL: nobody's now. */
+static struct waiter *leader_next_single(struct leader_queue *q, uint32_t *share)
+{
+    const struct waiter_place *place = q->line.first;
+
+    if (q->claimed > 0) {
+        return NULL;
+    }
+    q->kept = leader_has_active(q, &q->line) || leader_has_active(q, &q->aside);
+    while (place != NULL &&
+           (place->seen_version == q->line.version ||
+            ((q->held || q->kept) && !leader_is_active(q, place->waiter)))) {
+        place = place->next;
+    }
+    if (place == NULL) {
+        return NULL;
+    }
+    *share = q->ready < place->waiter->max ? (uint32_t)q->ready : place->waiter->max;
+    return place->waiter;
+}
+
+static void leader_offer(struct leader *l, struct leader_queue *q, struct waiter *w,
+                         uint32_t share)
+{
+    waiter_leave(w);
+    wheel_disarm(&l->timeouts, &w->timeout);
+    leader_reserve(l, q, w, share);
+    share = leader_reserve_more(l, w, share);
+    if (w == l->newcomer) {
+        l->newcomer = NULL;
+    }
+    l->callbacks->offer(l->ctx, w, share);
+}
+
+void leader_serve(struct leader *l, struct leader_queue *q)
+{
+    while (q->line.count > 0 && q->ready > q->claimed) {
+        uint32_t share;
+        struct waiter *w = q->single
+                               ? leader_next_single(q, &share)
+                               : waiter_next(&q->line, q->ready - q->claimed, &share);
+
+        if (w == NULL) {
+            return;
+        }
+        leader_offer(l, q, w, share);
+    }
+}
+
+void leader_expect(struct leader *l, uint32_t queue, uint32_t count)
+{
+    struct leader_queue *q = leader_find(l, queue);
+
+    while (q != NULL && count > 0 && q->line.count > 0) {
+        uint32_t share;
+        struct waiter *w = waiter_next(&q->line, count, &share);
+
+        /* The oldest waiter keeps its turn: if it may refuse these messages, all wait. */
+        if (w == NULL || w != q->line.first->waiter || w->filters) {
+            return;
+        }
+        count -= share;
+        leader_offer(l, q, w, share);
+    }
+}
+
+/* Is anything ready in its queues that it has not looked at? Then another waiter has
+ * reserved it. */
+static bool leader_may_find(const struct leader *l, const struct waiter *w)
+{
+    for (uint32_t i = 0; i < w->place_count; i++) {
+        const struct waiter_place *place = &w->places[i];
+        const struct leader_queue *q;
+
+        if (place->line == &l->last_look ||
+            place->seen_version == place->line->version) {
+            continue;
+        }
+        q = OWNER(place->line, struct leader_queue, line);
+        if (q->ready > 0 &&
+            (!q->single || !(q->held || q->kept) || leader_is_active(q, w))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* It has left all lines for good, or for a while: of a queue that serves one consumer at a
+ * time the next may take over. */
+static void leader_left(struct leader *l, const struct waiter *w)
+{
+    bool look = false;
+
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct leader_queue *q = leader_find(l, w->wants[i].queue);
+
+        if (q != NULL && q->single) {
+            leader_look_later(l, q);
+            look = true;
+        }
+    }
+    if (look) {
+        leader_set_timer(l);
+    }
+}
+
+/* Its time is over. True: it stays, for a last look. */
+bool leader_time_over(struct leader *l, struct waiter *w)
+{
+    if (leader_may_find(l, w)) {
+        waiter_join(w, &l->last_look, &l->tickets);
+        return true;
+    }
+    waiter_leave(w);
+    leader_left(l, w);
+    l->callbacks->timeout(l->ctx, w);
+    return false;
+}
+
+void leader_end_last_looks(struct leader *l)
+{
+    struct waiter_place *place = l->last_look.first;
+
+    while (place != NULL) {
+        struct waiter_place *next = place->next;
+
+        (void)leader_time_over(l, place->waiter);
+        place = next;
+    }
+}
+
+static void leader_dismiss_line(struct leader *l, struct waiter_line *line, int status)
+{
+    while (line->first != NULL) {
+        struct waiter *w = line->first->waiter;
+
+        waiter_leave(w);
+        wheel_disarm(&l->timeouts, &w->timeout);
+        l->callbacks->gone(l->ctx, w, status);
+    }
+}
+
+void leader_dismiss(struct leader *l, struct leader_queue *q, int status)
+{
+    leader_dismiss_line(l, &q->line, status);
+    leader_dismiss_line(l, &q->aside, status);
+}
+
+/* Join the lines of all its queues; one that returns only those that are still there.
+ */
+static int leader_join(struct leader *l, struct waiter *w, bool returning)
+{
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct waiter_want *want = &w->wants[i];
+        struct leader_queue *q = leader_find(l, want->queue);
+
+        if (q == NULL && !returning) {
+            q = leader_get(l, want->queue);
+            if (q == NULL) {
+                waiter_leave(w);
+                return HF_E_MEMORY_LOW;
+            }
+        }
+        if (q == NULL || q->deleted) {
+            continue;
+        }
+        waiter_join(w, &q->line, &l->tickets);
+        if (returning) {
+            waiter_saw_nothing(w, &q->line, want->version);
+        }
+    }
+    return w->place_count > 0 ? HF_OK : HF_E_QUEUE_NOT_FOUND;
+}
+
+int leader_wait(struct leader *l, struct waiter *w, int64_t deadline_ms, bool *parked)
+{
+    uint32_t queues[LIMIT_RECEIVE_QUEUES];
+    uint32_t count = w->want_count;
+    int rc;
+
+    CHECK(l->log != NULL);
+    CHECK(count > 0);
+    CHECK(w->max > 0);
+    rc = leader_join(l, w, false);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    w->timeout.deadline_ms = deadline_ms;
+    for (uint32_t i = 0; i < count; i++) {
+        queues[i] = w->wants[i].queue;
+    }
+    /* An offer that fails is answered at once: then w is gone, so it must not be looked
+     * at. */
+    l->newcomer = w;
+    for (uint32_t i = 0; i < count && l->newcomer == w; i++) {
+        struct leader_queue *q = leader_find(l, queues[i]);
+
+        if (q != NULL) {
+            leader_serve(l, q);
+        }
+    }
+    *parked = l->newcomer == w;
+    l->newcomer = NULL;
+    if (*parked && deadline_ms == 0) {
+        *parked = leader_time_over(l, w);
+    } else if (*parked) {
+        wheel_arm(&l->timeouts, &w->timeout, deadline_ms);
+        leader_set_timer(l);
+    }
+    return HF_OK;
+}
+
+int leader_stand_aside(struct leader *l, struct waiter *w)
+{
+    CHECK(l->log != NULL);
+    CHECK(!waiter_parked(w));
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct leader_queue *q = leader_get(l, w->wants[i].queue);
+
+        if (q == NULL || q->deleted) {
+            waiter_leave(w);
+            return q == NULL ? HF_E_MEMORY_LOW : HF_E_QUEUE_NOT_FOUND;
+        }
+        waiter_join(w, &q->aside, &l->tickets);
+    }
+    return HF_OK;
+}
+
+void leader_claimed(struct leader *l, struct waiter *w)
+{
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        struct waiter_want *want = &w->wants[i];
+        struct leader_queue *q;
+
+        if (want->reserved == 0) {
+            continue;
+        }
+        q = w->term == l->generation ? leader_find(l, want->queue) : NULL;
+        if (q != NULL) {
+            CHECK(q->claimed >= want->reserved);
+            q->claimed -= want->reserved;
+            leader_look_later(l, q);
+        }
+        want->reserved = 0;
+    }
+}
+
+void leader_unclaimed(struct leader *l, struct waiter *w)
+{
+    leader_claimed(l, w);
+    leader_set_timer(l);
+}
+
+void leader_return(struct leader *l, struct waiter *w, bool applied)
+{
+    int status = HF_E_NOT_LEADER;
+    bool over = false;
+
+    if (l->log != NULL) {
+        over = w->timeout.deadline_ms <= raftlog_now_ms(l->log);
+        if (over && !applied) {
+            l->callbacks->timeout(l->ctx, w);
+            return;
+        }
+        status = leader_join(l, w, true);
+    }
+    if (status != HF_OK) {
+        l->callbacks->gone(l->ctx, w, status);
+        return;
+    }
+    for (uint32_t i = 0; i < w->place_count; i++) {
+        leader_look_later(l, OWNER(w->places[i].line, struct leader_queue, line));
+    }
+    if (over) {
+        waiter_join(w, &l->last_look, &l->tickets);
+    } else {
+        wheel_arm(&l->timeouts, &w->timeout, w->timeout.deadline_ms);
+    }
+    leader_set_timer(l);
+}
+
+void leader_forget(struct leader *l, struct waiter *w)
+{
+    waiter_leave(w);
+    wheel_disarm(&l->timeouts, &w->timeout);
+    leader_left(l, w);
+}

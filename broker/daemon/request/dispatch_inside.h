@@ -1,0 +1,243 @@
+/* dispatch_inside.h: requests on their way, as the files of the dispatch see them:
+ * dispatch.c, gate.c, read.c, receive.c, subscription.c, handover.c, connections.c,
+ * sampling.c, process_status.c, backup.c. Nobody else includes this. */
+#ifndef HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
+#define HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
+
+#include "broker/daemon/request/dispatch.h"
+#include "broker/daemon/request/node_history.h"
+
+/* What one request may decode to: LIMIT_BATCH entries of a send are the largest. */
+#define DISPATCH_ARENA_BYTES (8u << 20)
+
+/* Advice with a retriable refusal. */
+#define RETRY_BUSY_MS 100
+#define RETRY_FULL_MS 1000
+
+struct request {
+    struct dispatch *dispatch;
+    struct dispatch_session *session; /* NULL once it is closed */
+    struct request *prev;
+    struct request *next;
+    uint64_t id;
+    uint64_t start_ns;
+    struct request *next_in_doubt; /* the next read that waits for a majority */
+    int64_t doubt_ms; /* since when, by raftlog_clock_ms */
+    uint64_t after_term; /* of a NODE_STATUS */
+    bool in_doubt; /* it waits for a majority, or for the next leader (handover.c) */
+    enum op_code op;
+    uint8_t (*settled)[RECEIPT_BYTES]; /* OP_TX: receipts that it ends; NULL = none */
+    uint32_t settled_count;
+    char *audit; /* what is written when it is answered; NULL = nothing */
+};
+
+/* A request that stands in line. */
+struct waiting {
+    struct request request;
+    struct waiter waiter;
+};
+
+/* A receive keeps its field map for later claims. */
+struct receive {
+    struct request request; /* begins as struct waiting does */
+    struct waiter waiter;
+    uint64_t parked_ns; /* 0 = it never had to wait */
+    bool claiming;      /* its command is on its way */
+    bool parked;        /* stands in line; counted in session.waiting */
+    bool repeat;        /* its attempt is known: to be claimed whatever is ready */
+    bool whole;         /* as in op_receive */
+    struct slice filter; /* in fields; absent: every message */
+    uint32_t fields_len;
+    uint8_t fields[];
+};
+
+struct dispatch {
+    struct dispatch_config config;
+    struct metrics *metrics;
+    struct raftlog *log;
+    struct leader *leader;
+    struct random random;
+    struct arena arena;       /* of the request at hand */
+    struct op_buffer scratch; /* fields encoded anew */
+    struct auth_rules rules;
+    struct quota addresses;
+    struct quota users;
+    char *audit; /* of the request at hand, until somebody answers or keeps it */
+    bool stopping;
+    uint64_t in_flight;
+    uint64_t backups; /* begun; the number of the last one */
+    uint64_t connections; /* opened; the number of the last one */
+    struct dispatch_session *listed; /* that are open, the newest first */
+    struct request *in_doubt; /* reads until a majority has confirmed this leader, in order */
+    struct request **in_doubt_end;
+    struct request *moving; /* refusals that wait for the next leader; handover.c */
+    struct request *seeking; /* questions who it is; handover.c */
+    uint64_t opened_ns;
+    struct queue_history *history;
+    struct queue_history *day_history;
+    uint64_t rounds; /* of sampling that have ended */
+    uint8_t sampled[LIMIT_QUEUE_NAME]; /* the last queue of the round; sampling.c */
+    uint32_t sampled_len;              /* 0 = no round is under way */
+    uint64_t listed_count;
+    uint64_t process_due_ns; /* of the next sample; process_status.c */
+    size_t (*buffer_bytes)(void *ctx); /* may be NULL */
+    void *buffer_ctx;
+    struct node_history process;
+};
+
+#define WAITING_OF(w)                                                                  \
+    ((struct waiting *)(void *)((char *)(w)-offsetof(struct waiting, waiter)))
+
+/* ---- dispatch.c ---- */
+
+/* An answer under construction: everything but its content. */
+struct op_reply reply_begin(struct dispatch *d, uint64_t id, enum op_code op);
+/* Turn it into a refusal. */
+void reply_refuse(struct dispatch *d, struct op_reply *reply, int status);
+/* Send it. Returns the microseconds since the request was read. */
+uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
+                      const struct op_reply *reply, uint64_t start_ns);
+/* Refuse a request at once. `error` (may be NULL) holds the details. */
+void session_refuse(struct dispatch *d, struct dispatch_session *s,
+                    const struct op_request *request, int status,
+                    const struct op_error *error, uint64_t start_ns);
+/* So much waits to be taken that messages are better given back. */
+bool session_is_full(const struct dispatch_session *s);
+/* It was handed these: what is to be released when it is closed, and what it uses. */
+void session_hold(struct dispatch_session *s, uint64_t consumer,
+                  const struct op_receive_reply *receive);
+
+void request_begin(struct dispatch *d, struct dispatch_session *s, struct request *r,
+                   uint64_t id, enum op_code op, uint64_t start_ns);
+/* The same for a request without more to it. Answers MemoryLow and gives NULL when there
+ * is no memory. */
+struct request *request_new(struct dispatch *d, struct dispatch_session *s,
+                            const struct op_request *request, uint64_t start_ns);
+/* Out of its session's list, without an answer. */
+void request_unlink(struct request *r);
+/* Answer, if anybody is still there, and free. Returns like session_send. */
+uint64_t request_answer(struct request *r, const struct op_reply *reply);
+void request_refuse(struct request *r, int status);
+/* The outcome of the machine as the answer to this request. */
+struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome);
+struct command command_of(struct dispatch *d, const struct dispatch_session *s,
+                          enum op_code op, struct slice fields);
+/* The receiver was gone before it had its messages: as if they had never been handed
+ * out. */
+void release_undelivered(struct dispatch *d, const struct op_receive_reply *receive);
+/* The same for messages of one queue. HF_OK: `done` is called when that has happened, or
+ * cannot happen any more. */
+int release_pushed(struct dispatch *d, const struct op_receive_reply *receive,
+                   raftlog_done_fn done, void *ctx);
+
+/* ---- backup.c ---- */
+
+void backup_begin(struct dispatch *d, struct dispatch_session *s,
+                  const struct op_request *request, uint64_t start_ns);
+void backup_read(struct dispatch *d, struct dispatch_session *s,
+                 const struct op_request *request, uint64_t start_ns);
+/* The session ends, or begins another one. Nothing is answered. */
+void backup_close(struct dispatch_session *s);
+
+/* ---- connections.c ---- */
+
+void connections_join(struct dispatch *d, struct dispatch_session *s);
+/* Without effect when it is not listed. */
+void connections_leave(struct dispatch *d, struct dispatch_session *s);
+void connections_list(struct dispatch *d, struct dispatch_session *s,
+                      const struct op_request *request, uint64_t start_ns);
+void connections_close(struct dispatch *d, struct dispatch_session *s,
+                       const struct op_request *request, uint64_t start_ns);
+
+/* ---- process_status.c ---- */
+
+/* Add start time, memory and connections to a status that has its cluster time; with a range
+ * also open files and, unless the arena is full, samples. */
+void process_status_add(struct dispatch *d, enum history_range range,
+                        struct op_node_status_reply *status);
+/* Note a sample of the process, if one is due. */
+void process_status_sample(struct dispatch *d);
+
+/* ---- sampling.c ---- */
+
+/* QUEUE_HISTORY and QUEUE_SEARCH. */
+void sampling_answer(struct dispatch *d, struct dispatch_session *s,
+                     const struct op_request *request, uint64_t start_ns);
+
+/* ---- read.c ---- */
+
+/* At once, or when this node is sure that it leads. */
+void read_answer(struct dispatch *d, struct dispatch_session *s,
+                 const struct op_request *request, uint64_t start_ns);
+/* Answer this one (a receive: with nothing) when this node is sure that it leads. */
+void read_hold(struct request *r);
+/* No session is open any more. */
+void read_forget(struct dispatch *d);
+
+/* ---- handover.c ---- */
+
+/* The request is about to be refused with NotLeader. True: it is held, and refused when the
+ * next leader is known. */
+bool handover_hold(struct request *r);
+/* Answer this NODE_STATUS when a leader of a later term is known. */
+void handover_seek(struct request *r, uint64_t after_term);
+/* In each turn of the loop: end the requests that were held, if it is time. */
+void handover_go_on(struct dispatch *d);
+/* No session is open any more. */
+void handover_forget(struct dispatch *d);
+
+/* ---- receive.c ---- */
+
+/* May one more receive or subscription wait? Else HF_E_TOO_MANY_WAITERS, and the limit. */
+int check_waiters(struct dispatch *d, const struct dispatch_session *s,
+                  struct op_error *error);
+void receive_begin(struct dispatch *d, struct dispatch_session *s,
+                   const struct op_request *request, struct slice fields,
+                   uint64_t start_ns);
+void receive_on_offer(void *ctx, struct waiter *w, uint32_t max);
+/* A send has just been proposed: let waiting receives claim its messages in the same entry. */
+void receive_behind_send(struct dispatch *d, const struct op_send *send);
+void receive_on_timeout(void *ctx, struct waiter *w);
+void receive_on_gone(void *ctx, struct waiter *w, int status);
+void receive_answer_empty(struct request *r);
+
+/* ---- subscription.c ---- */
+
+void subscription_begin(struct dispatch *d, struct dispatch_session *s,
+                        const struct op_request *request, uint64_t start_ns);
+void subscription_credit(struct dispatch *d, struct dispatch_session *s,
+                         const struct op_request *request, uint64_t start_ns);
+void subscription_end(struct dispatch *d, struct dispatch_session *s,
+                      const struct op_request *request, uint64_t start_ns);
+void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max);
+void subscription_on_timeout(struct dispatch *d, struct waiter *w);
+void subscription_on_gone(struct dispatch *d, struct waiter *w, int status);
+/* What it is of. */
+struct slice subscription_queue(const struct request *r);
+/* How many messages it would take now. */
+uint32_t subscription_credit_left(const struct request *r);
+/* Its session is closed. */
+void subscription_close(struct dispatch *d, struct request *r);
+
+
+/* ---- who answers ---- */
+
+/* Does this node serve as leader? */
+bool dispatch_leads(const struct dispatch *d);
+/* Must a leader answer this session's request, or may any node? */
+bool dispatch_is_for_leader(const struct dispatch *d, const struct dispatch_session *s,
+                            enum op_code op);
+
+/* ---- gate.c ---- */
+
+/* This node has an empty disk. */
+bool gate_knows_no_users(const struct dispatch *d);
+/* Logins, and whether this session may ask this. *answered: it was, and that is all.
+ * HF_E_AUTH_FAILED: the connection must end. */
+int gate_pass(struct dispatch *d, struct dispatch_session *s,
+              const struct op_request *request, uint64_t start_ns, bool *answered);
+/* One line about what an administrator did, and how it ended. Frees the text; accepts
+ * NULL. */
+void audit_end(char *text, int status);
+
+#endif

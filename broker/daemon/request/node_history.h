@@ -1,0 +1,22 @@
+/* node_history.h: the figures of this node's process over the last hour and the last day, in
+ * memory of a fixed size. Pure data. */
+#ifndef HF_BROKER_DAEMON_REQUEST_NODE_HISTORY_H
+#define HF_BROKER_DAEMON_REQUEST_NODE_HISTORY_H
+
+#include "broker/daemon/request/queue_history.h"
+
+/* Zero-initialise. */
+struct node_history {
+    struct node_ring {
+        struct op_node_sample samples[HISTORY_ROUNDS];
+        uint64_t noted;
+    } hour, day;
+};
+
+/* Every HISTORY_STEP_MS. The day keeps one sample in HISTORY_DAY_STEPS. */
+void node_history_note(struct node_history *h, const struct op_node_sample *sample);
+/* Oldest first. Returns how many. */
+uint32_t node_history_read(const struct node_history *h, enum history_range range,
+                           struct op_node_sample out[HISTORY_ROUNDS]);
+
+#endif

@@ -1,0 +1,125 @@
+/* process_status.c: what NODE_STATUS tells of the process, when it is asked to. */
+#include "broker/daemon/request/dispatch_inside.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+
+#define BLOCK_BYTES 512u /* of getrusage */
+
+/* "RssAnon:" is without the mapped store, which the system takes back as it needs.
+ * 0: not known. */
+static uint64_t memory_bytes(const char *kind)
+{
+    FILE *file = fopen("/proc/self/status", "re");
+    uint64_t kib = 0;
+    char line[128];
+
+    if (file == NULL) {
+        return 0;
+    }
+    while (kib == 0 && fgets(line, sizeof line, file) != NULL) {
+        if (strncmp(line, kind, strlen(kind)) == 0) {
+            kib = strtoull(line + strlen(kind), NULL, 10);
+        }
+    }
+    (void)fclose(file); /* it was only read */
+    return kib * 1024;
+}
+
+/* Linux tells the number from 6.2 on. Before, counting takes time for each: so it is in no
+ * sample. 0: not known. */
+static uint64_t open_files(void)
+{
+    struct stat about;
+    uint64_t count = 0;
+    DIR *folder;
+
+    if (stat("/proc/self/fd", &about) == 0 && about.st_size > 0) {
+        return (uint64_t)about.st_size;
+    }
+    folder = opendir("/proc/self/fd");
+    if (folder == NULL) {
+        return 0;
+    }
+    while (readdir(folder) != NULL) {
+        count++;
+    }
+    (void)closedir(folder);           /* it was only read */
+    return count > 3 ? count - 3 : 0; /* ".", ".." and the folder itself */
+}
+
+static uint64_t ms_of(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
+}
+
+void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void *ctx)
+{
+    d->buffer_bytes = bytes;
+    d->buffer_ctx = ctx;
+}
+
+void process_status_sample(struct dispatch *d)
+{
+    const struct machine *m = raftlog_machine(d->log);
+    struct raftlog_status status;
+    struct op_node_sample sample;
+    struct rusage used;
+
+    if (uv_hrtime() < d->process_due_ns || m == NULL ||
+        getrusage(RUSAGE_SELF, &used) != 0) {
+        return;
+    }
+    /* A timer that comes a little early must not cost a whole step. */
+    d->process_due_ns =
+        uv_hrtime() + (HISTORY_STEP_MS - DISPATCH_SAMPLE_RETRY_MS / 2) * 1000000ull;
+    raftlog_status(d->log, &status);
+    sample = (struct op_node_sample){
+        .cluster_ms = raftlog_now_ms(d->log),
+        .memory_bytes = memory_bytes("RssAnon:"),
+        .disk_free = status.disk_free_bytes,
+        .connections = d->listed_count,
+        .opened = d->connections,
+        .bytes_in = d->metrics->bytes_received,
+        .bytes_out = d->metrics->bytes_sent,
+        .disk_read = (uint64_t)used.ru_inblock * BLOCK_BYTES,
+        .disk_written = (uint64_t)used.ru_oublock * BLOCK_BYTES,
+        .syncs = status.log_writes,
+        .sync_us = status.log_write_us,
+        .peer_in = status.peer_in,
+        .peer_out = status.peer_out,
+        .unrouted = d->metrics->unrouted,
+        .memory_log = status.log_memory,
+        .memory_queues = status.queue_memory + queue_history_bytes(d->history) +
+                         queue_history_bytes(d->day_history),
+        .memory_buffers = d->buffer_bytes != NULL ? d->buffer_bytes(d->buffer_ctx) : 0,
+        .memory_mapped = memory_bytes("RssFile:"),
+        .cpu_ms = ms_of(used.ru_utime) + ms_of(used.ru_stime),
+    };
+    machine_queue_churn(m, &sample.queues_made, &sample.queues_deleted);
+    node_history_note(&d->process, &sample);
+}
+
+void process_status_add(struct dispatch *d, enum history_range range,
+                        struct op_node_status_reply *status)
+{
+    struct rlimit files;
+
+    status->started_at =
+        status->cluster_ms - (int64_t)((uv_hrtime() - d->opened_ns) / 1000000);
+    status->memory_bytes = memory_bytes("RssAnon:");
+    status->connections = d->listed_count;
+    if (range == HISTORY_NONE) {
+        return;
+    }
+    status->files = open_files();
+    status->files_max = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : 0;
+    status->samples = arena_get(&d->arena, HISTORY_ROUNDS * sizeof *status->samples);
+    if (status->samples != NULL) {
+        status->sample_count = node_history_read(&d->process, range, status->samples);
+    }
+}

@@ -1,0 +1,155 @@
+/* read.c: what is answered from the applied state: by the leader while a majority
+ * follows it, by any node for who asked for stale data. */
+#include "broker/daemon/request/dispatch_inside.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* What the applied state says. */
+static void read_state(struct dispatch *d, struct dispatch_session *s,
+                       const struct op_request *request, struct op_reply *reply)
+{
+    if (session_is_full(s)) {
+        reply->error.message =
+            slice_text("answers are not taken fast enough, here or on "
+                       "other connections (max-unsent-bytes)");
+        reply_refuse(d, reply, HF_E_MEMORY_LOW);
+        return;
+    }
+    machine_read(raftlog_machine(d->log), request, reply->stamp.cluster_ms, &d->arena,
+                 reply);
+    reply->id = request->id;
+    reply->op = request->op;
+    if (reply->error.status != HF_OK) {
+        reply_refuse(d, reply, reply->error.status);
+    }
+}
+
+/* ---- until it is sure who leads ---- */
+
+/* So many are answered in one turn of the loop. */
+#define HELD_PER_TURN 64u
+
+/* A read that waits, with its fields. */
+struct held_read {
+    struct request request;
+    uint32_t fields_len;
+    uint8_t fields[];
+};
+
+void read_hold(struct request *r)
+{
+    struct dispatch *d = r->dispatch;
+
+    r->in_doubt = true;
+    r->doubt_ms = raftlog_clock_ms(d->log);
+    r->next_in_doubt = NULL;
+    *d->in_doubt_end = r;
+    d->in_doubt_end = &r->next_in_doubt;
+}
+
+/* Encoded anew: what else the client sent along need not be kept. */
+static void hold_read(struct dispatch *d, struct dispatch_session *s,
+                      const struct op_request *request, uint64_t start_ns)
+{
+    struct held_read *held = NULL;
+
+    d->scratch.len = 0;
+    if (op_encode_fields(request, &d->scratch) == HF_OK) {
+        held = malloc(sizeof *held + d->scratch.len);
+    } else {
+        op_buffer_done(&d->scratch);
+    }
+    if (held == NULL) {
+        session_refuse(d, s, request, HF_E_MEMORY_LOW, NULL, start_ns);
+        return;
+    }
+    memset(held, 0, sizeof *held);
+    held->fields_len = (uint32_t)d->scratch.len;
+    memcpy(held->fields, d->scratch.data, d->scratch.len);
+    request_begin(d, s, &held->request, request->id, request->op, start_ns);
+    s->in_doubt++;
+    read_hold(&held->request);
+}
+
+void read_answer(struct dispatch *d, struct dispatch_session *s,
+                 const struct op_request *request, uint64_t start_ns)
+{
+    struct op_reply reply = reply_begin(d, request->id, request->op);
+
+    if (!s->stale_reads && !raftlog_surely_leads(d->log)) {
+        hold_read(d, s, request, start_ns);
+        return;
+    }
+    read_state(d, s, request, &reply);
+    session_send(d, s, &reply, start_ns);
+}
+
+static struct request *take_held(struct dispatch *d)
+{
+    struct request *r = d->in_doubt;
+
+    d->in_doubt = r->next_in_doubt;
+    if (d->in_doubt == NULL) {
+        d->in_doubt_end = &d->in_doubt;
+    }
+    r->in_doubt = false;
+    if (r->session != NULL && r->op != OP_RECEIVE) {
+        r->session->in_doubt--;
+    }
+    return r;
+}
+
+static void answer_held(struct dispatch *d, struct request *r)
+{
+    const struct held_read *held = (const struct held_read *)(const void *)r;
+    struct op_reply reply = reply_begin(d, r->id, r->op);
+    struct op_error error = {0};
+    struct op_request request;
+    int rc;
+
+    if (r->op == OP_RECEIVE) {
+        receive_answer_empty(r);
+        return;
+    }
+    arena_reset(&d->arena);
+    rc = op_decode_fields(slice_of(held->fields, held->fields_len), r->op, &d->arena,
+                          &request, &error);
+    if (rc == HF_OK) {
+        request.id = r->id;
+        request.op = r->op;
+        read_state(d, r->session, &request, &reply);
+    } else {
+        reply_refuse(d, &reply, rc); /* out of memory */
+    }
+    request_answer(r, &reply);
+}
+
+bool dispatch_go_on(struct dispatch *d)
+{
+    handover_go_on(d);
+    for (uint32_t i = 0; d->in_doubt != NULL && i < HELD_PER_TURN; i++) {
+        bool leads = dispatch_leads(d);
+
+        if (leads && !raftlog_may_read(d->log, d->in_doubt->doubt_ms)) {
+            return false;
+        }
+        if (leads && d->in_doubt->session != NULL) {
+            answer_held(d, take_held(d));
+        } else {
+            request_refuse(take_held(d), HF_E_NOT_LEADER);
+        }
+    }
+    return d->in_doubt != NULL;
+}
+
+void read_forget(struct dispatch *d)
+{
+    while (d->in_doubt != NULL) {
+        struct request *r = take_held(d);
+
+        request_unlink(r);
+        audit_end(r->audit, HF_E_CLOSED);
+        free(r);
+    }
+}

@@ -1,0 +1,146 @@
+/* sampling.c: fills the history from the applied state, and answers from it.
+ *
+ * Every node samples, so that the next leader has the history too. A round goes a few
+ * queues at a time, with turns of the loop between: 100,000 queues hold up no request. */
+#include "broker/daemon/request/dispatch_inside.h"
+
+#include <string.h>
+
+#define STEP_QUEUES 64u
+#define BEHIND_MAX  10000u /* entries */
+
+/* A node that is cut off or catches up would note old figures under the present time. */
+static bool is_current(struct dispatch *d)
+{
+    struct raftlog_status status;
+    uint64_t leader = 0;
+
+    (void)raftlog_leader_address(d->log, &leader); /* its number is enough */
+    raftlog_status(d->log, &status);
+    return leader != 0 && status.applied + BEHIND_MAX >= status.commit;
+}
+
+static void note_page(struct queue_history *h, const struct op_queue_list_reply *page,
+                      bool first, int64_t now_ms)
+{
+    if (first) {
+        queue_history_begin(h, now_ms);
+    }
+    for (uint32_t i = 0; i < page->count; i++) {
+        queue_history_note(h, &page->queues[i], now_ms);
+    }
+    if (!page->more) {
+        queue_history_end(h);
+    }
+}
+
+uint64_t dispatch_sample(struct dispatch *d)
+{
+    struct op_request page = {.op = OP_QUEUE_LIST, .queue_list.limit = STEP_QUEUES};
+    struct op_reply reply = {.op = OP_QUEUE_LIST};
+    struct queue_history *histories[] = {d->history, d->day_history};
+    unsigned noting = d->rounds % HISTORY_DAY_STEPS == 0 ? 2 : 1;
+    int64_t now_ms;
+
+    if (!d->stopping) {
+        process_status_sample(d);
+    }
+    if (d->stopping || !raftlog_may_show(d->log) ||
+        (d->sampled_len == 0 && !is_current(d))) {
+        return DISPATCH_SAMPLE_RETRY_MS;
+    }
+    now_ms = raftlog_now_ms(d->log);
+    page.queue_list.after = slice_of(d->sampled, d->sampled_len);
+    arena_reset(&d->arena);
+    machine_read(raftlog_machine(d->log), &page, now_ms, &d->arena, &reply);
+    if (reply.error.status != HF_OK) {
+        return DISPATCH_SAMPLE_RETRY_MS;
+    }
+    for (unsigned i = 0; i < noting; i++) {
+        note_page(histories[i], &reply.queue_list, d->sampled_len == 0, now_ms);
+    }
+    if (reply.queue_list.more) {
+        struct slice last = reply.queue_list.queues[reply.queue_list.count - 1].name;
+
+        memcpy(d->sampled, last.data, last.len);
+        d->sampled_len = last.len;
+        return 1;
+    }
+    d->rounds++;
+    d->sampled_len = 0;
+    return HISTORY_STEP_MS;
+}
+
+/* The queue as it is now, in the arena. NULL: `error` says why not. */
+static const struct op_queue_info *show(struct dispatch *d, struct slice name,
+                                        struct op_error *error)
+{
+    const struct op_request request = {.op = OP_QUEUE_SHOW, .queue_show.queue = name};
+    struct op_reply reply = {.op = OP_QUEUE_SHOW};
+
+    machine_read(raftlog_machine(d->log), &request, raftlog_now_ms(d->log), &d->arena,
+                 &reply);
+    *error = reply.error;
+    return error->status == HF_OK ? reply.queue_list.queues : NULL;
+}
+
+static int read_samples(struct dispatch *d, const struct op_queue_history *op,
+                        struct op_reply *reply)
+{
+    const struct queue_history *h =
+        op->range == HISTORY_DAY ? d->day_history : d->history;
+    const struct op_queue_info *queue =
+        op->queue.data != NULL ? show(d, op->queue, &reply->error) : NULL;
+
+    return reply->error.status != HF_OK
+               ? reply->error.status
+               : queue_history_read(h, queue, &d->arena, &reply->queue_history);
+}
+
+static int search(struct dispatch *d, const struct op_queue_search *op,
+                  struct op_queue_list_reply *list)
+{
+    uint32_t wanted = op->limit + 1;
+    struct queue_history_hit *hits = arena_get(&d->arena, sizeof *hits * 2 * wanted);
+    uint32_t count;
+
+    list->queues = arena_get(&d->arena, op->limit * sizeof *list->queues);
+    if (hits == NULL || list->queues == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    count = queue_history_search(d->history, op, hits, wanted);
+    list->more = count > op->limit;
+    for (uint32_t i = 0; i < count && i < op->limit; i++) {
+        const struct op_queue_info named = {.name = hits[i].name};
+        struct op_error error;
+        const struct op_queue_info *queue =
+            op->names_only ? &named : show(d, named.name, &error);
+
+        if (queue != NULL) {
+            list->queues[list->count] = *queue;
+            list->queues[list->count++].score = hits[i].score;
+        } else if (error.status != HF_E_QUEUE_NOT_FOUND) {
+            return error.status;
+        }
+    }
+    return HF_OK;
+}
+
+void sampling_answer(struct dispatch *d, struct dispatch_session *s,
+                     const struct op_request *request, uint64_t start_ns)
+{
+    struct op_reply reply = reply_begin(d, request->id, request->op);
+    int rc;
+
+    if (session_is_full(s)) {
+        rc = HF_E_MEMORY_LOW;
+    } else if (request->op == OP_QUEUE_SEARCH) {
+        rc = search(d, &request->queue_search, &reply.queue_list);
+    } else {
+        rc = read_samples(d, &request->queue_history, &reply);
+    }
+    if (rc != HF_OK) {
+        reply_refuse(d, &reply, rc);
+    }
+    (void)session_send(d, s, &reply, start_ns); /* its duration is of no use here */
+}

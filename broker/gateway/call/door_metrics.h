@@ -1,0 +1,62 @@
+/* door_metrics.h: what the gateway has done, by door, in the text format of Prometheus.
+ * docs/gateway.md has a row for each; a test compares. */
+#ifndef HF_BROKER_GATEWAY_CALL_DOOR_METRICS_H
+#define HF_BROKER_GATEWAY_CALL_DOOR_METRICS_H
+
+#include "broker/base/metrics.h"
+
+#include <stdbool.h>
+
+/* The value of the label `door`. */
+#define GATEWAY_DOORS(X) X(api) X(sqs) X(mns) X(rocketmq) X(beanstalk)
+
+enum gateway_door {
+    DOOR_NONE, /* health, metrics: not counted */
+#define X(name) DOOR_##name,
+    GATEWAY_DOORS(X)
+#undef X
+        DOORS
+};
+
+/* X(field, name, help): what is read when asked. */
+#define GATEWAY_GAUGES(X)                                                              \
+    X(connections, "gateway_connections", "Connections of HTTP clients")               \
+    X(grpc_connections, "gateway_grpc_connections", "Connections of RocketMQ clients") \
+    X(beanstalk_connections, "gateway_beanstalk_connections",                          \
+      "Connections of beanstalkd clients")                                             \
+    X(pending, "gateway_requests_pending", "Requests that have no answer yet")         \
+    X(waiting, "gateway_receives_waiting",                                             \
+      "Of these, receives that wait for messages")                                     \
+    X(parked, "gateway_connections_parked",                                            \
+      "Of those, receives whose connection holds no buffer")                           \
+    X(streams, "gateway_subscriptions", "Clients that are sent messages as they come") \
+    X(logins, "gateway_cluster_clients", "Clients of the cluster, one for each login") \
+    X(certificate_expires_s, "gateway_tls_certificate_expires_seconds",                \
+      "Unix time when the certificate of the HTTP port expires, 0 = there is none")
+
+struct gateway_gauges {
+#define X(field, name, help) int64_t field;
+    GATEWAY_GAUGES(X)
+#undef X
+};
+
+struct door_metrics {
+    uint64_t done, refused, failed, gone;
+    struct histogram calls;
+    struct histogram waits;
+};
+
+struct gateway_metrics {
+    struct door_metrics doors[DOORS];
+};
+
+/* One request was answered with this HTTP code. waited: a receive that could wait; gone:
+ * its client had left. */
+void gateway_metrics_request(struct gateway_metrics *m, enum gateway_door door,
+                             unsigned code, bool waited, bool gone, uint64_t us);
+
+/* A failed allocation leaves out->failed set. */
+void gateway_metrics_text(const struct gateway_metrics *m,
+                          const struct gateway_gauges *gauges, struct op_buffer *out);
+
+#endif

@@ -1,0 +1,17 @@
+/* json_write.h: JSON values as compact text.
+ *
+ * The text is that of jansson's JSON_COMPACT. jansson's own writer decodes every character
+ * and keeps a table of the containers that it is in, which was a quarter of the gateway's
+ * instructions. */
+#ifndef HF_BROKER_GATEWAY_CODEC_JSON_WRITE_H
+#define HF_BROKER_GATEWAY_CODEC_JSON_WRITE_H
+
+#include "proto/buffer.h"
+
+#include <jansson.h>
+
+/* Append a value that the gateway has made: a tree of a few levels whose texts are UTF-8.
+ * NULL stands for a value that found no memory, and sets out->failed. */
+void json_write(struct op_buffer *out, const json_t *value);
+
+#endif

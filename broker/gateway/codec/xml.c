@@ -1,0 +1,285 @@
+/* xml.c: see xml.h. */
+#include "broker/gateway/codec/xml.h"
+
+#include <expat.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+/* ---- reading ---- */
+
+struct reading {
+    XML_Parser parser;
+    struct arena *arena;
+    struct xml *open[XML_DEPTH]; /* the elements that we are in */
+    struct xml *last[XML_DEPTH]; /* the last one that was added to each */
+    unsigned depth;
+    unsigned count;
+    struct xml *root;
+    struct op_buffer text; /* of the innermost one */
+    bool failed;
+};
+
+static void stop(struct reading *r)
+{
+    r->failed = true;
+    (void)XML_StopParser(r->parser, XML_FALSE);
+}
+
+static void on_begin(void *ctx, const char *name, const char **attributes)
+{
+    struct reading *r = ctx;
+    const char *colon = strrchr(name, ':');
+    struct xml *element = arena_get(r->arena, sizeof *element);
+
+    (void)attributes;
+    name = colon != NULL ? colon + 1 : name;
+    if (element == NULL || r->depth == XML_DEPTH || ++r->count > XML_ELEMENTS ||
+        (element->name = arena_copy(r->arena, name, strlen(name) + 1)) == NULL) {
+        stop(r);
+        return;
+    }
+    if (r->depth == 0) {
+        r->root = element;
+    } else if (r->last[r->depth - 1] == NULL) {
+        r->open[r->depth - 1]->first = element;
+    } else {
+        r->last[r->depth - 1]->next = element;
+    }
+    if (r->depth > 0) {
+        r->last[r->depth - 1] = element;
+    }
+    r->open[r->depth] = element;
+    r->last[r->depth] = NULL;
+    r->depth++;
+    r->text.len = 0;
+}
+
+static void on_text(void *ctx, const char *text, int len)
+{
+    struct reading *r = ctx;
+
+    op_buffer_append(&r->text, text, (size_t)len);
+}
+
+static void on_end(void *ctx, const char *name)
+{
+    struct reading *r = ctx;
+    struct xml *element = r->open[--r->depth];
+
+    (void)name;
+    if (element->first == NULL) {
+        /* The zero is for readers of numbers. */
+        op_buffer_append(&r->text, "", 1);
+        element->text =
+            slice_of(arena_copy(r->arena, r->text.data, r->text.len), r->text.len - 1);
+        if (r->text.failed || element->text.data == NULL) {
+            stop(r);
+        }
+    }
+    r->text.len = 0;
+}
+
+static void on_doctype(void *ctx, const char *name, const char *system_id,
+                       const char *public_id, int has_subset)
+{
+    (void)name;
+    (void)system_id;
+    (void)public_id;
+    (void)has_subset;
+    stop(ctx);
+}
+
+const struct xml *xml_read(struct slice document, struct arena *arena)
+{
+    struct reading r = {.parser = XML_ParserCreate(NULL), .arena = arena};
+    bool read;
+
+    if (r.parser == NULL) {
+        return NULL;
+    }
+    XML_SetUserData(r.parser, &r);
+    XML_SetElementHandler(r.parser, on_begin, on_end);
+    XML_SetCharacterDataHandler(r.parser, on_text);
+    XML_SetStartDoctypeDeclHandler(r.parser, on_doctype);
+    read = XML_Parse(r.parser, (const char *)document.data, (int)document.len, 1) ==
+               XML_STATUS_OK &&
+           !r.failed;
+    XML_ParserFree(r.parser);
+    op_buffer_done(&r.text);
+    return read ? r.root : NULL;
+}
+
+const struct xml *xml_find(const struct xml *in, const char *name)
+{
+    const struct xml *element = in != NULL ? in->first : NULL;
+
+    while (element != NULL && strcmp(element->name, name) != 0) {
+        element = element->next;
+    }
+    return element;
+}
+
+struct slice xml_find_text(const struct xml *in, const char *name)
+{
+    const struct xml *element = xml_find(in, name);
+
+    return element != NULL && element->text.len > 0 ? element->text : (struct slice){0};
+}
+
+/* ---- writing ---- */
+
+/* How far the text is surely ASCII without control characters, in steps of eight bytes. */
+static uint32_t printable_bytes(struct slice text)
+{
+    uint32_t at = 0;
+
+    for (uint64_t word; text.len - at >= 8; at += 8) {
+        memcpy(&word, text.data + at, 8);
+        if (((word | (word - 0x2020202020202020u)) & 0x8080808080808080u) != 0) {
+            break;
+        }
+    }
+    return at;
+}
+
+bool xml_holds(struct slice text)
+{
+    for (uint32_t i = printable_bytes(text); i < text.len; i++) {
+        uint8_t at = text.data[i];
+
+        if (at < 0x20 && at != '\t' && at != '\n' && at != '\r') {
+            return false;
+        }
+        /* U+FFFE and U+FFFF */
+        if (at == 0xef && i + 2 < text.len && text.data[i + 1] == 0xbf &&
+            text.data[i + 2] >= 0xbe) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Bytes of the character at the start, if it is UTF-8 that XML 1.0 can hold; else 0. */
+static unsigned character(struct slice s)
+{
+    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
+    uint8_t first = s.data[0];
+    unsigned len = first < 0x80   ? 1
+                   : first < 0xc0 ? 0
+                   : first < 0xe0 ? 2
+                   : first < 0xf0 ? 3
+                   : first < 0xf8 ? 4
+                                  : 0;
+    uint32_t code = len == 1 ? first : first & (0x7fu >> len);
+
+    if (first >= ' ' && first < 0x80) {
+        return 1;
+    }
+    if (len == 0 || len > s.len) {
+        return 0;
+    }
+    for (unsigned i = 1; i < len; i++) {
+        if ((s.data[i] & 0xc0) != 0x80) {
+            return 0;
+        }
+        code = code << 6 | (s.data[i] & 0x3fu);
+    }
+    return code < lowest[len] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000) ||
+                   !xml_holds(slice_of(s.data, len))
+               ? 0
+               : len;
+}
+
+bool xml_takes(struct slice bytes)
+{
+    for (uint32_t i = printable_bytes(bytes); i < bytes.len;) {
+        unsigned len = character(slice_of(bytes.data + i, bytes.len - i));
+
+        if (len == 0) {
+            return false;
+        }
+        i += len;
+    }
+    return true;
+}
+
+void xml_mend(char *text)
+{
+    struct slice left = slice_text(text);
+
+    while (left.len > 0) {
+        unsigned len = character(left);
+
+        if (len == 0) {
+            text[0] = '?';
+            len = 1;
+        }
+        text += len;
+        left = slice_of(left.data + len, left.len - len);
+    }
+}
+
+void xml_raw(struct op_buffer *out, const char *text)
+{
+    op_buffer_append(out, text, strlen(text));
+}
+
+void xml_open(struct op_buffer *out, const char *name)
+{
+    xml_raw(out, "<");
+    xml_raw(out, name);
+    xml_raw(out, ">");
+}
+
+void xml_close(struct op_buffer *out, const char *name)
+{
+    xml_raw(out, "</");
+    xml_raw(out, name);
+    xml_raw(out, ">");
+}
+
+/* Readers make a line feed of a carriage return, unless it is written as a number. */
+static const char *escape_of(uint8_t c)
+{
+    switch (c) {
+    case '&':
+        return "&amp;";
+    case '<':
+        return "&lt;";
+    case '>':
+        return "&gt;";
+    case '"':
+        return "&quot;";
+    case '\r':
+        return "&#13;";
+    default:
+        return NULL;
+    }
+}
+
+void xml_text(struct op_buffer *out, const char *name, struct slice text)
+{
+    uint32_t from = 0;
+
+    xml_open(out, name);
+    for (uint32_t i = 0; i < text.len; i++) {
+        const char *escape = escape_of(text.data[i]);
+
+        if (escape != NULL) {
+            op_buffer_append(out, text.data + from, i - from);
+            xml_raw(out, escape);
+            from = i + 1;
+        }
+    }
+    op_buffer_append(out, text.data + from, text.len - from);
+    xml_close(out, name);
+}
+
+void xml_number(struct op_buffer *out, const char *name, int64_t number)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof text, "%" PRId64, number);
+    xml_text(out, name, slice_text(text));
+}

@@ -1,0 +1,214 @@
+/* api.c: see api.h. */
+#include "broker/gateway/doors/api/api.h"
+
+#include "broker/gateway/doors/api/json_fields.h"
+#include "broker/gateway/doors/api/openapi.h"
+#include "broker/gateway/doors/api/subscribe.h"
+#include "broker/gateway/call/forward.h"
+#include "broker/gateway/codec/json_read.h"
+#include "broker/gateway/codec/json_write.h"
+#include "proto/check.h"
+#include "proto/field.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PREFIX_BYTES 4u /* "/v1/" */
+
+/* ---- answers ---- */
+
+static unsigned http_code(int status)
+{
+    switch (status) {
+    case HF_OK:
+        return 200;
+    case HF_E_AUTH_FAILED:
+        return 401;
+    case HF_E_ACCESS_DENIED:
+        return 403;
+    case HF_E_QUEUE_NOT_FOUND:
+    case HF_E_MESSAGE_NOT_FOUND:
+    case HF_E_NOT_FOUND:
+        return 404;
+    case HF_E_TOO_LARGE:
+        return 413;
+    case HF_E_QUEUE_FULL:
+    case HF_E_RATE_LIMITED:
+    case HF_E_TOO_MANY_WAITERS:
+    case HF_E_PAUSED:
+        return 429;
+    case HF_E_UNSUPPORTED:
+        return 501;
+    case HF_E_TIMEOUT:
+    case HF_E_UNKNOWN_OUTCOME:
+        return 504;
+    case HF_E_INVALID_ARGUMENT:
+    case HF_E_RECEIPT_MALFORMED:
+        return 400;
+    default:
+        switch (status_class(status)) {
+        case STATUS_CLASS_CLIENT:
+            return 409;
+        case STATUS_CLASS_RETRIABLE:
+        case STATUS_CLASS_REDIRECT:
+            return 503;
+        default:
+            return 500;
+        }
+    }
+}
+
+/* Takes json; NULL: out of memory. */
+static void answer_json(struct http_request *http, unsigned code, json_t *json)
+{
+    struct op_buffer body = {0};
+
+    json_write(&body, json);
+    op_buffer_append(&body, "\n", 1);
+    json_decref(json);
+    http_answer(http, code, "application/json", &body);
+}
+
+static void answer_refusal(struct http_request *http, const struct op_error *error)
+{
+    char seconds[24];
+
+    if (error->retry_after_ms > 0) {
+        (void)snprintf(seconds, sizeof seconds, "%lld",
+                       (long long)(error->retry_after_ms + 999) / 1000);
+        http_add_header(http, "Retry-After", seconds);
+    }
+    answer_json(http, http_code(error->status), json_of_error(error));
+}
+
+static void refuse(struct http_request *http, int status, const char *message)
+{
+    struct op_error error = {.status = status, .message = slice_text(message)};
+
+    answer_refusal(http, &error);
+}
+
+void api_refuse(struct http_request *request, const struct hf_error *error)
+{
+    struct op_error refusal = forward_error(error);
+
+    answer_refusal(request, &refusal);
+}
+
+json_t *api_refusal(const struct hf_error *error)
+{
+    struct op_error refusal = forward_error(error);
+
+    return json_of_error(&refusal);
+}
+
+/* ---- one call ---- */
+
+static void on_done(void *ctx, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    if (reply == NULL) {
+        answer_refusal(ctx, error);
+    } else {
+        answer_json(ctx, 200, json_of_reply(reply));
+    }
+}
+
+/* "/v1/queue-create" is QUEUE_CREATE. 0: there is no such operation. */
+static enum op_code operation_of(const char *path)
+{
+    for (unsigned op = 1; op < OP_NUMBERS; op++) {
+        const char *name = op_name(op);
+        const char *at = path + PREFIX_BYTES;
+
+        while (name != NULL && *name != '\0' &&
+               (toupper((unsigned char)*at) == *name || (*at == '-' && *name == '_'))) {
+            name++;
+            at++;
+        }
+        if (name != NULL && *name == '\0' && *at == '\0') {
+            return (enum op_code)op;
+        }
+    }
+    return (enum op_code)0;
+}
+
+bool api_has(enum op_code op)
+{
+    switch (op) {
+    case OP_HELLO:
+    case OP_AUTH_START:
+    case OP_AUTH_CONTINUE:
+    case OP_AUTH_TOKEN:
+    case OP_CREDIT:
+    case OP_UNSUBSCRIBE:
+    case OP_BACKUP:
+    case OP_BACKUP_READ:
+        return false;
+    default:
+        return record_of_request(op) != NULL;
+    }
+}
+
+static void call_operation(struct hf_client *cluster, struct http_request *http,
+                           enum op_code op)
+{
+    struct op_request request;
+    struct op_error error;
+    json_error_t where;
+    json_t *object = http->body.len == 0
+                         ? json_object()
+                         : json_read(http->body, JSON_REJECT_DUPLICATES, &where);
+    int rc;
+
+    if (object == NULL) {
+        char text[256];
+
+        (void)snprintf(text, sizeof text,
+                       "the body is not JSON: line %d, column %d: %s", where.line,
+                       where.column, where.text);
+        refuse(http, HF_E_INVALID_ARGUMENT, text);
+        return;
+    }
+    if (op == OP_SUBSCRIBE && json_is_object(object) &&
+        json_object_get(object, "credit") == NULL) {
+        (void)json_object_set_new(object, "credit", json_integer(SUBSCRIBE_CREDIT));
+    }
+    rc = json_read_request(object, op, &http->arena, &request, &error);
+    json_decref(object);
+    if (rc == HF_OK && op == OP_SUBSCRIBE) {
+        api_subscribe(cluster, http, &request.subscribe);
+        return;
+    }
+    if (rc == HF_OK) {
+        forward(http, cluster, &request, on_done, http);
+    } else {
+        answer_refusal(http, &error);
+    }
+}
+
+void api_handle(struct hf_client *cluster, struct http_request *http)
+{
+    enum op_code op;
+
+    CHECK(strncmp(http->path, "/v1/", PREFIX_BYTES) == 0);
+    if (strcmp(http->path, "/v1/openapi.json") == 0) {
+        answer_json(http, 200, openapi_document());
+        return;
+    }
+    op = operation_of(http->path);
+    if (op == 0 || !api_has(op)) {
+        refuse(http, HF_E_NOT_FOUND,
+               op == 0
+                   ? "there is no such operation: see /v1/openapi.json"
+                   : "this operation belongs to a connection of the native protocol");
+    } else if (strcmp(http->method, "POST") != 0) {
+        http_add_header(http, "Allow", "POST");
+        answer_json(http, 405,
+                    json_pack("{s:s, s:s}", "status", "Unsupported", "message",
+                              "operations are called with POST"));
+    } else {
+        call_operation(cluster, http, op);
+    }
+}

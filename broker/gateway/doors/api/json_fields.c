@@ -1,0 +1,655 @@
+/* json_fields.c: see json_fields.h.
+ *
+ * Both ways go through the wire form. A JSON object is written as the field map of a
+ * request and read by op_decode_request, which knows every bound; a reply is encoded, and
+ * its map is written as JSON. So there is one place that judges a value. */
+#include "broker/gateway/doors/api/json_fields.h"
+
+#include "broker/gateway/codec/encode.h"
+#include "broker/base/units.h"
+#include "proto/check.h"
+#include "proto/field.h"
+#include "proto/limits.h"
+#include "proto/pack.h"
+#include "proto/queue_attributes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define BASE64 "_base64"
+
+/* Bytes that users write: text, as a rule. */
+static bool is_content(const struct field *f)
+{
+    return f->number == FIELD_BODY || f->number == FIELD_DATA ||
+           f->number == FIELD_PAYLOAD;
+}
+
+/* Numbers that use all of their 64 bits, which JSON readers of some languages cut. */
+static bool is_wide(const struct field *f)
+{
+    return f->number == FIELD_DIGEST || f->number == FIELD_CLUSTER_ID;
+}
+
+/* ---- JSON to fields ---- */
+
+struct writer {
+    struct op_buffer out;
+    struct arena *arena;
+    struct op_error *error;
+};
+
+__attribute__((format(printf, 3, 4))) static int
+refuse(struct writer *w, const char *element, const char *format, ...)
+{
+    char text[768];
+    va_list args;
+    size_t len;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    len = strlen(text);
+    w->error->status = HF_E_INVALID_ARGUMENT;
+    w->error->message = slice_of(arena_copy(w->arena, text, len), len);
+    len = strlen(element);
+    w->error->element = slice_of(arena_copy(w->arena, element, len), len);
+    return HF_E_INVALID_ARGUMENT;
+}
+
+static struct slice text_of(const json_t *string)
+{
+    return slice_of(json_string_value(string), json_string_length(string));
+}
+
+/* A whole number, also one that a program of another language writes as 3.0. */
+static bool read_whole(const json_t *value, int64_t *out)
+{
+    double real = json_real_value(value);
+
+    if (json_is_integer(value)) {
+        *out = json_integer_value(value);
+        return true;
+    }
+    if (!json_is_real(value) || real != (double)(int64_t)real) {
+        return false;
+    }
+    *out = (int64_t)real;
+    return true;
+}
+
+/* ---- numbers that people write as words ---- */
+
+/* -1: it has no such value. */
+static int64_t value_of_word(const struct field *f, const char *word)
+{
+    size_t len = strlen(word);
+    const char *at = f->words;
+
+    for (unsigned i = 0; len > 0; i++) {
+        size_t n = strcspn(at, "|");
+
+        if (n == len && memcmp(at, word, len) == 0) {
+            return (f->flags & FIELD_SUM) == 0 ? f->low + i
+                                               : (f->low > 0 ? f->low : 1) << i;
+        }
+        if (at[n] == '\0') {
+            break;
+        }
+        at += n + 1;
+    }
+    return -1;
+}
+
+static int read_words(struct writer *w, const struct field *f, const char *name,
+                      const json_t *value, int64_t *out)
+{
+    size_t count = json_is_array(value) ? json_array_size(value) : 1;
+
+    *out = 0;
+    for (size_t i = 0; i < count; i++) {
+        const json_t *item = json_is_array(value) ? json_array_get(value, i) : value;
+        int64_t one =
+            json_is_string(item) ? value_of_word(f, json_string_value(item)) : -1;
+
+        if (one < 0) {
+            return refuse(w, name, "%s must be a number, or %s%s", name,
+                          (f->flags & FIELD_SUM) != 0 ? "an array of " : "one of ",
+                          f->words);
+        }
+        *out |= one; /* of a sum; else there is one */
+    }
+    return HF_OK;
+}
+
+/* A number, or a text that stands for one. */
+static int read_number(struct writer *w, const struct field *f, const char *name,
+                       const json_t *value, int64_t *out)
+{
+    const char *text = json_string_value(value);
+
+    if (read_whole(value, out)) {
+        return HF_OK;
+    }
+    if (f->words != NULL &&
+        (text != NULL || (json_is_array(value) && (f->flags & FIELD_SUM) != 0))) {
+        return read_words(w, f, name, value, out);
+    }
+    if (field_is_time(f)) {
+        const char *doubt = text != NULL ? unit_time_doubt(text) : NULL;
+
+        return text != NULL && unit_read_time(text, out) ? HF_OK
+               : doubt != NULL
+                   ? refuse(w, name, "%s: %s", name, doubt)
+                   : refuse(w, name,
+                            "%s must be a time as 2031-01-01T00:00:00Z, or in Unix ms",
+                            name);
+    }
+    if (field_is_duration(f)) {
+        return text != NULL && unit_read_duration(text, out)
+                   ? HF_OK
+                   : refuse(w, name,
+                            "%s must be a duration as 500ms, 30s, 3d, or in ms", name);
+    }
+    return refuse(w, name, "%s must be a whole number", name);
+}
+
+/* Settings of a queue, and the retry policy of a message, which has the same without
+ * "retry_". There a duration is a number of ms, and a size one of bytes. */
+static bool is_amount(const struct field *f, const char *key, const char *text,
+                      int64_t *out)
+{
+    const char *prefix = f->number == FIELD_RETRY_POLICY ? "retry_" : "";
+    char name[LIMIT_ATTRIBUTE_NAME];
+
+    if (f->number != FIELD_RETRY_POLICY && (f->types & 1u << PACK_BYTES) != 0) {
+        return false; /* attributes of a message: whatever users like */
+    }
+    (void)snprintf(name, sizeof name, "%s%s", prefix, key);
+    return unit_read_amount(text, unit_kind_of(name, strlen(name)), out);
+}
+
+static int write_map(struct writer *w, const struct field *f, const char *name,
+                     const json_t *object)
+{
+    int64_t amount;
+    const char *key;
+    json_t *value;
+
+    if (!json_is_object(object)) {
+        return refuse(w, name, "%s must be an object of names and values", name);
+    }
+    pack_map(&w->out, (uint32_t)json_object_size(object));
+    json_object_foreach((json_t *)(uintptr_t)object, key, value)
+    {
+        pack_text(&w->out, slice_text(key));
+        switch (json_typeof(value)) {
+        case JSON_STRING:
+            if (is_amount(f, key, json_string_value(value), &amount)) {
+                pack_int(&w->out, amount);
+            } else {
+                pack_text(&w->out, text_of(value));
+            }
+            break;
+        case JSON_INTEGER:
+            pack_int(&w->out, json_integer_value(value));
+            break;
+        case JSON_REAL:
+            pack_double(&w->out, json_real_value(value));
+            break;
+        case JSON_TRUE:
+        case JSON_FALSE:
+            pack_bool(&w->out, json_is_true(value));
+            break;
+        case JSON_NULL:
+            pack_nil(&w->out);
+            break;
+        case JSON_OBJECT:
+        case JSON_ARRAY:
+            return refuse(w, name,
+                          "%s.%.64s must be a text, a number, a boolean or null", name,
+                          key);
+        }
+    }
+    return HF_OK;
+}
+
+static int write_record(struct writer *w, const struct record *record,
+                        const json_t *object, const char *name);
+
+static int write_list(struct writer *w, const struct field *f, const char *name,
+                      const json_t *list)
+{
+    size_t i;
+    json_t *item;
+
+    if (!json_is_array(list)) {
+        return refuse(w, name, "%s must be an array", name);
+    }
+    if (json_array_size(list) > LIMIT_ITEMS) {
+        return refuse(w, name, "%s has more than %u elements", name, LIMIT_ITEMS);
+    }
+    pack_array(&w->out, (uint32_t)json_array_size(list));
+    json_array_foreach(list, i, item)
+    {
+        if (f->kind == KIND_RECORDS) {
+            int rc = write_record(w, f->record, item, name);
+
+            if (rc != HF_OK) {
+                return rc;
+            }
+        } else if (json_is_string(item)) {
+            pack_text(&w->out, text_of(item));
+        } else {
+            return refuse(w, name, "%s must be an array of texts", name);
+        }
+    }
+    return HF_OK;
+}
+
+static int write_value(struct writer *w, const struct field *f, const char *name,
+                       const json_t *value)
+{
+    struct slice bytes;
+    int64_t number = 0;
+    int rc;
+
+    switch ((enum field_kind)f->kind) {
+    case KIND_U32:
+    case KIND_U64:
+    case KIND_I64:
+    case KIND_BOUND:
+    case KIND_OPTIONAL_MS:
+    case KIND_STATUS:
+        rc = read_number(w, f, name, value, &number);
+        pack_int(&w->out, number);
+        return rc;
+    case KIND_BOOL:
+        if (!json_is_boolean(value)) {
+            return refuse(w, name, "%s must be true or false", name);
+        }
+        pack_bool(&w->out, json_is_true(value));
+        return HF_OK;
+    case KIND_TEXT:
+    case KIND_BYTES:
+        if (f->kind == KIND_BYTES && !is_content(f)) {
+            if (!json_is_string(value) || !hex_read(text_of(value), w->arena, &bytes)) {
+                return refuse(w, name, "%s must be a hexadecimal text", name);
+            }
+            pack_bytes(&w->out, bytes);
+            return HF_OK;
+        }
+        if (!json_is_string(value)) {
+            return refuse(w, name, "%s must be a text", name);
+        }
+        (f->kind == KIND_TEXT ? pack_text : pack_bytes)(&w->out, text_of(value));
+        return HF_OK;
+    case KIND_ID:
+    case KIND_OPTIONAL_ID:
+        if (!json_is_string(value) || !hex_read(text_of(value), w->arena, &bytes) ||
+            bytes.len != MESSAGE_ID_BYTES) {
+            return refuse(w, name, "%s must be an id of %u hexadecimal digits", name,
+                          2 * MESSAGE_ID_BYTES);
+        }
+        pack_bytes(&w->out, bytes);
+        return HF_OK;
+    case KIND_MAP:
+        return write_map(w, f, name, value);
+    case KIND_TEXTS_RAW:
+    case KIND_TEXTS:
+    case KIND_RECORDS:
+        return write_list(w, f, name, value);
+    case KIND_RECORD:
+        return write_record(w, f->record, value, name);
+    }
+    return HF_E_INTERNAL;
+}
+
+/* The field that a member names; *base64: by its name with that ending. */
+static const struct field *field_of(const struct record *record, const char *key,
+                                    bool *base64)
+{
+    for (uint32_t i = 0; i < record->count; i++) {
+        const struct field *f = &record->fields[i];
+        const char *name = field_name(f->number);
+        size_t len = strlen(name);
+
+        *base64 = is_content(f) && strncmp(key, name, len) == 0 &&
+                  strcmp(key + len, BASE64) == 0;
+        if (*base64 || strcmp(key, name) == 0) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+/* Refuse a member that the record lacks, and name the members that it has. */
+static int refuse_unknown(struct writer *w, const struct record *record,
+                          const char *name, const char *key)
+{
+    char known[512] = "none";
+    size_t len = 0;
+
+    for (uint32_t i = 0; i < record->count && len < sizeof known; i++) {
+        len +=
+            (size_t)snprintf(known + len, sizeof known - len, "%s%s", i > 0 ? ", " : "",
+                             field_name(record->fields[i].number));
+    }
+    return refuse(w, name, "unknown member %.64s in %s, which takes: %s", key, name,
+                  known);
+}
+
+/* Recursion follows the tables, never the input. */
+static int write_record(struct writer *w, const struct record *record,
+                        const json_t *object, const char *name)
+{
+    uint32_t count = 0;
+    const char *key;
+    json_t *value;
+
+    if (!json_is_object(object)) {
+        return refuse(w, name, "%s must be an object", name);
+    }
+    json_object_foreach((json_t *)(uintptr_t)object, key, value)
+    {
+        count += !json_is_null(value);
+    }
+    pack_map(&w->out, count);
+    json_object_foreach((json_t *)(uintptr_t)object, key, value)
+    {
+        struct slice bytes;
+        bool base64;
+        const struct field *f = field_of(record, key, &base64);
+        int rc;
+
+        if (f == NULL) {
+            return refuse_unknown(w, record, name, key);
+        }
+        if (json_is_null(value)) {
+            continue;
+        }
+        pack_uint(&w->out, f->number);
+        if (base64) {
+            if (!json_is_string(value) ||
+                !base64_read(text_of(value), w->arena, &bytes)) {
+                return refuse(w, key, "%s must be base64 with its padding", key);
+            }
+            pack_bytes(&w->out, bytes);
+            continue;
+        }
+        rc = write_value(w, f, key, value);
+        if (rc != HF_OK) {
+            return rc;
+        }
+    }
+    return HF_OK;
+}
+
+int json_read_request(const json_t *object, enum op_code op, struct arena *arena,
+                      struct op_request *out, struct op_error *error)
+{
+    struct writer w = {.arena = arena, .error = error};
+    const struct record *record = record_of_request(op);
+    const void *copy;
+    int rc;
+
+    CHECK(record != NULL);
+    *error = (struct op_error){0};
+    pack_array(&w.out, 3);
+    pack_uint(&w.out, 0);
+    pack_uint(&w.out, op);
+    rc = write_record(&w, record, object, "the request");
+    if (rc == HF_OK) {
+        copy = w.out.failed ? NULL : arena_copy(arena, w.out.data, w.out.len);
+        rc = copy == NULL ? HF_E_MEMORY_LOW
+                          : op_decode_request(slice_of(copy, w.out.len), arena, out,
+                                              NULL, error);
+    }
+    op_buffer_done(&w.out);
+    return rc;
+}
+
+/* ---- fields to JSON ---- */
+
+static json_t *json_of_bytes(struct slice bytes, bool base64)
+{
+    char *text = malloc(base64 ? BASE64_BYTES(bytes.len) : HEX_BYTES(bytes.len));
+    json_t *json;
+    size_t len;
+
+    if (text == NULL) {
+        return NULL;
+    }
+    len = (base64 ? base64_write : hex_write)(bytes, text);
+    json = json_stringn_nocheck(text, len);
+    free(text);
+    return json;
+}
+
+/* Text that may have been cut inside a character, or is none. */
+static json_t *json_of_text(struct slice text)
+{
+    json_t *json = json_stringn((const char *)text.data, text.len);
+
+    for (uint32_t cut = 1; json == NULL && cut < 4 && cut < text.len; cut++) {
+        json = json_stringn((const char *)text.data, text.len - cut);
+    }
+    return json != NULL ? json : json_string("");
+}
+
+static json_t *json_of_scalar(const struct pack_scalar *s)
+{
+    switch (s->type) {
+    case PACK_BOOL:
+        return json_boolean(s->boolean);
+    case PACK_INT:
+        return json_integer((json_int_t)s->number.value);
+    case PACK_DOUBLE:
+        return json_real(s->real);
+    case PACK_TEXT:
+    case PACK_BYTES:
+        return json_of_text(s->bytes);
+    default:
+        return json_null();
+    }
+}
+
+static json_t *json_of_map(struct pack_reader *r)
+{
+    json_t *object = json_object();
+    uint32_t count;
+
+    if (pack_read_map(r, &count) != HF_OK) {
+        return object;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct pack_scalar scalar;
+        struct slice key;
+        char name[LIMIT_ATTRIBUTE_NAME + 1];
+
+        if (pack_read_bytes(r, &key) != HF_OK || key.len >= sizeof name) {
+            break;
+        }
+        (void)snprintf(name, sizeof name, "%.*s", (int)key.len, (const char *)key.data);
+        if (pack_read_scalar(r, &scalar) != HF_OK) {
+            (void)pack_skip(r); /* a list of waits: nothing that an API shows */
+            continue;
+        }
+        (void)json_object_set_new(object, name, json_of_scalar(&scalar));
+    }
+    pack_leave(r);
+    return object;
+}
+
+static json_t *json_of_record(struct pack_reader *r, const struct record *record);
+
+static json_t *json_of_list(struct pack_reader *r, const struct field *f)
+{
+    json_t *list = json_array();
+    uint32_t count;
+
+    if (pack_read_array(r, &count) != HF_OK) {
+        return list;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice text;
+
+        if (f->kind == KIND_RECORDS) {
+            (void)json_array_append_new(list, json_of_record(r, f->record));
+        } else if (pack_read_bytes(r, &text) == HF_OK) {
+            (void)json_array_append_new(list, json_of_text(text));
+        }
+    }
+    pack_leave(r);
+    return list;
+}
+
+static json_t *json_of_number(struct pack_reader *r, const struct field *f)
+{
+    struct pack_number number = {0};
+
+    (void)pack_read_number(r, &number); /* our own encoding is sound */
+    if (f->kind == KIND_STATUS) {
+        return json_string(status_name(status_from_wire((unsigned)number.value)));
+    }
+    if (is_wide(f)) {
+        char text[17];
+
+        (void)snprintf(text, sizeof text, "%016" PRIx64, number.value);
+        return json_string(text);
+    }
+    return json_integer((json_int_t)number.value);
+}
+
+static void add_value(json_t *object, struct pack_reader *r, const struct field *f)
+{
+    const char *name = field_name(f->number);
+    char with_ending[40];
+    struct slice bytes = {0};
+    json_t *json = NULL;
+    bool truth = false;
+
+    switch ((enum field_kind)f->kind) {
+    case KIND_BOOL:
+        (void)pack_read_bool(r, &truth);
+        json = json_boolean(truth);
+        break;
+    case KIND_TEXT:
+        (void)pack_read_bytes(r, &bytes);
+        json = json_of_text(bytes);
+        break;
+    case KIND_BYTES:
+        (void)pack_read_bytes(r, &bytes);
+        if (!is_content(f)) {
+            json = json_of_bytes(bytes, false);
+            break;
+        }
+        json = json_stringn((const char *)bytes.data, bytes.len);
+        if (json == NULL) {
+            (void)snprintf(with_ending, sizeof with_ending, "%s" BASE64, name);
+            name = with_ending;
+            json = json_of_bytes(bytes, true);
+        }
+        break;
+    case KIND_ID:
+    case KIND_OPTIONAL_ID:
+        (void)pack_read_bytes(r, &bytes);
+        json = json_of_bytes(bytes, false);
+        break;
+    case KIND_MAP:
+        json = json_of_map(r);
+        break;
+    case KIND_TEXTS_RAW:
+    case KIND_TEXTS:
+    case KIND_RECORDS:
+        json = json_of_list(r, f);
+        break;
+    case KIND_RECORD:
+        json = json_of_record(r, f->record);
+        break;
+    default:
+        json = json_of_number(r, f);
+        break;
+    }
+    (void)json_object_set_new(object, name, json);
+}
+
+static json_t *json_of_record(struct pack_reader *r, const struct record *record)
+{
+    json_t *object = json_object();
+    uint32_t count;
+
+    if (object == NULL || pack_read_map(r, &count) != HF_OK) {
+        return object;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct field *f = NULL;
+        uint64_t number;
+
+        if (pack_read_u64(r, &number) != HF_OK) {
+            break;
+        }
+        for (uint32_t k = 0; k < record->count && f == NULL; k++) {
+            f = record->fields[k].number == number ? &record->fields[k] : NULL;
+        }
+        CHECK(f != NULL);
+        add_value(object, r, f);
+    }
+    pack_leave(r);
+    return object;
+}
+
+/* The last element of an encoded reply is the map of its fields. */
+static json_t *json_of_encoded(const struct op_reply *reply,
+                               const struct record *record)
+{
+    struct op_buffer bytes = {0};
+    struct pack_reader r;
+    json_t *json = NULL;
+    uint32_t count;
+
+    if (op_encode_reply(reply, &bytes) == HF_OK) {
+        pack_reader_init(&r, slice_of(bytes.data, bytes.len));
+        (void)pack_read_array(&r, &count); /* four: our own encoding */
+        for (int i = 0; i < 3; i++) {
+            (void)pack_skip(&r);
+        }
+        json = json_of_record(&r, record);
+    }
+    op_buffer_done(&bytes);
+    return json;
+}
+
+json_t *json_of_reply(const struct op_reply *reply)
+{
+    CHECK(reply->error.status == HF_OK);
+    return json_of_encoded(reply, record_of_reply(reply->op));
+}
+
+json_t *json_of_message(const struct op_message *message)
+{
+    struct op_message copy = *message;
+    const struct op_reply reply = {.op = OP_RECEIVE,
+                                   .receive = {.messages = &copy, .count = 1}};
+    json_t *whole = json_of_reply(&reply);
+    json_t *json = json_array_get(json_object_get(whole, "messages"), 0);
+
+    json_incref(json);
+    json_decref(whole);
+    return json;
+}
+
+json_t *json_of_error(const struct op_error *error)
+{
+    struct op_reply reply = {.error = *error};
+    json_t *json;
+
+    CHECK(error->status != HF_OK);
+    json = json_of_encoded(&reply, record_of_error());
+    if (json != NULL) {
+        (void)json_object_set_new(json, "status",
+                                  json_string(status_name(error->status)));
+    }
+    return json;
+}

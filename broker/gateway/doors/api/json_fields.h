@@ -1,0 +1,36 @@
+/* json_fields.h: requests and replies of the protocol as JSON, by the field table.
+ *
+ * Nothing here knows an operation: names, types and bounds are those of proto/field.c, so
+ * what is added there is in the HTTP API too. A member has the printed name of its field:
+ *
+ *   number, boolean, text      as they are; a number whose values have names by its name,
+ *                              too, a sum of such by an array of names
+ *   a time or duration         a number of milliseconds; in requests also a text as
+ *                              "2031-01-01T00:00:00Z", "3d"
+ *   `body`, `data`, `payload`  text; bytes that are no text: "body_base64" and so on
+ *   other bytes, ids           hexadecimal text, as the tool prints them
+ *   a map                      an object of texts, numbers, booleans
+ *   a digest or cluster id     hexadecimal text: it needs all 64 bits */
+#ifndef HF_BROKER_GATEWAY_DOORS_API_JSON_FIELDS_H
+#define HF_BROKER_GATEWAY_DOORS_API_JSON_FIELDS_H
+
+#include "proto/op.h"
+
+#include <jansson.h>
+
+/* An object becomes a request, checked as one from a socket. HF_E_INVALID_ARGUMENT,
+ * HF_E_TOO_LARGE, HF_E_MEMORY_LOW: `error` names the member. Slices and texts live in the
+ * arena. */
+int json_read_request(const json_t *object, enum op_code op, struct arena *arena,
+                      struct op_request *out, struct op_error *error);
+
+/* The answer of an operation, without its envelope. NULL: out of memory. */
+json_t *json_of_reply(const struct op_reply *reply);
+
+/* One message, as in the answer of a receive. NULL: out of memory. */
+json_t *json_of_message(const struct op_message *message);
+
+/* What a refusal says: status, message, element, bounds ... NULL: out of memory. */
+json_t *json_of_error(const struct op_error *error);
+
+#endif

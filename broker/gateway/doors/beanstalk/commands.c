@@ -1,0 +1,113 @@
+/* commands.c: see commands.h. */
+#include "broker/gateway/doors/beanstalk/commands.h"
+
+#include "broker/gateway/doors/beanstalk/tube.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const struct command commands[] = {
+    {"put", "nnnn", COUNTED_put, true, command_put},
+    {"use", "t", COUNTED_use, false, command_use},
+    {"reserve", "", COUNTED_reserve, false, command_reserve},
+    {"reserve-with-timeout", "n", COUNTED_reserve_with_timeout, false,
+     command_reserve_with_timeout},
+    {"reserve-job", "n", COUNTED, false, command_reserve_job},
+    {"delete", "n", COUNTED_delete, false, command_delete},
+    {"release", "nnn", COUNTED_release, false, command_release},
+    {"bury", "nn", COUNTED_bury, false, command_bury},
+    {"touch", "n", COUNTED_touch, false, command_touch},
+    {"watch", "t", COUNTED_watch, false, command_watch},
+    {"ignore", "t", COUNTED_ignore, false, command_ignore},
+    {"peek", "n", COUNTED_peek, false, command_peek},
+    {"peek-ready", "", COUNTED_peek_ready, false, command_peek_ready},
+    {"peek-delayed", "", COUNTED_peek_delayed, false, command_peek_delayed},
+    {"peek-buried", "", COUNTED_peek_buried, false, command_peek_buried},
+    {"kick", "n", COUNTED_kick, false, command_kick},
+    {"kick-job", "n", COUNTED, false, command_kick_job},
+    {"stats", "", COUNTED_stats, false, command_stats},
+    {"stats-job", "n", COUNTED_stats_job, false, command_stats_job},
+    {"stats-tube", "t", COUNTED_stats_tube, false, command_stats_tube},
+    {"list-tubes", "", COUNTED_list_tubes, false, command_list_tubes},
+    {"list-tube-used", "", COUNTED_list_tube_used, false, command_list_tube_used},
+    {"list-tubes-watched", "", COUNTED_list_tubes_watched, false,
+     command_list_tubes_watched},
+    {"pause-tube", "tn", COUNTED_pause_tube, false, command_pause_tube},
+    {"quit", "", COUNTED, false, NULL},
+};
+
+static const struct command *command_named(struct slice name)
+{
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+        if (slice_equal(name, slice_text(commands[i].name))) {
+            return &commands[i];
+        }
+    }
+    return NULL;
+}
+
+/* The word at the beginning, up to a space; the rest begins behind it. */
+static struct slice take_word(struct slice *line)
+{
+    const uint8_t *space = line->len > 0 ? memchr(line->data, ' ', line->len) : NULL;
+    struct slice word =
+        slice_of(line->data, space != NULL ? (size_t)(space - line->data) : line->len);
+
+    *line = space != NULL ? slice_of(space + 1, line->len - word.len - 1)
+                          : (struct slice){0};
+    return word;
+}
+
+static bool read_number(struct slice word, uint64_t *out)
+{
+    char text[24];
+    char *end;
+
+    if (word.len == 0 || word.len >= sizeof text || word.data[0] < '0' ||
+        word.data[0] > '9') {
+        return false;
+    }
+    memcpy(text, word.data, word.len);
+    text[word.len] = '\0';
+    errno = 0;
+    *out = strtoull(text, &end, 10);
+    return errno == 0 && *end == '\0';
+}
+
+const struct command *command_read(struct slice line, struct words *words,
+                                   const char **refusal)
+{
+    const struct command *command = command_named(take_word(&line));
+    unsigned numbers = 0;
+
+    *refusal = "UNKNOWN_COMMAND";
+    if (command == NULL) {
+        return NULL;
+    }
+    *refusal = "BAD_FORMAT";
+    for (const char *kind = command->words; *kind != '\0'; kind++) {
+        struct slice word = take_word(&line);
+
+        if (*kind == 'n' ? !read_number(word, &words->numbers[numbers++])
+                         : !tube_is_name(word)) {
+            return NULL;
+        }
+        if (*kind == 't' && word.data != NULL) {
+            memcpy(words->tube, word.data, word.len);
+        }
+    }
+    return line.data == NULL ? command : NULL;
+}
+
+bool commands_begin(struct connection *c)
+{
+    c->watched = calloc(1, sizeof *c->watched);
+    if (c->watched == NULL) {
+        return false;
+    }
+    memcpy(c->used, "default", sizeof "default");
+    memcpy(c->watched[0], "default", sizeof "default");
+    c->watched_count = 1;
+    return true;
+}

@@ -1,0 +1,58 @@
+/* commands.h: the commands of beanstalkd's protocol, and how their lines are read. */
+#ifndef HF_BROKER_GATEWAY_DOORS_BEANSTALK_COMMANDS_H
+#define HF_BROKER_GATEWAY_DOORS_BEANSTALK_COMMANDS_H
+
+#include "broker/gateway/doors/beanstalk/connection.h"
+
+#define BEANSTALK_LINE_BYTES 224u /* with its end */
+#define BEANSTALK_JOB_BYTES  (1u << 20)
+
+struct command {
+    const char *name;
+    const char *words; /* n = a number, t = a tube */
+    enum beanstalk_counted counted;
+    bool has_body;                     /* as long as its fourth number says */
+    void (*run)(struct connection *c); /* answers once; NULL: the connection ends */
+};
+
+/* NULL: *refusal is the answer. */
+const struct command *command_read(struct slice line, struct words *words,
+                                   const char **refusal);
+/* It uses and watches the tube `default`. False: out of memory. */
+bool commands_begin(struct connection *c);
+
+/* jobs.c */
+void command_put(struct connection *c);
+void command_delete(struct connection *c);
+void command_release(struct connection *c);
+void command_bury(struct connection *c);
+void command_touch(struct connection *c);
+void command_kick(struct connection *c);
+void command_kick_job(struct connection *c);
+
+/* reserve.c */
+void command_reserve(struct connection *c);
+void command_reserve_with_timeout(struct connection *c);
+void command_reserve_job(struct connection *c);
+
+/* peek.c */
+void command_peek(struct connection *c);
+void command_peek_ready(struct connection *c);
+void command_peek_delayed(struct connection *c);
+void command_peek_buried(struct connection *c);
+
+/* tubes.c */
+void command_use(struct connection *c);
+void command_watch(struct connection *c);
+void command_ignore(struct connection *c);
+void command_list_tubes(struct connection *c);
+void command_list_tube_used(struct connection *c);
+void command_list_tubes_watched(struct connection *c);
+void command_pause_tube(struct connection *c);
+
+/* stats.c */
+void command_stats(struct connection *c);
+void command_stats_job(struct connection *c);
+void command_stats_tube(struct connection *c);
+
+#endif

@@ -1,0 +1,91 @@
+/* connection.h: what the commands know of a connection of beanstalkd's protocol, and how they
+ * answer. */
+#ifndef HF_BROKER_GATEWAY_DOORS_BEANSTALK_CONNECTION_H
+#define HF_BROKER_GATEWAY_DOORS_BEANSTALK_CONNECTION_H
+
+#include "broker/gateway/doors/beanstalk/beanstalk.h"
+#include "broker/gateway/doors/beanstalk/statistics.h"
+#include "broker/gateway/call/forward.h"
+#include "proto/limits.h"
+
+#define TUBE_MAX    200u
+#define WATCHED_MAX 64u
+#define NUMBERS_MAX 4u
+
+/* A job that this connection has reserved. */
+struct held {
+    uint64_t id;
+    char queue[LIMIT_QUEUE_NAME + 1];
+    uint8_t receipt[LIMIT_RECEIPT];
+    uint32_t receipt_len;
+    int64_t ttr_ms;
+    int64_t until_ms; /* of this machine's clock */
+};
+
+/* The command that runs: its words, and the body of a put. */
+struct words {
+    uint64_t numbers[NUMBERS_MAX];
+    char tube[TUBE_MAX + 1];
+    struct slice body;
+};
+
+struct connection {
+    struct beanstalk *port;
+    struct connection *prev, *next;
+    struct asker asker;
+    struct visitor visitor;
+    struct visitor_socket socket;
+    struct arena arena; /* of the command that runs */
+    struct words words;
+    char used[TUBE_MAX + 1];
+    char (*watched)[TUBE_MAX + 1];
+    unsigned watched_count;
+    struct held *held;
+    unsigned held_count, held_room;
+    int64_t last_ttr_ms; /* of the last job that it reserved; 0: none yet */
+    bool gone;
+    bool busy;     /* a command runs */
+    bool producer; /* it has put a job */
+    bool worker;   /* it has asked for one */
+    bool waiting;  /* it does */
+    bool ended;    /* it will send no more, but may read the answers */
+    bool waited;   /* so did this command */
+    void *state;   /* of the command */
+};
+
+/* ---- answers: each ends the command ---- */
+
+void answer(struct connection *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* A line, then the bytes that it tells the length of. */
+void answer_data(struct connection *c, struct slice data, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* What the cluster said, where the command has no answer of its own for it. */
+void answer_error(struct connection *c, const struct op_error *error);
+
+/* Send a request to the cluster. `done` runs once, with a reply or an error. */
+typedef void (*asked_fn)(struct connection *c, const struct op_error *error,
+                         const struct op_reply *reply);
+void ask(struct connection *c, const struct op_request *request, asked_fn done);
+/* The same for one of several requests that are under way together. */
+void ask_with(struct connection *c, const struct op_request *request,
+              forward_done_fn done, void *ctx);
+
+struct statistics *statistics_of(const struct connection *c);
+bool is_draining(const struct connection *c);
+/* Visit the connections of the port; for what the statistics count. */
+void each_connection(const struct connection *c,
+                     void (*visit)(void *ctx, const struct connection *other),
+                     void *ctx);
+
+/* ---- reserved jobs ---- */
+
+/* NULL: it has none of this id, or no longer. */
+struct held *held_find(struct connection *c, uint64_t id);
+/* False: out of memory. */
+bool held_add(struct connection *c, const struct op_message *message, int64_t ttr_ms);
+void held_drop(struct connection *c, struct held *held);
+/* When the first of them ends; INT64_MAX: it has none. */
+int64_t held_until(struct connection *c);
+
+#endif

@@ -1,0 +1,227 @@
+/* job.c: see job.h. */
+#include "broker/gateway/doors/beanstalk/job.h"
+
+#include "broker/gateway/doors/beanstalk/tube.h"
+#include "broker/gateway/codec/pairs.h"
+
+#include <string.h>
+
+#define PAGE 1000
+
+/* ---- what it is ---- */
+
+uint32_t job_priority(uint64_t given)
+{
+    static const uint64_t ends[] = {1,     2,     3,        4,        32,
+                                    256,   1024,  1025,     4096,     16384,
+                                    65536, 65537, 1u << 20, 1u << 26, 1ull << 31};
+    uint32_t priority = 1;
+
+    while (priority <= sizeof ends / sizeof ends[0] && given >= ends[priority - 1]) {
+        priority++;
+    }
+    return priority;
+}
+
+uint32_t job_rank(const struct op_message *m)
+{
+    return m->has_rank ? (uint32_t)m->rank : m->priority;
+}
+
+int64_t job_ttr(const struct op_message *m)
+{
+    int64_t seconds = pairs_find_number(m->attributes, JOB_TTR);
+
+    return seconds <= 0 ? JOB_TTR_USUAL : seconds > JOB_TTR_MAX ? JOB_TTR_MAX : seconds;
+}
+
+/* ---- find ---- */
+
+struct finding {
+    struct message_id id;
+    job_found_fn found;
+    unsigned tube;        /* of those that the connection knows */
+    struct slice *queues; /* then a page of all */
+    uint32_t queue_count, next;
+    bool more;
+    void *state;
+};
+
+static void look_on(struct connection *c);
+
+bool job_is_kept(const struct op_settle_result *extended)
+{
+    return extended->error.status == HF_OK ||
+           (extended->error.status == HF_E_LEASE_CAP_REACHED &&
+            extended->state == MESSAGE_LEASED);
+}
+
+const struct op_message *job_keep(struct connection *c, const struct op_message *m)
+{
+    struct op_message *kept = arena_copy(&c->arena, m, sizeof *m);
+    struct slice *const texts[] = {&kept->queue, &kept->receipt, &kept->body,
+                                   &kept->attributes};
+
+    for (size_t i = 0; kept != NULL && i < sizeof texts / sizeof texts[0]; i++) {
+        texts[i]->data = arena_copy(&c->arena, texts[i]->data, texts[i]->len);
+        if (texts[i]->data == NULL && texts[i]->len > 0) {
+            return NULL;
+        }
+    }
+    return kept;
+}
+
+static void finish(struct connection *c, const struct op_message *m)
+{
+    const struct finding *f = c->state;
+
+    c->state = f->state;
+    f->found(c, m);
+}
+
+static void on_got(struct connection *c, const struct op_error *error,
+                   const struct op_reply *reply)
+{
+    const struct op_message *m;
+
+    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
+        answer_error(c, error);
+        return;
+    }
+    if (reply == NULL || reply->receive.count == 0 ||
+        reply->receive.messages[0].state == MESSAGE_ACKED) {
+        look_on(c);
+        return;
+    }
+    m = job_keep(c, &reply->receive.messages[0]);
+    finish(c, m);
+}
+
+static void get(struct connection *c, struct slice queue)
+{
+    const struct finding *f = c->state;
+    struct op_request request = {
+        .op = OP_GET, .get = {.queue = queue, .has_id = true, .id = f->id, .limit = 1}};
+
+    ask(c, &request, on_got);
+}
+
+static void on_listed(struct connection *c, const struct op_error *error,
+                      const struct op_reply *reply)
+{
+    struct finding *f = c->state;
+
+    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
+        answer_error(c, error);
+        return;
+    }
+    f->queue_count = 0;
+    f->next = 0;
+    f->more = false;
+    if (reply != NULL && reply->queue_list.count > 0) {
+        f->queues = arena_get(&c->arena, reply->queue_list.count * sizeof *f->queues);
+        for (uint32_t i = 0; f->queues != NULL && i < reply->queue_list.count; i++) {
+            struct slice name = reply->queue_list.queues[i].name;
+
+            f->queues[f->queue_count++] =
+                slice_of(arena_copy(&c->arena, name.data, name.len), name.len);
+        }
+        f->more = reply->queue_list.more;
+    }
+    if (f->queue_count == 0) {
+        finish(c, NULL);
+    } else {
+        look_on(c);
+    }
+}
+
+static void list(struct connection *c, struct slice after)
+{
+    struct op_request request = {.op = OP_QUEUE_LIST,
+                                 .queue_list = {.after = after, .limit = PAGE}};
+
+    ask(c, &request, on_listed);
+}
+
+static void look_on(struct connection *c)
+{
+    struct finding *f = c->state;
+    unsigned tube = f->tube++;
+
+    if (tube > 0 && tube <= c->watched_count &&
+        strcmp(c->watched[tube - 1], c->used) == 0) {
+        tube = f->tube++; /* it was asked first */
+    }
+    if (tube == 0) {
+        get(c, tube_queue(c, c->used));
+    } else if (tube <= c->watched_count) {
+        get(c, tube_queue(c, c->watched[tube - 1]));
+    } else if (f->next < f->queue_count) {
+        get(c, f->queues[f->next++]);
+    } else if (f->queues == NULL) {
+        list(c, (struct slice){0});
+    } else if (f->more) {
+        list(c, f->queues[f->queue_count - 1]);
+    } else {
+        finish(c, NULL);
+    }
+}
+
+void job_find(struct connection *c, uint64_t id, job_found_fn found)
+{
+    struct finding *f = arena_get(&c->arena, sizeof *f);
+
+    if (f == NULL || id == 0) {
+        found(c, NULL);
+        return;
+    }
+    *f = (struct finding){.id = {.low = id}, .found = found, .state = c->state};
+    c->state = f;
+    look_on(c);
+}
+
+/* ---- take ---- */
+
+struct taking {
+    struct op_message message;
+    job_found_fn taken;
+};
+
+static void on_taken(struct connection *c, const struct op_error *error,
+                     const struct op_reply *reply)
+{
+    struct taking *t = c->state;
+
+    if (error == NULL) {
+        t->message.receipt = reply->modify.receipt;
+        t->taken(c, &t->message);
+    } else if (error->status == HF_E_IN_FLIGHT ||
+               error->status == HF_E_MESSAGE_NOT_FOUND ||
+               error->status == HF_E_VERSION_MISMATCH) {
+        t->taken(c, NULL);
+    } else {
+        answer_error(c, error);
+    }
+}
+
+/* With a version the request is not repeated when its answer is lost. A repeat would find
+ * its own lease, and the program would hear that the job is somebody else's. */
+void job_take(struct connection *c, const struct op_message *m, job_found_fn taken)
+{
+    struct taking *t = arena_get(&c->arena, sizeof *t);
+    const struct op_request request = {.op = OP_MODIFY,
+                                       .modify = {.queue = m->queue,
+                                                  .kind = MODIFY_TAKE,
+                                                  .has_id = true,
+                                                  .id = m->id,
+                                                  .if_version = m->version,
+                                                  .lease = {true, job_ttr(m) * 1000}}};
+
+    if (t == NULL) {
+        answer_error(c, &(struct op_error){.status = HF_E_MEMORY_LOW});
+        return;
+    }
+    *t = (struct taking){*m, taken};
+    c->state = t;
+    ask(c, &request, on_taken);
+}

@@ -1,0 +1,336 @@
+/* reserve.c: reserve the next job, or a certain one.
+ *
+ * A job's time to run is known when it has come, so it is received with the time of the one
+ * before it; if that is not its own, the lease is set right before the program has the job.
+ *
+ * Several tubes are surveyed first: a peek at each tells which has the most urgent job, and
+ * which has no queue yet. A tube that the cluster refuses is left out until the next survey.
+ *
+ *     survey --> make what is missing --> receive --nothing--> receive and wait
+ *
+ * Up to LIMIT_RECEIVE_QUEUES tubes are asked at once; of more, so many in turn. */
+#include "broker/gateway/doors/beanstalk/commands.h"
+#include "broker/gateway/doors/beanstalk/job.h"
+#include "broker/gateway/doors/beanstalk/tube.h"
+#include "proto/clock.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define MARGIN_MS   1000 /* before a reserved job ends its program hears DEADLINE_SOON */
+#define WAIT_MAX_MS 60000
+#define TURN_MS     250
+#define SURVEY_MS   1000 /* between two surveys, while a tube is left out */
+
+/* What a survey found of a watched tube. */
+struct sight {
+    struct connection *connection;
+    struct slice queue;
+    int status;
+    uint64_t rank, id; /* of its first job; the rank is UINT64_MAX without one */
+};
+
+struct reserving {
+    struct slice queues[WATCHED_MAX];
+    unsigned count;
+    unsigned at; /* the first that is asked next */
+    int64_t until_ms;
+    int64_t lease_ms;
+    unsigned unseen;         /* peeks under way */
+    unsigned making;         /* the sight whose queue is being made */
+    struct op_error refusal; /* of a tube that is left out */
+    const struct op_message *message;
+    struct sight sights[]; /* one for each watched tube */
+};
+
+/* Of the last job of any connection: the guess for the first job of a new one. */
+static int64_t usual_lease_ms = JOB_TTR_USUAL * 1000;
+
+static void reserve(struct connection *c, int64_t until_ms);
+static void try_again(struct connection *c);
+
+/* ---- the answer ---- */
+
+static void give(struct connection *c, const struct op_message *m, int64_t ttr_ms)
+{
+    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+
+    if (!held_add(c, m, ttr_ms)) {
+        answer_error(c, &no_memory);
+        return;
+    }
+    answer_data(c, m->body, "RESERVED %" PRIu64 " %u", m->id.low, m->body.len);
+}
+
+static void on_extended(struct connection *c, const struct op_error *error,
+                        const struct op_reply *reply)
+{
+    const struct op_message *m = ((struct reserving *)c->state)->message;
+
+    if (error != NULL) {
+        answer_error(c, error);
+    } else if (!job_is_kept(&reply->settle.results[0])) {
+        answer_error(c, &reply->settle.results[0].error);
+    } else {
+        give(c, m, job_ttr(m) * 1000);
+    }
+}
+
+static void on_reserved(struct connection *c, const struct op_message *m)
+{
+    struct reserving *r = c->state;
+    int64_t ttr_ms = job_ttr(m) * 1000;
+    struct op_request request = {.op = OP_SETTLE};
+    struct op_settle_entry *entry;
+
+    c->last_ttr_ms = ttr_ms;
+    if (ttr_ms == r->lease_ms) {
+        give(c, m, ttr_ms);
+        return;
+    }
+    usual_lease_ms = ttr_ms;
+    entry = arena_get(&c->arena, sizeof *entry);
+    r->message = job_keep(c, m);
+    if (entry == NULL || r->message == NULL) {
+        give(c, m, ttr_ms < r->lease_ms ? ttr_ms : r->lease_ms);
+        return;
+    }
+    entry->receipt = r->message->receipt;
+    entry->delay = (struct optional_ms){true, ttr_ms};
+    request.settle = (struct op_settle){.queue = r->message->queue,
+                                        .kind = SETTLE_EXTEND,
+                                        .entries = entry,
+                                        .count = 1};
+    ask(c, &request, on_extended);
+}
+
+/* ---- the survey ---- */
+
+static int by_urgency(const void *one, const void *other)
+{
+    const struct sight *a = one, *b = other;
+
+    if (a->rank != b->rank) {
+        return a->rank < b->rank ? -1 : 1;
+    }
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+static void end_survey(struct connection *c)
+{
+    struct reserving *r = c->state;
+
+    qsort(r->sights, c->watched_count, sizeof *r->sights, by_urgency);
+    r->count = 0;
+    r->at = 0;
+    for (unsigned i = 0; i < c->watched_count; i++) {
+        if (r->sights[i].status == HF_OK) {
+            r->queues[r->count++] = r->sights[i].queue;
+        }
+    }
+    if (r->count == 0) {
+        answer_error(c, &r->refusal);
+    } else {
+        try_again(c);
+    }
+}
+
+static void note_refusal(struct sight *s, const struct op_error *error)
+{
+    struct reserving *r = s->connection->state;
+    void *text =
+        arena_copy(&s->connection->arena, error->message.data, error->message.len);
+
+    s->status = error->status;
+    r->refusal.status = error->status;
+    r->refusal.message = slice_of(text, text != NULL ? error->message.len : 0);
+}
+
+static void make_missing(struct connection *c);
+
+static void on_made(struct connection *c, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    struct reserving *r = c->state;
+    struct sight *s = &r->sights[r->making++];
+
+    (void)reply;
+    s->status = HF_OK;
+    if (error != NULL && error->status != HF_E_QUEUE_EXISTS) {
+        note_refusal(s, error);
+    }
+    make_missing(c);
+}
+
+static void make_missing(struct connection *c)
+{
+    struct reserving *r = c->state;
+
+    for (; r->making < c->watched_count; r->making++) {
+        if (r->sights[r->making].status == HF_E_QUEUE_NOT_FOUND) {
+            tube_make(c, r->sights[r->making].queue, on_made);
+            return;
+        }
+    }
+    end_survey(c);
+}
+
+static void on_seen(void *ctx, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    struct sight *s = ctx;
+    struct reserving *r = s->connection->state;
+
+    if (error != NULL) {
+        note_refusal(s, error);
+    } else if (reply->receive.count > 0) {
+        s->rank = job_rank(&reply->receive.messages[0]);
+        s->id = reply->receive.messages[0].id.low;
+    }
+    if (--r->unseen == 0) {
+        make_missing(s->connection);
+    }
+}
+
+static void survey(struct connection *c)
+{
+    struct reserving *r = c->state;
+    unsigned count = c->watched_count; /* the last peek may end the command */
+
+    r->unseen = count;
+    r->making = 0;
+    for (unsigned i = 0; i < count; i++) {
+        const struct op_request request = {
+            .op = OP_PEEK,
+            .peek = {.queue = tube_queue(c, c->watched[i]),
+                     .state = MESSAGE_READY,
+                     .limit = 1}};
+
+        r->sights[i] = (struct sight){
+            .connection = c, .queue = request.peek.queue, .rank = UINT64_MAX};
+        ask_with(c, &request, on_seen, &r->sights[i]);
+    }
+}
+
+/* ---- the next one ---- */
+
+static void on_received(struct connection *c, const struct op_error *error,
+                        const struct op_reply *reply)
+{
+    struct reserving *r = c->state;
+    int64_t now_ms = clock_mono_ms();
+
+    if (error != NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
+        survey(c);
+    } else if (error != NULL) {
+        answer_error(c, error);
+    } else if (reply->receive.count > 0) {
+        on_reserved(c, &reply->receive.messages[0]);
+    } else if (!c->waiting && r->at != 0) {
+        try_again(c); /* each tube is asked once before any wait or time-out */
+    } else if (held_until(c) - MARGIN_MS <= now_ms) {
+        answer(c, "DEADLINE_SOON");
+    } else if (now_ms >= r->until_ms || c->ended || c->gone || is_draining(c)) {
+        answer(c, "TIMED_OUT");
+    } else if (c->waiting && r->at == 0) {
+        reserve(c, r->until_ms);
+    } else {
+        c->waiting = true;
+        c->waited = true;
+        try_again(c);
+    }
+}
+
+static void try_again(struct connection *c)
+{
+    struct reserving *r = c->state;
+    int64_t left_ms = r->until_ms - clock_mono_ms();
+    int64_t margin_ms = held_until(c) - MARGIN_MS - clock_mono_ms();
+    unsigned count = r->count - r->at;
+    struct op_request request = {.op = OP_RECEIVE};
+
+    left_ms = margin_ms < left_ms ? margin_ms : left_ms;
+    left_ms = left_ms > WAIT_MAX_MS ? WAIT_MAX_MS : left_ms;
+    if (r->count > LIMIT_RECEIVE_QUEUES && left_ms > TURN_MS) {
+        left_ms = TURN_MS;
+    }
+    if (r->count < c->watched_count && left_ms > SURVEY_MS) {
+        left_ms = SURVEY_MS;
+    }
+    count = count > LIMIT_RECEIVE_QUEUES ? LIMIT_RECEIVE_QUEUES : count;
+    r->lease_ms = c->last_ttr_ms != 0 ? c->last_ttr_ms : usual_lease_ms;
+    request.receive =
+        (struct op_receive){.queues = &r->queues[r->at],
+                            .queue_count = count,
+                            .max = 1,
+                            .wait_ms = c->waiting && left_ms > 0 ? left_ms : 0,
+                            .lease = {true, r->lease_ms}};
+    r->at = r->at + count < r->count ? r->at + count : 0;
+    ask(c, &request, on_received);
+}
+
+/* Without waiting first: then it is known whether there is a job at all. Each further
+ * round begins here with an empty arena, so a reserve may wait for any length of time. */
+static void reserve(struct connection *c, int64_t until_ms)
+{
+    struct reserving *r;
+    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+
+    arena_reset(&c->arena);
+    r = arena_get(&c->arena, sizeof *r + c->watched_count * sizeof *r->sights);
+    c->worker = true;
+    if (r == NULL) {
+        answer_error(c, &no_memory);
+        return;
+    }
+    r->until_ms = until_ms;
+    c->state = r;
+    if (c->watched_count > 1) {
+        survey(c);
+    } else {
+        r->queues[r->count++] = tube_queue(c, c->watched[0]);
+        try_again(c);
+    }
+}
+
+void command_reserve(struct connection *c)
+{
+    reserve(c, INT64_MAX / 2);
+}
+
+void command_reserve_with_timeout(struct connection *c)
+{
+    uint64_t seconds = c->words.numbers[0];
+
+    if (seconds > UINT32_MAX) {
+        answer(c, "BAD_FORMAT");
+    } else {
+        reserve(c, clock_mono_ms() + (int64_t)seconds * 1000);
+    }
+}
+
+/* ---- a certain one ---- */
+
+static void on_taken(struct connection *c, const struct op_message *m)
+{
+    if (m == NULL) {
+        answer(c, "NOT_FOUND");
+    } else {
+        give(c, m, job_ttr(m) * 1000);
+    }
+}
+
+static void on_found(struct connection *c, const struct op_message *m)
+{
+    if (m == NULL) {
+        answer(c, "NOT_FOUND");
+    } else {
+        job_take(c, m, on_taken);
+    }
+}
+
+void command_reserve_job(struct connection *c)
+{
+    c->worker = true;
+    job_find(c, c->words.numbers[0], on_found);
+}

@@ -1,0 +1,276 @@
+/* stats.c: what beanstalkd tells of a job, a tube and itself, as YAML. Counts of commands and
+ * connections are those of this gateway; of jobs, those of the cluster. */
+#include "broker/gateway/doors/beanstalk/commands.h"
+#include "broker/gateway/doors/beanstalk/job.h"
+#include "broker/gateway/doors/beanstalk/tube.h"
+#include "proto/clock.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#define PAGE 1000
+
+__attribute__((format(printf, 2, 3))) static void add(struct op_buffer *yaml,
+                                                      const char *format, ...)
+{
+    char line[512];
+    va_list args;
+    int len;
+
+    va_start(args, format);
+    len = vsnprintf(line, sizeof line - 1, format, args);
+    va_end(args);
+    len = len < (int)sizeof line - 1 ? len : (int)sizeof line - 2;
+    line[len] = '\n';
+    op_buffer_append(yaml, line, (size_t)len + 1);
+}
+
+static void answer_yaml(struct connection *c, struct op_buffer *yaml)
+{
+    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+
+    if (yaml->failed) {
+        answer_error(c, &no_memory);
+    } else {
+        answer_data(c, slice_of(yaml->data, yaml->len), "OK %zu", yaml->len);
+    }
+    op_buffer_done(yaml);
+}
+
+/* ---- a job ---- */
+
+static void show_job(struct connection *c, const struct op_message *m)
+{
+    static const char *const states[] = {[MESSAGE_READY] = "ready",
+                                         [MESSAGE_LEASED] = "reserved",
+                                         [MESSAGE_SCHEDULED] = "delayed",
+                                         [MESSAGE_PARKED] = "buried"};
+    int64_t now_ms = clock_wall_ms();
+    char tube[LIMIT_QUEUE_NAME + 1];
+    struct op_buffer yaml = {0};
+    int64_t left_ms;
+    uint32_t others; /* deliveries that no release has ended */
+
+    if (m == NULL || m->state == MESSAGE_ACKED || m->state == MESSAGE_DELETED) {
+        answer(c, "NOT_FOUND");
+        return;
+    }
+    left_ms = m->next_visible_at > now_ms ? m->next_visible_at - now_ms : 0;
+    others = m->failures + (m->state == MESSAGE_LEASED || m->state == MESSAGE_PARKED);
+    tube_of_queue(m->queue, tube);
+    add(&yaml, "---");
+    add(&yaml, "id: %" PRIu64, m->id.low);
+    add(&yaml, "tube: %s", tube);
+    add(&yaml, "state: %s", states[m->state]);
+    add(&yaml, "pri: %" PRIu32, job_rank(m));
+    add(&yaml, "age: %" PRId64, (now_ms - m->sent_at) / 1000);
+    add(&yaml, "delay: %" PRId64,
+        m->state == MESSAGE_SCHEDULED ? (m->next_visible_at - m->sent_at) / 1000 : 0);
+    add(&yaml, "ttr: %" PRId64, job_ttr(m));
+    add(&yaml, "time-left: %" PRId64, left_ms / 1000);
+    add(&yaml, "file: 0");
+    add(&yaml, "reserves: %u", m->deliveries);
+    add(&yaml, "timeouts: %u", m->failures);
+    add(&yaml, "releases: %u", m->deliveries > others ? m->deliveries - others : 0);
+    add(&yaml, "buries: %d", m->state == MESSAGE_PARKED);
+    add(&yaml, "kicks: 0");
+    answer_yaml(c, &yaml);
+}
+
+void command_stats_job(struct connection *c)
+{
+    job_find(c, c->words.numbers[0], show_job);
+}
+
+/* ---- a tube ---- */
+
+struct people {
+    const char *tube; /* NULL: any */
+    unsigned all, producers, workers, using, watching, waiting;
+};
+
+static void count(void *ctx, const struct connection *other)
+{
+    struct people *p = ctx;
+    bool watches = p->tube == NULL;
+
+    for (unsigned i = 0; i < other->watched_count && !watches; i++) {
+        watches = strcmp(other->watched[i], p->tube) == 0;
+    }
+    p->all++;
+    p->producers += other->producer;
+    p->workers += other->worker;
+    p->using += p->tube != NULL && strcmp(other->used, p->tube) == 0;
+    p->watching += watches;
+    p->waiting += watches && other->waiting;
+}
+
+static void on_tube(struct connection *c, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    static const struct op_queue_info none;
+    const char *tube = c->words.tube;
+    const struct op_queue_info *q =
+        reply != NULL ? &reply->queue_list.queues[0] : &none;
+    struct people people = {.tube = tube};
+    struct op_buffer yaml = {0};
+    int64_t left_s = (q->paused_until - clock_wall_ms()) / 1000;
+    bool paused = q->paused == PAUSE_RECEIVE && q->paused_until > clock_wall_ms();
+
+    if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
+        answer_error(c, error);
+        return;
+    }
+    if (q->ready + q->leased + q->scheduled + q->parked == 0 &&
+        !tube_is_wanted(c, tube)) {
+        answer(c, "NOT_FOUND");
+        return;
+    }
+    left_s = paused ? left_s : 0;
+    each_connection(c, count, &people);
+    add(&yaml, "---");
+    add(&yaml, "name: %s", tube);
+    add(&yaml, "current-jobs-urgent: 0");
+    add(&yaml, "current-jobs-ready: %" PRIu64, q->ready);
+    add(&yaml, "current-jobs-reserved: %" PRIu64, q->leased);
+    add(&yaml, "current-jobs-delayed: %" PRIu64, q->scheduled);
+    add(&yaml, "current-jobs-buried: %" PRIu64, q->parked);
+    add(&yaml, "total-jobs: %" PRIu64, q->sent);
+    add(&yaml, "current-using: %u", people.using);
+    add(&yaml, "current-watching: %u", people.watching);
+    add(&yaml, "current-waiting: %u", people.waiting);
+    add(&yaml, "cmd-delete: %" PRIu64, q->acked_total);
+    add(&yaml, "cmd-pause-tube: 0");
+    add(&yaml, "pause: %" PRId64, left_s + paused);
+    add(&yaml, "pause-time-left: %" PRId64, left_s);
+    answer_yaml(c, &yaml);
+}
+
+void command_stats_tube(struct connection *c)
+{
+    struct op_request request = {.op = OP_QUEUE_SHOW,
+                                 .queue_show.queue = tube_queue(c, c->words.tube)};
+
+    ask(c, &request, on_tube);
+}
+
+/* ---- everything ---- */
+
+struct sum {
+    uint64_t ready, reserved, delayed, buried, timeouts, sent;
+    unsigned tubes;
+    struct slice after;
+};
+
+static void show_all(struct connection *c)
+{
+    static const char *const names[] = {
+#define X(name, words) words,
+        BEANSTALK_COUNTED(X)
+#undef X
+    };
+    const struct sum *s = c->state;
+    const struct statistics *counted = statistics_of(c);
+    struct people people = {0};
+    struct op_buffer yaml = {0};
+    struct utsname system = {0};
+    struct rusage usage = {0};
+
+    (void)uname(&system);
+    (void)getrusage(RUSAGE_SELF, &usage);
+    each_connection(c, count, &people);
+    add(&yaml, "---");
+    add(&yaml, "current-jobs-urgent: 0");
+    add(&yaml, "current-jobs-ready: %" PRIu64, s->ready);
+    add(&yaml, "current-jobs-reserved: %" PRIu64, s->reserved);
+    add(&yaml, "current-jobs-delayed: %" PRIu64, s->delayed);
+    add(&yaml, "current-jobs-buried: %" PRIu64, s->buried);
+    for (int i = 0; i < COUNTED; i++) {
+        add(&yaml, "cmd-%s: %" PRIu64, names[i], counted->commands[i]);
+    }
+    add(&yaml, "job-timeouts: %" PRIu64, s->timeouts);
+    add(&yaml, "total-jobs: %" PRIu64, s->sent);
+    add(&yaml, "max-job-size: %u", BEANSTALK_JOB_BYTES);
+    add(&yaml, "current-tubes: %u", s->tubes);
+    add(&yaml, "current-connections: %u", people.all);
+    add(&yaml, "current-producers: %u", people.producers);
+    add(&yaml, "current-workers: %u", people.workers);
+    add(&yaml, "current-waiting: %u", people.waiting);
+    add(&yaml, "total-connections: %" PRIu64, counted->connections);
+    add(&yaml, "pid: %d", (int)getpid());
+    add(&yaml, "version: \"holdfast " HOLDFAST_VERSION "\"");
+    add(&yaml, "rusage-utime: %ld.%06ld", (long)usage.ru_utime.tv_sec,
+        (long)usage.ru_utime.tv_usec);
+    add(&yaml, "rusage-stime: %ld.%06ld", (long)usage.ru_stime.tv_sec,
+        (long)usage.ru_stime.tv_usec);
+    add(&yaml, "uptime: %" PRId64, (clock_mono_ms() - counted->since_ms) / 1000);
+    add(&yaml, "binlog-oldest-index: 0");
+    add(&yaml, "binlog-current-index: 0");
+    add(&yaml, "binlog-records-migrated: 0");
+    add(&yaml, "binlog-records-written: 0");
+    add(&yaml, "binlog-max-size: 0");
+    add(&yaml, "draining: %s", is_draining(c) ? "true" : "false");
+    add(&yaml, "id: %016" PRIx64, (uint64_t)counted->since_ms);
+    add(&yaml, "hostname: \"%s\"", system.nodename);
+    add(&yaml, "os: \"%s\"", system.version);
+    add(&yaml, "platform: \"%s\"", system.machine);
+    answer_yaml(c, &yaml);
+}
+
+static void sum_on(struct connection *c);
+
+static void on_page(struct connection *c, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    struct sum *s = c->state;
+
+    if (error != NULL) {
+        answer_error(c, error);
+        return;
+    }
+    for (uint32_t i = 0; i < reply->queue_list.count; i++) {
+        const struct op_queue_info *q = &reply->queue_list.queues[i];
+
+        s->ready += q->ready;
+        s->reserved += q->leased;
+        s->delayed += q->scheduled;
+        s->buried += q->parked;
+        s->timeouts += q->failed;
+        s->sent += q->sent;
+        s->tubes++;
+        s->after =
+            slice_of(arena_copy(&c->arena, q->name.data, q->name.len), q->name.len);
+    }
+    if (reply->queue_list.more) {
+        sum_on(c);
+    } else {
+        show_all(c);
+    }
+}
+
+static void sum_on(struct connection *c)
+{
+    const struct sum *s = c->state;
+    struct op_request request = {.op = OP_QUEUE_LIST,
+                                 .queue_list = {.after = s->after, .limit = PAGE}};
+
+    ask(c, &request, on_page);
+}
+
+void command_stats(struct connection *c)
+{
+    struct sum *s = arena_get(&c->arena, sizeof *s);
+    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+
+    if (s == NULL) {
+        answer_error(c, &no_memory);
+        return;
+    }
+    c->state = s;
+    sum_on(c);
+}

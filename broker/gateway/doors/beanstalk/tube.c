@@ -1,0 +1,160 @@
+/* tube.c: see tube.h. */
+#include "broker/gateway/doors/beanstalk/tube.h"
+
+#include "broker/gateway/doors/beanstalk/commands.h"
+#include "broker/gateway/codec/pairs.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#define DEFAULT_TUBE     "default"
+#define BEGINS           "_:"
+#define ATTRIBUTES_BYTES 4096u /* room for what is stored with a job */
+
+bool tube_is_name(struct slice name)
+{
+    bool sound = name.len > 0 && name.len <= TUBE_MAX && name.data[0] != '-';
+
+    for (uint32_t i = 0; i < name.len && sound; i++) {
+        sound = isalnum(name.data[i]) || strchr("-+/;.$_()", name.data[i]) != NULL;
+    }
+    return sound;
+}
+
+struct slice tube_queue(struct connection *c, const char *tube)
+{
+    char name[sizeof BEGINS + 3 * TUBE_MAX + 1];
+    size_t len = 0;
+
+    if (!isalnum((unsigned char)tube[0]) && tube[0] != '_') {
+        len = strlen(BEGINS);
+        memcpy(name, BEGINS, len);
+    }
+    for (; *tube != '\0'; tube++) {
+        if (isalnum((unsigned char)*tube) || strchr("-/._", *tube) != NULL) {
+            name[len++] = *tube;
+        } else {
+            len += (size_t)snprintf(name + len, 4, ":%02X", (unsigned char)*tube);
+        }
+    }
+    return slice_of(arena_copy(&c->arena, name, len), len);
+}
+
+static int digit_of(uint8_t c)
+{
+    return isdigit(c) ? c - '0' : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
+void tube_of_queue(struct slice queue, char out[LIMIT_QUEUE_NAME + 1])
+{
+    uint32_t i = queue.len > 2 && memcmp(queue.data, BEGINS, 2) == 0 &&
+                         (queue.data[2] == ':' || !isalnum(queue.data[2]))
+                     ? 2
+                     : 0;
+
+    while (i < queue.len) {
+        int high = queue.data[i] == ':' && i + 2 < queue.len
+                       ? digit_of(queue.data[i + 1])
+                       : -1;
+        int low = high >= 0 ? digit_of(queue.data[i + 2]) : -1;
+
+        *out++ = low >= 0 ? (char)(high * 16 + low) : (char)queue.data[i];
+        i += low >= 0 ? 3 : 1;
+    }
+    *out = '\0';
+}
+
+struct wanted {
+    const char *tube;
+    bool found;
+};
+
+static void look(void *ctx, const struct connection *other)
+{
+    struct wanted *w = ctx;
+
+    w->found = w->found || strcmp(other->used, w->tube) == 0;
+    for (unsigned i = 0; i < other->watched_count && !w->found; i++) {
+        w->found = strcmp(other->watched[i], w->tube) == 0;
+    }
+}
+
+bool tube_is_wanted(const struct connection *c, const char *tube)
+{
+    struct wanted w = {tube, strcmp(tube, DEFAULT_TUBE) == 0};
+
+    each_connection(c, look, &w);
+    return w.found;
+}
+
+/* ---- made when they are needed ---- */
+
+struct making {
+    struct op_request request;
+    struct slice queue;
+    asked_fn done;
+    void *state;
+};
+
+static void on_made(struct connection *c, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    struct making *m = c->state;
+
+    (void)reply;
+    c->state = m->state;
+    if (error != NULL && error->status != HF_E_QUEUE_EXISTS) {
+        m->done(c, error, NULL);
+    } else {
+        ask(c, &m->request, m->done);
+    }
+}
+
+/* Jobs stay until somebody deletes them, however often they fail. */
+void tube_make(struct connection *c, struct slice queue, asked_fn done)
+{
+    struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = queue};
+    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct pairs attributes = {0};
+    bool failed = false;
+
+    pairs_number(&attributes, "retention", 0);
+    pairs_number(&attributes, "max_failures", 0);
+    pairs_number(&attributes, "max_message_bytes",
+                 BEANSTALK_JOB_BYTES + ATTRIBUTES_BYTES);
+    create.queue_create.attributes = pairs_close(&attributes, &c->arena, &failed);
+    if (failed) {
+        done(c, &no_memory, NULL);
+    } else {
+        ask(c, &create, done);
+    }
+}
+
+static void on_asked(struct connection *c, const struct op_error *error,
+                     const struct op_reply *reply)
+{
+    struct making *m = c->state;
+
+    if (error != NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
+        tube_make(c, m->queue, on_made);
+        return;
+    }
+    c->state = m->state;
+    m->done(c, error, reply);
+}
+
+void tube_ask(struct connection *c, const struct op_request *request,
+              struct slice queue, asked_fn done)
+{
+    struct making *m = arena_get(&c->arena, sizeof *m);
+    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+
+    if (m == NULL) {
+        done(c, &no_memory, NULL);
+        return;
+    }
+    *m = (struct making){*request, queue, done, c->state};
+    c->state = m;
+    ask(c, request, on_asked);
+}

@@ -1,0 +1,85 @@
+/* keys.c: see keys.h. */
+#include "broker/gateway/doors/console/keys.h"
+
+#include "broker/gateway/doors/console/answer.h"
+#include "broker/gateway/call/forward.h"
+#include "proto/access_key.h"
+#include "proto/secret.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct new_key {
+    struct http_request *http;
+    char id[ACCESS_KEY_ID_BYTES];
+    char secret[ACCESS_KEY_SECRET_BYTES];
+    uint8_t hash[SECRET_HASH_BYTES];
+};
+
+static void on_stored(void *ctx, const struct op_error *error,
+                      const struct op_reply *reply)
+{
+    struct new_key *key = ctx;
+
+    if (reply == NULL) {
+        console_refuse(key->http, error->status, error->message);
+    } else {
+        console_answer(key->http, 200,
+                       json_pack("{s:s, s:s}", "id", key->id, "secret", key->secret));
+    }
+    secret_wipe(key->secret, sizeof key->secret);
+}
+
+static bool is_name(const char *text)
+{
+    return strlen(text) <= LIMIT_USER && op_queue_name_valid(slice_text(text));
+}
+
+/* The token's slices point into the key. */
+static bool read_key(struct slice body, struct new_key *key,
+                     struct op_token_create *token)
+{
+    json_t *given = json_loadb((const char *)body.data, body.len, 0, NULL);
+    const char *user = "";
+    const char *name = "";
+    json_int_t expires_at = 0;
+    bool valid = json_unpack(given, "{s:s, s:s, s?I}", "user", &user, "name", &name,
+                             "expires_at", &expires_at) == 0 &&
+                 is_name(user) && is_name(name);
+
+    if (valid) {
+        (void)snprintf(key->id, sizeof key->id, "%s@%s", user, name);
+        token->user = slice_of(key->id, strlen(user));
+        token->name = slice_text(key->id + strlen(user) + 1);
+        token->hash = slice_of(key->hash, sizeof key->hash);
+        token->expires_at =
+            (struct optional_ms){.set = expires_at != 0, .value = expires_at};
+    }
+    json_decref(given);
+    return valid;
+}
+
+void console_key_make(struct hf_client *cluster, const char *key_secret,
+                      struct http_request *http)
+{
+    struct op_request request = {.op = OP_TOKEN_CREATE};
+    struct new_key *key = arena_get(&http->arena, sizeof *key);
+
+    if (key == NULL) {
+        console_refuse(http, HF_E_MEMORY_LOW, slice_text("out of memory"));
+    } else if (key_secret[0] == '\0') {
+        console_refuse(http, HF_E_UNSUPPORTED,
+                       slice_text("this gateway cannot make keys: start it with "
+                                  "--key-secret-file"));
+    } else if (!read_key(http->body, key, &request.token_create)) {
+        console_refuse(
+            http, HF_E_INVALID_ARGUMENT,
+            slice_text("give a user and a name: each 1 to 64 letters, digits "
+                       "and _ . - : /"));
+    } else {
+        key->http = http;
+        access_key_secret(key_secret, slice_text(key->id), key->secret);
+        secret_hash(slice_text(key->secret), key->hash);
+        forward(http, cluster, &request, on_stored, key);
+    }
+}

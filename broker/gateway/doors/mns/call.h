@@ -1,0 +1,57 @@
+/* call.h: one call of the MNS protocol, from its elements to its answer.
+ *
+ * An operation reads elements and parameters, makes one or more calls to the cluster, and
+ * answers exactly once. */
+#ifndef HF_BROKER_GATEWAY_DOORS_MNS_CALL_H
+#define HF_BROKER_GATEWAY_DOORS_MNS_CALL_H
+
+#include "broker/gateway/call/forward.h"
+#include "broker/gateway/doors/mns/fault.h"
+#include "broker/gateway/codec/xml.h"
+
+struct mns_call {
+    struct http_request *http;
+    struct hf_client *cluster;
+    const struct xml *input;   /* the root of the body; NULL: there is none */
+    struct slice name;         /* of the queue or topic; no data: all of them */
+    struct slice subscription; /* no data: all of them */
+    void *state;               /* of the operation */
+};
+
+/* Answer without a body. */
+void mns_done(struct mns_call *c, unsigned code);
+/* With an XML document; takes what is in `body`. */
+void mns_answer(struct mns_call *c, unsigned code, struct op_buffer *body);
+void mns_refuse(struct mns_call *c, const struct mns_refusal *refusal);
+/* The same, with what the cluster said. */
+void mns_refuse_error(struct mns_call *c, const struct op_error *error);
+void mns_refuse_memory(struct mns_call *c);
+
+/* Begin a document: `name` is its root, with the namespace that clients look for. */
+void mns_open(struct op_buffer *body, const char *name);
+
+/* Send a request to the cluster. A refusal ends the call; `done` runs for a reply only. */
+void mns_forward(struct mns_call *c, const struct op_request *request,
+                 void (*done)(struct mns_call *c, const struct op_reply *reply));
+
+/* Memory until the answer; zeroed. NULL: the call was refused for want of it. */
+void *mns_memory(struct mns_call *c, size_t bytes);
+struct slice mns_keep(struct mns_call *c, struct slice s);
+
+/* A parameter of the query, whatever the case of its name; no data: it is missing. */
+struct slice mns_parameter(struct mns_call *c, const char *name);
+/* A whole number between these bounds. Nothing: *out stays as it is. */
+bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
+                int64_t *out, struct mns_refusal *refusal);
+
+/* "http://HOST/queues/NAME", of `kind` queues or topics; lives until the answer. */
+const char *mns_url(struct mns_call *c, const char *kind, struct slice name);
+/* The same of a subscription of this topic. */
+const char *mns_subscription_url(struct mns_call *c, struct slice name);
+
+/* The id of a message, and the MD5 of a text, as 32 upper-case digits. */
+#define MNS_ID_BYTES 33u
+void mns_id(struct message_id id, char out[MNS_ID_BYTES]);
+void mns_md5(struct slice text, char out[MNS_ID_BYTES]);
+
+#endif

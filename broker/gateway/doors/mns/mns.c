@@ -1,0 +1,312 @@
+/* mns.c: see mns.h.
+ *
+ * A request is a method and a place: /queues, /queues/N, /queues/N/messages, /topics,
+ * /topics/T, /topics/T/messages, /topics/T/subscriptions, /topics/T/subscriptions/S. */
+#include "broker/gateway/doors/mns/mns.h"
+
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/mns/operations.h"
+#include "broker/gateway/doors/mns/signature.h"
+#include "proto/limits.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define MESSAGES      "/messages"
+#define SUBSCRIPTIONS "/subscriptions"
+
+enum place {
+    PLACE_NONE,
+    PLACE_ACCOUNT,
+    PLACE_QUEUES,
+    PLACE_QUEUE,
+    PLACE_QUEUE_MESSAGES,
+    PLACE_TOPICS,
+    PLACE_TOPIC,
+    PLACE_TOPIC_MESSAGES,
+    PLACE_SUBSCRIPTIONS,
+    PLACE_SUBSCRIPTION
+};
+
+/* ---- the account: nothing is to be set in it ---- */
+
+static void show_account(struct mns_call *c)
+{
+    struct op_buffer body = {0};
+
+    mns_open(&body, "Account");
+    xml_text(&body, "LoggingBucket", slice_text(""));
+    xml_close(&body, "Account");
+    mns_answer(c, 200, &body);
+}
+
+static void change_account(struct mns_call *c)
+{
+    mns_done(c, 204);
+}
+
+/* ---- what a request wants ---- */
+
+struct route {
+    enum place place;
+    const char *method;
+    void (*run)(struct mns_call *c);
+    void (*override)(struct mns_call *c); /* with metaoverride=true */
+};
+
+static const struct route routes[] = {
+    {PLACE_ACCOUNT, "GET", show_account, NULL},
+    {PLACE_ACCOUNT, "PUT", change_account, NULL},
+    {PLACE_QUEUES, "GET", mns_queue_list, NULL},
+    {PLACE_QUEUE, "PUT", mns_queue_create, mns_queue_change},
+    {PLACE_QUEUE, "GET", mns_queue_show, NULL},
+    {PLACE_QUEUE, "DELETE", mns_queue_delete, NULL},
+    {PLACE_QUEUE_MESSAGES, "POST", mns_send, NULL},
+    {PLACE_QUEUE_MESSAGES, "GET", mns_receive, NULL},
+    {PLACE_QUEUE_MESSAGES, "PUT", mns_change_visibility, NULL},
+    {PLACE_QUEUE_MESSAGES, "DELETE", mns_delete, NULL},
+    {PLACE_TOPICS, "GET", mns_topic_list, NULL},
+    {PLACE_TOPIC, "PUT", mns_topic_create, mns_topic_change},
+    {PLACE_TOPIC, "GET", mns_topic_show, NULL},
+    {PLACE_TOPIC, "DELETE", mns_topic_delete, NULL},
+    {PLACE_TOPIC_MESSAGES, "POST", mns_publish, NULL},
+    {PLACE_SUBSCRIPTIONS, "GET", mns_subscription_list, NULL},
+    {PLACE_SUBSCRIPTION, "PUT", mns_subscribe, mns_subscription_change},
+    {PLACE_SUBSCRIPTION, "GET", mns_subscription_show, NULL},
+    {PLACE_SUBSCRIPTION, "DELETE", mns_unsubscribe, NULL},
+};
+
+/* Names may hold slashes, so the ends of the path are looked at first. */
+static bool ends_with(struct slice *path, const char *end)
+{
+    uint32_t len = (uint32_t)strlen(end);
+
+    if (path->len <= len || memcmp(path->data + path->len - len, end, len) != 0) {
+        return false;
+    }
+    path->len -= len;
+    return true;
+}
+
+static enum place place_in_topic(struct mns_call *c)
+{
+    const uint8_t *at =
+        memmem(c->name.data, c->name.len, SUBSCRIPTIONS "/", strlen(SUBSCRIPTIONS "/"));
+
+    if (ends_with(&c->name, MESSAGES)) {
+        return PLACE_TOPIC_MESSAGES;
+    }
+    if (ends_with(&c->name, SUBSCRIPTIONS)) {
+        return PLACE_SUBSCRIPTIONS;
+    }
+    if (at == NULL) {
+        return PLACE_TOPIC;
+    }
+    c->subscription =
+        slice_of(at + strlen(SUBSCRIPTIONS "/"),
+                 (size_t)(c->name.data + c->name.len - at) - strlen(SUBSCRIPTIONS "/"));
+    c->name.len = (uint32_t)(at - c->name.data);
+    return PLACE_SUBSCRIPTION;
+}
+
+/* The endpoint of a program may have a path of its own, which is passed over. NULL: neither
+ * /queues nor /topics is a part of the path. */
+static const char *below_endpoint(const char *path)
+{
+    for (path = strchr(path, '/'); path != NULL; path = strchr(path + 1, '/')) {
+        if ((strncmp(path, "/queues", 7) == 0 || strncmp(path, "/topics", 7) == 0) &&
+            (path[7] == '\0' || path[7] == '/')) {
+            break;
+        }
+    }
+    return path;
+}
+
+static enum place place_of(struct mns_call *c)
+{
+    const char *path = below_endpoint(c->http->path);
+    bool topic = path != NULL && strncmp(path, "/topics", 7) == 0;
+
+    if (path == NULL) {
+        return mns_parameter(c, "accountmeta").data != NULL ? PLACE_ACCOUNT
+                                                            : PLACE_NONE;
+    }
+    if (path[7] == '\0' || path[8] == '\0') {
+        return topic ? PLACE_TOPICS : PLACE_QUEUES;
+    }
+    c->name = slice_text(path + 8);
+    if (topic) {
+        return place_in_topic(c);
+    }
+    return ends_with(&c->name, MESSAGES) ? PLACE_QUEUE_MESSAGES : PLACE_QUEUE;
+}
+
+static bool check_name(const struct mns_call *c, enum place place,
+                       struct mns_refusal *refusal)
+{
+    bool topic = place >= PLACE_TOPICS;
+
+    if (c->name.data == NULL || op_queue_name_valid(c->name)) {
+        return true;
+    }
+    if (c->name.len > LIMIT_QUEUE_NAME) {
+        return mns_fault_set(
+            refusal, topic ? MNS_FAULT_TOPIC_NAME_LENGTH : MNS_FAULT_QUEUE_NAME_LENGTH,
+            "a name has up to %u characters", LIMIT_QUEUE_NAME);
+    }
+    return mns_fault_set(refusal, topic ? MNS_FAULT_TOPIC_NAME : MNS_FAULT_QUEUE_NAME,
+                         "a name has letters, digits and - _ . : /, and begins with a "
+                         "letter, a digit or _");
+}
+
+/* Some programs send the digest itself, others its text; both in base64. */
+static bool check_digest(const struct mns_call *c, struct mns_refusal *refusal)
+{
+    const char *given = http_header(c->http, "Content-MD5");
+    char text[MD5_TEXT_BYTES];
+    char encoded[BASE64_BYTES(MD5_TEXT_BYTES)];
+    struct slice bytes;
+
+    if (given == NULL || *given == '\0') {
+        return true;
+    }
+    md5_write(c->http->body, text);
+    (void)base64_write(slice_text(text), encoded);
+    if (strcmp(given, encoded) == 0) {
+        return true;
+    }
+    if (hex_read(slice_text(text), &c->http->arena, &bytes)) {
+        (void)base64_write(bytes, encoded);
+    }
+    return strcmp(given, encoded) == 0 ||
+           mns_fault_set(refusal, MNS_FAULT_DIGEST,
+                         "Content-MD5 is not that of the body that came");
+}
+
+struct query_check {
+    unsigned seen; /* a bit for each known parameter */
+    bool sound;
+    struct mns_refusal *refusal;
+};
+
+/* A guess could do harm: peekonly=1, read as false, would take the message. Unknown
+ * parameters are passed over. */
+static void check_parameter(void *ctx, const char *name, const char *text, size_t len)
+{
+    static const struct {
+        const char *name;
+        bool is_flag;
+    } known[] = {{"peekonly", true},          {"metaoverride", true},
+                 {"accountmeta", true},       {"waitseconds", false},
+                 {"numOfMessages", false},    {"ReceiptHandle", false},
+                 {"VisibilityTimeout", false}};
+    struct query_check *q = ctx;
+
+    if (name[0] == '\0' && len > 0) {
+        q->sound =
+            mns_fault_set(q->refusal, MNS_FAULT_QUERY, "a parameter has no name");
+    }
+    for (unsigned i = 0; i < sizeof known / sizeof known[0]; i++) {
+        if (strcasecmp(name, known[i].name) != 0) {
+            continue;
+        }
+        if ((q->seen & 1u << i) != 0) {
+            q->sound = mns_fault_set(q->refusal, MNS_FAULT_QUERY, "%s is given twice",
+                                     known[i].name);
+        } else if (known[i].is_flag &&
+                   !(len == 4 && strncasecmp(text, "true", 4) == 0) &&
+                   !(len == 5 && strncasecmp(text, "false", 5) == 0)) {
+            q->sound = mns_fault_set(q->refusal, MNS_FAULT_QUERY,
+                                     "%s must be true or false", known[i].name);
+        }
+        q->seen |= 1u << i;
+    }
+}
+
+static const struct route *read_request(struct mns_call *c, struct mns_refusal *refusal)
+{
+    enum place place = place_of(c);
+    struct query_check query = {.sound = true, .refusal = refusal};
+
+    http_query(c->http, check_parameter, &query);
+    if (!query.sound || !check_name(c, place, refusal) || !check_digest(c, refusal)) {
+        return NULL;
+    }
+    if (c->http->body.len > 0) {
+        c->input = xml_read(c->http->body, &c->http->arena);
+        if (c->input == NULL) {
+            (void)mns_fault_set(refusal, MNS_FAULT_XML, "the body is no sound XML");
+            return NULL;
+        }
+    }
+    for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
+        if (routes[i].place == place &&
+            strcmp(routes[i].method, c->http->method) == 0) {
+            return &routes[i];
+        }
+    }
+    (void)mns_fault_set(refusal, MNS_FAULT_URL,
+                        "there is nothing to %s at this address", c->http->method);
+    return NULL;
+}
+
+bool mns_claims(const struct http_request *http)
+{
+    return strncmp(http->path, "/queues", 7) == 0 ||
+           strncmp(http->path, "/topics", 7) == 0 ||
+           http_header(http, "x-mns-version") != NULL;
+}
+
+static bool sign_in(struct mns_call *c, struct logins *logins, const char *key_secret,
+                    const char *token, struct mns_refusal *refusal)
+{
+    char secret[ACCESS_KEY_SECRET_BYTES] = "";
+    struct hf_error error;
+    struct op_error refused;
+
+    if (*key_secret != '\0' && !mns_signature_check(c, key_secret, secret, refusal)) {
+        return false;
+    }
+    c->cluster = logins_find(logins, secret[0] != '\0' ? secret : token, &error);
+    if (c->cluster == NULL && secret[0] == '\0' && token == NULL) {
+        return mns_fault_set(
+            refusal,
+            http_header(c->http, "Authorization") == NULL ? MNS_FAULT_NO_AUTHORIZATION
+                                                          : MNS_FAULT_AUTHORIZATION,
+            "this gateway wants requests that are signed with an access key");
+    }
+    if (c->cluster == NULL) {
+        refused = forward_error(&error);
+        return mns_fault_from(refusal, &refused);
+    }
+    return true;
+}
+
+void mns_handle(struct logins *logins, const char *key_secret, const char *token,
+                struct http_request *http)
+{
+    struct mns_call none = {.http = http};
+    struct mns_call *c = arena_get(&http->arena, sizeof *c);
+    const struct route *route;
+    struct mns_refusal refusal;
+    struct slice override;
+
+    if (c == NULL) {
+        mns_refuse_memory(&none);
+        return;
+    }
+    c->http = http;
+    route = read_request(c, &refusal);
+    if (route == NULL || !sign_in(c, logins, key_secret, token, &refusal)) {
+        mns_refuse(c, &refusal);
+        return;
+    }
+    override = mns_parameter(c, "metaoverride");
+    if (route->override != NULL && override.len == 4 &&
+        strncasecmp((const char *) override.data, "true", 4) == 0) {
+        route->override(c);
+    } else {
+        route->run(c);
+    }
+}

@@ -1,0 +1,32 @@
+/* notice.h: how a subscription wants what is published: as it is (SIMPLIFIED), or in a
+ * notice that says where it comes from, in XML or JSON.
+ *
+ * A subscription says so in its labels, and the message names its topic, so receives of such
+ * messages look the topic up. */
+#ifndef HF_BROKER_GATEWAY_DOORS_MNS_NOTICE_H
+#define HF_BROKER_GATEWAY_DOORS_MNS_NOTICE_H
+
+#include "broker/gateway/doors/mns/call.h"
+
+/* Labels of a subscription. */
+#define NOTICE_NAME     "mns.name"
+#define NOTICE_FORMAT   "mns.format"
+#define NOTICE_STRATEGY "mns.strategy"
+#define NOTICE_SINCE    "mns.since" /* ms */
+
+enum notice_format { NOTICE_SIMPLIFIED, NOTICE_XML, NOTICE_JSON };
+
+struct notice {
+    enum notice_format format;
+    struct slice topic;
+    struct slice subscription; /* its name */
+};
+
+/* What the subscription of this queue says. */
+void notice_find(const struct op_topic_info *topic, struct slice queue,
+                 struct notice *out);
+/* The text that the queue gets. No data: out of memory. */
+struct slice notice_write(struct mns_call *c, const struct notice *notice,
+                          const struct op_message *message, struct slice text);
+
+#endif

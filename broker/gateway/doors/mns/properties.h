@@ -1,0 +1,24 @@
+/* properties.h: what a program of MNS keeps with a message, beside its body.
+ *
+ * Each property has a type: STRING, NUMBER, BOOLEAN or BINARY. It is stored as an attribute
+ * of its own name, text, number, flag or bytes, so that native consumers find it. What that
+ * would change, as the number "1.50", stays a text, and this attribute names its type:
+ *
+ *     MNS.Types       a line for each: NAME, tab, TYPE
+ *     MNS.System.X    the system property X
+ *     MNS.Topic       the topic that the message was published to */
+#ifndef HF_BROKER_GATEWAY_DOORS_MNS_PROPERTIES_H
+#define HF_BROKER_GATEWAY_DOORS_MNS_PROPERTIES_H
+
+#include "broker/gateway/doors/mns/call.h"
+
+/* The attributes of a message as the protocol wants them; no data: none. `topic` may have no
+ * data. */
+bool properties_read(struct mns_call *c, const struct xml *message, struct slice topic,
+                     struct slice *out, struct mns_refusal *refusal);
+/* Write UserProperties and SystemProperties, if there are any. */
+void properties_write(const struct op_message *message, struct op_buffer *body);
+/* No data: it was not published by a program of MNS. */
+struct slice properties_topic(const struct op_message *message);
+
+#endif

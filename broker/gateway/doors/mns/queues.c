@@ -1,0 +1,237 @@
+/* queues.c: make, change, show, delete and list queues.
+ *
+ *     create --there, with other attributes--> show: equal in what was asked for? */
+#include "broker/gateway/doors/mns/listing.h"
+#include "broker/gateway/doors/mns/operations.h"
+#include "broker/gateway/codec/pairs.h"
+#include "proto/limits.h"
+
+#include <string.h>
+
+struct setting {
+    const char *name;
+    const char *native;
+    int64_t low, high;
+    int64_t scale; /* native units in one of theirs */
+    int64_t otherwise;
+};
+
+static const struct setting settings[] = {
+    {"DelaySeconds", "delay", 0, 604800, 1000, 0},
+    {"MaximumMessageSize", "max_message_bytes", 1024, LIMIT_MESSAGE_BYTES, 1, 65536},
+    {"MessageRetentionPeriod", "retention", 60, 31536000, 1000, 345600},
+    {"VisibilityTimeout", "lease", 1, 43200, 1000, 30},
+    {"PollingWaitSeconds", "wait", 0, 30, 1000, 0},
+};
+
+#define SETTINGS (sizeof settings / sizeof settings[0])
+
+/* What was asked for; of a new queue also the defaults of MNS. */
+static bool write_settings(const struct mns_call *c, bool create, struct pairs *out,
+                           struct mns_refusal *refusal)
+{
+    for (size_t i = 0; i < SETTINGS; i++) {
+        const struct setting *s = &settings[i];
+        struct slice text = xml_find_text(c->input, s->name);
+        int64_t value = s->otherwise;
+
+        if (!mns_number(text, s->name, s->low, s->high, &value, refusal)) {
+            return false;
+        }
+        if (text.len > 0 || create) {
+            pairs_number(out, s->native, value * s->scale);
+        }
+    }
+    return true;
+}
+
+static int64_t value_of(const struct setting *s, const struct op_queue_info *queue)
+{
+    int64_t value = pairs_find_number(queue->attributes, s->native) / s->scale;
+
+    /* Without a retention messages stay: that is the longest there is to say. */
+    return value == 0 && s->low > 0 ? s->high : value;
+}
+
+static void created(struct mns_call *c, unsigned code)
+{
+    http_add_header(c->http, "Location", mns_url(c, "queues", c->name));
+    mns_done(c, code);
+}
+
+static void compare(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_queue_info *queue = &reply->queue_list.queues[0];
+    struct mns_refusal refusal;
+
+    for (size_t i = 0; i < SETTINGS; i++) {
+        const struct setting *s = &settings[i];
+        int64_t there = value_of(s, queue);
+        int64_t wanted = there;
+
+        if (!mns_number(xml_find_text(c->input, s->name), s->name, s->low, s->high,
+                        &wanted, &refusal) ||
+            wanted != there) {
+            (void)mns_fault_set(&refusal, MNS_FAULT_QUEUE_EXISTS,
+                                "there is a queue of this name with another %s",
+                                s->name);
+            mns_refuse(c, &refusal);
+            return;
+        }
+    }
+    created(c, 204);
+}
+
+static void on_created(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    struct mns_call *c = ctx;
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->name};
+
+    if (reply != NULL) {
+        created(c, reply->queue_create.existed ? 204 : 201);
+    } else if (error->status == HF_E_QUEUE_EXISTS) {
+        mns_forward(c, &show, compare);
+    } else {
+        mns_refuse_error(c, error);
+    }
+}
+
+/* The attributes of the request; no data: the call was refused. */
+static struct slice read_settings(struct mns_call *c, bool create)
+{
+    struct pairs attributes = {0};
+    struct mns_refusal refusal;
+    struct slice map;
+    bool failed = false;
+
+    if (!write_settings(c, create, &attributes, &refusal)) {
+        pairs_drop(&attributes);
+        mns_refuse(c, &refusal);
+        return (struct slice){0};
+    }
+    map = pairs_close(&attributes, &c->http->arena, &failed);
+    if (failed) {
+        mns_refuse_memory(c);
+        return (struct slice){0};
+    }
+    return map.len > 0 ? map : PAIRS_NONE;
+}
+
+void mns_queue_create(struct mns_call *c)
+{
+    struct op_request request = {
+        .op = OP_QUEUE_CREATE,
+        .queue_create = {.queue = c->name, .attributes = read_settings(c, true)}};
+
+    if (request.queue_create.attributes.data != NULL) {
+        forward(c->http, c->cluster, &request, on_created, c);
+    }
+}
+
+static void done(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    mns_done(c, 204);
+}
+
+void mns_queue_change(struct mns_call *c)
+{
+    struct op_request request = {
+        .op = OP_QUEUE_SET,
+        .queue_set = {.queue = c->name, .attributes = read_settings(c, false)}};
+
+    if (request.queue_set.attributes.data != NULL) {
+        mns_forward(c, &request, done);
+    }
+}
+
+static void on_deleted(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    struct mns_call *c = ctx;
+
+    if (reply != NULL || error->status == HF_E_QUEUE_NOT_FOUND) {
+        mns_done(c, 204);
+    } else {
+        mns_refuse_error(c, error);
+    }
+}
+
+void mns_queue_delete(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_QUEUE_DELETE,
+                                 .queue_delete = {.queue = c->name, .force = true}};
+
+    forward(c->http, c->cluster, &request, on_deleted, c);
+}
+
+/* ---- show and list ---- */
+
+static void write_queue(const struct op_queue_info *queue, struct op_buffer *body)
+{
+    xml_text(body, "QueueName", queue->name);
+    xml_number(body, "CreateTime", queue->created_at / 1000);
+    xml_number(body, "LastModifyTime", queue->changed_at / 1000);
+    for (size_t i = 0; i < SETTINGS; i++) {
+        xml_number(body, settings[i].name, value_of(&settings[i], queue));
+    }
+    xml_number(body, "ActiveMessages", (int64_t)queue->ready);
+    xml_number(body, "InactiveMessages", (int64_t)queue->leased);
+    xml_number(body, "DelayMessages", (int64_t)queue->scheduled);
+    xml_text(body, "LoggingEnabled", slice_text("False"));
+}
+
+static void shown(struct mns_call *c, const struct op_reply *reply)
+{
+    struct op_buffer body = {0};
+
+    mns_open(&body, "Queue");
+    write_queue(&reply->queue_list.queues[0], &body);
+    xml_close(&body, "Queue");
+    mns_answer(c, 200, &body);
+}
+
+void mns_queue_show(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->name};
+
+    mns_forward(c, &request, shown);
+}
+
+static void listed(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_queue_list_reply *list = &reply->queue_list;
+    const struct listing *l = c->state;
+    struct op_buffer body = {0};
+
+    mns_open(&body, "Queues");
+    for (uint32_t i = 0; i < list->count; i++) {
+        xml_open(&body, "Queue");
+        xml_text(&body, "QueueURL",
+                 slice_text(mns_url(c, "queues", list->queues[i].name)));
+        if (l->whole) {
+            write_queue(&list->queues[i], &body);
+        }
+        xml_close(&body, "Queue");
+    }
+    if (list->more) {
+        xml_text(&body, "NextMarker", list->queues[list->count - 1].name);
+    }
+    xml_close(&body, "Queues");
+    mns_answer(c, 200, &body);
+}
+
+void mns_queue_list(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_QUEUE_LIST};
+    struct listing *l = mns_memory(c, sizeof *l);
+
+    if (l == NULL || !listing_read(c, l)) {
+        return;
+    }
+    c->state = l;
+    request.queue_list = (struct op_queue_list){
+        .prefix = l->prefix, .after = l->after, .limit = (uint32_t)l->limit};
+    mns_forward(c, &request, listed);
+}

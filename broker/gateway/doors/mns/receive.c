@@ -1,0 +1,209 @@
+/* receive.c: receive messages, and peek at them.
+ *
+ *     receive --published, and the topic not known yet--> show the topic --> answer
+ *      `--> answer */
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/mns/notice.h"
+#include "broker/gateway/doors/mns/operations.h"
+#include "broker/gateway/doors/mns/properties.h"
+#include "proto/limits.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define BATCH_MAX 16
+#define WAIT_MAX  30
+
+struct receiving {
+    bool several;
+    bool peek;
+    struct op_message *messages;
+    struct slice *texts; /* as they are answered */
+    uint32_t count;
+    uint32_t at; /* the first that may have to become a notice */
+};
+
+/* ---- the answer ---- */
+
+static void write_message(const struct receiving *r, uint32_t i, struct op_buffer *body)
+{
+    const struct op_message *m = &r->messages[i];
+    char digits[MNS_ID_BYTES];
+    char receipt[HEX_BYTES(LIMIT_RECEIPT)];
+
+    mns_id(m->id, digits);
+    xml_text(body, "MessageId", slice_text(digits));
+    if (!r->peek) {
+        (void)hex_write(m->receipt, receipt);
+        xml_text(body, "ReceiptHandle", slice_text(receipt));
+    }
+    xml_text(body, "MessageBody", r->texts[i]);
+    mns_md5(r->texts[i], digits);
+    xml_text(body, "MessageBodyMD5", slice_text(digits));
+    xml_number(body, "EnqueueTime", m->sent_at);
+    if (!r->peek) {
+        xml_number(body, "NextVisibleTime", m->next_visible_at);
+    }
+    xml_number(body, "FirstDequeueTime", m->first_received_at);
+    xml_number(body, "DequeueCount", m->deliveries);
+    xml_number(body, "Priority", m->priority);
+    if (m->group.len > 0) {
+        xml_text(body, "MessageGroupId", m->group);
+    }
+    if (m->tag.len > 0) {
+        xml_text(body, "MessageTag", m->tag);
+    }
+    properties_write(m, body);
+}
+
+static void answer(struct mns_call *c)
+{
+    const struct receiving *r = c->state;
+    struct op_buffer body = {0};
+
+    mns_open(&body, r->several ? "Messages" : "Message");
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (r->several) {
+            xml_open(&body, "Message");
+        }
+        write_message(r, i, &body);
+        if (r->several) {
+            xml_close(&body, "Message");
+        }
+    }
+    xml_close(&body, r->several ? "Messages" : "Message");
+    mns_answer(c, 200, &body);
+}
+
+/* ---- notices ---- */
+
+static void write_notices(struct mns_call *c);
+
+static void on_topic(void *ctx, const struct op_error *error,
+                     const struct op_reply *reply)
+{
+    struct mns_call *c = ctx;
+    struct receiving *r = c->state;
+    struct slice topic = properties_topic(&r->messages[r->at]);
+    struct notice notice = {.format = NOTICE_SIMPLIFIED}; /* the topic is gone */
+
+    (void)error;
+    if (reply != NULL) {
+        notice_find(&reply->topic_list.topics[0], c->name, &notice);
+    }
+    for (uint32_t i = r->at; i < r->count; i++) {
+        if (slice_equal(properties_topic(&r->messages[i]), topic)) {
+            struct slice text = notice_write(c, &notice, &r->messages[i], r->texts[i]);
+
+            r->texts[i] = text.data != NULL ? text : r->texts[i];
+            r->messages[i].topic_message_id = (struct message_id){0}; /* done */
+        }
+    }
+    write_notices(c);
+}
+
+static void write_notices(struct mns_call *c)
+{
+    struct receiving *r = c->state;
+    struct op_request show = {.op = OP_TOPIC_SHOW};
+
+    for (; r->at < r->count; r->at++) {
+        const struct op_message *m = &r->messages[r->at];
+
+        show.topic_show.topic = properties_topic(m);
+        if (m->topic_message_id.low != 0 && show.topic_show.topic.data != NULL) {
+            forward(c->http, c->cluster, &show, on_topic, c);
+            return;
+        }
+    }
+    answer(c);
+}
+
+/* ---- the call ---- */
+
+/* What native programs sent may be no text: then it is shown in base64. */
+static struct slice text_of(struct mns_call *c, struct slice body)
+{
+    char *text;
+
+    if (xml_takes(body)) {
+        return body;
+    }
+    text = arena_get(&c->http->arena, BASE64_BYTES(body.len));
+    return text != NULL ? slice_of(text, base64_write(body, text)) : slice_text("");
+}
+
+/* The reply lives for this call only, and notices may need another one. */
+static bool keep_messages(struct mns_call *c, const struct op_receive_reply *reply)
+{
+    struct receiving *r = c->state;
+
+    r->count = reply->count;
+    r->messages = mns_memory(c, reply->count * sizeof *r->messages);
+    r->texts =
+        r->messages != NULL ? mns_memory(c, reply->count * sizeof *r->texts) : NULL;
+    if (r->texts == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; i < reply->count; i++) {
+        struct op_message *m = &r->messages[i];
+
+        *m = reply->messages[i];
+        m->body = mns_keep(c, m->body);
+        m->receipt = mns_keep(c, m->receipt);
+        m->attributes = mns_keep(c, m->attributes);
+        m->group = mns_keep(c, m->group);
+        m->tag = mns_keep(c, m->tag);
+        r->texts[i] = text_of(c, m->body);
+    }
+    return true;
+}
+
+static void on_received(struct mns_call *c, const struct op_reply *reply)
+{
+    struct mns_refusal refusal;
+
+    if (reply->receive.count == 0) {
+        (void)mns_fault_set(&refusal, MNS_FAULT_MESSAGE_MISSING,
+                            "there is no message to receive");
+        mns_refuse(c, &refusal);
+    } else if (keep_messages(c, &reply->receive)) {
+        write_notices(c);
+    }
+}
+
+void mns_receive(struct mns_call *c)
+{
+    struct slice peek = mns_parameter(c, "peekonly");
+    struct slice several = mns_parameter(c, "numOfMessages");
+    struct receiving *r = mns_memory(c, sizeof *r);
+    struct op_request request = {.op = OP_RECEIVE};
+    struct mns_refusal refusal;
+    int64_t max = 1, wait = -1;
+
+    if (r == NULL) {
+        return;
+    }
+    if (!mns_number(several, "numOfMessages", 1, BATCH_MAX, &max, &refusal) ||
+        !mns_number(mns_parameter(c, "waitseconds"), "waitseconds", 0, WAIT_MAX, &wait,
+                    &refusal)) {
+        mns_refuse(c, &refusal);
+        return;
+    }
+    r->peek = peek.len == 4 && strncasecmp((const char *)peek.data, "true", 4) == 0;
+    r->several = several.len > 0;
+    c->state = r;
+    if (r->peek) {
+        request.op = OP_PEEK;
+        request.peek = (struct op_peek){
+            .queue = c->name, .state = MESSAGE_READY, .limit = (uint32_t)max};
+    } else {
+        request.receive =
+            (struct op_receive){.queues = &c->name,
+                                .queue_count = 1,
+                                .max = (uint32_t)max,
+                                .wait_ms = wait < 0 ? OP_WAIT_QUEUE : wait * 1000};
+    }
+    mns_forward(c, &request, on_received);
+}

@@ -1,0 +1,257 @@
+/* signature.c: see signature.h.
+ *
+ * The signer and we write the same text. In the first form (HMAC-SHA1):
+ *
+ *     GET
+ *                                        Content-MD5, Content-Type
+ *     Thu, 24 Dec 2026 14:27:21 GMT      Date
+ *     x-mns-version:2015-06-06           every header that begins with x-mns-, sorted
+ *     /queues/mail/messages?waitseconds=30    as it was sent
+ *
+ * In the second (HMAC-SHA-256, with a key for each day) path, query and headers are written
+ * anew, in order and encoded. */
+#include "broker/gateway/doors/mns/signature.h"
+
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/call/http_sign.h"
+#include "proto/secret.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#define FORM_1      "MNS "
+#define FORM_2      "MNS4-HMAC-SHA256 "
+#define SKEW_S      900 /* as far as clocks may differ */
+#define HEADERS_MAX 32u
+#define OWN_HEADERS "x-mns-"
+
+static void write_line(struct op_buffer *out, const char *text)
+{
+    op_buffer_append(out, text, strlen(text));
+    op_buffer_append(out, "\n", 1);
+}
+
+/* ---- headers ---- */
+
+struct header {
+    const char *name, *value;
+};
+
+struct headers {
+    struct mns_call *call;
+    bool content; /* also those of the content */
+    struct header list[HEADERS_MAX];
+    unsigned count;
+};
+
+static void take_header(void *ctx, const char *name, const char *value)
+{
+    struct headers *h = ctx;
+    bool content =
+        strcasecmp(name, "Content-MD5") == 0 || strcasecmp(name, "Content-Type") == 0;
+    char *lower;
+
+    if (h->count == HEADERS_MAX ||
+        (strncasecmp(name, OWN_HEADERS, strlen(OWN_HEADERS)) != 0 &&
+         !(h->content && content))) {
+        return;
+    }
+    lower = arena_copy(&h->call->http->arena, name, strlen(name) + 1);
+    if (lower == NULL) {
+        return;
+    }
+    for (char *at = lower; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    h->list[h->count++] = (struct header){lower, value};
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct header *)a)->name, ((const struct header *)b)->name);
+}
+
+static void write_headers(struct mns_call *c, bool content, struct op_buffer *out)
+{
+    struct headers h = {.call = c, .content = content};
+
+    http_headers(c->http, take_header, &h);
+    qsort(h.list, h.count, sizeof *h.list, by_name);
+    for (unsigned i = 0; i < h.count; i++) {
+        op_buffer_append(out, h.list[i].name, strlen(h.list[i].name));
+        op_buffer_append(out, ":", 1);
+        write_line(out, h.list[i].value);
+    }
+}
+
+static void write_header(const struct mns_call *c, const char *name,
+                         struct op_buffer *out)
+{
+    const char *value = http_header(c->http, name);
+
+    write_line(out, value != NULL ? value : "");
+}
+
+/* ---- the date ---- */
+
+static bool read_date(const struct mns_call *c, struct tm *out,
+                      struct mns_refusal *refusal)
+{
+    const char *text = http_header(c->http, "Date");
+    const char *end;
+    time_t now = time(NULL);
+    time_t then;
+
+    if (text == NULL) {
+        return mns_fault_set(refusal, MNS_FAULT_NO_DATE,
+                             "a signed request needs a Date");
+    }
+    memset(out, 0, sizeof *out);
+    end = strptime(text, "%a, %d %b %Y %H:%M:%S GMT", out);
+    if (end == NULL || *end != '\0') {
+        return mns_fault_set(refusal, MNS_FAULT_DATE,
+                             "the Date must be like Thu, 24 Dec 2026 14:27:21 GMT");
+    }
+    then = timegm(out);
+    return (then <= now + SKEW_S && then >= now - SKEW_S) ||
+           mns_fault_set(refusal, MNS_FAULT_TIME,
+                         "the request was signed at %.40s: the clock of its sender is "
+                         "wrong, or it comes too late",
+                         text);
+}
+
+/* ---- the first form: MNS ID:SIGNATURE ---- */
+
+static bool is_signed_1(struct mns_call *c, const char *secret, struct slice given)
+{
+    struct op_buffer text = {0};
+    char expected[HMAC_SHA1_BYTES];
+
+    write_line(&text, c->http->method);
+    write_header(c, "Content-MD5", &text);
+    write_header(c, "Content-Type", &text);
+    write_header(c, "Date", &text);
+    write_headers(c, false, &text);
+    op_buffer_append(&text, c->http->target, strlen(c->http->target));
+    hmac_sha1_write(slice_text(secret), slice_of(text.data, text.failed ? 0 : text.len),
+                    expected);
+    op_buffer_done(&text);
+    return given.len > 0 && given.len == strlen(expected) &&
+           secret_equal(given.data, (const uint8_t *)expected, given.len);
+}
+
+/* ---- the second: Credential=ID/DAY/REGION/mns/aliyun_v4_request,Signature=HEX ---- */
+
+static bool is_signed_2(struct mns_call *c, const char *secret, const char *scope,
+                        const struct tm *date, struct slice given)
+{
+    struct op_buffer text = {0};
+    char first[ACCESS_KEY_SECRET_BYTES + 16], time_text[32], expected[HTTP_SIGN_BYTES];
+    bool sound;
+
+    (void)snprintf(first, sizeof first, "aliyun_v4%s", secret);
+    (void)strftime(time_text, sizeof time_text, "%Y%m%dT%H%M%SZ", date);
+    write_line(&text, "MNS4-HMAC-SHA256");
+    write_line(&text, time_text);
+    write_line(&text, scope);
+    write_line(&text, c->http->method);
+    http_sign_path(c->http, &text);
+    op_buffer_append(&text, "\n", 1);
+    http_sign_query(c->http, NULL, true, &text);
+    op_buffer_append(&text, "\n", 1);
+    write_headers(c, true, &text);
+    op_buffer_append(&text, "\n", 1);
+    sound = !text.failed;
+    if (sound) {
+        http_sign(first, scope, slice_of(text.data, text.len), expected);
+    }
+    op_buffer_done(&text);
+    secret_wipe(first, sizeof first);
+    return sound && given.len == strlen(expected) &&
+           secret_equal(given.data, (const uint8_t *)expected, given.len);
+}
+
+/* "ID/20261224/REGION/mns/aliyun_v4_request": an id may hold slashes. */
+static const char *scope_of(const char *credential)
+{
+    const char *at = credential + strlen(credential);
+
+    for (int parts = 0; parts < 4 && at > credential; parts++) {
+        do {
+            at--;
+        } while (at > credential && *at != '/');
+    }
+    return at > credential ? at + 1 : NULL;
+}
+
+static bool check_2(struct mns_call *c, const char *header, const struct tm *date,
+                    const char *key_secret, char token[ACCESS_KEY_SECRET_BYTES],
+                    struct mns_refusal *refusal)
+{
+    const char *credential = strstr(header, "Credential=");
+    const char *signature = strstr(header, "Signature=");
+    const char *scope = NULL;
+
+    if (credential != NULL && signature != NULL) {
+        credential += strlen("Credential=");
+        credential = arena_print(&c->http->arena, "%.*s",
+                                 (int)strcspn(credential, ", "), credential);
+        scope = scope_of(credential);
+    }
+    if (scope == NULL) {
+        return mns_fault_set(refusal, MNS_FAULT_AUTHORIZATION,
+                             "Authorization must have a Credential and a Signature");
+    }
+    signature += strlen("Signature=");
+    access_key_secret(key_secret,
+                      slice_of(credential, (size_t)(scope - credential) - 1), token);
+    return is_signed_2(c, token, scope, date,
+                       slice_of(signature, strcspn(signature, ", ")));
+}
+
+static bool check_1(struct mns_call *c, const char *header, const char *key_secret,
+                    char token[ACCESS_KEY_SECRET_BYTES], struct mns_refusal *refusal)
+{
+    const char *colon = strrchr(header, ':'); /* base64 has none */
+
+    if (colon == NULL) {
+        return mns_fault_set(refusal, MNS_FAULT_AUTHORIZATION,
+                             "Authorization must be MNS KEY:SIGNATURE");
+    }
+    access_key_secret(key_secret, slice_of(header, (size_t)(colon - header)), token);
+    return is_signed_1(c, token, slice_text(colon + 1));
+}
+
+bool mns_signature_check(struct mns_call *c, const char *key_secret,
+                         char token[ACCESS_KEY_SECRET_BYTES],
+                         struct mns_refusal *refusal)
+{
+    const char *header = http_header(c->http, "Authorization");
+    bool second = header != NULL && strncmp(header, FORM_2, strlen(FORM_2)) == 0;
+    struct tm date;
+
+    token[0] = '\0';
+    if (header == NULL || (!second && strncmp(header, FORM_1, strlen(FORM_1)) != 0)) {
+        return true;
+    }
+    if (!read_date(c, &date, refusal)) {
+        return false;
+    }
+    refusal->fault = MNS_FAULT_NONE;
+    if (second ? check_2(c, header + strlen(FORM_2), &date, key_secret, token, refusal)
+               : check_1(c, header + strlen(FORM_1), key_secret, token, refusal)) {
+        return true;
+    }
+    token[0] = '\0';
+    return refusal->fault == MNS_FAULT_NONE
+               ? mns_fault_set(
+                     refusal, MNS_FAULT_SIGNATURE,
+                     "the signature is not that of this key: check its secret, "
+                     "and that the gateways and 'holdfast user key' have the "
+                     "same key secret")
+               : false;
+}

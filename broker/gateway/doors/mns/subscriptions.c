@@ -1,0 +1,447 @@
+/* subscriptions.c: subscribe queues to a topic, change, show, end and list that.
+ *
+ * MNS knows a subscription by a name, Holdfast by its queue: the name is a label of it, as
+ * the format of notices is (notice.h). One that was made without this door has the name of
+ * its queue.
+ *
+ *     subscribe:  show the topic --> subscribe the queue --> set the labels
+ *                  `-- the name is there: with the same fields? */
+#include "broker/gateway/doors/mns/listing.h"
+#include "broker/gateway/doors/mns/notice.h"
+#include "broker/gateway/doors/mns/operations.h"
+#include "broker/gateway/codec/pairs.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define QUEUES         ":queues/" /* "acs:mns:REGION:ACCOUNT:queues/NAME" */
+#define TAG_MAX        16u        /* characters */
+#define ENDPOINT_LABEL "mns.endpoint"
+
+struct subscription {
+    struct slice queue;
+    struct slice filter;
+    struct slice format;   /* XML, JSON or SIMPLIFIED */
+    struct slice strategy; /* kept, and told again */
+    struct slice endpoint; /* the same; empty: made without this door */
+    int64_t since_ms;
+};
+
+/* ---- what is there ---- */
+
+static struct slice label_of(const struct op_subscription *s, const char *name,
+                             struct slice otherwise)
+{
+    struct pack_scalar value;
+
+    return pairs_find(s->labels, name, &value) ? value.bytes : otherwise;
+}
+
+static struct subscription read_stored(const struct op_subscription *s)
+{
+    struct subscription out = {
+        .queue = s->queue,
+        .filter = s->filter,
+        .endpoint = label_of(s, ENDPOINT_LABEL, slice_text("")),
+        .format = label_of(s, NOTICE_FORMAT, slice_text("SIMPLIFIED")),
+        .strategy = label_of(s, NOTICE_STRATEGY, slice_text("BACKOFF_RETRY"))};
+    struct mns_refusal ignored;
+
+    (void)mns_number(label_of(s, NOTICE_SINCE, (struct slice){0}), "", 0, INT64_MAX,
+                     &out.since_ms, &ignored);
+    return out;
+}
+
+/* By its name; NULL: there is none. */
+static const struct op_subscription *find(const struct op_topic_info *topic,
+                                          struct slice name)
+{
+    for (uint32_t i = 0; i < topic->subscription_count; i++) {
+        const struct op_subscription *s = &topic->subscriptions[i];
+
+        if (slice_equal(label_of(s, NOTICE_NAME, s->queue), name)) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+static void show_topic(struct mns_call *c,
+                       void (*done)(struct mns_call *c, const struct op_reply *reply))
+{
+    struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
+
+    mns_forward(c, &show, done);
+}
+
+static void refuse_missing(struct mns_call *c)
+{
+    struct mns_refusal refusal;
+
+    (void)mns_fault_set(&refusal, MNS_FAULT_SUBSCRIPTION_MISSING,
+                        "the topic has no subscription of this name");
+    mns_refuse(c, &refusal);
+}
+
+/* ---- what is asked for ---- */
+
+/* The region and the account in it are those of a host name: they mean nothing. */
+static struct slice queue_of(struct slice endpoint)
+{
+    static const char acs[] = "acs:mns:";
+    const uint8_t *at =
+        endpoint.len > sizeof acs && memcmp(endpoint.data, acs, sizeof acs - 1) == 0
+            ? memmem(endpoint.data, endpoint.len, QUEUES, strlen(QUEUES))
+            : NULL;
+
+    return at != NULL
+               ? slice_of(at + strlen(QUEUES),
+                          (size_t)(endpoint.data + endpoint.len - at) - strlen(QUEUES))
+               : (struct slice){0};
+}
+
+static bool is_one_of(struct slice text, const char *const *words)
+{
+    for (; *words != NULL; words++) {
+        if (slice_equal(text, slice_text(*words))) {
+            return true;
+        }
+    }
+    return text.len == 0;
+}
+
+static uint32_t characters_of(struct slice text)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < text.len; i++) {
+        count += (text.data[i] & 0xc0) != 0x80;
+    }
+    return count;
+}
+
+/* Fields that the request has replace those of `s`. */
+static bool read_fields(const struct mns_call *c, struct subscription *s,
+                        struct mns_refusal *refusal)
+{
+    static const char *const formats[] = {"XML", "JSON", "SIMPLIFIED", NULL};
+    static const char *const strategies[] = {"BACKOFF_RETRY", "EXPONENTIAL_DECAY_RETRY",
+                                             NULL};
+    struct slice format = xml_find_text(c->input, "NotifyContentFormat");
+    struct slice strategy = xml_find_text(c->input, "NotifyStrategy");
+    struct slice tag = xml_find_text(c->input, "FilterTag");
+
+    if (!is_one_of(format, formats) || !is_one_of(strategy, strategies)) {
+        return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
+                             "NotifyContentFormat is XML, JSON or SIMPLIFIED; "
+                             "NotifyStrategy BACKOFF_RETRY or EXPONENTIAL_DECAY_RETRY");
+    }
+    if (characters_of(tag) > TAG_MAX ||
+        (tag.len > 0 && (memchr(tag.data, '|', tag.len) != NULL ||
+                         memchr(tag.data, '*', tag.len) != NULL))) {
+        return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
+                             "FilterTag has up to %u characters, without | and *",
+                             TAG_MAX);
+    }
+    s->format = format.len > 0 ? format : s->format;
+    s->strategy = strategy.len > 0 ? strategy : s->strategy;
+    s->filter = tag.len > 0 ? tag : s->filter;
+    return true;
+}
+
+static bool is_same(const struct subscription *a, const struct subscription *b)
+{
+    return slice_equal(a->queue, b->queue) && slice_equal(a->filter, b->filter) &&
+           slice_equal(a->format, b->format) && slice_equal(a->strategy, b->strategy);
+}
+
+/* ---- store ---- */
+
+static void subscribed(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    http_add_header(c->http, "Location", mns_subscription_url(c, c->subscription));
+    mns_done(c, 201);
+}
+
+static void changed(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    mns_done(c, 204);
+}
+
+static void store_labels(struct mns_call *c,
+                         void (*done)(struct mns_call *c, const struct op_reply *reply))
+{
+    const struct subscription *s = c->state;
+    struct op_request request = {.op = OP_TOPIC_LABEL,
+                                 .topic_label = {.topic = c->name, .queue = s->queue}};
+    struct pairs labels = {0};
+    bool failed = false;
+
+    pairs_text(&labels, NOTICE_NAME, c->subscription);
+    pairs_text(&labels, NOTICE_FORMAT, s->format);
+    pairs_text(&labels, NOTICE_STRATEGY, s->strategy);
+    pairs_text(&labels, ENDPOINT_LABEL, s->endpoint);
+    pairs_text(&labels, NOTICE_SINCE,
+               slice_text(arena_print(&c->http->arena, "%" PRId64, s->since_ms)));
+    request.topic_label.labels = pairs_close(&labels, &c->http->arena, &failed);
+    if (failed) {
+        mns_refuse_memory(c);
+    } else {
+        mns_forward(c, &request, done);
+    }
+}
+
+static void new_stored(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    store_labels(c, subscribed);
+}
+
+static void change_stored(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    store_labels(c, changed);
+}
+
+/* The slices of `s` must outlive the reply that they may be from. */
+static void store(struct mns_call *c, const struct subscription *s,
+                  void (*done)(struct mns_call *c, const struct op_reply *reply))
+{
+    struct subscription *kept = mns_memory(c, sizeof *kept);
+    struct op_request request = {.op = OP_TOPIC_SUBSCRIBE};
+
+    if (kept == NULL) {
+        return;
+    }
+    *kept = *s;
+    kept->queue = mns_keep(c, s->queue);
+    kept->filter = mns_keep(c, s->filter);
+    kept->format = mns_keep(c, s->format);
+    kept->strategy = mns_keep(c, s->strategy);
+    kept->endpoint = mns_keep(c, s->endpoint);
+    c->state = kept;
+    request.topic_subscribe = (struct op_topic_subscribe){
+        .topic = c->name, .queue = kept->queue, .filter = kept->filter};
+    mns_forward(c, &request, done);
+}
+
+/* ---- subscribe ---- */
+
+static void topic_shown(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_topic_info *topic = &reply->topic_list.topics[0];
+    const struct op_subscription *there = find(topic, c->subscription);
+    struct subscription wanted = {.queue =
+                                      queue_of(xml_find_text(c->input, "Endpoint")),
+                                  .endpoint = xml_find_text(c->input, "Endpoint"),
+                                  .filter = slice_text("*"),
+                                  .format = slice_text("XML"),
+                                  .strategy = slice_text("BACKOFF_RETRY"),
+                                  .since_ms = (int64_t)time(NULL) * 1000};
+    struct mns_refusal refusal;
+    struct subscription stored;
+
+    if (!read_fields(c, &wanted, &refusal)) {
+        mns_refuse(c, &refusal);
+        return;
+    }
+    for (uint32_t i = 0; i < topic->subscription_count && there == NULL; i++) {
+        const struct op_subscription *s = &topic->subscriptions[i];
+
+        if (slice_equal(s->queue, wanted.queue) &&
+            label_of(s, NOTICE_NAME, (struct slice){0}).len > 0) {
+            (void)mns_fault_set(
+                &refusal, MNS_FAULT_SUBSCRIPTION_EXISTS,
+                "the queue subscribes to this topic already, by another "
+                "name: it can do so once");
+            mns_refuse(c, &refusal);
+            return;
+        }
+    }
+    stored = there != NULL ? read_stored(there) : wanted;
+    if (there == NULL || label_of(there, NOTICE_NAME, (struct slice){0}).len == 0) {
+        store(c, &wanted, new_stored);
+    } else if (is_same(&stored, &wanted)) {
+        http_add_header(c->http, "Location", mns_subscription_url(c, c->subscription));
+        mns_done(c, 204);
+    } else {
+        (void)mns_fault_set(&refusal, MNS_FAULT_SUBSCRIPTION_EXISTS,
+                            "there is a subscription of this name with other fields");
+        mns_refuse(c, &refusal);
+    }
+}
+
+void mns_subscribe(struct mns_call *c)
+{
+    struct mns_refusal refusal;
+
+    if (!op_queue_name_valid(queue_of(xml_find_text(c->input, "Endpoint")))) {
+        (void)mns_fault_set(&refusal, MNS_FAULT_ENDPOINT,
+                            "the Endpoint must be a queue: "
+                            "acs:mns:REGION:ACCOUNT:queues/NAME");
+        mns_refuse(c, &refusal);
+        return;
+    }
+    show_topic(c, topic_shown);
+}
+
+static void change_shown(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_subscription *there =
+        find(&reply->topic_list.topics[0], c->subscription);
+    struct mns_refusal refusal;
+    struct subscription wanted;
+
+    if (there == NULL) {
+        refuse_missing(c);
+        return;
+    }
+    wanted = read_stored(there);
+    if (!read_fields(c, &wanted, &refusal)) {
+        mns_refuse(c, &refusal);
+    } else {
+        store(c, &wanted, change_stored);
+    }
+}
+
+void mns_subscription_change(struct mns_call *c)
+{
+    show_topic(c, change_shown);
+}
+
+/* ---- unsubscribe ---- */
+
+static void ending_shown(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_subscription *there =
+        find(&reply->topic_list.topics[0], c->subscription);
+    struct op_request request = {.op = OP_TOPIC_UNSUBSCRIBE,
+                                 .topic_unsubscribe.topic = c->name};
+
+    if (there == NULL) {
+        mns_done(c, 204);
+        return;
+    }
+    request.topic_unsubscribe.queue = mns_keep(c, there->queue);
+    mns_forward(c, &request, changed);
+}
+
+void mns_unsubscribe(struct mns_call *c)
+{
+    show_topic(c, ending_shown);
+}
+
+/* ---- show and list ---- */
+
+static void write_subscription(struct mns_call *c, const struct op_subscription *there,
+                               struct op_buffer *body)
+{
+    struct subscription s = read_stored(there);
+
+    xml_text(body, "SubscriptionName", label_of(there, NOTICE_NAME, there->queue));
+    xml_text(body, "TopicName", c->name);
+    xml_text(body, "TopicOwner", slice_text("holdfast"));
+    if (s.endpoint.len == 0) {
+        s.endpoint =
+            slice_text(arena_print(&c->http->arena, "acs:mns:0:0" QUEUES "%.*s",
+                                   (int)s.queue.len, (const char *)s.queue.data));
+    }
+    xml_text(body, "Endpoint", s.endpoint);
+    xml_text(body, "NotifyStrategy", s.strategy);
+    xml_text(body, "NotifyContentFormat", s.format);
+    if (!slice_equal(s.filter, slice_text("*"))) {
+        xml_text(body, "FilterTag", s.filter);
+    }
+    xml_number(body, "CreateTime", s.since_ms / 1000);
+    xml_number(body, "LastModifyTime", s.since_ms / 1000);
+}
+
+static void one_shown(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_subscription *there =
+        find(&reply->topic_list.topics[0], c->subscription);
+    struct op_buffer body = {0};
+
+    if (there == NULL) {
+        refuse_missing(c);
+        return;
+    }
+    mns_open(&body, "Subscription");
+    write_subscription(c, there, &body);
+    xml_close(&body, "Subscription");
+    mns_answer(c, 200, &body);
+}
+
+void mns_subscription_show(struct mns_call *c)
+{
+    show_topic(c, one_shown);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct op_subscription *x = a;
+    const struct op_subscription *y = b;
+    struct slice s = label_of(x, NOTICE_NAME, x->queue);
+    struct slice t = label_of(y, NOTICE_NAME, y->queue);
+    int order = memcmp(s.data, t.data, s.len < t.len ? s.len : t.len);
+
+    return order != 0 ? order : (s.len > t.len) - (s.len < t.len);
+}
+
+static bool is_behind(struct slice name, struct slice after)
+{
+    uint32_t len = name.len < after.len ? name.len : after.len;
+    int order = len > 0 ? memcmp(name.data, after.data, len) : 0;
+
+    return order > 0 || (order == 0 && name.len > after.len);
+}
+
+static void all_shown(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_topic_info *topic = &reply->topic_list.topics[0];
+    const struct listing *l = c->state;
+    struct op_buffer body = {0};
+    struct slice last = {0};
+    int64_t count = 0;
+
+    if (topic->subscription_count > 0) {
+        qsort(topic->subscriptions, topic->subscription_count,
+              sizeof *topic->subscriptions, by_name);
+    }
+    mns_open(&body, "Subscriptions");
+    for (uint32_t i = 0; i < topic->subscription_count; i++) {
+        const struct op_subscription *s = &topic->subscriptions[i];
+        struct slice name = label_of(s, NOTICE_NAME, s->queue);
+
+        if (!is_behind(name, l->after) || name.len < l->prefix.len ||
+            (l->prefix.len > 0 &&
+             memcmp(name.data, l->prefix.data, l->prefix.len) != 0)) {
+            continue;
+        }
+        if (count++ == l->limit) {
+            xml_text(&body, "NextMarker", last);
+            break;
+        }
+        xml_open(&body, "Subscription");
+        xml_text(&body, "SubscriptionURL", slice_text(mns_subscription_url(c, name)));
+        write_subscription(c, s, &body);
+        xml_close(&body, "Subscription");
+        last = name;
+    }
+    xml_close(&body, "Subscriptions");
+    mns_answer(c, 200, &body);
+}
+
+void mns_subscription_list(struct mns_call *c)
+{
+    struct listing *l = mns_memory(c, sizeof *l);
+
+    if (l != NULL && listing_read(c, l)) {
+        c->state = l;
+        show_topic(c, all_shown);
+    }
+}

@@ -1,0 +1,218 @@
+/* topics.c: make, change, show, delete and list topics.
+ *
+ * A topic has one setting of its own in MNS, the largest message; queues decide that here,
+ * so it is kept as a label, and told again. */
+#include "broker/gateway/doors/mns/listing.h"
+#include "broker/gateway/doors/mns/operations.h"
+#include "broker/gateway/codec/pairs.h"
+
+#include <stdio.h>
+
+#define SIZE_LABEL "mns.size"
+#define SIZE_NAME  "MaximumMessageSize"
+#define SIZE       65536
+#define RETENTION  86400 /* what the service says of its topics */
+
+/* The size that was asked for; `otherwise` if none was. */
+static bool read_size(const struct mns_call *c, int64_t otherwise, int64_t *out,
+                      struct mns_refusal *refusal)
+{
+    *out = otherwise;
+    return mns_number(xml_find_text(c->input, SIZE_NAME), SIZE_NAME, 1024, SIZE, out,
+                      refusal);
+}
+
+static int64_t size_of(const struct op_topic_info *topic)
+{
+    struct pack_scalar value;
+    int64_t size = SIZE;
+    struct mns_refusal ignored;
+
+    if (pairs_find(topic->labels, SIZE_LABEL, &value)) {
+        (void)mns_number(value.bytes, SIZE_NAME, 0, INT32_MAX, &size, &ignored);
+    }
+    return size;
+}
+
+static void topic_created(struct mns_call *c, unsigned code)
+{
+    http_add_header(c->http, "Location", mns_url(c, "topics", c->name));
+    mns_done(c, code);
+}
+
+static void label_set(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    topic_created(c, 201);
+}
+
+static void changed(struct mns_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    mns_done(c, 204);
+}
+
+static void set_size(struct mns_call *c, int64_t size,
+                     void (*done)(struct mns_call *c, const struct op_reply *reply))
+{
+    struct op_request request = {.op = OP_TOPIC_LABEL, .topic_label.topic = c->name};
+    struct pairs labels = {0};
+    bool failed = false;
+
+    pairs_text(&labels, SIZE_LABEL,
+               slice_text(arena_print(&c->http->arena, "%lld", (long long)size)));
+    request.topic_label.labels = pairs_close(&labels, &c->http->arena, &failed);
+    if (failed) {
+        mns_refuse_memory(c);
+    } else {
+        mns_forward(c, &request, done);
+    }
+}
+
+/* ---- create ---- */
+
+static void existing_shown(struct mns_call *c, const struct op_reply *reply)
+{
+    int64_t there = size_of(&reply->topic_list.topics[0]);
+    struct mns_refusal refusal;
+    int64_t size;
+
+    if (read_size(c, there, &size, &refusal) && size == there) {
+        topic_created(c, 204);
+        return;
+    }
+    (void)mns_fault_set(&refusal, MNS_FAULT_TOPIC_EXISTS,
+                        "there is a topic of this name with another " SIZE_NAME);
+    mns_refuse(c, &refusal);
+}
+
+static void on_created(struct mns_call *c, const struct op_reply *reply)
+{
+    struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
+    struct mns_refusal ignored;
+    int64_t size;
+
+    (void)read_size(c, SIZE, &size, &ignored); /* it was sound before */
+    if (reply->existed.existed) {
+        mns_forward(c, &show, existing_shown);
+    } else if (size == SIZE) {
+        topic_created(c, 201);
+    } else {
+        set_size(c, size, label_set);
+    }
+}
+
+void mns_topic_create(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_TOPIC_CREATE, .topic_create.topic = c->name};
+    struct mns_refusal refusal;
+    int64_t size;
+
+    if (!read_size(c, SIZE, &size, &refusal)) {
+        mns_refuse(c, &refusal);
+    } else {
+        mns_forward(c, &request, on_created);
+    }
+}
+
+void mns_topic_change(struct mns_call *c)
+{
+    struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
+    struct mns_refusal refusal;
+    int64_t size;
+
+    if (!read_size(c, 0, &size, &refusal)) {
+        mns_refuse(c, &refusal);
+    } else if (size == 0) {
+        mns_forward(c, &show, changed); /* nothing changes, but it must be there */
+    } else {
+        set_size(c, size, changed);
+    }
+}
+
+/* ---- delete, show, list ---- */
+
+static void on_deleted(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    struct mns_call *c = ctx;
+
+    if (reply != NULL || error->status == HF_E_NOT_FOUND) {
+        mns_done(c, 204);
+    } else {
+        mns_refuse_error(c, error);
+    }
+}
+
+void mns_topic_delete(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_TOPIC_DELETE,
+                                 .topic_delete = {.topic = c->name, .force = true}};
+
+    forward(c->http, c->cluster, &request, on_deleted, c);
+}
+
+static void write_topic(const struct op_topic_info *topic, struct op_buffer *body)
+{
+    xml_text(body, "TopicName", topic->name);
+    xml_number(body, "CreateTime", topic->created_at / 1000);
+    xml_number(body, "LastModifyTime", topic->created_at / 1000);
+    xml_number(body, SIZE_NAME, size_of(topic));
+    xml_number(body, "MessageRetentionPeriod", RETENTION);
+    xml_number(body, "MessageCount", (int64_t)topic->published);
+    xml_text(body, "LoggingEnabled", slice_text("False"));
+}
+
+static void shown(struct mns_call *c, const struct op_reply *reply)
+{
+    struct op_buffer body = {0};
+
+    mns_open(&body, "Topic");
+    write_topic(&reply->topic_list.topics[0], &body);
+    xml_close(&body, "Topic");
+    mns_answer(c, 200, &body);
+}
+
+void mns_topic_show(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
+
+    mns_forward(c, &request, shown);
+}
+
+static void listed(struct mns_call *c, const struct op_reply *reply)
+{
+    const struct op_topic_list_reply *list = &reply->topic_list;
+    const struct listing *l = c->state;
+    struct op_buffer body = {0};
+
+    mns_open(&body, "Topics");
+    for (uint32_t i = 0; i < list->count; i++) {
+        xml_open(&body, "Topic");
+        xml_text(&body, "TopicURL",
+                 slice_text(mns_url(c, "topics", list->topics[i].name)));
+        if (l->whole) {
+            write_topic(&list->topics[i], &body);
+        }
+        xml_close(&body, "Topic");
+    }
+    if (list->more) {
+        xml_text(&body, "NextMarker", list->topics[list->count - 1].name);
+    }
+    xml_close(&body, "Topics");
+    mns_answer(c, 200, &body);
+}
+
+void mns_topic_list(struct mns_call *c)
+{
+    struct op_request request = {.op = OP_TOPIC_LIST};
+    struct listing *l = mns_memory(c, sizeof *l);
+
+    if (l == NULL || !listing_read(c, l)) {
+        return;
+    }
+    c->state = l;
+    request.topic_list = (struct op_topic_list){
+        .prefix = l->prefix, .after = l->after, .limit = (uint32_t)l->limit};
+    mns_forward(c, &request, listed);
+}

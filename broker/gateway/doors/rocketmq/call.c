@@ -1,0 +1,213 @@
+/* call.c: see call.h. */
+#include "broker/gateway/doors/rocketmq/call.h"
+
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <time.h>
+
+#define SECOND_MAX 253402300799ll /* the end of the year 9999 */
+
+/* ---- answers ---- */
+
+void rocketmq_add(struct rocketmq_call *c, const ProtobufCMessage *message)
+{
+    uint8_t *room = grpc_add(c->grpc, protobuf_c_message_get_packed_size(message));
+
+    if (room != NULL) {
+        (void)protobuf_c_message_pack(message, room); /* exactly these bytes */
+    }
+}
+
+void rocketmq_end(struct rocketmq_call *c)
+{
+    struct grpc_call *grpc = c->grpc;
+
+    rocketmq_answered(c);
+    if (c->stream) {
+        grpc_next(grpc);
+    } else {
+        grpc_end(grpc, GRPC_OK, NULL);
+    }
+}
+
+void rocketmq_answer(struct rocketmq_call *c, const ProtobufCMessage *answer)
+{
+    rocketmq_add(c, answer);
+    rocketmq_end(c);
+}
+
+static void refuse(struct rocketmq_call *c, enum code code, char *message)
+{
+    Rmq__Status status = RMQ__STATUS__INIT;
+    Rmq__InvisibleAnswer answer =
+        RMQ__INVISIBLE_ANSWER__INIT; /* a status, as all begin */
+
+    status.code = code;
+    status.message = message;
+    answer.status = &status;
+    /* A client replaces its handle by that of the answer, also after a refusal. */
+    if (c->input != NULL &&
+        c->input->descriptor == &rmq__invisible_request__descriptor) {
+        answer.receipt = ((const Rmq__InvisibleRequest *)c->input)->receipt;
+    }
+    c->code = code;
+    rocketmq_answer(c, &answer.base);
+}
+
+void rocketmq_refuse(struct rocketmq_call *c, enum code code, const char *format, ...)
+{
+    char message[256];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(message, sizeof message, format, args);
+    va_end(args);
+    refuse(c, code, message);
+}
+
+static struct slice message_of(const struct op_error *error)
+{
+    return error->message.len > 0 ? error->message
+                                  : slice_text(status_text(error->status));
+}
+
+void rocketmq_refuse_error(struct rocketmq_call *c, const struct op_error *error)
+{
+    refuse(c, code_of(error), rocketmq_text(c, message_of(error)));
+}
+
+Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
+                             struct slice message)
+{
+    static Rmq__Status no_memory = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor),
+                                    CODE_TOO_MANY_REQUESTS,
+                                    (char *)protobuf_c_empty_string};
+    Rmq__Status *status = arena_get(c->asker.arena, sizeof *status);
+
+    if (status == NULL) {
+        return &no_memory;
+    }
+    rmq__status__init(status);
+    status->code = code;
+    status->message = rocketmq_text(c, message);
+    return status;
+}
+
+Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *error)
+{
+    static char text[] = "OK";
+    static Rmq__Status ok = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor), CODE_OK,
+                             text};
+
+    return error->status == HF_OK
+               ? &ok
+               : rocketmq_status(c, code_of(error), message_of(error));
+}
+
+/* ---- calls to the cluster ---- */
+
+struct step {
+    struct rocketmq_call *call;
+    rocketmq_done_fn done;
+};
+
+static void on_done(void *ctx, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    struct step *step = ctx;
+
+    if (reply == NULL) {
+        rocketmq_refuse_error(step->call, error);
+    } else {
+        step->done(step->call, reply);
+    }
+}
+
+void rocketmq_forward(struct rocketmq_call *c, const struct op_request *request,
+                      rocketmq_done_fn done)
+{
+    struct step *step = rocketmq_memory(c, sizeof *step);
+
+    if (step != NULL) {
+        *step = (struct step){c, done};
+        forward_for(&c->asker, c->cluster, request, on_done, step);
+    }
+}
+
+void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
+                         struct pairs *labels, forward_done_fn done, void *ctx)
+{
+    struct op_request request = {
+        .op = OP_QUEUE_SET, .queue_set = {.queue = queue, .attributes = PAIRS_NONE}};
+    bool failed = false;
+
+    request.queue_set.labels = pairs_close(labels, c->asker.arena, &failed);
+    if (failed) {
+        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
+    } else {
+        forward_for(&c->asker, c->cluster, &request, done, ctx);
+    }
+}
+
+/* ---- memory ---- */
+
+void *rocketmq_memory(struct rocketmq_call *c, size_t bytes)
+{
+    void *memory = arena_get(c->asker.arena, bytes);
+
+    if (memory == NULL) {
+        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
+    }
+    return memory;
+}
+
+char *rocketmq_text(struct rocketmq_call *c, struct slice s)
+{
+    static char none[1];
+    char *text = arena_get(c->asker.arena, (size_t)s.len + 1);
+
+    if (text == NULL) {
+        return none;
+    }
+    if (s.len > 0) {
+        memcpy(text, s.data, s.len);
+    }
+    return text;
+}
+
+/* ---- times ---- */
+
+int64_t rocketmq_ms(const Rmq__Time *time)
+{
+    int64_t seconds;
+
+    if (time == NULL) {
+        return 0;
+    }
+    seconds = time->seconds > SECOND_MAX    ? SECOND_MAX
+              : time->seconds < -SECOND_MAX ? -SECOND_MAX
+                                            : time->seconds;
+    return seconds * 1000 + ((int64_t)time->nanos + 999999) / 1000000;
+}
+
+Rmq__Time *rocketmq_time(struct rocketmq_call *c, int64_t ms)
+{
+    Rmq__Time *time = arena_get(c->asker.arena, sizeof *time);
+
+    if (time != NULL) {
+        rmq__time__init(time);
+        time->seconds = ms / 1000;
+        time->nanos = (int32_t)(ms % 1000 * 1000000);
+    }
+    return time;
+}
+
+int64_t rocketmq_now_ms(void)
+{
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_REALTIME, &t); /* it is always there */
+    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}

@@ -1,0 +1,41 @@
+/* code.h: how a request ended, in the numbers of RocketMQ. */
+#ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CODE_H
+#define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CODE_H
+
+struct op_error;
+
+enum code {
+    CODE_OK = 20000,
+    CODE_MULTIPLE_RESULTS = 30000,
+    CODE_BAD_REQUEST = 40000,
+    CODE_ILLEGAL_TOPIC = 40002,
+    CODE_ILLEGAL_GROUP = 40003, /* of consumers */
+    CODE_ILLEGAL_TAG = 40004,
+    CODE_ILLEGAL_KEY = 40005,
+    CODE_ILLEGAL_MESSAGE_GROUP = 40006,
+    CODE_ILLEGAL_PROPERTY = 40007,
+    CODE_ILLEGAL_MESSAGE_ID = 40009,
+    CODE_ILLEGAL_FILTER = 40010,
+    CODE_ILLEGAL_INVISIBLE_TIME = 40011,
+    CODE_ILLEGAL_DELIVERY_TIME = 40012,
+    CODE_INVALID_RECEIPT = 40013,
+    CODE_UNAUTHORIZED = 40100,
+    CODE_FORBIDDEN = 40300,
+    CODE_MESSAGE_NOT_FOUND = 40401,
+    CODE_TOPIC_NOT_FOUND = 40402,
+    CODE_GROUP_NOT_FOUND = 40403,
+    CODE_BODY_TOO_LARGE = 41301,
+    CODE_BODY_EMPTY = 41302,
+    CODE_TOO_MANY_REQUESTS = 42900,
+    CODE_PROPERTIES_TOO_LARGE = 43101,
+    CODE_SERVER_ERROR = 50001,
+    CODE_NOT_IMPLEMENTED = 50100,
+    CODE_TIMEOUT = 50400
+};
+
+/* Of a refusal of the cluster. */
+enum code code_of(const struct op_error *error);
+/* The HTTP code that says the same, for whoever counts. */
+unsigned code_http(enum code code);
+
+#endif

@@ -1,0 +1,138 @@
+/* dispatch.c: see dispatch.h. */
+#include "broker/gateway/doors/rocketmq/dispatch.h"
+
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
+#include "broker/gateway/doors/rocketmq/signature.h"
+
+#include <time.h>
+
+#define SERVICE "/apache.rocketmq.v2.MessagingService/"
+
+static void end_transaction(struct rocketmq_call *c)
+{
+    rocketmq_refuse(c, CODE_NOT_IMPLEMENTED, "there are no transactional messages");
+}
+
+static const struct {
+    const char *name;
+    const ProtobufCMessageDescriptor *input;
+    void (*run)(struct rocketmq_call *c);
+    bool stream;
+} operations[] = {
+    {"SendMessage", &rmq__send_request__descriptor, rocketmq_send_message, false},
+    {"ReceiveMessage", &rmq__receive_request__descriptor, rocketmq_receive_message,
+     false},
+    {"AckMessage", &rmq__ack_request__descriptor, rocketmq_ack_message, false},
+    {"ChangeInvisibleDuration", &rmq__invisible_request__descriptor,
+     rocketmq_change_invisible_duration, false},
+    {"ForwardMessageToDeadLetterQueue", &rmq__dead_letter_request__descriptor,
+     rocketmq_forward_to_dead_letters, false},
+    {"RecallMessage", &rmq__recall_request__descriptor, rocketmq_recall_message, false},
+    {"QueryRoute", &rmq__route_request__descriptor, rocketmq_query_route, false},
+    {"QueryAssignment", &rmq__assignment_request__descriptor, rocketmq_query_assignment,
+     false},
+    {"Heartbeat", &rmq__heartbeat_request__descriptor, rocketmq_heartbeat, false},
+    {"Telemetry", &rmq__command__descriptor, rocketmq_telemetry, true},
+    {"NotifyClientTermination", &rmq__answer__descriptor, rocketmq_client_termination,
+     false},
+    {"EndTransaction", &rmq__answer__descriptor, end_transaction, false},
+};
+
+#define OPERATIONS (sizeof operations / sizeof operations[0])
+
+static int64_t now_us(void)
+{
+    struct timespec t = {0};
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* it is always there */
+    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+void rocketmq_answered(const struct rocketmq_call *c)
+{
+    const struct rocketmq_config *config = c->door;
+
+    config->answered(config->ctx, code_http(c->code), c->waits, c->grpc->gone,
+                     (uint64_t)(now_us() - c->begun_us));
+}
+
+/* ---- calls ---- */
+
+static void *arena_alloc(void *arena, size_t bytes)
+{
+    return arena_get(arena, bytes);
+}
+
+static void arena_free(void *arena, void *memory)
+{
+    (void)arena;
+    (void)memory; /* goes with the arena */
+}
+
+static bool sign_in(struct rocketmq_call *c)
+{
+    const struct rocketmq_config *config = c->door;
+    char token[ACCESS_KEY_SECRET_BYTES] = "";
+    struct hf_error error;
+    struct op_error refused;
+
+    if (config->key_secret[0] != '\0' &&
+        !signature_of_call(c->grpc, config->key_secret, token)) {
+        rocketmq_refuse(c, CODE_UNAUTHORIZED,
+                        "the signature is not that of this key: check its secret, and "
+                        "that the gateways and 'holdfast user key' have the same key "
+                        "secret");
+        return false;
+    }
+    if (logins_count(config->logins) >= LOGINS_MAX) {
+        rocketmq_send_gathered(); /* the client they wait for could have to go */
+    }
+    c->cluster = logins_find(config->logins, token[0] != '\0' ? token : NULL, &error);
+    if (c->cluster == NULL) {
+        refused = forward_error(&error);
+        rocketmq_refuse_error(c, &refused);
+    }
+    return c->cluster != NULL;
+}
+
+void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
+{
+    const char *path = grpc->headers[GRPC_PATH];
+    const char *name = path != NULL && strncmp(path, SERVICE, strlen(SERVICE)) == 0
+                           ? path + strlen(SERVICE)
+                           : "";
+    ProtobufCAllocator allocator = {arena_alloc, arena_free, &grpc->arena};
+    struct rocketmq_call *c;
+    size_t i = 0;
+
+    while (i < OPERATIONS && strcmp(operations[i].name, name) != 0) {
+        i++;
+    }
+    if (i == OPERATIONS) {
+        grpc_end(grpc, GRPC_UNIMPLEMENTED, "there is no such call here");
+        return;
+    }
+    c = arena_get(&grpc->arena, sizeof *c);
+    if (c == NULL) {
+        grpc_end(grpc, GRPC_UNAVAILABLE, "out of memory");
+        return;
+    }
+    *c = (struct rocketmq_call){
+        .grpc = grpc,
+        .door = ctx,
+        .asker = {&grpc->arena, &grpc->gone, grpc->stopping, &c->visitor, false},
+        .stream = operations[i].stream,
+        .code = CODE_OK,
+        .begun_us = now_us(),
+        .input = protobuf_c_message_unpack(operations[i].input, &allocator,
+                                           grpc->message.len, grpc->message.data)};
+    visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->socket,
+                 grpc->headers[GRPC_CLIENT_ID]);
+    if (c->input == NULL) {
+        rocketmq_refuse(c, CODE_BAD_REQUEST, "the message cannot be read");
+    } else if (sign_in(c)) {
+        operations[i].run(c);
+    }
+}

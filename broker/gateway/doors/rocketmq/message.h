@@ -1,0 +1,31 @@
+/* message.h: a message of RocketMQ as one of the cluster, and back.
+ *
+ * Its body, tag, keys and group are those of the message, its properties are attributes.
+ * What has no place here (its id, who made it and when) stands in one more attribute. */
+#ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_MESSAGE_H
+#define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_MESSAGE_H
+
+#include "broker/gateway/doors/rocketmq/names.h"
+
+/* Of that attribute. */
+#define MESSAGE_SYSTEM "rocketmq"
+
+/* What of it cannot be, and why. */
+struct message_refusal {
+    enum code code;
+    const char *why;
+};
+
+/* Slices of `out` point into the message and the arena. False: it is refused. */
+bool message_read(struct rocketmq_call *c, const Rmq__Message *message,
+                  struct op_send_entry *out, struct message_refusal *refusal);
+
+/* For a consumer that asked for `topic`. Gives NULL when there is no memory. The caller adds
+ * the receipt. */
+Rmq__Message *message_show(struct rocketmq_call *c, const struct op_message *m,
+                           Rmq__Resource *topic);
+
+/* The id that clients know a message by, if its producer gave it none. */
+char *message_id_text(struct rocketmq_call *c, struct message_id id);
+
+#endif

@@ -1,0 +1,84 @@
+/* names.c: see names.h. */
+#include "broker/gateway/doors/rocketmq/names.h"
+
+#include "broker/gateway/codec/encode.h"
+#include "proto/limits.h"
+
+#include <string.h>
+
+#define DEAD_LETTERS "dlq"
+
+/* The same signs as RocketMQ's, but for % and |. The queues of a topic DEAD_LETTERS would
+ * have names of another meaning. */
+static bool is_name(const char *text)
+{
+    return text[0] != '\0' && text[0] != '-' && is_word(text) &&
+           strcmp(text, DEAD_LETTERS) != 0;
+}
+
+static struct slice join(struct rocketmq_call *c, const char *space, const char *a,
+                         const char *b, const char *d)
+{
+    const char *parts[] = {space, space[0] != '\0' ? "/" : "", a, b, d};
+    char text[LIMIT_QUEUE_NAME];
+    size_t len = 0;
+
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        for (const char *at = parts[i]; *at != '\0'; at++) {
+            if (len == sizeof text) {
+                return (struct slice){0};
+            }
+            text[len++] = *at;
+        }
+    }
+    return slice_text(rocketmq_text(c, slice_of(text, len)));
+}
+
+bool names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
+                const Rmq__Resource *group, struct names *out)
+{
+    const char *name = topic != NULL ? topic->name : "";
+    const char *space = topic != NULL ? topic->space : "";
+    bool dead = strncmp(name, NAMES_DEAD_TOPIC, strlen(NAMES_DEAD_TOPIC)) == 0;
+
+    *out = (struct names){0};
+    /* The client for Node names it in some calls only by the header. */
+    if (space[0] == '\0' && c->grpc->headers[GRPC_NAMESPACE] != NULL) {
+        space = c->grpc->headers[GRPC_NAMESPACE];
+    }
+    if (dead) {
+        name += strlen(NAMES_DEAD_TOPIC);
+    }
+    if (!is_name(name) || (space[0] != '\0' && !is_name(space))) {
+        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
+                        "the name of a topic has letters, digits, - and _, and is not "
+                        "'" DEAD_LETTERS "'");
+        return false;
+    }
+    if (dead) {
+        out->queue = join(c, space, DEAD_LETTERS, ":", name);
+    } else {
+        out->topic = join(c, space, name, "", "");
+        out->held = join(c, space, name, ":.held", "");
+    }
+    if (dead ? out->queue.data == NULL : out->held.data == NULL) {
+        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "the name of the topic is too long");
+        return false;
+    }
+    if (dead || group == NULL) {
+        return true;
+    }
+    if (is_name(group->name)) {
+        out->queue = join(c, space, name, ":", group->name);
+        out->dead = join(c, space, DEAD_LETTERS, ":", group->name);
+    }
+    if (out->queue.data == NULL || out->dead.data == NULL) {
+        rocketmq_refuse(
+            c, CODE_ILLEGAL_GROUP,
+            "the name of a consumer group has letters, digits, - and _, and with that "
+            "of its topic %u of them at most",
+            LIMIT_QUEUE_NAME - 1);
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,27 @@
+/* names.h: topics and groups of RocketMQ as topics and queues.
+ *
+ *     topic T                    topic `T`; in the namespace N `N/T`
+ *     group G of it              queue `T:G`, which subscribes to it
+ *     dead letters of G          queue `dlq:G`; clients call it the topic %DLQ%G
+ *     what was sent to T before  queue `T:.held`, for the first group that comes
+ *     its first group */
+#ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
+#define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
+
+#include "broker/gateway/doors/rocketmq/call.h"
+
+#define NAMES_DEAD_TOPIC "%DLQ%"
+
+struct names {
+    struct slice topic; /* no data: it is the dead letters of a group */
+    struct slice queue; /* of the group; no data: none was asked for */
+    struct slice dead;  /* its dead letters */
+    struct slice held;
+};
+
+/* `group` may be NULL. The names live until the answer. False: the call was refused, since
+ * a name has signs that ours cannot have, or is too long. */
+bool names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
+                const Rmq__Resource *group, struct names *out);
+
+#endif

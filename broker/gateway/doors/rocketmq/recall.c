@@ -1,0 +1,146 @@
+/* recall.c: RecallMessage: take a scheduled message back, in every queue that has it.
+ *
+ * Its handle is its id, which is one of its keys. Only who has not been seen by anybody is
+ * taken back: a message that waits for a retry was delivered. */
+#include "broker/gateway/doors/rocketmq/names.h"
+#include "broker/gateway/doors/rocketmq/operations.h"
+#include "proto/limits.h"
+
+#define COPIES_MAX 16u /* of one message in one queue; clients try a send 3 times */
+
+struct recalling {
+    struct slice *queues;
+    uint32_t count, next;
+    uint32_t copies; /* recalled from this queue */
+    bool recalled;
+};
+
+static void find(struct rocketmq_call *c);
+static void next_queue(struct rocketmq_call *c);
+
+static void on_cancelled(void *ctx, const struct op_error *error,
+                         const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    struct recalling *r = c->state;
+
+    if (reply == NULL && (status_class(error->status) != STATUS_CLASS_CLIENT ||
+                          error->status == HF_E_ACCESS_DENIED)) {
+        rocketmq_refuse_error(c, error);
+        return;
+    }
+    /* A cancel that was repeated at a new leader finds its own work. Other refusals mean
+     * that it was too late in this queue. */
+    if (reply != NULL || error->gone == GONE_CANCELLED) {
+        r->recalled = true;
+        if (++r->copies < COPIES_MAX) {
+            find(c); /* a send that the client repeated is there twice */
+            return;
+        }
+    }
+    next_queue(c);
+}
+
+static void on_found(void *ctx, const struct op_error *error,
+                     const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    const struct recalling *r = c->state;
+    struct op_request request = {.op = OP_MODIFY};
+
+    if (reply == NULL && error->status != HF_E_QUEUE_NOT_FOUND &&
+        error->status != HF_E_MESSAGE_NOT_FOUND) {
+        rocketmq_refuse_error(c, error);
+        return;
+    }
+    for (uint32_t i = 0; reply != NULL && i < reply->receive.count; i++) {
+        const struct op_message *m = &reply->receive.messages[i];
+
+        if (m->state == MESSAGE_SCHEDULED && m->deliveries == 0) {
+            request.modify = (struct op_modify){.queue = r->queues[r->next - 1],
+                                                .kind = MODIFY_CANCEL,
+                                                .has_id = true,
+                                                .id = m->id};
+            forward_for(&c->asker, c->cluster, &request, on_cancelled, c);
+            return;
+        }
+    }
+    next_queue(c);
+}
+
+static void find(struct rocketmq_call *c)
+{
+    const Rmq__RecallRequest *in = (const Rmq__RecallRequest *)c->input;
+    const struct recalling *r = c->state;
+    const struct op_request request = {.op = OP_GET,
+                                       .get = {.queue = r->queues[r->next - 1],
+                                               .key = slice_text(in->recall),
+                                               .limit = LIMIT_LIST_DEFAULT}};
+
+    forward_for(&c->asker, c->cluster, &request, on_found, c);
+}
+
+static void next_queue(struct rocketmq_call *c)
+{
+    const Rmq__RecallRequest *in = (const Rmq__RecallRequest *)c->input;
+    struct recalling *r = c->state;
+    Rmq__RecallAnswer answer = RMQ__RECALL_ANSWER__INIT;
+
+    if (r->next < r->count) {
+        r->next++;
+        r->copies = 0;
+        find(c);
+    } else if (!r->recalled) {
+        rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND,
+                        "no scheduled message has this handle: it was delivered or "
+                        "recalled before, or never sent");
+    } else {
+        answer.status = rocketmq_status(c, CODE_OK, slice_text("OK"));
+        answer.message_id = in->recall;
+        rocketmq_answer(c, &answer.base);
+    }
+}
+
+static void on_topic(struct rocketmq_call *c, const struct op_reply *reply)
+{
+    const struct op_topic_info *topic = &reply->topic_list.topics[0];
+    struct recalling *r = c->state;
+
+    /* The first is there: the queue that held messages for the first group. */
+    for (uint32_t i = 0; i < topic->subscription_count; i++) {
+        struct slice queue = topic->subscriptions[i].queue;
+
+        if (!slice_equal(queue, r->queues[0])) {
+            r->queues[r->count++] = slice_text(rocketmq_text(c, queue));
+        }
+    }
+    next_queue(c);
+}
+
+void rocketmq_recall_message(struct rocketmq_call *c)
+{
+    const Rmq__RecallRequest *in = (const Rmq__RecallRequest *)c->input;
+    struct op_request request = {.op = OP_TOPIC_SHOW};
+    struct recalling *r;
+    struct names names;
+
+    if (in->recall[0] == '\0' || strlen(in->recall) > LIMIT_KEY) {
+        rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND, "this is no recall handle");
+        return;
+    }
+    r = rocketmq_memory(c, sizeof *r);
+    if (r == NULL || !names_read(c, in->topic, NULL, &names)) {
+        return;
+    }
+    if (names.topic.data == NULL) {
+        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "nothing is scheduled there");
+        return;
+    }
+    r->queues = rocketmq_memory(c, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);
+    if (r->queues != NULL) {
+        r->queues[r->count++] = names.held;
+        c->state = r;
+        request.topic_show.topic = names.topic;
+        rocketmq_forward(c, &request, on_topic);
+    }
+}

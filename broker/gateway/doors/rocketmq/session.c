@@ -1,0 +1,106 @@
+/* session.c: see session.h. */
+#include "broker/gateway/doors/rocketmq/session.h"
+
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/rocketmq/operations.h"
+#include "proto/bytes.h"
+#include "proto/secret.h"
+
+#define SESSION_BYTES GRPC_NOTE_BYTES /* 8 of the client's hash, and its salt */
+#define SALTS         4096u
+
+/* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
+ * share a salt lose their sessions together, so long work of theirs may be done twice. */
+static uint64_t *salt_of(const uint8_t *session)
+{
+    static uint64_t salts[SALTS];
+
+    return &salts[bytes_get_u16(session) % SALTS];
+}
+
+/* The salt of this client, and its hash. NULL: it does not say who it is. */
+static uint64_t *find_salt(const struct rocketmq_call *c, const Rmq__Resource *group,
+                           uint8_t hash[SECRET_HASH_BYTES])
+{
+    const char *client = c->grpc->headers[GRPC_CLIENT_ID];
+
+    if (client == NULL || client[0] == '\0' || group == NULL ||
+        group->name[0] == '\0') {
+        return NULL;
+    }
+    secret_hmac(slice_text(client), slice_text(group->name), hash);
+    return salt_of(hash);
+}
+
+struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
+{
+    uint8_t hash[SECRET_HASH_BYTES];
+    uint64_t *salt = find_salt(c, group, hash);
+    uint64_t number[2];
+
+    if (salt == NULL) {
+        return (struct slice){0};
+    }
+    if (*salt == 0) {
+        unique_number(number);
+        *salt = number[0] ^ number[1];
+    }
+    bytes_put_u64(hash + 8, *salt);
+    return slice_of(arena_copy(c->asker.arena, hash, SESSION_BYTES), SESSION_BYTES);
+}
+
+void session_abandon(struct slice session)
+{
+    if (session.data != NULL && session.len == SESSION_BYTES &&
+        *salt_of(session.data) == bytes_get_u64(session.data + 8)) {
+        *salt_of(session.data) = 0;
+    }
+}
+
+static void answer_ok(struct rocketmq_call *c)
+{
+    Rmq__Answer answer = RMQ__ANSWER__INIT;
+
+    answer.status = rocketmq_status(c, CODE_OK, slice_text("OK"));
+    rocketmq_answer(c, &answer.base);
+}
+
+static void on_extended(struct rocketmq_call *c, const struct op_reply *reply)
+{
+    if (reply->heartbeat.more) {
+        rocketmq_forward(c, c->state, on_extended);
+    } else {
+        answer_ok(c);
+    }
+}
+
+/* What a client says that it is does not count: the push consumer for Go calls itself a simple
+ * one. A client that never asked for a push has no salt, unless it shares one. */
+void rocketmq_heartbeat(struct rocketmq_call *c)
+{
+    const Rmq__HeartbeatRequest *in = (const Rmq__HeartbeatRequest *)c->input;
+    uint8_t hash[SECRET_HASH_BYTES];
+    const uint64_t *salt = find_salt(c, in->group, hash);
+    struct op_request *request;
+
+    if (salt == NULL || *salt == 0) {
+        answer_ok(c);
+        return;
+    }
+    request = rocketmq_memory(c, sizeof *request);
+    if (request != NULL) {
+        *request =
+            (struct op_request){.op = OP_HEARTBEAT,
+                                .heartbeat = {.session = session_of(c, in->group),
+                                              .lease = {true, SESSION_LEASE_MS}}};
+        c->state = request;
+        rocketmq_forward(c, request, on_extended);
+    }
+}
+
+/* What it holds comes back at the end of the leases, and no sooner: clients for Java say this
+ * while their listeners still work. */
+void rocketmq_client_termination(struct rocketmq_call *c)
+{
+    answer_ok(c);
+}

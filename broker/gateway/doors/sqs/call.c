@@ -1,0 +1,328 @@
+/* call.c: see call.h. */
+#include "broker/gateway/doors/sqs/call.h"
+
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/codec/json_write.h"
+#include "broker/gateway/doors/sqs/operations.h"
+#include "broker/gateway/doors/sqs/shape.h"
+#include "broker/gateway/codec/xml.h"
+#include "proto/limits.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define NAMESPACE "http://queue.amazonaws.com/doc/2012-11-05/"
+
+/* ---- answers ---- */
+
+static void request_id(char out[UUID_BYTES])
+{
+    uint64_t number[2];
+
+    unique_number(number);
+    sqs_uuid(number[0], number[1], out);
+}
+
+static void end(struct sqs_call *c, unsigned code, struct op_buffer *body)
+{
+    json_decref(c->input);
+    c->input = NULL;
+    http_answer(c->http, code, c->form ? "text/xml" : "application/x-amz-json-1.0",
+                body);
+}
+
+static void write_xml(struct sqs_call *c, const json_t *output, const char *id,
+                      struct op_buffer *body)
+{
+    const char *name = c->operation->name;
+    char text[512];
+
+    (void)snprintf(text, sizeof text,
+                   "<?xml version=\"1.0\"?>\n<%sResponse xmlns=\"" NAMESPACE "\">",
+                   name);
+    xml_raw(body, text);
+    if (c->operation->returns) {
+        (void)snprintf(text, sizeof text, "<%sResult>", name);
+        xml_raw(body, text);
+        shape_write(body, output, name);
+        (void)snprintf(text, sizeof text, "</%sResult>", name);
+        xml_raw(body, text);
+    }
+    (void)snprintf(text, sizeof text,
+                   "<ResponseMetadata><RequestId>%s</RequestId></ResponseMetadata>"
+                   "</%sResponse>\n",
+                   id, name);
+    xml_raw(body, text);
+}
+
+void sqs_answer(struct sqs_call *c, json_t *output)
+{
+    struct op_buffer body = {0};
+    char id[UUID_BYTES];
+
+    request_id(id);
+    http_add_header(c->http, "x-amzn-RequestId", id);
+    if (output == NULL) {
+        body.failed = true;
+    } else if (c->form) {
+        write_xml(c, output, id, &body);
+    } else {
+        json_write(&body, output);
+    }
+    json_decref(output);
+    end(c, 200, &body);
+}
+
+void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
+{
+    struct op_buffer body = {0};
+    const char *side = fault_of_sender(r->fault) ? "Sender" : "Receiver";
+    char text[128];
+    char id[UUID_BYTES];
+
+    request_id(id);
+    http_add_header(c->http, "x-amzn-RequestId", id);
+    if (c->form) {
+        xml_raw(&body, "<?xml version=\"1.0\"?>\n<ErrorResponse xmlns=\"" NAMESPACE
+                       "\"><Error>");
+        xml_text(&body, "Type", slice_text(side));
+        xml_text(&body, "Code", slice_text(fault_code(r->fault)));
+        xml_text(&body, "Message", slice_text(r->message));
+        xml_raw(&body, "<Detail/></Error>");
+        xml_text(&body, "RequestId", slice_text(id));
+        xml_raw(&body, "</ErrorResponse>\n");
+    } else {
+        json_t *output;
+
+        (void)snprintf(text, sizeof text, "%s;%s", fault_code(r->fault), side);
+        http_add_header(c->http, "x-amzn-query-error", text);
+        (void)snprintf(text, sizeof text, "com.amazonaws.sqs#%s", fault_type(r->fault));
+        output = json_pack("{s:s, s:s}", "__type", text, "message", r->message);
+        json_write(&body, output);
+        json_decref(output);
+    }
+    end(c, fault_http(r->fault), &body);
+}
+
+void sqs_refuse_error(struct sqs_call *c, const struct op_error *error)
+{
+    struct sqs_refusal refusal;
+
+    (void)fault_from(&refusal, error);
+    sqs_refuse(c, &refusal);
+}
+
+/* ---- calls to the cluster ---- */
+
+struct sqs_step {
+    struct sqs_call *call;
+    void (*done)(struct sqs_call *c, const struct op_reply *reply);
+};
+
+static void on_done(void *ctx, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    const struct sqs_step *step = ctx;
+
+    if (reply == NULL) {
+        sqs_refuse_error(step->call, error);
+    } else {
+        step->done(step->call, reply);
+    }
+}
+
+void sqs_forward(struct sqs_call *c, const struct op_request *request,
+                 void (*done)(struct sqs_call *c, const struct op_reply *reply))
+{
+    struct sqs_step *step = sqs_memory(c, sizeof *step);
+
+    if (step != NULL) {
+        *step = (struct sqs_step){c, done};
+        forward(c->http, c->cluster, request, on_done, step);
+    }
+}
+
+void *sqs_memory(struct sqs_call *c, size_t bytes)
+{
+    void *memory = arena_get(&c->http->arena, bytes);
+
+    if (memory == NULL) {
+        struct op_error error = {.status = HF_E_MEMORY_LOW};
+
+        sqs_refuse_error(c, &error);
+    }
+    return memory;
+}
+
+struct slice sqs_keep(struct sqs_call *c, struct slice s)
+{
+    return slice_of(arena_copy(&c->http->arena, s.data, s.len), s.len);
+}
+
+/* ---- members ---- */
+
+json_t *sqs_member(const json_t *object, const char *name)
+{
+    json_t *value = json_object_get(object, name);
+
+    if (json_is_null(value) || (json_is_array(value) && json_array_size(value) == 0) ||
+        (json_is_object(value) && json_object_size(value) == 0)) {
+        return NULL;
+    }
+    return value;
+}
+
+struct slice sqs_slice(const json_t *text)
+{
+    return json_is_string(text)
+               ? slice_of(json_string_value(text), json_string_length(text))
+               : (struct slice){0};
+}
+
+struct slice sqs_text(const json_t *object, const char *name)
+{
+    return sqs_slice(json_object_get(object, name));
+}
+
+bool sqs_whole(const json_t *value, int64_t *out)
+{
+    const char *text = json_string_value(value);
+    char *end;
+
+    if (json_is_integer(value)) {
+        *out = json_integer_value(value);
+        return true;
+    }
+    if (text == NULL || *text == '\0' || strchr("-0123456789", *text) == NULL) {
+        return false;
+    }
+    errno = 0;
+    *out = strtoll(text, &end, 10);
+    return errno == 0 && *end == '\0' && end != text;
+}
+
+bool sqs_number(const json_t *object, const char *name, int64_t low, int64_t high,
+                int64_t *out, struct sqs_refusal *refusal)
+{
+    const json_t *value = sqs_member(object, name);
+    char text[24], reason[80];
+    int64_t number;
+
+    if (value == NULL) {
+        return true;
+    }
+    if (!sqs_whole(value, &number) || number < low || number > high) {
+        struct slice given = sqs_slice(value);
+
+        if (json_is_integer(value)) {
+            (void)snprintf(text, sizeof text, "%" PRId64, number);
+            given = slice_text(text);
+        }
+        (void)snprintf(reason, sizeof reason,
+                       "Must be between %" PRId64 " and %" PRId64 ", if provided.", low,
+                       high);
+        return fault_value(refusal, given, name, reason);
+    }
+    *out = number;
+    return true;
+}
+
+json_t *sqs_with(json_t *object, const char *name, json_t *value)
+{
+    if (json_object_set_new_nocheck(object, name, value) != 0) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
+}
+
+json_t *sqs_with_ascii(json_t *object, const char *name, const char *text)
+{
+    return sqs_with(object, name, json_string_nocheck(text));
+}
+
+/* ---- names ---- */
+
+json_t *sqs_url(const struct sqs_call *c, struct slice queue)
+{
+    return json_sprintf("%s/" SQS_ACCOUNT "/%.*s", http_base(c->http), (int)queue.len,
+                        (const char *)queue.data);
+}
+
+json_t *sqs_arn(const struct sqs_call *c, struct slice queue)
+{
+    return json_sprintf("arn:aws:sqs:%s:" SQS_ACCOUNT ":%.*s", c->region,
+                        (int)queue.len, (const char *)queue.data);
+}
+
+/* Names may hold slashes, so an account comes first if there is one: 12 digits between
+ * two slashes. */
+struct slice sqs_queue_of_url(struct slice url)
+{
+    uint32_t name = 0;
+
+    if (url.len > 0 && url.data[0] != '/' &&
+        memmem(url.data, url.len, "://", 3) == NULL) {
+        return url;
+    }
+    for (uint32_t i = 0; i < url.len; i++) {
+        uint32_t digits = 0;
+
+        if (url.data[i] != '/') {
+            continue;
+        }
+        while (i + 1 + digits < url.len && url.data[i + 1 + digits] >= '0' &&
+               url.data[i + 1 + digits] <= '9') {
+            digits++;
+        }
+        if (digits == strlen(SQS_ACCOUNT) && i + 1 + digits < url.len &&
+            url.data[i + 1 + digits] == '/') {
+            name = i + digits + 2;
+            break;
+        }
+        name = i + 1;
+    }
+    return slice_of(url.data + name, url.len - name);
+}
+
+struct slice sqs_queue_of_arn(struct slice arn)
+{
+    static const char prefix[] = "arn:aws:sqs:";
+    uint32_t at = sizeof prefix - 1;
+
+    if (arn.len < at || memcmp(arn.data, prefix, at) != 0) {
+        return (struct slice){0};
+    }
+    for (unsigned part = 0; part < 2; part++) { /* region and account */
+        while (at < arn.len && arn.data[at] != ':') {
+            at++;
+        }
+        at++;
+    }
+    return at < arn.len ? slice_of(arn.data + at, arn.len - at) : (struct slice){0};
+}
+
+bool sqs_is_fifo(struct slice queue)
+{
+    size_t len = strlen(SQS_FIFO);
+
+    return queue.len > len && memcmp(queue.data + queue.len - len, SQS_FIFO, len) == 0;
+}
+
+void sqs_uuid(uint64_t high, uint64_t low, char out[UUID_BYTES])
+{
+    static const uint8_t groups[] = {4, 2, 2, 2, 6};
+    const uint64_t number[2] = {htobe64(high), htobe64(low)};
+    const uint8_t *at = (const uint8_t *)number;
+
+    for (size_t i = 0; i < sizeof groups; at += groups[i++]) {
+        if (i > 0) {
+            *out++ = '-';
+        }
+        out += hex_write(slice_of(at, groups[i]), out);
+    }
+}

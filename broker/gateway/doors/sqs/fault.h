@@ -1,0 +1,70 @@
+/* fault.h: every way in which an SQS operation is refused, in the words of SQS.
+ *
+ * Programs compare the type (JSON) or the code (XML, and the entries of a batch). Some look
+ * for words of the sentence, so it is that of SQS wherever that is known. */
+#ifndef HF_BROKER_GATEWAY_DOORS_SQS_FAULT_H
+#define HF_BROKER_GATEWAY_DOORS_SQS_FAULT_H
+
+#include "proto/op.h"
+
+#define AWS_CODE "AWS.SimpleQueueService."
+
+/* X(name, type, code, HTTP status) */
+#define SQS_FAULTS(X)                                                                  \
+    X(QUEUE_MISSING, "QueueDoesNotExist", AWS_CODE "NonExistentQueue", 400)            \
+    X(QUEUE_EXISTS, "QueueNameExists", "QueueAlreadyExists", 400)                      \
+    X(VALUE, "InvalidParameterValueException", "InvalidParameterValue", 400)           \
+    X(MISSING, "MissingRequiredParameterException", "MissingParameter", 400)           \
+    X(ATTRIBUTE_NAME, "InvalidAttributeName", "InvalidAttributeName", 400)             \
+    X(ATTRIBUTE_VALUE, "InvalidAttributeValue", "InvalidAttributeValue", 400)          \
+    X(RECEIPT, "ReceiptHandleIsInvalid", "ReceiptHandleIsInvalid", 400)                \
+    X(CONTENTS, "InvalidMessageContents", "InvalidMessageContents", 400)               \
+    X(BATCH_EMPTY, "EmptyBatchRequest", AWS_CODE "EmptyBatchRequest", 400)             \
+    X(BATCH_ENTRIES, "TooManyEntriesInBatchRequest",                                   \
+      AWS_CODE "TooManyEntriesInBatchRequest", 400)                                    \
+    X(BATCH_TWICE, "BatchEntryIdsNotDistinct", AWS_CODE "BatchEntryIdsNotDistinct",    \
+      400)                                                                             \
+    X(BATCH_ID, "InvalidBatchEntryId", AWS_CODE "InvalidBatchEntryId", 400)            \
+    X(BATCH_BYTES, "BatchRequestTooLong", AWS_CODE "BatchRequestTooLong", 400)         \
+    X(LIMIT, "OverLimit", "OverLimit", 403)                                            \
+    X(THROTTLED, "RequestThrottled", "RequestThrottled", 403)                          \
+    X(RESOURCE_MISSING, "ResourceNotFoundException", "ResourceNotFoundException", 404) \
+    X(UNSUPPORTED, "UnsupportedOperation", AWS_CODE "UnsupportedOperation", 400)       \
+    X(ACTION, "InvalidAction", "InvalidAction", 400)                                   \
+    X(ACTION_MISSING, "MissingAction", "MissingAction", 400)                           \
+    X(UNREADABLE, "SerializationException", "SerializationException", 400)             \
+    X(TOKEN, "InvalidClientTokenId", "InvalidClientTokenId", 403)                      \
+    X(SIGNATURE, "SignatureDoesNotMatch", "SignatureDoesNotMatch", 403)                \
+    X(ACCESS, "AccessDeniedException", "AccessDenied", 403)                            \
+    X(INTERNAL, "InternalFailure", "InternalFailure", 500)                             \
+    X(UNAVAILABLE, "ServiceUnavailable", "ServiceUnavailable", 503)
+
+enum sqs_fault {
+    FAULT_NONE,
+#define X(name, type, code, http) FAULT_##name,
+    SQS_FAULTS(X)
+#undef X
+};
+
+struct sqs_refusal {
+    enum sqs_fault fault; /* FAULT_NONE: it is not refused */
+    char message[384];
+};
+
+const char *fault_type(enum sqs_fault fault);
+const char *fault_code(enum sqs_fault fault);
+unsigned fault_http(enum sqs_fault fault);
+/* Is the sender to blame? */
+bool fault_of_sender(enum sqs_fault fault);
+
+/* Fill *refusal and return false: a check ends with it. */
+bool fault_set(struct sqs_refusal *refusal, enum sqs_fault fault, const char *format,
+               ...) __attribute__((format(printf, 3, 4)));
+/* "Value VALUE for parameter NAME is invalid. Reason: REASON" */
+bool fault_value(struct sqs_refusal *refusal, struct slice value, const char *name,
+                 const char *reason);
+bool fault_missing(struct sqs_refusal *refusal, const char *name);
+/* The same, from a refusal by the cluster. */
+bool fault_from(struct sqs_refusal *refusal, const struct op_error *error);
+
+#endif

@@ -1,0 +1,265 @@
+/* permissions.c: AddPermission and RemovePermission: statements in the policy of a queue,
+ * which is kept as text. Who may do what is decided by the cluster's own rights. */
+#include "broker/gateway/doors/sqs/operations.h"
+#include "broker/gateway/doors/sqs/settings.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ACTIONS_MAX 7u
+#define LABEL_BYTES 80u
+#define LABEL_CHARACTERS                                                               \
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+
+static void on_set(struct sqs_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    sqs_answer(c, json_object());
+}
+
+/* Store the policy, or remove it when no statement is left. */
+static void store(struct sqs_call *c, const json_t *policy)
+{
+    struct op_request set = {
+        .op = OP_QUEUE_SET, .queue_set = {.queue = c->queue, .attributes = PAIRS_NONE}};
+    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct pairs labels = {0};
+    bool failed = false;
+    char *text = NULL;
+
+    if (json_array_size(json_object_get(policy, "Statement")) == 0) {
+        pairs_nil(&labels, SETTINGS_LABEL "Policy");
+    } else {
+        text = json_dumps(policy, JSON_COMPACT);
+        failed = text == NULL;
+        pairs_text(&labels, SETTINGS_LABEL "Policy", slice_text(failed ? "" : text));
+    }
+    set.queue_set.labels = pairs_close(&labels, &c->http->arena, &failed);
+    free(text);
+    if (failed) {
+        sqs_refuse_error(c, &no_memory);
+    } else {
+        sqs_forward(c, &set, on_set);
+    }
+}
+
+/* Gives the policy, a new one if there is none. */
+static json_t *policy_of(const struct sqs_call *c, const struct op_queue_info *queue)
+{
+    json_t *arn = sqs_arn(c, c->queue);
+    struct pack_scalar text;
+    json_t *policy = NULL;
+
+    if (pairs_find(queue->labels, SETTINGS_LABEL "Policy", &text)) {
+        policy = json_loadb((const char *)text.bytes.data, text.bytes.len, 0, NULL);
+    }
+    if (policy == NULL) {
+        policy = json_pack("{s:s, s:o, s:[]}", "Version", "2012-10-17", "Id",
+                           json_sprintf("%s/SQSDefaultPolicy", json_string_value(arn)),
+                           "Statement");
+    }
+    json_decref(arn);
+    return policy;
+}
+
+/* Where the statement of this label stands; the number of statements: nowhere. */
+static size_t find_statement(const json_t *policy, const char *label)
+{
+    const json_t *statements = json_object_get(policy, "Statement");
+    const json_t *statement;
+    size_t i;
+
+    json_array_foreach(statements, i, statement)
+    {
+        const char *sid = json_string_value(json_object_get(statement, "Sid"));
+
+        if (sid != NULL && strcmp(sid, label) == 0) {
+            break;
+        }
+    }
+    return i;
+}
+
+/* One text alone, several as a list. */
+static json_t *one_or_list(json_t *list)
+{
+    json_t *one;
+
+    if (json_array_size(list) != 1) {
+        return list;
+    }
+    one = json_incref(json_array_get(list, 0));
+    json_decref(list);
+    return one;
+}
+
+static json_t *statement_of(const struct sqs_call *c, const char *label)
+{
+    json_t *principals = json_array();
+    json_t *actions = json_array();
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach(sqs_member(c->input, "AWSAccountIds"), i, item)
+    {
+        (void)json_array_append_new(
+            principals,
+            json_sprintf("arn:aws:iam::%s:root",
+                         json_is_string(item) ? json_string_value(item) : ""));
+    }
+    json_array_foreach(sqs_member(c->input, "Actions"), i, item)
+    {
+        (void)json_array_append_new(
+            actions, json_sprintf("SQS:%s",
+                                  json_is_string(item) ? json_string_value(item) : ""));
+    }
+    return json_pack("{s:s, s:s, s:{s:o}, s:o, s:o}", "Sid", label, "Effect", "Allow",
+                     "Principal", "AWS", one_or_list(principals), "Action",
+                     one_or_list(actions), "Resource", sqs_arn(c, c->queue));
+}
+
+static void change(struct sqs_call *c, const struct op_reply *reply, bool add)
+{
+    const char *label = json_string_value(json_object_get(c->input, "Label"));
+    json_t *policy = policy_of(c, &reply->queue_list.queues[0]);
+    json_t *statements = json_object_get(policy, "Statement");
+    size_t at = find_statement(policy, label);
+    bool found = at < json_array_size(statements);
+    struct sqs_refusal refusal;
+
+    if (found == add) {
+        (void)fault_value(&refusal, slice_text(label), "Label",
+                          add ? "Already exists."
+                              : "can't find label on existing policy.");
+        sqs_refuse(c, &refusal);
+    } else if (add ? json_array_append_new(statements, statement_of(c, label)) != 0
+                   : json_array_remove(statements, at) != 0) {
+        (void)fault_set(&refusal, FAULT_VALUE, "the policy has no list of statements");
+        sqs_refuse(c, &refusal);
+    } else {
+        store(c, policy);
+    }
+    json_decref(policy);
+}
+
+static void on_add(struct sqs_call *c, const struct op_reply *reply)
+{
+    change(c, reply, true);
+}
+
+static void on_remove(struct sqs_call *c, const struct op_reply *reply)
+{
+    change(c, reply, false);
+}
+
+static bool is_one_of(const char *text, const char *const *list)
+{
+    while (*list != NULL && strcmp(*list, text) != 0) {
+        list++;
+    }
+    return *list != NULL;
+}
+
+static bool check_actions(const json_t *names, struct sqs_refusal *refusal)
+{
+    /* Others are for the owner of the queue. A name stands for its batches, too. */
+    static const char *const actions[] = {"*",
+                                          "SendMessage",
+                                          "ReceiveMessage",
+                                          "DeleteMessage",
+                                          "ChangeMessageVisibility",
+                                          "GetQueueAttributes",
+                                          "GetQueueUrl",
+                                          "ListDeadLetterSourceQueues",
+                                          "PurgeQueue",
+                                          NULL};
+    const json_t *name;
+    size_t i;
+
+    if (json_array_size(names) > ACTIONS_MAX) {
+        return fault_set(refusal, FAULT_LIMIT,
+                         "%zu Actions were found, maximum allowed is %u.",
+                         json_array_size(names), ACTIONS_MAX);
+    }
+    json_array_foreach(names, i, name)
+    {
+        if (!json_is_string(name) || !is_one_of(json_string_value(name), actions)) {
+            return fault_value(
+                refusal, sqs_slice(name), "ActionName",
+                "Please refer to the appropriate WSDL for a list of valid "
+                "actions.");
+        }
+    }
+    return true;
+}
+
+static bool check_accounts(const json_t *accounts, struct sqs_refusal *refusal)
+{
+    const json_t *account;
+    size_t i;
+
+    json_array_foreach(accounts, i, account)
+    {
+        const char *id = json_string_value(account);
+
+        if (id == NULL || strlen(id) != strlen(SQS_ACCOUNT) ||
+            strspn(id, "0123456789") != strlen(id)) {
+            return fault_value(refusal, sqs_slice(account), "PrincipalId",
+                               "Unable to verify.");
+        }
+    }
+    return true;
+}
+
+static bool check_label(struct slice label, struct sqs_refusal *refusal)
+{
+    if (label.len > LABEL_BYTES ||
+        strspn((const char *)label.data, LABEL_CHARACTERS) != label.len) {
+        return fault_value(refusal, label, "Label",
+                           "Can only include alphanumeric characters, hyphens, or "
+                           "underscores. 1 to 80 in length");
+    }
+    return true;
+}
+
+static void begin(struct sqs_call *c, const char *const *members,
+                  void (*done)(struct sqs_call *c, const struct op_reply *reply))
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+    struct sqs_refusal refusal;
+
+    if (sqs_text(c->input, "Label").len == 0) {
+        (void)fault_missing(&refusal, "Label");
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    for (; *members != NULL; members++) {
+        if (!json_is_array(sqs_member(c->input, *members))) {
+            (void)fault_missing(&refusal, *members);
+            sqs_refuse(c, &refusal);
+            return;
+        }
+    }
+    if (!check_label(sqs_text(c->input, "Label"), &refusal) ||
+        !check_actions(sqs_member(c->input, "Actions"), &refusal) ||
+        !check_accounts(sqs_member(c->input, "AWSAccountIds"), &refusal)) {
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    sqs_forward(c, &show, done);
+}
+
+void sqs_add_permission(struct sqs_call *c)
+{
+    static const char *const members[] = {"AWSAccountIds", "Actions", NULL};
+
+    begin(c, members, on_add);
+}
+
+void sqs_remove_permission(struct sqs_call *c)
+{
+    static const char *const members[] = {NULL};
+
+    begin(c, members, on_remove);
+}

@@ -1,0 +1,93 @@
+/* purge.c: PurgeQueue.
+ *
+ * The cluster's purge leaves messages with their consumers. SQS takes those, too: they are
+ * looked up and cancelled, one after the other. */
+#include "broker/gateway/doors/sqs/operations.h"
+#include "proto/limits.h"
+
+struct purge {
+    struct message_id ids[LIMIT_BATCH]; /* of leased messages, still to cancel */
+    uint32_t count;
+    struct slice cursor; /* where to look for more */
+};
+
+static void purge_leased(struct sqs_call *c);
+static void look(struct sqs_call *c);
+
+static void on_cancelled(void *ctx, const struct op_error *error,
+                         const struct op_reply *reply)
+{
+    (void)error; /* it was deleted, or its consumer was faster */
+    (void)reply;
+    purge_leased(ctx);
+}
+
+static void purge_leased(struct sqs_call *c)
+{
+    struct purge *p = c->state;
+    struct op_request cancel = {.op = OP_MODIFY,
+                                .modify = {.queue = c->queue,
+                                           .kind = MODIFY_CANCEL,
+                                           .has_id = true,
+                                           .include_ready = true,
+                                           .revoke = true}};
+
+    if (p->count > 0) {
+        cancel.modify.id = p->ids[--p->count];
+        forward(c->http, c->cluster, &cancel, on_cancelled, c);
+    } else if (p->cursor.len > 0) {
+        look(c);
+    } else {
+        sqs_answer(c, json_object());
+    }
+}
+
+static void on_looked(struct sqs_call *c, const struct op_reply *reply)
+{
+    struct purge *p = c->state;
+
+    for (p->count = 0; p->count < reply->receive.count; p->count++) {
+        p->ids[p->count] = reply->receive.messages[p->count].id;
+    }
+    p->cursor = sqs_keep(c, reply->receive.cursor);
+    purge_leased(c);
+}
+
+static void look(struct sqs_call *c)
+{
+    const struct purge *p = c->state;
+    struct op_request peek = {.op = OP_PEEK,
+                              .peek = {.queue = c->queue,
+                                       .state = MESSAGE_LEASED,
+                                       .cursor = p->cursor,
+                                       .limit = LIMIT_BATCH}};
+
+    sqs_forward(c, &peek, on_looked);
+}
+
+static void purge_step(struct sqs_call *c, struct slice cursor);
+
+static void on_purged(struct sqs_call *c, const struct op_reply *reply)
+{
+    if (reply->count.more) {
+        purge_step(c, sqs_keep(c, reply->count.cursor));
+    } else {
+        look(c);
+    }
+}
+
+static void purge_step(struct sqs_call *c, struct slice cursor)
+{
+    struct op_request purge = {.op = OP_QUEUE_PURGE,
+                               .queue_purge = {.queue = c->queue, .cursor = cursor}};
+
+    sqs_forward(c, &purge, on_purged);
+}
+
+void sqs_purge_queue(struct sqs_call *c)
+{
+    c->state = sqs_memory(c, sizeof(struct purge));
+    if (c->state != NULL) {
+        purge_step(c, (struct slice){0});
+    }
+}

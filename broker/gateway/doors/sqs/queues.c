@@ -1,0 +1,514 @@
+/* queues.c: make, find, list, change and delete queues. */
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/sqs/operations.h"
+#include "broker/gateway/doors/sqs/redrive.h"
+#include "broker/gateway/doors/sqs/settings.h"
+#include "broker/gateway/doors/sqs/tags.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#define NAME_CHARACTERS                                                                \
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+#define NAME_BYTES 80u
+#define LIST_MAX   1000
+#define TOKEN      "after:"
+
+static void answer_nothing(struct sqs_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    sqs_answer(c, json_object());
+}
+
+static void answer_url(struct sqs_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    sqs_answer(c, json_pack("{s:o}", "QueueUrl", sqs_url(c, c->queue)));
+}
+
+static void refuse_missing(struct sqs_call *c, const char *member)
+{
+    struct sqs_refusal refusal;
+
+    (void)fault_missing(&refusal, member);
+    sqs_refuse(c, &refusal);
+}
+
+static void show_queue(struct sqs_call *c,
+                       void (*done)(struct sqs_call *c, const struct op_reply *reply))
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+
+    sqs_forward(c, &show, done);
+}
+
+/* ---- dead letters ----
+ *
+ * A queue that is to take dead letters must be there, and allow it. */
+
+struct change {
+    struct op_request request; /* make or change the queue */
+    forward_done_fn done;
+};
+
+static void on_target(void *ctx, const struct op_error *error,
+                      const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    const struct change *change = c->state;
+    const json_t *given = json_object_get(c->input, "Attributes");
+    struct sqs_refusal refusal = {0};
+    struct pack_scalar policy;
+
+    if (reply == NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
+        sqs_refuse_error(c, error);
+        return;
+    }
+    if (reply == NULL) {
+        (void)fault_value(&refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
+                          "Dead letter target does not exist.");
+    } else if (pairs_find(reply->queue_list.queues[0].labels,
+                          SETTINGS_LABEL "RedriveAllowPolicy", &policy) &&
+               !redrive_allows(policy.bytes, c->queue)) {
+        (void)fault_value(&refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
+                          "The RedriveAllowPolicy of the dead letter target does not "
+                          "allow this queue.");
+    }
+    if (refusal.fault != FAULT_NONE) {
+        sqs_refuse(c, &refusal);
+    } else {
+        forward(c->http, c->cluster, &change->request, change->done, c);
+    }
+}
+
+static void change_queue(struct sqs_call *c, const struct op_request *request,
+                         forward_done_fn done)
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW};
+    struct change *change = sqs_memory(c, sizeof *change);
+    struct pack_scalar target;
+
+    if (change == NULL) {
+        return;
+    }
+    *change = (struct change){*request, done};
+    c->state = change;
+    if (pairs_find(request->op == OP_QUEUE_CREATE ? request->queue_create.attributes
+                                                  : request->queue_set.attributes,
+                   "dead_letter", &target) &&
+        target.type == PACK_TEXT) {
+        show.queue_show.queue = target.bytes;
+        forward(c->http, c->cluster, &show, on_target, c);
+    } else {
+        forward(c->http, c->cluster, request, done, c);
+    }
+}
+
+/* ---- create ----
+ *
+ *     show --not there--> create --somebody else was faster--> show
+ *      `-- there: equal in what was asked for? */
+
+static void create_show(struct sqs_call *c);
+
+static void on_created(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+
+    if (reply != NULL) {
+        answer_url(c, reply);
+    } else if (error->status == HF_E_QUEUE_EXISTS) {
+        create_show(c);
+    } else {
+        sqs_refuse_error(c, error);
+    }
+}
+
+static void create(struct sqs_call *c)
+{
+    const json_t *given = sqs_member(c->input, "Attributes");
+    const json_t *tags = sqs_member(c->input, "tags");
+    struct op_request new = {.op = OP_QUEUE_CREATE, .queue_create.queue = c->queue};
+    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct pairs attributes = {0}, labels = {0};
+    struct sqs_refusal refusal;
+    bool failed = false;
+
+    settings_write_defaults(c, given, &attributes);
+    if (!settings_write(c, given, &attributes, &labels, &refusal) ||
+        !tags_write(tags != NULL ? tags : sqs_member(c->input, "Tags"), &labels,
+                    &refusal)) {
+        pairs_drop(&attributes);
+        pairs_drop(&labels);
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    new.queue_create.attributes = pairs_close(&attributes, &c->http->arena, &failed);
+    new.queue_create.labels = pairs_close(&labels, &c->http->arena, &failed);
+    if (failed) {
+        sqs_refuse_error(c, &no_memory);
+    } else {
+        change_queue(c, &new, on_created);
+    }
+}
+
+static void on_shown(void *ctx, const struct op_error *error,
+                     const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    struct sqs_refusal refusal;
+    const char *other;
+    json_t *shown;
+
+    if (reply == NULL) {
+        if (error->status == HF_E_QUEUE_NOT_FOUND) {
+            create(c);
+        } else {
+            sqs_refuse_error(c, error);
+        }
+        return;
+    }
+    shown = settings_show(c, &reply->queue_list.queues[0]);
+    other = settings_difference(shown, sqs_member(c->input, "Attributes"));
+    if (other == NULL) {
+        answer_url(c, reply);
+    } else {
+        (void)fault_set(&refusal, FAULT_QUEUE_EXISTS,
+                        "A queue already exists with the same name and a different "
+                        "value for attribute %.64s",
+                        other);
+        sqs_refuse(c, &refusal);
+    }
+    json_decref(shown);
+}
+
+static void create_show(struct sqs_call *c)
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+
+    forward(c->http, c->cluster, &show, on_shown, c);
+}
+
+static bool refuse_name(bool fifo, struct sqs_refusal *refusal)
+{
+    return fault_set(refusal, FAULT_VALUE,
+                     fifo ? "The name of a FIFO queue can only include alphanumeric "
+                            "characters, hyphens, or underscores, must end with .fifo "
+                            "suffix and be 1 to %u in length"
+                          : "Can only include alphanumeric characters, hyphens, or "
+                            "underscores. 1 to %u in length",
+                     NAME_BYTES);
+}
+
+static bool check_name(const struct sqs_call *c, struct sqs_refusal *refusal)
+{
+    struct slice name = c->queue;
+    size_t plain = name.len - (c->fifo ? strlen(SQS_FIFO) : 0);
+
+    if (name.len > NAME_BYTES ||
+        strspn((const char *)name.data, NAME_CHARACTERS) != plain) {
+        return refuse_name(c->fifo, refusal);
+    }
+    return true;
+}
+
+/* Attributes are checked before anything is asked, also those of a queue that is there. */
+static bool check_attributes(const struct sqs_call *c, struct sqs_refusal *refusal)
+{
+    const json_t *given = sqs_member(c->input, "Attributes");
+    const char *fifo = json_string_value(json_object_get(given, "FifoQueue"));
+    struct pairs attributes = {0}, labels = {0};
+    bool sound;
+
+    if (c->fifo != (fifo != NULL && strcasecmp(fifo, "true") == 0)) {
+        return refuse_name(!c->fifo, refusal);
+    }
+    sound = settings_write(c, given, &attributes, &labels, refusal);
+    pairs_drop(&attributes);
+    pairs_drop(&labels);
+    return sound;
+}
+
+void sqs_create_queue(struct sqs_call *c)
+{
+    struct sqs_refusal refusal;
+
+    c->queue = sqs_text(c->input, "QueueName");
+    if (c->queue.len == 0) {
+        refuse_missing(c, "QueueName");
+        return;
+    }
+    c->fifo = sqs_is_fifo(c->queue);
+    if (!check_name(c, &refusal) || !check_attributes(c, &refusal)) {
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    create_show(c);
+}
+
+/* ---- find and list ---- */
+
+void sqs_get_queue_url(struct sqs_call *c)
+{
+    struct sqs_refusal refusal;
+
+    c->queue = sqs_text(c->input, "QueueName");
+    if (c->queue.len == 0) {
+        refuse_missing(c, "QueueName");
+    } else if (!op_queue_name_valid(c->queue)) {
+        (void)fault_set(&refusal, FAULT_QUEUE_MISSING,
+                        "The specified queue does not exist.");
+        sqs_refuse(c, &refusal);
+    } else {
+        show_queue(c, answer_url);
+    }
+}
+
+struct listing {
+    json_t *urls;
+    const char *member;   /* of the answer */
+    struct slice after;   /* the name of the last queue that was looked at */
+    struct slice prefix;  /* of names */
+    struct slice sources; /* only queues whose dead letters go there; no data: all */
+    size_t max;
+    bool paged; /* the program asked for pages */
+};
+
+static void list_on(struct sqs_call *c);
+
+/* Base64 of "after:" and the last queue of the page. */
+static json_t *token_of(struct slice after)
+{
+    char text[LIMIT_QUEUE_NAME + sizeof TOKEN], base64[BASE64_BYTES(sizeof text)];
+
+    (void)snprintf(text, sizeof text, TOKEN "%.*s", (int)after.len,
+                   (const char *)after.data);
+    return json_stringn(base64, base64_write(slice_text(text), base64));
+}
+
+static bool read_token(struct sqs_call *c, struct slice *after,
+                       struct sqs_refusal *refusal)
+{
+    struct slice token = sqs_text(c->input, "NextToken");
+    struct slice text = {0};
+    size_t begin = strlen(TOKEN);
+
+    if (token.len == 0) {
+        return true;
+    }
+    if (!base64_read(token, &c->http->arena, &text) || text.len <= begin ||
+        memcmp(text.data, TOKEN, begin) != 0) {
+        return fault_set(refusal, FAULT_VALUE, "Invalid or expired next token.");
+    }
+    *after = slice_of(text.data + begin, text.len - begin);
+    return true;
+}
+
+static void list_end(struct sqs_call *c, struct listing *l, bool more)
+{
+    json_t *output = json_object();
+
+    if (json_array_size(l->urls) > 0 || l->sources.data != NULL) {
+        (void)json_object_set(output, l->member, l->urls); /* without memory: no urls */
+    }
+    if (more && l->paged) {
+        (void)json_object_set_new(output, "NextToken", token_of(l->after));
+    }
+    json_decref(l->urls);
+    sqs_answer(c, output);
+}
+
+static void on_listed(void *ctx, const struct op_error *error,
+                      const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    struct listing *l = c->state;
+
+    if (reply == NULL) {
+        json_decref(l->urls);
+        sqs_refuse_error(c, error);
+        return;
+    }
+    for (uint32_t i = 0; i < reply->queue_list.count; i++) {
+        const struct op_queue_info *queue = &reply->queue_list.queues[i];
+        struct pack_scalar target;
+        bool listed = l->sources.data == NULL ||
+                      (pairs_find(queue->attributes, "dead_letter", &target) &&
+                       slice_equal(target.bytes, l->sources));
+
+        if (listed && json_array_size(l->urls) == l->max) {
+            list_end(c, l, true);
+            return;
+        }
+        if (listed) {
+            (void)json_array_append_new(l->urls, sqs_url(c, queue->name));
+        }
+        l->after = sqs_keep(c, queue->name);
+    }
+    /* A full page may be the last one of the sources: that is seen at the next of them. */
+    if (reply->queue_list.more &&
+        (json_array_size(l->urls) < l->max || l->sources.data != NULL)) {
+        list_on(c);
+    } else {
+        list_end(c, l, reply->queue_list.more);
+    }
+}
+
+static void list_on(struct sqs_call *c)
+{
+    const struct listing *l = c->state;
+    struct op_request list = {
+        .op = OP_QUEUE_LIST,
+        .queue_list = {.prefix = l->prefix, .after = l->after, .limit = LIST_MAX}};
+
+    if (l->sources.data == NULL) {
+        list.queue_list.limit = (uint32_t)(l->max - json_array_size(l->urls));
+    }
+    forward(c->http, c->cluster, &list, on_listed, c);
+}
+
+static void list_begin(struct sqs_call *c, const char *member, struct slice sources)
+{
+    struct listing *l = sqs_memory(c, sizeof *l);
+    struct sqs_refusal refusal;
+    struct slice after = {0};
+    int64_t max = LIST_MAX;
+
+    if (l == NULL) {
+        return;
+    }
+    if (!sqs_number(c->input, "MaxResults", 1, LIST_MAX, &max, &refusal) ||
+        !read_token(c, &after, &refusal)) {
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    *l = (struct listing){.urls = json_array(),
+                          .member = member,
+                          .after = after,
+                          .prefix = sqs_text(c->input, "QueueNamePrefix"),
+                          .sources = sources,
+                          .max = (size_t)max,
+                          .paged = sqs_member(c->input, "MaxResults") != NULL};
+    c->state = l;
+    list_on(c);
+}
+
+void sqs_list_queues(struct sqs_call *c)
+{
+    list_begin(c, "QueueUrls", (struct slice){0});
+}
+
+static void sources_shown(struct sqs_call *c, const struct op_reply *reply)
+{
+    (void)reply; /* it is there */
+    list_begin(c, "queueUrls", c->queue);
+}
+
+void sqs_list_dead_letter_source_queues(struct sqs_call *c)
+{
+    show_queue(c, sources_shown);
+}
+
+void sqs_delete_queue(struct sqs_call *c)
+{
+    struct op_request delete = {.op = OP_QUEUE_DELETE,
+                                .queue_delete = {.queue = c->queue, .force = true}};
+
+    sqs_forward(c, &delete, answer_nothing);
+}
+
+/* ---- attributes ---- */
+
+static void attributes_shown(struct sqs_call *c, const struct op_reply *reply)
+{
+    const json_t *names = sqs_member(c->input, "AttributeNames");
+    json_t *shown = settings_show(c, &reply->queue_list.queues[0]);
+    json_t *asked = json_object();
+    const json_t *name;
+    size_t i;
+
+    json_array_foreach(names, i, name)
+    {
+        const char *text = json_string_value(name);
+
+        if (strcmp(text, "All") == 0) {
+            (void)json_object_update(asked, shown);
+        } else if (json_object_get(shown, text) != NULL) {
+            (void)json_object_set(asked, text, json_object_get(shown, text));
+        }
+    }
+    json_decref(shown);
+    if (json_object_size(asked) == 0) {
+        sqs_answer(c, asked);
+    } else {
+        sqs_answer(c, json_pack("{s:o}", "Attributes", asked));
+    }
+}
+
+void sqs_get_queue_attributes(struct sqs_call *c)
+{
+    const json_t *names = sqs_member(c->input, "AttributeNames");
+    struct sqs_refusal refusal;
+    const json_t *name;
+    size_t i;
+
+    json_array_foreach(names, i, name)
+    {
+        const char *text = json_string_value(name);
+
+        if (text == NULL || (strcmp(text, "All") != 0 && !settings_known(text))) {
+            (void)fault_set(&refusal, FAULT_ATTRIBUTE_NAME, "Unknown Attribute %.64s.",
+                            text != NULL ? text : "");
+            sqs_refuse(c, &refusal);
+            return;
+        }
+    }
+    show_queue(c, attributes_shown);
+}
+
+static void on_changed(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+
+    if (reply == NULL) {
+        sqs_refuse_error(c, error);
+    } else {
+        answer_nothing(c, reply);
+    }
+}
+
+void sqs_set_queue_attributes(struct sqs_call *c)
+{
+    const json_t *given = sqs_member(c->input, "Attributes");
+    struct op_request set = {.op = OP_QUEUE_SET, .queue_set.queue = c->queue};
+    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct pairs attributes = {0}, labels = {0};
+    struct sqs_refusal refusal;
+    bool failed = false;
+
+    if (given == NULL) {
+        refuse_missing(c, "Attributes");
+        return;
+    }
+    if (!settings_write(c, given, &attributes, &labels, &refusal)) {
+        pairs_drop(&attributes);
+        pairs_drop(&labels);
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    set.queue_set.attributes = pairs_close(&attributes, &c->http->arena, &failed);
+    set.queue_set.labels = pairs_close(&labels, &c->http->arena, &failed);
+    if (failed) {
+        sqs_refuse_error(c, &no_memory);
+    } else if (set.queue_set.attributes.len == 0 && set.queue_set.labels.len == 0) {
+        show_queue(c, answer_nothing); /* what was given changes nothing */
+    } else {
+        if (set.queue_set.attributes.len == 0) {
+            set.queue_set.attributes = PAIRS_NONE;
+        }
+        change_queue(c, &set, on_changed);
+    }
+}

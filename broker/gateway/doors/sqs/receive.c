@@ -1,0 +1,293 @@
+/* receive.c: ReceiveMessage. */
+#include "broker/gateway/doors/sqs/contents.h"
+#include "broker/gateway/doors/sqs/operations.h"
+#include "broker/gateway/doors/sqs/settings.h"
+#include "broker/gateway/codec/xml.h"
+#include "proto/limits.h"
+#include "proto/secret.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MESSAGES_MAX  10
+#define WAIT_MAX      20
+#define LEASE_MAX     43200
+#define ATTEMPT_BYTES 16u
+
+/* What a program may ask for beside the body. */
+struct asked {
+    const json_t *names, *newer_names;
+};
+
+static bool is_asked(const struct asked *asked, const char *name)
+{
+    const json_t *lists[] = {asked->names, asked->newer_names};
+
+    for (int k = 0; k < 2; k++) {
+        const json_t *item;
+        size_t i;
+
+        json_array_foreach(lists[k], i, item)
+        {
+            const char *text = json_string_value(item);
+
+            if (text != NULL && (strcmp(text, "All") == 0 || strcmp(text, name) == 0)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void show_text(json_t *shown, const struct asked *asked, const char *name,
+                      struct slice text)
+{
+    if (text.len > 0 && is_asked(asked, name)) {
+        (void)json_object_set_new(shown, name,
+                                  json_stringn((const char *)text.data, text.len));
+    }
+}
+
+static void show_number(json_t *shown, const struct asked *asked, const char *name,
+                        int64_t number)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof text, "%" PRId64, number);
+    show_text(shown, asked, name, slice_text(text));
+}
+
+/* A text that the sender's door stored beside the attributes of the message. */
+static struct slice stored(const struct op_message *m, const char *name)
+{
+    struct pack_scalar value;
+
+    return pairs_find(m->attributes, name, &value) ? value.bytes : (struct slice){0};
+}
+
+/* Counts begin anew in a dead-letter queue; in SQS they go on. */
+static int64_t deliveries_of(const struct op_message *m)
+{
+    int64_t deliveries = m->deliveries;
+
+    for (uint32_t i = 0; i < m->dead_letter_count; i++) {
+        deliveries += m->dead_letters[i].deliveries;
+    }
+    return deliveries;
+}
+
+static json_t *show_system(const struct sqs_call *c, const struct op_message *m,
+                           const struct asked *asked)
+{
+    json_t *shown = json_object();
+    char sequence[24];
+
+    show_text(shown, asked, "SenderId", slice_text(SQS_ACCOUNT));
+    show_number(shown, asked, "SentTimestamp", m->sent_at);
+    show_number(shown, asked, "ApproximateFirstReceiveTimestamp", m->first_received_at);
+    show_number(shown, asked, "ApproximateReceiveCount", deliveries_of(m));
+    show_text(shown, asked, "AWSTraceHeader", stored(m, CONTENTS_TRACE));
+    show_text(shown, asked, "MessageGroupId",
+              c->fifo ? m->group : stored(m, CONTENTS_GROUP_ID));
+    if (c->fifo) {
+        (void)snprintf(sequence, sizeof sequence, "%020" PRIu64, m->id.low);
+        show_text(shown, asked, "SequenceNumber", slice_text(sequence));
+        show_text(shown, asked, "MessageDeduplicationId", stored(m, CONTENTS_DEDUP_ID));
+    }
+    if (m->dead_letter_count > 0 && is_asked(asked, "DeadLetterQueueSourceArn")) {
+        (void)json_object_set_new(
+            shown, "DeadLetterQueueSourceArn",
+            sqs_arn(c, m->dead_letters[m->dead_letter_count - 1].queue));
+    }
+    return shown;
+}
+
+/* A body of a native producer may be no text: then it is shown in base64. */
+static json_t *show_body(struct slice body, char digest[MD5_TEXT_BYTES])
+{
+    json_t *text = xml_takes(body)
+                       ? json_stringn_nocheck((const char *)body.data, body.len)
+                       : NULL;
+    char *base64;
+
+    if (text == NULL && (base64 = malloc(BASE64_BYTES(body.len))) != NULL) {
+        text = json_stringn(base64, base64_write(body, base64));
+        free(base64);
+    }
+    md5_write(sqs_slice(text), digest);
+    return text;
+}
+
+static json_t *show_message(const struct sqs_call *c, const struct op_message *m,
+                            const struct asked *asked, const json_t *attribute_names)
+{
+    char id[UUID_BYTES], digest[MD5_TEXT_BYTES];
+    char receipt[HEX_BYTES(LIMIT_RECEIPT)];
+    json_t *body = show_body(m->body, digest);
+    json_t *attributes, *shown;
+
+    sqs_uuid(m->id.high, m->id.low, id);
+    (void)hex_write(m->receipt, receipt);
+    shown = sqs_with_ascii(json_object(), "MessageId", id);
+    shown = sqs_with_ascii(shown, "ReceiptHandle", receipt);
+    shown = sqs_with_ascii(shown, "MD5OfBody", digest);
+    shown = sqs_with(shown, "Body", body);
+    if (asked->names != NULL || asked->newer_names != NULL) {
+        attributes = show_system(c, m, asked);
+        if (json_object_size(attributes) > 0) {
+            (void)json_object_set(shown, "Attributes", attributes);
+        }
+        json_decref(attributes);
+    }
+    attributes = contents_show(m, attribute_names, digest);
+    if (attributes != NULL) {
+        (void)json_object_set_new(shown, "MD5OfMessageAttributes", json_string(digest));
+        (void)json_object_set_new(shown, "MessageAttributes", attributes);
+    }
+    return shown;
+}
+
+/* ---- a VisibilityTimeout of 0 ----
+ *
+ * The messages are ready again when the program has its answer: their leases are ended
+ * first. If the receive named no time, the queue is asked whether it has this one. */
+
+struct giving_back {
+    struct op_request settle;
+    json_t *output;
+    struct op_settle_entry entries[];
+};
+
+static void on_given_back(void *ctx, const struct op_error *error,
+                          const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    const struct giving_back *g = c->state;
+
+    (void)error; /* their leases end by themselves */
+    (void)reply;
+    sqs_answer(c, g->output);
+}
+
+static void on_queue_shown(void *ctx, const struct op_error *error,
+                           const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    const struct giving_back *g = c->state;
+
+    if (error == NULL && settings_has_no_lease(&reply->queue_list.queues[0])) {
+        forward(c->http, c->cluster, &g->settle, on_given_back, c);
+    } else {
+        sqs_answer(c, g->output);
+    }
+}
+
+static void give_back(struct sqs_call *c, const struct op_receive_reply *received,
+                      json_t *output)
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+    struct giving_back *g =
+        sqs_memory(c, sizeof *g + received->count * sizeof *g->entries);
+
+    if (g == NULL) {
+        json_decref(output);
+        return;
+    }
+    for (uint32_t i = 0; i < received->count; i++) {
+        g->entries[i] = (struct op_settle_entry){
+            .receipt = sqs_keep(c, received->messages[i].receipt), .delay.set = true};
+    }
+    g->settle = (struct op_request){.op = OP_SETTLE,
+                                    .settle = {.queue = c->queue,
+                                               .kind = SETTLE_EXTEND,
+                                               .entries = g->entries,
+                                               .count = received->count}};
+    g->output = output;
+    c->state = g;
+    if (sqs_member(c->input, "VisibilityTimeout") == NULL) {
+        forward(c->http, c->cluster, &show, on_queue_shown, c);
+    } else {
+        forward(c->http, c->cluster, &g->settle, on_given_back, c);
+    }
+}
+
+static bool may_have_no_lease(const struct sqs_call *c, const struct op_reply *reply)
+{
+    int64_t left_ms =
+        reply->receive.messages[0].next_visible_at - reply->stamp.cluster_ms;
+    int64_t seconds;
+
+    return sqs_whole(json_object_get(c->input, "VisibilityTimeout"), &seconds)
+               ? seconds == 0
+               : left_ms <= SETTINGS_NO_LEASE_MS;
+}
+
+/* ---- the call ---- */
+
+static void on_received(struct sqs_call *c, const struct op_reply *reply)
+{
+    const json_t *attribute_names = sqs_member(c->input, "MessageAttributeNames");
+    struct asked asked = {sqs_member(c->input, "AttributeNames"),
+                          sqs_member(c->input, "MessageSystemAttributeNames")};
+    json_t *messages = json_array();
+    bool whole = messages != NULL;
+
+    for (uint32_t i = 0; i < reply->receive.count && whole; i++) {
+        whole =
+            json_array_append_new(messages, show_message(c, &reply->receive.messages[i],
+                                                         &asked, attribute_names)) == 0;
+    }
+    if (!whole) {
+        json_decref(messages);
+        sqs_answer(c, NULL);
+    } else if (json_array_size(messages) == 0) {
+        json_decref(messages);
+        sqs_answer(c, json_object());
+    } else if (may_have_no_lease(c, reply)) {
+        give_back(c, &reply->receive, json_pack("{s:o}", "Messages", messages));
+    } else {
+        sqs_answer(c, json_pack("{s:o}", "Messages", messages));
+    }
+}
+
+/* Of a FIFO queue: the same attempt gets the same messages again. */
+static bool read_attempt(struct sqs_call *c, struct op_receive *receive,
+                         struct sqs_refusal *refusal)
+{
+    struct slice id = sqs_text(c->input, "ReceiveRequestAttemptId");
+    uint8_t hash[SECRET_HASH_BYTES];
+
+    if (id.len > 128) {
+        return fault_value(refusal, id, "ReceiveRequestAttemptId",
+                           "It has up to 128 characters.");
+    }
+    if (id.len > 0 && c->fifo) {
+        secret_hmac(c->queue, id, hash);
+        receive->attempt = sqs_keep(c, slice_of(hash, ATTEMPT_BYTES));
+    }
+    return true;
+}
+
+void sqs_receive_message(struct sqs_call *c)
+{
+    struct op_request request = {.op = OP_RECEIVE};
+    struct op_receive *receive = &request.receive;
+    struct sqs_refusal refusal;
+    int64_t max = 1, wait = -1, lease = -1;
+
+    if (!sqs_number(c->input, "MaxNumberOfMessages", 1, MESSAGES_MAX, &max, &refusal) ||
+        !sqs_number(c->input, "WaitTimeSeconds", 0, WAIT_MAX, &wait, &refusal) ||
+        !sqs_number(c->input, "VisibilityTimeout", 0, LEASE_MAX, &lease, &refusal) ||
+        !read_attempt(c, receive, &refusal)) {
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    receive->queues = &c->queue;
+    receive->queue_count = 1;
+    receive->max = (uint32_t)max;
+    receive->wait_ms = wait < 0 ? OP_WAIT_QUEUE : wait * 1000;
+    receive->lease = (struct optional_ms){lease >= 0, lease * 1000};
+    sqs_forward(c, &request, on_received);
+}

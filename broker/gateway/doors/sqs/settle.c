@@ -1,0 +1,145 @@
+/* settle.c: DeleteMessage and ChangeMessageVisibility, one by one and in batches.
+ *
+ * A program that deletes a message twice, or after somebody else has it, is not told: the
+ * service does not either. A FIFO queue tells it, because its order hangs on it. */
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/sqs/batch.h"
+#include "broker/gateway/doors/sqs/operations.h"
+#include "proto/limits.h"
+
+#define LEASE_MAX     43200
+#define RECEIPT_SHOWN 80u
+
+struct settling {
+    struct batch *batch;
+    struct op_settle_entry entries[BATCH_MAX];
+    uint32_t count;
+    enum settle_kind kind;
+};
+
+static bool refuse_receipt(struct slice receipt, struct sqs_refusal *refusal)
+{
+    return fault_set(refusal, FAULT_RECEIPT,
+                     "The input receipt handle \"%.*s\" is not a valid receipt handle.",
+                     receipt.len > RECEIPT_SHOWN ? (int)RECEIPT_SHOWN
+                                                 : (int)receipt.len,
+                     (const char *)receipt.data);
+}
+
+static bool read_entry(struct sqs_call *c, const json_t *input, enum settle_kind kind,
+                       struct op_settle_entry *out, struct sqs_refusal *refusal)
+{
+    struct slice receipt = sqs_text(input, "ReceiptHandle");
+    int64_t seconds = -1;
+
+    if (kind == SETTLE_EXTEND) {
+        if (!sqs_number(input, "VisibilityTimeout", 0, LEASE_MAX, &seconds, refusal)) {
+            return false;
+        }
+        if (seconds < 0) {
+            return fault_missing(refusal, "VisibilityTimeout");
+        }
+        out->delay = (struct optional_ms){true, seconds * 1000};
+    }
+    return (hex_read(receipt, &c->http->arena, &out->receipt) && out->receipt.len > 0 &&
+            out->receipt.len <= LIMIT_RECEIPT) ||
+           refuse_receipt(receipt, refusal);
+}
+
+static void judge(const struct sqs_call *c, enum settle_kind kind,
+                  const struct op_settle_result *r, struct batch_entry *e)
+{
+    struct slice receipt = sqs_text(e->input, "ReceiptHandle");
+    struct sqs_refusal *refusal = &e->refusal;
+    bool gone =
+        r->error.status == HF_E_MESSAGE_NOT_FOUND ||
+        (r->error.status == HF_E_STALE_RECEIPT && r->error.state == MESSAGE_DELETED);
+
+    if (r->error.status == HF_OK ||
+        (kind == SETTLE_ACK &&
+         (gone || (r->error.status == HF_E_STALE_RECEIPT && !c->fifo)))) {
+        return;
+    }
+    if (kind == SETTLE_EXTEND && (gone || r->error.status == HF_E_STALE_RECEIPT)) {
+        (void)fault_value(refusal, receipt, "ReceiptHandle",
+                          "Message does not exist or is not available for visibility "
+                          "timeout change.");
+    } else if (r->error.status == HF_E_STALE_RECEIPT && e->id != NULL) {
+        (void)fault_set(refusal, FAULT_RECEIPT, "The receipt handle has expired");
+    } else if (r->error.status == HF_E_STALE_RECEIPT) {
+        (void)fault_value(refusal, receipt, "ReceiptHandle",
+                          "The receipt handle has expired.");
+    } else if (r->error.status == HF_E_RECEIPT_MALFORMED) {
+        (void)refuse_receipt(receipt, refusal);
+    } else if (r->error.status == HF_E_LEASE_CAP_REACHED) {
+        (void)fault_set(
+            refusal, FAULT_VALUE,
+            "Total VisibilityTimeout for the message is beyond the limit [%d "
+            "seconds]",
+            LEASE_MAX);
+    } else {
+        (void)fault_from(refusal, &r->error);
+    }
+}
+
+static void on_settled(struct sqs_call *c, const struct op_reply *reply)
+{
+    struct settling *s = c->state;
+
+    for (uint32_t i = 0; i < s->batch->count; i++) {
+        struct batch_entry *e = &s->batch->entries[i];
+
+        if (e->sent) {
+            judge(c, s->kind, &reply->settle.results[e->place], e);
+        }
+    }
+    batch_answer(c, s->batch);
+}
+
+static void settle(struct sqs_call *c, enum settle_kind kind, bool single)
+{
+    struct batch *b = batch_open(c, single, "ReceiptHandle");
+    struct op_request request = {.op = OP_SETTLE};
+    struct settling *s;
+
+    if (b == NULL || (s = sqs_memory(c, sizeof *s)) == NULL) {
+        return;
+    }
+    c->state = s;
+    s->batch = b;
+    s->kind = kind;
+    for (uint32_t i = 0; i < b->count; i++) {
+        struct batch_entry *e = &b->entries[i];
+
+        e->sent = read_entry(c, e->input, kind, &s->entries[s->count], &e->refusal);
+        e->place = s->count;
+        s->count += e->sent;
+    }
+    request.settle = (struct op_settle){
+        .queue = c->queue, .kind = kind, .entries = s->entries, .count = s->count};
+    if (s->count == 0) {
+        batch_answer(c, b);
+    } else {
+        sqs_forward(c, &request, on_settled);
+    }
+}
+
+void sqs_delete_message(struct sqs_call *c)
+{
+    settle(c, SETTLE_ACK, true);
+}
+
+void sqs_delete_message_batch(struct sqs_call *c)
+{
+    settle(c, SETTLE_ACK, false);
+}
+
+void sqs_change_message_visibility(struct sqs_call *c)
+{
+    settle(c, SETTLE_EXTEND, true);
+}
+
+void sqs_change_message_visibility_batch(struct sqs_call *c)
+{
+    settle(c, SETTLE_EXTEND, false);
+}

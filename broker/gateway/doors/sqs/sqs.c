@@ -1,0 +1,218 @@
+/* sqs.c: see sqs.h.
+ *
+ * A request is read into the members of the JSON protocol, its operation is looked up, and
+ * runs. */
+#include "broker/gateway/doors/sqs/sqs.h"
+
+#include "broker/gateway/codec/json_read.h"
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/sqs/operations.h"
+#include "broker/gateway/doors/sqs/shape.h"
+#include "broker/gateway/doors/sqs/signature.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TARGET "AmazonSQS."
+
+static const struct sqs_operation operations[] = {
+    {"SendMessage", sqs_send_message, true, true},
+    {"SendMessageBatch", sqs_send_message_batch, true, true},
+    {"ReceiveMessage", sqs_receive_message, true, true},
+    {"DeleteMessage", sqs_delete_message, true, false},
+    {"DeleteMessageBatch", sqs_delete_message_batch, true, true},
+    {"ChangeMessageVisibility", sqs_change_message_visibility, true, false},
+    {"ChangeMessageVisibilityBatch", sqs_change_message_visibility_batch, true, true},
+    {"CreateQueue", sqs_create_queue, false, true},
+    {"GetQueueUrl", sqs_get_queue_url, false, true},
+    {"ListQueues", sqs_list_queues, false, true},
+    {"ListDeadLetterSourceQueues", sqs_list_dead_letter_source_queues, true, true},
+    {"DeleteQueue", sqs_delete_queue, true, false},
+    {"PurgeQueue", sqs_purge_queue, true, false},
+    {"GetQueueAttributes", sqs_get_queue_attributes, true, true},
+    {"SetQueueAttributes", sqs_set_queue_attributes, true, false},
+    {"TagQueue", sqs_tag_queue, true, false},
+    {"UntagQueue", sqs_untag_queue, true, false},
+    {"ListQueueTags", sqs_list_queue_tags, true, true},
+    {"AddPermission", sqs_add_permission, true, false},
+    {"RemovePermission", sqs_remove_permission, true, false},
+    {"StartMessageMoveTask", sqs_start_message_move_task, false, true},
+    {"ListMessageMoveTasks", sqs_list_message_move_tasks, false, true},
+    {"CancelMessageMoveTask", sqs_cancel_message_move_task, false, true},
+};
+
+static const struct sqs_operation *operation_named(const char *name)
+{
+    for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
+        if (strcmp(operations[i].name, name) == 0) {
+            return &operations[i];
+        }
+    }
+    return NULL;
+}
+
+/* "/000000000000/mail"; emulators, whose URLs programs keep, also have "/queue/mail". */
+static bool is_queue_path(const char *path)
+{
+    static const char emulated[] = "/queue/";
+    size_t digits = strspn(path + 1, "0123456789");
+
+    if (strncmp(path, emulated, strlen(emulated)) == 0) {
+        return path[strlen(emulated)] != '\0';
+    }
+    return digits == strlen(SQS_ACCOUNT) && path[digits + 1] == '/' &&
+           path[digits + 2] != '\0';
+}
+
+static const char *target_of(const struct http_request *http)
+{
+    const char *target = http_header(http, "X-Amz-Target");
+
+    return target != NULL && strncmp(target, TARGET, strlen(TARGET)) == 0
+               ? target + strlen(TARGET)
+               : NULL;
+}
+
+bool sqs_claims(const struct http_request *http)
+{
+    return target_of(http) != NULL || is_queue_path(http->path) ||
+           (strcmp(http->path, "/") == 0 && (strcmp(http->method, "POST") == 0 ||
+                                             http_parameter(http, "Action") != NULL));
+}
+
+/* "AWS4-HMAC-SHA256 Credential=ID/20260101/eu-west-1/sqs/aws4_request, ...": ARNs name the
+ * region that the program believes in. */
+static void read_region(struct sqs_call *c)
+{
+    const char *header = http_header(c->http, "Authorization");
+    const char *at = header != NULL ? strstr(header, "Credential=") : NULL;
+    size_t len = 0;
+
+    for (int i = 0; i < 2 && at != NULL; i++) {
+        at = strchr(at, '/');
+        at = at != NULL ? at + 1 : NULL;
+    }
+    while (at != NULL && (isalnum((unsigned char)at[len]) || at[len] == '-')) {
+        len++;
+    }
+    if (len == 0 || len >= sizeof c->region) {
+        at = "us-east-1";
+        len = strlen(at);
+    }
+    memcpy(c->region, at, len);
+}
+
+/* The members of the request, and its operation's name. */
+static bool read_input(struct sqs_call *c, const char **name,
+                       struct sqs_refusal *refusal)
+{
+    json_error_t where;
+
+    *name = target_of(c->http);
+    if (*name != NULL) {
+        c->input = c->http->body.len == 0 ? json_object()
+                                          : json_read(c->http->body, 0, &where);
+        if (!json_is_object(c->input)) {
+            return fault_set(
+                refusal, FAULT_UNREADABLE, "the body is no JSON object%s%s",
+                c->input == NULL ? ": " : "", c->input == NULL ? where.text : "");
+        }
+        return true;
+    }
+    c->form = true;
+    c->input = shape_read(c->http);
+    if (c->input == NULL) {
+        return fault_set(
+            refusal, FAULT_UNREADABLE,
+            "the parameters cannot be read: they must be UTF-8, and at most "
+            "%u",
+            SHAPE_PARAMETERS);
+    }
+    *name = json_string_value(json_object_get(c->input, "Action"));
+    return *name != NULL || fault_set(refusal, FAULT_ACTION_MISSING,
+                                      "The request must contain the parameter Action.");
+}
+
+static bool find_queue(struct sqs_call *c, struct sqs_refusal *refusal)
+{
+    struct slice url = sqs_text(c->input, "QueueUrl");
+    bool by_path = is_queue_path(c->http->path);
+
+    if (!c->operation->of_queue) {
+        return !by_path || fault_set(refusal, FAULT_ACTION,
+                                     "The action %s is not valid for this endpoint.",
+                                     c->operation->name);
+    }
+    if (url.len == 0 && !by_path) {
+        return fault_missing(refusal, "QueueUrl");
+    }
+    c->queue = sqs_queue_of_url(url.len > 0 ? url : slice_text(c->http->path));
+    c->fifo = sqs_is_fifo(c->queue);
+    return op_queue_name_valid(c->queue) ||
+           fault_set(refusal, FAULT_QUEUE_MISSING,
+                     "The specified queue does not exist.");
+}
+
+static void answer_unknown(struct http_request *http)
+{
+    static const char text[] = "<UnknownOperationException/>\n";
+    struct op_buffer body = {0};
+
+    op_buffer_append(&body, text, sizeof text - 1);
+    http_answer(http, 404, "text/xml", &body);
+}
+
+static bool sign_in(struct sqs_call *c, struct logins *logins, const char *key_secret,
+                    const char *token, struct sqs_refusal *refusal)
+{
+    char secret[ACCESS_KEY_SECRET_BYTES] = "";
+    struct hf_error error;
+    struct op_error refused;
+
+    if (*key_secret != '\0' && !signature_check(c->http, key_secret, secret, refusal)) {
+        return false;
+    }
+    c->cluster = logins_find(logins, secret[0] != '\0' ? secret : token, &error);
+    if (c->cluster == NULL) {
+        refused = forward_error(&error);
+        return fault_from(refusal, &refused);
+    }
+    return true;
+}
+
+void sqs_handle(struct logins *logins, const char *key_secret, const char *token,
+                struct http_request *http)
+{
+    struct sqs_call *c = arena_get(&http->arena, sizeof *c);
+    struct sqs_call none = {.http = http};
+    struct sqs_refusal refusal;
+    const char *name;
+
+    if (strcmp(http->method, "GET") == 0 && http_parameter(http, "Action") == NULL) {
+        answer_unknown(http);
+        return;
+    }
+    if (c == NULL) {
+        (void)fault_set(&refusal, FAULT_UNAVAILABLE, "out of memory");
+        sqs_refuse(&none, &refusal);
+        return;
+    }
+    c->http = http;
+    read_region(c);
+    if (!read_input(c, &name, &refusal)) {
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    c->operation = operation_named(name);
+    if (c->operation == NULL) {
+        (void)fault_set(&refusal, FAULT_ACTION,
+                        "The action %.64s is not valid for this endpoint.", name);
+        sqs_refuse(c, &refusal);
+    } else if (!find_queue(c, &refusal) ||
+               !sign_in(c, logins, key_secret, token, &refusal)) {
+        sqs_refuse(c, &refusal);
+    } else {
+        c->operation->run(c);
+    }
+}

@@ -1,0 +1,20 @@
+/* sqs.h: the door for programs that were written for Amazon SQS.
+ *
+ * Both of its protocols are spoken: JSON, and the older one of forms and XML. docs/sqs.md
+ * tells what is as there, and what is not. */
+#ifndef HF_BROKER_GATEWAY_DOORS_SQS_SQS_H
+#define HF_BROKER_GATEWAY_DOORS_SQS_SQS_H
+
+#include "broker/gateway/net/http.h"
+
+struct logins;
+
+/* Is this a request of the SQS protocol? */
+bool sqs_claims(const struct http_request *http);
+/* Make a call to the cluster of it; the answer is given later. A signature is checked
+ * unless the key secret is empty; a request without one acts with `token`, which may be
+ * NULL. */
+void sqs_handle(struct logins *logins, const char *key_secret, const char *token,
+                struct http_request *http);
+
+#endif

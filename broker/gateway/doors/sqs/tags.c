@@ -1,0 +1,172 @@
+/* tags.c: see tags.h; and the operations on tags. */
+#include "broker/gateway/doors/sqs/tags.h"
+
+#include "broker/gateway/doors/sqs/operations.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define TAGS        50u
+#define TAG_BYTES   512u /* 128 characters */
+#define VALUE_BYTES 1024u
+
+static bool is_setting(struct slice label)
+{
+    size_t len = strlen(SETTINGS_LABEL);
+
+    return label.len >= len &&
+           strncasecmp((const char *)label.data, SETTINGS_LABEL, len) == 0;
+}
+
+bool tags_write(const json_t *tags, struct pairs *labels, struct sqs_refusal *refusal)
+{
+    const char *key;
+    json_t *value;
+
+    json_object_foreach((json_t *)(uintptr_t)tags, key, value)
+    {
+        if (*key == '\0' || strlen(key) > TAG_BYTES || !json_is_string(value) ||
+            json_string_length(value) > VALUE_BYTES || is_setting(slice_text(key))) {
+            return fault_set(
+                refusal, FAULT_VALUE,
+                "a tag has a key of 1 to 128 characters that does not begin "
+                "with aws:, and a value of up to 256: %.64s",
+                key);
+        }
+        pairs_text(labels, key, sqs_slice(value));
+    }
+    return json_object_size(tags) <= TAGS ||
+           fault_set(refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
+}
+
+json_t *tags_show(const struct op_queue_info *queue)
+{
+    json_t *tags = json_object();
+    struct pack_reader r;
+    uint32_t count = 0;
+
+    pack_reader_init(&r, queue->labels);
+    if (queue->labels.len > 0 && pack_read_map(&r, &count) != HF_OK) {
+        count = 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice key, value;
+        char name[TAG_BYTES + 1];
+
+        if (pack_read_bytes(&r, &key) != HF_OK ||
+            pack_read_bytes(&r, &value) != HF_OK) {
+            break;
+        }
+        if (!is_setting(key) && key.len <= TAG_BYTES) {
+            memcpy(name, key.data, key.len);
+            name[key.len] = '\0';
+            /* One that is no text is left out. */
+            (void)json_object_set_new(
+                tags, name, json_stringn((const char *)value.data, value.len));
+        }
+    }
+    return tags;
+}
+
+/* ---- operations ---- */
+
+static void on_set(struct sqs_call *c, const struct op_reply *reply)
+{
+    (void)reply;
+    sqs_answer(c, json_object());
+}
+
+static void set_labels(struct sqs_call *c, struct pairs *labels)
+{
+    struct op_request set = {
+        .op = OP_QUEUE_SET, .queue_set = {.queue = c->queue, .attributes = PAIRS_NONE}};
+    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    bool failed = false;
+
+    set.queue_set.labels = pairs_close(labels, &c->http->arena, &failed);
+    if (failed) {
+        sqs_refuse_error(c, &no_memory);
+    } else {
+        sqs_forward(c, &set, on_set);
+    }
+}
+
+static void tag_shown(struct sqs_call *c, const struct op_reply *reply)
+{
+    const json_t *tags = sqs_member(c->input, "Tags");
+    json_t *present = tags_show(&reply->queue_list.queues[0]);
+    struct pairs labels = {0};
+    struct sqs_refusal refusal;
+
+    (void)json_object_update(present, (json_t *)(uintptr_t)tags);
+    if (json_object_size(present) > TAGS) {
+        (void)fault_set(&refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
+        sqs_refuse(c, &refusal);
+    } else if (!tags_write(tags, &labels, &refusal)) {
+        pairs_drop(&labels);
+        sqs_refuse(c, &refusal);
+    } else {
+        set_labels(c, &labels);
+    }
+    json_decref(present);
+}
+
+void sqs_tag_queue(struct sqs_call *c)
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+    struct sqs_refusal refusal;
+
+    if (sqs_member(c->input, "Tags") == NULL) {
+        (void)fault_missing(&refusal, "Tags");
+        sqs_refuse(c, &refusal);
+    } else {
+        sqs_forward(c, &show, tag_shown);
+    }
+}
+
+void sqs_untag_queue(struct sqs_call *c)
+{
+    const json_t *keys = sqs_member(c->input, "TagKeys");
+    struct pairs labels = {0};
+    struct sqs_refusal refusal;
+    const json_t *key;
+    size_t i;
+
+    json_array_foreach(keys, i, key)
+    {
+        const char *name = json_string_value(key);
+
+        if (name == NULL || is_setting(slice_text(name)) || i >= TAGS) {
+            pairs_drop(&labels);
+            (void)fault_set(&refusal, FAULT_VALUE, "TagKeys must be the keys of tags");
+            sqs_refuse(c, &refusal);
+            return;
+        }
+        pairs_nil(&labels, name);
+    }
+    if (keys == NULL) {
+        (void)fault_missing(&refusal, "TagKeys");
+        sqs_refuse(c, &refusal);
+        return;
+    }
+    set_labels(c, &labels);
+}
+
+static void tags_shown(struct sqs_call *c, const struct op_reply *reply)
+{
+    json_t *tags = tags_show(&reply->queue_list.queues[0]);
+
+    if (json_object_size(tags) > 0) {
+        sqs_answer(c, json_pack("{s:o}", "Tags", tags));
+    } else {
+        json_decref(tags);
+        sqs_answer(c, json_object());
+    }
+}
+
+void sqs_list_queue_tags(struct sqs_call *c)
+{
+    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
+
+    sqs_forward(c, &show, tags_shown);
+}

@@ -1,0 +1,548 @@
+/* grpc_call.c: calls of gRPC: messages come whole, answers go as the client reads.
+ *
+ * A message on the wire has five bytes before it: 0 (it is not compressed) and its length.
+ * An answer is headers, messages, and trailers that say how the call ended. */
+#include "broker/gateway/net/grpc_inside.h"
+
+#include "broker/gateway/net/warm.h"
+#include "proto/check.h"
+#include "proto/tls.h"
+#include "proto/clock.h"
+#include "proto/limits.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define HEADER_OVERHEAD_BYTES 32u /* that HTTP/2 counts for each header */
+#define PREFIX_BYTES          5u
+#define MESSAGE_BYTES         LIMIT_FRAME_BYTES
+/* Of all calls, in and out: above it new ones are refused. */
+#define HELD_BYTES  (256u << 20)
+#define ARENA_BYTES (64u << 20)
+/* Ended calls that are kept for their arenas, if they used no more than these bytes. */
+#define SPARES_MAX  1024u
+#define SPARE_BYTES (8u << 10)
+
+static struct call *call_of(const struct grpc_call *call)
+{
+    return (struct call *)(uintptr_t)call;
+}
+
+/* ---- calls ---- */
+
+static void count_held(struct call *x)
+{
+    size_t held = x->in.capacity + x->message.capacity + x->out.capacity;
+
+    x->port->held += held - x->held;
+    x->held = held;
+}
+
+static void call_destroy(struct call *x)
+{
+    arena_done(&x->call.arena);
+    free(x);
+}
+
+static void call_free(struct call *x)
+{
+    struct grpc *g = x->port;
+
+    op_buffer_done(&x->in);
+    op_buffer_done(&x->message);
+    op_buffer_done(&x->out);
+    count_held(x);
+    free(x->why);
+    for (enum grpc_header h = 0; h < GRPC_HEADERS; h++) {
+        nghttp2_rcbuf_decref(x->headers[h]);
+    }
+    if (g->spare_count == SPARES_MAX || x->call.arena.used_bytes > SPARE_BYTES) {
+        call_destroy(x);
+        return;
+    }
+    arena_reset(&x->call.arena);
+    x->next = g->spare;
+    g->spare = x;
+    g->spare_count++;
+}
+
+void call_free_spares(struct grpc *g)
+{
+    for (; g->spare != NULL; g->spare_count--) {
+        struct call *x = g->spare;
+
+        g->spare = x->next;
+        call_destroy(x);
+    }
+}
+
+/* Zeroed but for its empty arena. */
+static struct call *call_blank(struct grpc *g)
+{
+    struct call *x = g->spare;
+
+    if (x != NULL) {
+        g->spare = x->next;
+        g->spare_count--;
+        if (g->spare != NULL) {
+            warm(g->spare->next, sizeof *x);
+            warm(g->spare->call.arena.first, GRPC_USUAL_BYTES);
+        }
+        *x = (struct call){.call.arena = x->call.arena};
+        return x;
+    }
+    x = calloc(1, sizeof *x);
+    if (x != NULL) {
+        arena_init(&x->call.arena, ARENA_BYTES);
+        (void)arena_get(&x->call.arena, GRPC_USUAL_BYTES); /* makes the first block */
+        arena_reset(&x->call.arena);
+    }
+    return x;
+}
+
+static struct call *call_new(struct connection *c, int32_t id)
+{
+    struct call *x = call_blank(c->port);
+
+    if (x == NULL) {
+        return NULL;
+    }
+    x->port = c->port;
+    x->connection = c;
+    x->id = id;
+    x->call.stopping = &c->port->stopping;
+    x->call.socket = &c->socket;
+    if (c->wire.tls != NULL && c->socket.tls_version == NULL) {
+        tls_agreed(c->wire.tls, &c->socket.tls_version, &c->socket.tls_cipher);
+    }
+    x->next = c->calls;
+    if (x->next != NULL) {
+        x->next->prev = x;
+    }
+    c->calls = x;
+    return x;
+}
+
+/* Its stream is closed. */
+void call_leave(struct connection *c, struct call *x)
+{
+    if (x->prev != NULL) {
+        x->prev->next = x->next;
+    } else {
+        c->calls = x->next;
+    }
+    if (x->next != NULL) {
+        x->next->prev = x->prev;
+    }
+    x->connection = NULL;
+    x->call.gone = true;
+    if (!x->owed) {
+        call_free(x);
+    }
+}
+
+/* ---- answers ---- */
+
+#define HEADER(name, value, len)                                                       \
+    {                                                                                  \
+        (uint8_t *)(uintptr_t)(name), (uint8_t *)(uintptr_t)(value), sizeof(name) - 1, \
+            (len), NGHTTP2_NV_FLAG_NO_COPY_NAME                                        \
+    }
+
+static int add_trailer(struct call *x)
+{
+    char status[8] = "0";
+    int len = x->status == GRPC_OK
+                  ? 1
+                  : snprintf(status, sizeof status, "%d", (int)x->status);
+    const char *why = x->why != NULL ? x->why : "";
+    const nghttp2_nv trailer[] = {HEADER("grpc-status", status, (size_t)len),
+                                  HEADER("grpc-message", why, strlen(why))};
+
+    return nghttp2_submit_trailer(x->connection->session, x->id, trailer,
+                                  why[0] != '\0' ? 2 : 1);
+}
+
+/* The library asks for what to send next. */
+static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *room,
+                           size_t size, uint32_t *flags, nghttp2_data_source *source,
+                           void *ctx)
+{
+    struct call *x = source->ptr;
+    size_t len = x->out.len - x->out_sent;
+
+    (void)session;
+    (void)id;
+    (void)ctx;
+    len = len < size ? len : size;
+    if (len > 0) {
+        memcpy(room, x->out.data + x->out_sent, len);
+        x->out_sent += len;
+    }
+    if (x->out_sent < x->out.len) {
+        return (ssize_t)len;
+    }
+    op_buffer_done(&x->out);
+    x->out_sent = 0;
+    count_held(x);
+    if (!x->ended) {
+        return len > 0 ? (ssize_t)len : NGHTTP2_ERR_DEFERRED;
+    }
+    *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
+    return add_trailer(x) == 0 ? (ssize_t)len : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+}
+
+/* There is more to send. */
+static void answer(struct call *x)
+{
+    static const nghttp2_nv head[] = {
+        HEADER(":status", "200", 3),
+        HEADER("content-type", "application/grpc", sizeof "application/grpc" - 1)};
+    const nghttp2_data_provider from = {.source.ptr = x, .read_callback = read_answer};
+    int rc = 0;
+
+    if (x->connection == NULL) {
+        return;
+    }
+    if (!x->answering) {
+        x->answering = true;
+        rc = nghttp2_submit_response(x->connection->session, x->id, head, 2, &from);
+    } else {
+        /* Fails when it is being read already. */
+        (void)nghttp2_session_resume_data(x->connection->session, x->id);
+    }
+    x->connection->over = x->connection->over || rc != 0;
+    connection_touch(x->connection);
+}
+
+void call_end(struct call *x, enum grpc_status status, const char *why)
+{
+    if (x->ended) {
+        return;
+    }
+    x->ended = true;
+    x->status = status;
+    x->why = why != NULL ? strdup(why) : NULL; /* without memory the status must do */
+    answer(x);
+}
+
+/* ---- messages of clients ---- */
+
+/* Take the next message out of what has come. False: it is not whole yet, or the call has
+ * ended. */
+static bool next_message(struct call *x)
+{
+    const uint8_t *p = x->in.data + x->in_read;
+    size_t left = x->in.len - x->in_read;
+    size_t len;
+
+    if (x->owed || x->ended || left < PREFIX_BYTES) {
+        return false;
+    }
+    len = (size_t)p[1] << 24 | (size_t)p[2] << 16 | (size_t)p[3] << 8 | p[4];
+    if (p[0] != 0) {
+        call_end(x, GRPC_UNIMPLEMENTED, "compressed messages are not taken");
+        return false;
+    }
+    if (len > MESSAGE_BYTES) {
+        call_end(x, GRPC_EXHAUSTED, "the message is too long");
+        return false;
+    }
+    if (left < PREFIX_BYTES + len) {
+        return false;
+    }
+    if (x->in_read == 0 && left == PREFIX_BYTES + len) { /* as nearly always */
+        x->message = x->in;
+        x->in = (struct op_buffer){0};
+    } else {
+        op_buffer_append(&x->message, p, PREFIX_BYTES + len);
+        x->in_read += PREFIX_BYTES + len;
+    }
+    if (x->message.failed) {
+        call_end(x, GRPC_UNAVAILABLE, "out of memory");
+        return false;
+    }
+    x->call.message = slice_of(x->message.data + PREFIX_BYTES, len);
+    return true;
+}
+
+static void hand_over(struct call *x)
+{
+    if (x->handing) {
+        return; /* it goes on below */
+    }
+    x->handing = true;
+    while (next_message(x)) {
+        x->owed = true;
+        x->port->owed++;
+        x->port->config.handle(x->port->config.ctx, &x->call);
+    }
+    x->handing = false;
+    if (x->heard_all && !x->owed) {
+        bool whole = x->in.len == x->in_read;
+
+        call_end(x, whole ? GRPC_OK : GRPC_INVALID,
+                 whole ? NULL : "the message is not whole");
+    }
+}
+
+static int64_t read_timeout(const char *text)
+{
+    static const struct {
+        char unit;
+        int64_t us;
+    } units[] = {{'H', 3600000000}, {'M', 60000000}, {'S', 1000000},
+                 {'m', 1000},       {'u', 1},        {'n', 0}};
+    int64_t number = 0;
+    int digits = 0;
+
+    for (; *text >= '0' && *text <= '9' && digits < 8; text++, digits++) {
+        number = number * 10 + (*text - '0');
+    }
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (digits > 0 && text[0] == units[i].unit && text[1] == '\0') {
+            return clock_mono_ms() + number * units[i].us / 1000;
+        }
+    }
+    return 0;
+}
+
+/* ---- the library's callbacks ---- */
+
+static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
+{
+    struct connection *c = ctx;
+    struct call *x;
+
+    if (frame->hd.type != NGHTTP2_HEADERS ||
+        frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
+        return 0;
+    }
+    x = call_new(c, frame->hd.stream_id);
+    if (x == NULL) {
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    return nghttp2_session_set_stream_user_data(session, x->id, x);
+}
+
+/* NULL: it has none. Most frames are of the newest call, which needs no search. */
+static struct call *call_of_stream(const struct connection *c, int32_t id)
+{
+    return c->calls != NULL && c->calls->id == id
+               ? c->calls
+               : nghttp2_session_get_stream_user_data(c->session, id);
+}
+
+static struct slice text_of(nghttp2_rcbuf *buffer)
+{
+    nghttp2_vec text = nghttp2_rcbuf_get_buf(buffer); /* it ends with a zero */
+
+    return slice_of(text.base, text.len);
+}
+
+/* Values are not copied: most lie in the connection's table of headers, for all calls. */
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
+                     nghttp2_rcbuf *name_buffer, nghttp2_rcbuf *value_buffer,
+                     uint8_t flags, void *ctx)
+{
+#define NAME(text)                                                                     \
+    {                                                                                  \
+        (const uint8_t *)(text), sizeof(text) - 1                                      \
+    }
+    static const struct slice names[GRPC_HEADERS] = {
+        [GRPC_PATH] = NAME(":path"),
+        [GRPC_AUTHORIZATION] = NAME("authorization"),
+        [GRPC_CLIENT_ID] = NAME("x-mq-client-id"),
+        [GRPC_DATE_TIME] = NAME("x-mq-date-time"),
+        [GRPC_NAMESPACE] = NAME("x-mq-namespace")};
+    struct call *x = call_of_stream(ctx, frame->hd.stream_id);
+    struct slice name = text_of(name_buffer), value = text_of(value_buffer);
+
+    (void)session;
+    (void)flags;
+    if (x == NULL) {
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    x->header_bytes += name.len + value.len + HEADER_OVERHEAD_BYTES;
+    if (x->header_bytes > GRPC_HEADERS_BYTES) {
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    if (slice_equal(name, slice_text("grpc-timeout"))) {
+        x->call.deadline_ms = read_timeout((const char *)value.data);
+    }
+    for (enum grpc_header h = 0; h < GRPC_HEADERS; h++) {
+        /* The first of a name counts: the call may be using it when trailers come. */
+        if (x->headers[h] == NULL && slice_equal(name, names[h])) {
+            if (nghttp2_check_header_value(value.data, value.len) == 0) {
+                return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+            }
+            nghttp2_rcbuf_incref(value_buffer);
+            x->headers[h] = value_buffer;
+            x->call.headers[h] = (const char *)value.data;
+        }
+    }
+    return 0;
+}
+
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
+                   const uint8_t *data, size_t len, void *ctx)
+{
+    struct call *x = call_of_stream(ctx, id);
+
+    (void)session;
+    (void)flags;
+    if (x == NULL || x->ended) {
+        return 0;
+    }
+    if (x->in_read > x->in.len / 2) {
+        x->in.len -= x->in_read;
+        memmove(x->in.data, x->in.data + x->in_read, x->in.len);
+        x->in_read = 0;
+    }
+    op_buffer_append(&x->in, data, len);
+    count_held(x);
+    if (x->in.failed || x->port->held > HELD_BYTES ||
+        x->in.len > MESSAGE_BYTES + PREFIX_BYTES + GRPC_WINDOW_BYTES) {
+        op_buffer_done(&x->in);
+        x->in_read = 0;
+        call_end(x, GRPC_EXHAUSTED,
+                 "too much is being sent here: try again in a moment");
+    } else {
+        hand_over(x);
+    }
+    return 0;
+}
+
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
+{
+    struct call *x = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA
+                         ? call_of_stream(ctx, frame->hd.stream_id)
+                         : NULL;
+
+    (void)session;
+    watch_frame(ctx, frame);
+    if (x == NULL) {
+        return 0;
+    }
+    if (x->port->stopping && frame->hd.type == NGHTTP2_HEADERS) {
+        call_end(x, GRPC_UNAVAILABLE, "the gateway stops");
+    }
+    if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+        x->heard_all = true;
+        hand_over(x);
+    }
+    return 0;
+}
+
+/* A call that ended before its client had said all is over for that one, too. */
+static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
+{
+    const struct call *x;
+
+    if (frame->hd.type != NGHTTP2_HEADERS ||
+        (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
+        return 0;
+    }
+    watch_sent(ctx, frame->hd.stream_id);
+    x = call_of_stream(ctx, frame->hd.stream_id);
+    if (x != NULL && !x->heard_all) {
+        return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE,
+                                         frame->hd.stream_id, NGHTTP2_NO_ERROR);
+    }
+    return 0;
+}
+
+static int on_closed(nghttp2_session *session, int32_t id, uint32_t code, void *ctx)
+{
+    struct call *x = nghttp2_session_get_stream_user_data(session, id);
+
+    (void)code;
+    if (x != NULL) {
+        call_leave(ctx, x);
+    }
+    return 0;
+}
+
+void call_set_callbacks(nghttp2_session_callbacks *callbacks)
+{
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
+    nghttp2_session_callbacks_set_on_header_callback2(callbacks, on_header);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_closed);
+}
+
+/* ---- for whoever answers ---- */
+
+void grpc_warm(const struct grpc_call *call)
+{
+    warm(call, sizeof(struct call));
+}
+
+uint8_t *grpc_add(struct grpc_call *call, size_t len)
+{
+    struct call *x = call_of(call);
+    const uint8_t prefix[PREFIX_BYTES] = {0, (uint8_t)(len >> 24), (uint8_t)(len >> 16),
+                                          (uint8_t)(len >> 8), (uint8_t)len};
+    uint8_t *room;
+
+    CHECK(x->owed);
+    if (call->gone || x->ended) {
+        return NULL;
+    }
+    room = op_buffer_reserve(&x->out, PREFIX_BYTES + len);
+    if (room == NULL) {
+        op_buffer_done(&x->out);
+        x->out_sent = 0;
+        call_end(x, GRPC_UNAVAILABLE, "out of memory");
+        return NULL;
+    }
+    memcpy(room, prefix, PREFIX_BYTES);
+    x->out.len += PREFIX_BYTES + len;
+    count_held(x);
+    return room + PREFIX_BYTES;
+}
+
+/* What was handed over is done with. False: the call is freed. */
+static bool settle(struct call *x)
+{
+    CHECK(x->owed);
+    x->owed = false;
+    x->port->owed--;
+    op_buffer_done(&x->message);
+    x->call.message = (struct slice){0};
+    count_held(x);
+    if (x->connection == NULL) {
+        call_free(x);
+        return false;
+    }
+    return true;
+}
+
+void grpc_next(struct grpc_call *call)
+{
+    struct call *x = call_of(call);
+
+    if (!settle(x)) {
+        return;
+    }
+    arena_done(&call->arena);
+    arena_init(&call->arena, ARENA_BYTES);
+    answer(x);
+    if (x->port->stopping) {
+        call_end(x, GRPC_OK, NULL);
+    } else {
+        hand_over(x);
+    }
+}
+
+void grpc_end(struct grpc_call *call, enum grpc_status status, const char *why)
+{
+    struct call *x = call_of(call);
+
+    if (settle(x)) {
+        call_end(x, status, why);
+    }
+}

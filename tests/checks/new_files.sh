@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Refuse a new source that is not laid out by .clang-format, or in which the checks of .clang-tidy find a mistake; and
+# any script with a warning of shellcheck.
+#
+# New is each .c and .h that tests/checks/older_files does not name. Where clang-tidy is wrong, a comment above the line says
+# so: /* NOLINTNEXTLINE(check): why */.
+#
+# clang-format 14 and 19 (Debian 12 and 13) agree but for two things: a macro that is a list in braces, and an operator
+# behind a cast. Write those otherwise, or put them between /* clang-format off */ and /* clang-format on */.
+#
+# usage: tests/checks/new_files.sh [ROOT]      needs a configured build folder in the tree that it comes from: build, or $BUILD
+set -euo pipefail
+home=$(cd "$(dirname "$0")/../.." && pwd)
+build=$(realpath "${BUILD:-$home/build}")
+cd "${1:-$home}"
+
+bad=0
+refuse() { printf 'new files: %s\n' "$*" >&2; bad=1; }
+
+for tool in clang-format clang-tidy shellcheck; do
+    command -v $tool >/dev/null || { refuse "$tool is not installed: deploy/packages --tests"; exit 1; }
+done
+[ -r "$build/compile_commands.json" ] || { refuse "$build is not configured: cmake -S . -B build"; exit 1; }
+
+older=$(sed '/^#/d' tests/checks/older_files)
+for file in $older; do
+    [ -e "$file" ] || refuse "tests/checks/older_files names $file, which is gone: write its new name, or take the line out"
+done
+
+mapfile -t new < <(find proto raftlog broker tests -name '*.[ch]' | grep -vxF "$older" | sort)
+for file in ${new[@]+"${new[@]}"}; do
+    clang-format "$file" | cmp -s - "$file" || refuse "$file is not formatted: clang-format -i $file"
+done
+
+# One process a file: the analyzer carries errors of its own from one to the next. It takes seconds for each, so what
+# passed once, with the same headers and checks, is not looked at again.
+passed=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/clang-tidy
+mkdir -p "$passed"
+export passed
+# shellcheck disable=SC2016 # the inner shell's variables
+printf '%s\0' ${new[@]+"${new[@]}"} | xargs -0 -r -n 1 -P "$(nproc)" bash -c '
+    text=$(cc -E -w -I. -D_GNU_SOURCE "$1" 2>/dev/null) || text=
+    key=$(printf "%s" "$text" | cat - "$1" .clang-tidy <(clang-tidy --version) | sha256sum | cut -c 1-64)
+    [ -n "$text" ] && [ -e "$passed/$key" ] && exit 0
+    found=$(clang-tidy -p "$0" --quiet --extra-arg=-w --warnings-as-errors="*" "$1" 2>&1) ||
+        { printf "%s\n" "$found" >&2; exit 1; }
+    : >"$passed/$key"' "$build" || refuse "clang-tidy found what stands above"
+
+mapfile -t scripts < <(grep -rlE --exclude-dir='build*' --exclude-dir=.git '^#!.*[/ ](ba)?sh$' .)
+shellcheck -S warning ${scripts[@]+"${scripts[@]}"} >&2 || refuse "shellcheck found what stands above"
+
+printf 'new files: %d sources and %d scripts looked at\n' ${#new[@]} ${#scripts[@]}
+exit $bad

@@ -1,0 +1,84 @@
+"""Signed calls: the right key gets in, any other one does not, and the rights of docs/rocketmq.md are enough.
+
+usage: python3 tests/doors/rocketmq/keys.py HOST:PORT KEY SECRET KEY_SECRET_FILE
+    a gateway that checks signatures; `holdfast` is in PATH, and may make users
+"""
+
+import hashlib
+import hmac
+import re
+import subprocess
+import sys
+
+from wire import Call, encode
+
+OK, NO_TOPIC, UNAUTHORIZED = 20000, 40402, 40100
+
+
+def code(address, headers):
+    call = Call(address, "QueryRoute", encode("RouteRequest", {"topic": {"name": "nowhere"}}), "RouteAnswer", headers)
+    return call.wait()[0]["status"]["code"]
+
+
+def signed(key, secret, time="20261224T120000Z", text=str):
+    signature = text(hmac.new(secret.encode(), time.encode(), hashlib.sha1).hexdigest())
+    return {
+        "x-mq-date-time": time,
+        "authorization": f"MQv2-HMAC-SHA1 Credential={key}, SignedHeaders=x-mq-date-time, Signature={signature}",
+    }
+
+
+def shell(commands):
+    return subprocess.run(["sh", "-ec", commands], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def the_rights_of_the_page_are_enough(address, key_secret_file):
+    """A producer comes first, then the group."""
+    shell("holdfast topic create orders; for u in shop mailer; do holdfast user create $u --no-password; done")
+    shell("\n".join(re.findall(r"^holdfast user grant .*", open("docs/rocketmq.md").read(), re.M)))
+    keys = {
+        user: re.findall(r"='?([^'\s]+)", shell(f"holdfast user key {user} one --key-secret-file {key_secret_file}"))
+        for user in ("shop", "mailer")
+    }
+
+    def call(user, verb, **values):
+        request = encode(verb + "Request", values)
+        answers = Call(address, verb + "Message", request, verb + "Answer", signed(*keys[user])).wait()
+        assert answers[0]["status"]["code"] == OK, answers
+        return answers
+
+    topic, group = {"name": "orders"}, {"name": "mail"}
+    call("shop", "Send", messages=[{"topic": topic, "body": b"first", "properties": {"encoding": 1}}])
+    times = {"invisible": {"seconds": 30}, "wait": {"seconds": 20}}
+    got = call("mailer", "Receive", group=group, queue={"topic": topic}, max=1, **times)[1]["message"]
+    assert got["body"] == b"first", got
+    assert got["body"].decode() in shell("holdfast peek orders:mail --state leased")  # it has moved
+    call("mailer", "Ack", group=group, topic=topic, entries=[{"receipt": got["properties"]["receipt"]}])
+    # Now that the group is there, less will do.
+    for user, right in (("shop", "send"), ("mailer", "receive")):
+        shell(f"holdfast user grant {user} orders {right}; holdfast user revoke {user} 'orders:*'")
+    shell("holdfast user revoke mailer dlq:mail; holdfast user grant mailer 'orders:*' receive")
+    subscription = {"group": group, "entries": [{"topic": topic}]}
+    settings = encode("Command", {"settings": {"client": 3, "subscription": subscription}})
+    [answer] = Call(address, "Telemetry", settings, "Command", signed(*keys["mailer"])).wait()
+    assert answer["status"]["code"] == OK, answer
+    call("shop", "Send", messages=[{"topic": topic, "body": b"second", "properties": {"encoding": 1}}])
+    assert call("mailer", "Receive", group=group, queue={"topic": topic}, **times)[1]["message"]["body"] == b"second"
+
+
+def main(address, key, secret, key_secret_file):
+    the_rights_of_the_page_are_enough(address, key_secret_file)
+    # Who gets in learns that there is no such topic.
+    assert code(address, signed(key, secret)) == NO_TOPIC
+    assert code(address, signed(key, secret, text=str.upper)) == NO_TOPIC
+    for scope in ("//Rocketmq", "/cn-hangzhou/Rocketmq"):  # as the client for Go writes it
+        assert code(address, signed(key + scope, secret)) == NO_TOPIC
+    assert code(address, signed(key, secret + "x")) == UNAUTHORIZED
+    assert code(address, signed("nobody@day", secret)) == UNAUTHORIZED
+    assert code(address, {**signed(key, secret), "x-mq-date-time": "another"}) == UNAUTHORIZED
+    assert code(address, {"authorization": "MQv2-HMAC-SHA1 Credential=" + key}) == UNAUTHORIZED
+    print("rocketmq clients: a call gets in with its own signature only")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# deploy/holdfast-setup: three hosts (addresses of loopback, with folders of their own) from nothing to TLS, logins, a
+# first user, and a backup that was checked; each line that it says to type is typed.
+#
+# usage: HOLDFAST_BUILD=build tests/install/setup.sh
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+root=$PWD
+build=$(realpath "${HOLDFAST_BUILD:-build}")
+work=$(mktemp -d)
+pids=()
+trap 'kill -9 ${pids[@]+"${pids[@]}"} 2>/dev/null || true; wait 2>/dev/null || true; rm -rf "$work"' EXIT
+fail() { printf 'setup: %s\n' "$*" >&2; exit 1; }
+export PATH=$build:$PATH
+
+on() # HOST COMMAND...: as on that host
+{
+    local host=$1
+    shift
+    HOLDFAST_ETC=$work/$host/etc HOLDFAST_DATA=$work/$host/data HOLDFAST_BACKUPS=$work/$host/backups "$@"
+}
+setup=$root/deploy/holdfast-setup
+mkdir -p "$work"/{1,2,3}
+cd "$work"
+on 1 "$setup" begin --no-start 127.0.99.1 127.0.99.2 127.0.99.3 >said
+for i in 2 3; do
+    grep -q "holdfast-setup join --no-start holdfast-$i.tar" said || fail "it does not say what to do on host $i"
+    on $i "$setup" join --no-start holdfast-$i.tar >/dev/null
+    [ ! -e holdfast-$i.tar ] || fail 'a file with secrets is left behind'
+done
+! on 1 "$setup" begin --no-start a b c 2>err || fail 'a host that is set up was set up again'
+[ "$(stat -c %a 1/etc/clients.key)" = 640 ] || fail 'others can read a key'
+for i in 1 2 3; do
+    mkdir -p $i/data-member
+    # One loopback and one file system for three.
+    sed -i -e "s/^http-listen.*/http-listen = 127.0.99.$i:7402/" -e "s|$work/1/|$work/$i/|" $i/etc/holdfastd.conf
+    holdfastd --config $i/etc/holdfastd.conf --allow-insecure >$i/log 2>&1 &
+    pids+=($!)
+done
+until curl -fsS http://127.0.99.1:7402/readyz >/dev/null 2>&1; do
+    [ $SECONDS -lt 60 ] || fail "$(cat ./*/log)"
+    sleep 0.1
+done
+# The lines for the first user; the password is not typed here.
+while IFS= read -r line; do
+    eval "${line/user create ann/user create ann --no-password}" >/dev/null || fail "refused: $line"
+done < <(grep -E '^  (\.|holdfast) ' said)
+holdfast user list | grep -q ann || fail 'there is no first user'
+
+mkdir 1/backups
+touch 1/backups/2001-01-0{1..7}-000000 1/backups/{0-mine,zz-mine}
+on 1 "$setup" backup >said || fail "$(cat said)"
+holdfast cluster check-backup "$(cut -d' ' -f1 said)" >/dev/null || fail 'there is no backup'
+[ "$(find 1/backups -mindepth 1 | wc -l)" = 9 ] && [ ! -e 1/backups/2001-01-01-000000 ] && [ -e 1/backups/0-mine ] ||
+    fail "not just the oldest backup was removed: $(ls -A 1/backups)"
+
+# refused WORDS HOST ARGUMENT...
+refused() { ! on "$2" "$setup" "${@:3}" 2>err && grep -q "$1" err || fail "${*:3}: not refused with '$1': $(cat err)"; }
+refused 'named twice' 4 begin --no-start a b a
+refused 'without a port' 4 begin --no-start a:7400 b c
+refused 'no number of a node' 1 invite 65536 a
+refused 'on the first host' 2 invite 4 a
+refused 'is the address of node 3' 1 invite 2 127.0.99.3
+[ ! -e holdfast-2.tar ] || fail 'a refused invitation left a file'
+on 1 "$setup" invite 3 127.0.99.3 >/dev/null
+refused 'is for node 3' 2 renew --no-start holdfast-3.tar
+cp 3/etc/clients.crt before.crt
+on 3 "$setup" renew --no-start holdfast-3.tar >/dev/null
+! cmp -s 3/etc/clients.crt before.crt || fail 'the certificate was not renewed'
+holdfastd --config 3/etc/holdfastd.conf --check-config >/dev/null
+
+# After the loss of all hosts, clients trust the nodes that are made with the saved authority.
+mkdir -p 5/etc/authority
+cp 1/etc/authority/clients-ca.* 5/etc/authority/
+refused 'has no nodes-ca.key' 5 begin --no-start 127.0.99.{1,2,3}
+cp 1/etc/authority/nodes-ca.* 5/etc/authority/
+on 5 "$setup" begin --no-start 127.0.99.{1,2,3} >/dev/null
+openssl verify -CAfile 1/etc/clients-ca.crt 5/etc/clients.crt >/dev/null || fail 'the saved authority was not used'
+echo 'setup: three hosts with TLS, logins, a user, a backup and a renewed certificate'
