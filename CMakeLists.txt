@@ -75,7 +75,6 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 # libmicrohttpd's TLS.
 pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET gnutls>=3.6.3)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(YAJL REQUIRED IMPORTED_TARGET yajl)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
@@ -207,13 +206,17 @@ ${PAGE_ARRAYS}const struct console_file console_files[] = {${PAGE_ROWS}{NULL, NU
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PAGE_FILES})
 add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c)
 target_link_libraries(gateway PUBLIC base PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
-                      PkgConfig::YAJL PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)
+                      PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)
 add_executable(holdfast-gateway broker/gateway/main.c)
 target_link_libraries(holdfast-gateway PRIVATE gateway)
 # Its libraries allocate hundreds of small blocks for a request. Sanitizers have an allocator of their own.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
-    pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
-    target_link_libraries(holdfast-gateway PRIVATE PkgConfig::JEMALLOC)
+    pkg_check_modules(JEMALLOC IMPORTED_TARGET jemalloc)
+    if(JEMALLOC_FOUND)
+        target_link_libraries(holdfast-gateway PRIVATE PkgConfig::JEMALLOC)
+    else()
+        message(STATUS "jemalloc was not found: holdfast-gateway uses the C library's allocator")
+    endif()
 endif()
 
 # Man pages and the completion of shells are written by the programs themselves.

@@ -1,6 +1,5 @@
 /* fuzz_json.c: the HTTP API reads any JSON as a request or refuses it with a sentence, and
- * what it reads is sound: it encodes, and decodes to the same. json_read gives what jansson
- * alone would give.
+ * what it reads is sound: it encodes, and decodes to the same.
  *
  * Input: one byte that chooses the operation, then the body of the HTTP request. */
 #include "broker/gateway/doors/api/json_fields.h"
@@ -36,20 +35,6 @@ static void read_request(const json_t *object, enum op_code op)
     arena_done(&arena);
 }
 
-static json_t *read_both_ways(struct slice text)
-{
-    json_t *value = json_read(text, JSON_REJECT_DUPLICATES, NULL);
-
-    if (value != NULL) { /* a refusal is always jansson's */
-        json_t *expected = json_loadb((const char *)text.data, text.len,
-                                      JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
-
-        CHECK(json_equal(value, expected));
-        json_decref(expected);
-    }
-    return value;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     json_t *object;
@@ -57,7 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2 || data[0] >= OP_NUMBERS || record_of_request(data[0]) == NULL) {
         return 0;
     }
-    object = read_both_ways(slice_of(data + 1, size - 1));
+    object = json_read(slice_of(data + 1, size - 1),
+                       JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
     if (object != NULL) {
         read_request(object, (enum op_code)data[0]);
         json_decref(object);

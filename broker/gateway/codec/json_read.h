@@ -1,8 +1,7 @@
-/* json_read.h: the JSON of a request, as jansson's values.
+/* json_read.h: parse JSON that a client sent, with a limit on the size of the tree.
  *
- * jansson's parser makes several calls for each byte. So yajl reads the usual request, and
- * jansson reads every text that yajl refuses or could read in another way. Values and errors
- * are therefore always jansson's; tests/fuzz/fuzz_json.c compares the two. */
+ * jansson needs up to 230 bytes for a value that takes 3 bytes of text, and a request is
+ * parsed before its login is checked. So the values are counted first. */
 #ifndef HF_BROKER_GATEWAY_CODEC_JSON_READ_H
 #define HF_BROKER_GATEWAY_CODEC_JSON_READ_H
 
@@ -10,8 +9,12 @@
 
 #include <jansson.h>
 
-/* As json_loadb with JSON_ALLOW_NUL and `flags`, which is 0 or JSON_REJECT_DUPLICATES. Gives
- * the value; or NULL, and then *error says why. */
+/* About twice the largest request: a transaction of 256 sends, each with all attributes,
+ * keys and retry settings. A test derives that size from the protocol's tables. */
+#define JSON_VALUES_MAX 65536u
+
+/* Like json_loadb. Gives the value, or returns NULL and fills *error, which may be NULL.
+ * For a text with more than JSON_VALUES_MAX values, error->line is -1. */
 json_t *json_read(struct slice text, size_t flags, json_error_t *error);
 
 #endif

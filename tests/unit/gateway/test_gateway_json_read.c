@@ -1,5 +1,8 @@
-/* test_gateway_json_read.c: the gateway reads and refuses JSON exactly as jansson does. */
+/* test_gateway_json_read.c: the gateway reads and refuses JSON as jansson does, up to a
+ * limit on the number of values. */
 #include "broker/gateway/codec/json_read.h"
+#include "proto/field.h"
+#include "proto/limits.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +16,7 @@ static void expect_same(const char *text, size_t len)
         json_error_t error, expected_error;
         json_t *expected =
             json_loadb(text, len, flags | JSON_ALLOW_NUL, &expected_error);
-        json_t *value = json_read(slice_of(text, len), flags, &error);
+        json_t *value = json_read(slice_of(text, len), flags | JSON_ALLOW_NUL, &error);
 
         if (expected == NULL
                 ? value != NULL || strcmp(error.text, expected_error.text) != 0
@@ -69,11 +72,106 @@ static void long_keys_and_deep_values_are_read_alike(void **state)
     }
 }
 
+/* Parse an array that holds `count` copies of `element`. */
+static bool reads_array(const char *element, size_t count, json_error_t *error)
+{
+    struct op_buffer text = {0};
+    json_t *value;
+
+    for (size_t i = 0; i < count; i++) {
+        op_buffer_append(&text, i == 0 ? "[" : ",", 1);
+        op_buffer_append(&text, element, strlen(element));
+    }
+    op_buffer_append(&text, "]", 1);
+    assert_false(text.failed);
+    value = json_read(slice_of(text.data, text.len), 0, error);
+    op_buffer_done(&text);
+    json_decref(value);
+    return value != NULL;
+}
+
+/* Empty containers, keys, and punctuation inside strings do not change the count. */
+static void the_limit_counts_values_exactly(void **state)
+{
+    static const struct {
+        const char *text;
+        size_t values;
+    } elements[] = {{"1", 1},
+                    {"{ }", 1},
+                    {"[\n]", 1},
+                    {"\",[{\\\",\"", 1},
+                    {"\"\\\\\"", 1},
+                    {"[[1]]", 3},
+                    {"{\"a,\":{},\"b\":[1, \"]\"]}", 5}};
+    json_error_t error;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof elements / sizeof elements[0]; i++) {
+        size_t most = (JSON_VALUES_MAX - 1) / elements[i].values;
+
+        assert_true(reads_array(elements[i].text, most, &error));
+        assert_false(reads_array(elements[i].text, most + 1, &error));
+        assert_int_equal(error.line, -1);
+        assert_string_equal(error.text, "it has more than 65536 values");
+    }
+}
+
+static void *no_allocation(size_t bytes)
+{
+    fail_msg("jansson allocated %zu bytes", bytes);
+    return NULL;
+}
+
+static void too_many_values_build_no_tree(void **state)
+{
+    (void)state;
+    json_set_alloc_funcs(no_allocation, free);
+    assert_false(reads_array("{}", 2500000, NULL));
+    json_set_alloc_funcs(malloc, free);
+}
+
+/* The number of JSON values in a record whose lists and maps are all full. */
+static size_t values_of(const struct record *record)
+{
+    size_t count = 1;
+
+    for (uint32_t i = 0; i < record->count; i++) {
+        const struct field *f = &record->fields[i];
+
+        if (f->kind == KIND_RECORD) {
+            count += values_of(f->record);
+        } else if (f->kind == KIND_RECORDS) {
+            count += 1 + (size_t)f->high * values_of(f->record);
+        } else if (f->kind == KIND_MAP || f->kind == KIND_TEXTS ||
+                   f->kind == KIND_TEXTS_RAW) {
+            count += 1 + (size_t)f->high;
+        } else {
+            count++;
+        }
+    }
+    return count;
+}
+
+static void the_largest_request_of_each_operation_is_within_the_limit(void **state)
+{
+    (void)state;
+    assert_true(values_of(record_of_request(OP_TX)) >
+                (size_t)LIMIT_BATCH * LIMIT_ATTRIBUTES);
+    for (unsigned op = 1; op < OP_NUMBERS; op++) {
+        if (record_of_request(op) != NULL) {
+            assert_in_range(values_of(record_of_request(op)), 1, JSON_VALUES_MAX);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_byte_at_each_place_is_read_alike),
         cmocka_unit_test(long_keys_and_deep_values_are_read_alike),
+        cmocka_unit_test(the_limit_counts_values_exactly),
+        cmocka_unit_test(too_many_values_build_no_tree),
+        cmocka_unit_test(the_largest_request_of_each_operation_is_within_the_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

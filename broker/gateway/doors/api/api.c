@@ -157,18 +157,20 @@ static void call_operation(struct hf_client *cluster, struct http_request *http,
     struct op_request request;
     struct op_error error;
     json_error_t where;
-    json_t *object = http->body.len == 0
-                         ? json_object()
-                         : json_read(http->body, JSON_REJECT_DUPLICATES, &where);
+    json_t *object =
+        http->body.len == 0
+            ? json_object()
+            : json_read(http->body, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &where);
     int rc;
 
     if (object == NULL) {
-        char text[256];
-
-        (void)snprintf(text, sizeof text,
-                       "the body is not JSON: line %d, column %d: %s", where.line,
-                       where.column, where.text);
-        refuse(http, HF_E_INVALID_ARGUMENT, text);
+        refuse(
+            http, HF_E_INVALID_ARGUMENT,
+            where.line < 0
+                ? arena_print(&http->arena, "the body cannot be read: %s", where.text)
+                : arena_print(&http->arena,
+                              "the body is not JSON: line %d, column %d: %s",
+                              where.line, where.column, where.text));
         return;
     }
     if (op == OP_SUBSCRIBE && json_is_object(object) &&

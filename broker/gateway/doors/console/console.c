@@ -11,6 +11,7 @@
  *     POST   /console/key        make an access key */
 #include "broker/gateway/doors/console/console.h"
 
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/console/clients.h"
 #include "broker/gateway/doors/console/files.h"
 #include "broker/gateway/doors/console/keys.h"
@@ -290,7 +291,7 @@ static void sign_in(struct console *c, struct http_request *http)
 {
     const struct op_request status = {.op = OP_NODE_STATUS};
     struct signing *s = arena_get(&http->arena, sizeof *s);
-    json_t *given = json_loadb((const char *)http->body.data, http->body.len, 0, NULL);
+    json_t *given = json_read(http->body, 0, NULL);
     struct hf_client *client;
     struct hf_error error;
 

@@ -3,6 +3,7 @@
  * A task begins after four questions: is the source there, the destination, does any queue
  * send its dead letters there, and is another task under way? */
 #include "broker/gateway/codec/encode.h"
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/sqs/operations.h"
 #include "broker/gateway/doors/sqs/settings.h"
 #include "proto/limits.h"
@@ -62,7 +63,7 @@ static bool read_handle(struct sqs_call *c, struct slice handle, struct move *m)
     if (!base64_read(handle, &c->http->arena, &text)) {
         return false;
     }
-    inner = json_loadb((const char *)text.data, text.len, 0, NULL);
+    inner = json_read(text, 0, NULL);
     id = sqs_text(inner, "taskId");
     m->source = sqs_keep(c, sqs_queue_of_arn(sqs_text(inner, "sourceArn")));
     if (id.len == UUID_BYTES - 1) {

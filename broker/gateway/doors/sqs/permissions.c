@@ -1,5 +1,6 @@
 /* permissions.c: AddPermission and RemovePermission: statements in the policy of a queue,
  * which is kept as text. Who may do what is decided by the cluster's own rights. */
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/sqs/operations.h"
 #include "broker/gateway/doors/sqs/settings.h"
 
@@ -52,7 +53,7 @@ static json_t *policy_of(const struct sqs_call *c, const struct op_queue_info *q
     json_t *policy = NULL;
 
     if (pairs_find(queue->labels, SETTINGS_LABEL "Policy", &text)) {
-        policy = json_loadb((const char *)text.bytes.data, text.bytes.len, 0, NULL);
+        policy = json_read(text.bytes, 0, NULL);
     }
     if (policy == NULL) {
         policy = json_pack("{s:s, s:o, s:[]}", "Version", "2012-10-17", "Id",

@@ -1,6 +1,8 @@
 /* redrive.c: see redrive.h. */
 #include "broker/gateway/doors/sqs/redrive.h"
 
+#include "broker/gateway/codec/json_read.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -14,7 +16,7 @@
 bool redrive_read(const json_t *value, struct redrive *out, struct sqs_refusal *refusal)
 {
     struct slice text = sqs_slice(value);
-    json_t *policy = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_t *policy = json_read(text, 0, NULL);
     const json_t *count = json_object_get(policy, "maxReceiveCount");
     struct slice arn = sqs_text(policy, "deadLetterTargetArn");
     struct slice queue = sqs_queue_of_arn(arn);
@@ -51,7 +53,7 @@ bool redrive_read(const json_t *value, struct redrive *out, struct sqs_refusal *
 bool redrive_check_allow(const json_t *value, struct sqs_refusal *refusal)
 {
     struct slice text = sqs_slice(value);
-    json_t *policy = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_t *policy = json_read(text, 0, NULL);
     struct slice permission = sqs_text(policy, "redrivePermission");
     const json_t *sources = sqs_member(policy, "sourceQueueArns");
     bool sound = sources == NULL && (slice_equal(permission, slice_text("allowAll")) ||
@@ -76,7 +78,7 @@ bool redrive_check_allow(const json_t *value, struct sqs_refusal *refusal)
 
 bool redrive_allows(struct slice text, struct slice source)
 {
-    json_t *policy = json_loadb((const char *)text.data, text.len, 0, NULL);
+    json_t *policy = json_read(text, 0, NULL);
     struct slice permission = sqs_text(policy, "redrivePermission");
     bool allows = !slice_equal(permission, slice_text("denyAll"));
 

@@ -1,6 +1,7 @@
 /* settings.c: see settings.h. */
 #include "broker/gateway/doors/sqs/settings.h"
 
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/sqs/operations.h"
 #include "broker/gateway/doors/sqs/redrive.h"
 
@@ -210,7 +211,7 @@ static bool write_label(const struct setting *s, const json_t *value,
         return false;
     }
     if (s->kind == SETTING_JSON) {
-        json = json_loads(text, 0, NULL);
+        json = json_read(slice_text(text), 0, NULL);
         if (!json_is_object(json)) {
             json_decref(json);
             return wrong_value(refusal, s->name);
@@ -500,8 +501,8 @@ static bool is_same(const struct setting *s, const json_t *shown, const json_t *
     if (s->kind != SETTING_JSON && s->kind != SETTING_ALLOW) {
         return strcmp(text, json_string_value(given)) == 0;
     }
-    left = json_loads(text, 0, NULL);
-    right = json_loads(json_string_value(given), 0, NULL);
+    left = json_read(slice_text(text), 0, NULL);
+    right = json_read(slice_text(json_string_value(given)), 0, NULL);
     same = json_equal(left, right) == 1;
     json_decref(left);
     json_decref(right);

@@ -111,8 +111,9 @@ static bool read_input(struct sqs_call *c, const char **name,
 
     *name = target_of(c->http);
     if (*name != NULL) {
-        c->input = c->http->body.len == 0 ? json_object()
-                                          : json_read(c->http->body, 0, &where);
+        c->input = c->http->body.len == 0
+                       ? json_object()
+                       : json_read(c->http->body, JSON_ALLOW_NUL, &where);
         if (!json_is_object(c->input)) {
             return fault_set(
                 refusal, FAULT_UNREADABLE, "the body is no JSON object%s%s",
