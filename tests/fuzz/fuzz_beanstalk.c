@@ -19,10 +19,10 @@ static void check_tube(const char *tube)
     struct slice queue;
 
     arena_init(&connection.arena, ARENA_BYTES);
-    queue = tube_queue(&connection, tube);
+    queue = beanstalk_tube_queue(&connection, tube);
     if (queue.len <= LIMIT_QUEUE_NAME) {
         CHECK(op_queue_name_valid(queue));
-        tube_of_queue(queue, again);
+        beanstalk_tube_of_queue(queue, again);
         CHECK(strcmp(again, tube) == 0);
     }
     arena_done(&connection.arena);
@@ -38,10 +38,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     CHECK(line != NULL);
     memcpy(line, data, len);
-    command = command_read(slice_of(line, len), &words, &refusal);
+    command = beanstalk_command_read(slice_of(line, len), &words, &refusal);
     CHECK(command != NULL || refusal != NULL);
     if (command != NULL && words.tube[0] != '\0') {
-        CHECK(tube_is_name(slice_text(words.tube)));
+        CHECK(beanstalk_tube_is_name(slice_text(words.tube)));
         check_tube(words.tube);
     }
     free(line);

@@ -8,32 +8,32 @@
 #include <string.h>
 
 static const struct command commands[] = {
-    {"put", "nnnn", COUNTED_put, true, command_put},
-    {"use", "t", COUNTED_use, false, command_use},
-    {"reserve", "", COUNTED_reserve, false, command_reserve},
+    {"put", "nnnn", COUNTED_put, true, beanstalk_put},
+    {"use", "t", COUNTED_use, false, beanstalk_use},
+    {"reserve", "", COUNTED_reserve, false, beanstalk_reserve},
     {"reserve-with-timeout", "n", COUNTED_reserve_with_timeout, false,
-     command_reserve_with_timeout},
-    {"reserve-job", "n", COUNTED, false, command_reserve_job},
-    {"delete", "n", COUNTED_delete, false, command_delete},
-    {"release", "nnn", COUNTED_release, false, command_release},
-    {"bury", "nn", COUNTED_bury, false, command_bury},
-    {"touch", "n", COUNTED_touch, false, command_touch},
-    {"watch", "t", COUNTED_watch, false, command_watch},
-    {"ignore", "t", COUNTED_ignore, false, command_ignore},
-    {"peek", "n", COUNTED_peek, false, command_peek},
-    {"peek-ready", "", COUNTED_peek_ready, false, command_peek_ready},
-    {"peek-delayed", "", COUNTED_peek_delayed, false, command_peek_delayed},
-    {"peek-buried", "", COUNTED_peek_buried, false, command_peek_buried},
-    {"kick", "n", COUNTED_kick, false, command_kick},
-    {"kick-job", "n", COUNTED, false, command_kick_job},
-    {"stats", "", COUNTED_stats, false, command_stats},
-    {"stats-job", "n", COUNTED_stats_job, false, command_stats_job},
-    {"stats-tube", "t", COUNTED_stats_tube, false, command_stats_tube},
-    {"list-tubes", "", COUNTED_list_tubes, false, command_list_tubes},
-    {"list-tube-used", "", COUNTED_list_tube_used, false, command_list_tube_used},
+     beanstalk_reserve_with_timeout},
+    {"reserve-job", "n", COUNTED, false, beanstalk_reserve_job},
+    {"delete", "n", COUNTED_delete, false, beanstalk_delete},
+    {"release", "nnn", COUNTED_release, false, beanstalk_release},
+    {"bury", "nn", COUNTED_bury, false, beanstalk_bury},
+    {"touch", "n", COUNTED_touch, false, beanstalk_touch},
+    {"watch", "t", COUNTED_watch, false, beanstalk_watch},
+    {"ignore", "t", COUNTED_ignore, false, beanstalk_ignore},
+    {"peek", "n", COUNTED_peek, false, beanstalk_peek},
+    {"peek-ready", "", COUNTED_peek_ready, false, beanstalk_peek_ready},
+    {"peek-delayed", "", COUNTED_peek_delayed, false, beanstalk_peek_delayed},
+    {"peek-buried", "", COUNTED_peek_buried, false, beanstalk_peek_buried},
+    {"kick", "n", COUNTED_kick, false, beanstalk_kick},
+    {"kick-job", "n", COUNTED, false, beanstalk_kick_job},
+    {"stats", "", COUNTED_stats, false, beanstalk_stats},
+    {"stats-job", "n", COUNTED_stats_job, false, beanstalk_stats_job},
+    {"stats-tube", "t", COUNTED_stats_tube, false, beanstalk_stats_tube},
+    {"list-tubes", "", COUNTED_list_tubes, false, beanstalk_list_tubes},
+    {"list-tube-used", "", COUNTED_list_tube_used, false, beanstalk_list_tube_used},
     {"list-tubes-watched", "", COUNTED_list_tubes_watched, false,
-     command_list_tubes_watched},
-    {"pause-tube", "tn", COUNTED_pause_tube, false, command_pause_tube},
+     beanstalk_list_tubes_watched},
+    {"pause-tube", "tn", COUNTED_pause_tube, false, beanstalk_pause_tube},
     {"quit", "", COUNTED, false, NULL},
 };
 
@@ -75,8 +75,8 @@ static bool read_number(struct slice word, uint64_t *out)
     return errno == 0 && *end == '\0';
 }
 
-const struct command *command_read(struct slice line, struct words *words,
-                                   const char **refusal)
+const struct command *beanstalk_command_read(struct slice line, struct words *words,
+                                             const char **refusal)
 {
     const struct command *command = command_named(take_word(&line));
     unsigned numbers = 0;
@@ -90,7 +90,7 @@ const struct command *command_read(struct slice line, struct words *words,
         struct slice word = take_word(&line);
 
         if (*kind == 'n' ? !read_number(word, &words->numbers[numbers++])
-                         : !tube_is_name(word)) {
+                         : !beanstalk_tube_is_name(word)) {
             return NULL;
         }
         if (*kind == 't' && word.data != NULL) {
@@ -100,7 +100,7 @@ const struct command *command_read(struct slice line, struct words *words,
     return line.data == NULL ? command : NULL;
 }
 
-bool commands_begin(struct connection *c)
+bool beanstalk_commands_begin(struct connection *c)
 {
     c->watched = calloc(1, sizeof *c->watched);
     if (c->watched == NULL) {

@@ -16,43 +16,43 @@ struct command {
 };
 
 /* NULL: *refusal is the answer. */
-const struct command *command_read(struct slice line, struct words *words,
-                                   const char **refusal);
+const struct command *beanstalk_command_read(struct slice line, struct words *words,
+                                             const char **refusal);
 /* It uses and watches the tube `default`. False: out of memory. */
-bool commands_begin(struct connection *c);
+bool beanstalk_commands_begin(struct connection *c);
 
 /* jobs.c */
-void command_put(struct connection *c);
-void command_delete(struct connection *c);
-void command_release(struct connection *c);
-void command_bury(struct connection *c);
-void command_touch(struct connection *c);
-void command_kick(struct connection *c);
-void command_kick_job(struct connection *c);
+void beanstalk_put(struct connection *c);
+void beanstalk_delete(struct connection *c);
+void beanstalk_release(struct connection *c);
+void beanstalk_bury(struct connection *c);
+void beanstalk_touch(struct connection *c);
+void beanstalk_kick(struct connection *c);
+void beanstalk_kick_job(struct connection *c);
 
 /* reserve.c */
-void command_reserve(struct connection *c);
-void command_reserve_with_timeout(struct connection *c);
-void command_reserve_job(struct connection *c);
+void beanstalk_reserve(struct connection *c);
+void beanstalk_reserve_with_timeout(struct connection *c);
+void beanstalk_reserve_job(struct connection *c);
 
 /* peek.c */
-void command_peek(struct connection *c);
-void command_peek_ready(struct connection *c);
-void command_peek_delayed(struct connection *c);
-void command_peek_buried(struct connection *c);
+void beanstalk_peek(struct connection *c);
+void beanstalk_peek_ready(struct connection *c);
+void beanstalk_peek_delayed(struct connection *c);
+void beanstalk_peek_buried(struct connection *c);
 
 /* tubes.c */
-void command_use(struct connection *c);
-void command_watch(struct connection *c);
-void command_ignore(struct connection *c);
-void command_list_tubes(struct connection *c);
-void command_list_tube_used(struct connection *c);
-void command_list_tubes_watched(struct connection *c);
-void command_pause_tube(struct connection *c);
+void beanstalk_use(struct connection *c);
+void beanstalk_watch(struct connection *c);
+void beanstalk_ignore(struct connection *c);
+void beanstalk_list_tubes(struct connection *c);
+void beanstalk_list_tube_used(struct connection *c);
+void beanstalk_list_tubes_watched(struct connection *c);
+void beanstalk_pause_tube(struct connection *c);
 
 /* stats.c */
-void command_stats(struct connection *c);
-void command_stats_job(struct connection *c);
-void command_stats_tube(struct connection *c);
+void beanstalk_stats(struct connection *c);
+void beanstalk_stats_job(struct connection *c);
+void beanstalk_stats_tube(struct connection *c);
 
 #endif

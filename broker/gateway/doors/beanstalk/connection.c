@@ -148,7 +148,7 @@ static void leave(struct link *l)
         .count = 1};
     c->busy = true;
     l->since_us = now_us();
-    ask(c, &request, on_released);
+    beanstalk_ask(c, &request, on_released);
 }
 
 /* The client reads no more. The jobs that a producer has sent are stored all the same. */
@@ -248,7 +248,7 @@ static bool skip(struct link *l)
         l->skip_line = end == NULL;
         if (end != NULL) {
             l->connection.busy = true;
-            answer(&l->connection, "BAD_FORMAT");
+            beanstalk_answer(&l->connection, "BAD_FORMAT");
         }
         return end != NULL;
     }
@@ -259,7 +259,7 @@ static bool skip(struct link *l)
         l->skip -= n;
         if (l->skip == 0) {
             l->connection.busy = true;
-            answer(&l->connection, "JOB_TOO_BIG");
+            beanstalk_answer(&l->connection, "JOB_TOO_BIG");
         }
         return l->skip == 0;
     }
@@ -283,7 +283,7 @@ static bool take_command(struct link *l)
     }
     arena_reset(&c->arena);
     c->words = (struct words){0};
-    command = command_read(line, &c->words, &refusal);
+    command = beanstalk_command_read(line, &c->words, &refusal);
     if (command != NULL && command->has_body) {
         uint64_t bytes = c->words.numbers[3];
 
@@ -312,10 +312,10 @@ static bool take_command(struct link *l)
     c->busy = true;
     c->waited = false;
     if (command == NULL) {
-        answer(c, "%s", refusal);
+        beanstalk_answer(c, "%s", refusal);
     } else if (command->run == NULL || /* quit, or it has no use without a reader */
-               (l->fd < 0 && command->run != command_put &&
-                command->run != command_use)) {
+               (l->fd < 0 && command->run != beanstalk_put &&
+                command->run != beanstalk_use)) {
         c->busy = false;
         l->quitting = true;
         flush(l);
@@ -386,7 +386,7 @@ static void add_line(struct connection *c, const char *format, va_list args)
     op_buffer_append(&l->out, "\r\n", 2);
 }
 
-void answer(struct connection *c, const char *format, ...)
+void beanstalk_answer(struct connection *c, const char *format, ...)
 {
     va_list args;
 
@@ -396,7 +396,8 @@ void answer(struct connection *c, const char *format, ...)
     end(c, false);
 }
 
-void answer_data(struct connection *c, struct slice data, const char *format, ...)
+void beanstalk_answer_data(struct connection *c, struct slice data, const char *format,
+                           ...)
 {
     struct link *l = link_of(c);
     va_list args;
@@ -409,7 +410,7 @@ void answer_data(struct connection *c, struct slice data, const char *format, ..
     end(c, false);
 }
 
-void answer_error(struct connection *c, const struct op_error *error)
+void beanstalk_answer_error(struct connection *c, const struct op_error *error)
 {
     struct link *l = link_of(c);
     /* Programs of beanstalkd try again later when it is out of memory. */
@@ -443,13 +444,14 @@ static void on_done(void *ctx, const struct op_error *error,
     a->done(a->connection, error, reply);
 }
 
-void ask_with(struct connection *c, const struct op_request *request,
-              forward_done_fn done, void *ctx)
+void beanstalk_ask_with(struct connection *c, const struct op_request *request,
+                        forward_done_fn done, void *ctx)
 {
     forward_for(&c->asker, c->port->config.cluster, request, done, ctx);
 }
 
-void ask(struct connection *c, const struct op_request *request, asked_fn done)
+void beanstalk_ask(struct connection *c, const struct op_request *request,
+                   asked_fn done)
 {
     struct asked *a = arena_get(&c->arena, sizeof *a);
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
@@ -459,22 +461,22 @@ void ask(struct connection *c, const struct op_request *request, asked_fn done)
         return;
     }
     *a = (struct asked){c, done};
-    ask_with(c, request, on_done, a);
+    beanstalk_ask_with(c, request, on_done, a);
 }
 
-struct statistics *statistics_of(const struct connection *c)
+struct statistics *beanstalk_statistics_of(const struct connection *c)
 {
     return &c->port->statistics;
 }
 
-bool is_draining(const struct connection *c)
+bool beanstalk_is_draining(const struct connection *c)
 {
     return c->port->stopping;
 }
 
-void each_connection(const struct connection *c,
-                     void (*visit)(void *ctx, const struct connection *other),
-                     void *ctx)
+void beanstalk_each_connection(const struct connection *c,
+                               void (*visit)(void *ctx, const struct connection *other),
+                               void *ctx)
 {
     for (const struct link *l = c->port->links; l != NULL;
          l = (const struct link *)l->connection.next) {
@@ -545,7 +547,7 @@ static void accept_one(struct beanstalk *b, int fd)
     b->links = l;
     b->count++;
     b->statistics.connections++;
-    if (!commands_begin(c)) {
+    if (!beanstalk_commands_begin(c)) {
         leave(l);
     }
 }

@@ -55,37 +55,39 @@ struct connection {
 
 /* ---- answers: each ends the command ---- */
 
-void answer(struct connection *c, const char *format, ...)
+void beanstalk_answer(struct connection *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* A line, then the bytes that it tells the length of. */
-void answer_data(struct connection *c, struct slice data, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+void beanstalk_answer_data(struct connection *c, struct slice data, const char *format,
+                           ...) __attribute__((format(printf, 3, 4)));
 /* What the cluster said, where the command has no answer of its own for it. */
-void answer_error(struct connection *c, const struct op_error *error);
+void beanstalk_answer_error(struct connection *c, const struct op_error *error);
 
 /* Send a request to the cluster. `done` runs once, with a reply or an error. */
 typedef void (*asked_fn)(struct connection *c, const struct op_error *error,
                          const struct op_reply *reply);
-void ask(struct connection *c, const struct op_request *request, asked_fn done);
+void beanstalk_ask(struct connection *c, const struct op_request *request,
+                   asked_fn done);
 /* The same for one of several requests that are under way together. */
-void ask_with(struct connection *c, const struct op_request *request,
-              forward_done_fn done, void *ctx);
+void beanstalk_ask_with(struct connection *c, const struct op_request *request,
+                        forward_done_fn done, void *ctx);
 
-struct statistics *statistics_of(const struct connection *c);
-bool is_draining(const struct connection *c);
+struct statistics *beanstalk_statistics_of(const struct connection *c);
+bool beanstalk_is_draining(const struct connection *c);
 /* Visit the connections of the port; for what the statistics count. */
-void each_connection(const struct connection *c,
-                     void (*visit)(void *ctx, const struct connection *other),
-                     void *ctx);
+void beanstalk_each_connection(const struct connection *c,
+                               void (*visit)(void *ctx, const struct connection *other),
+                               void *ctx);
 
 /* ---- reserved jobs ---- */
 
 /* NULL: it has none of this id, or no longer. */
-struct held *held_find(struct connection *c, uint64_t id);
+struct held *beanstalk_held_find(struct connection *c, uint64_t id);
 /* False: out of memory. */
-bool held_add(struct connection *c, const struct op_message *message, int64_t ttr_ms);
-void held_drop(struct connection *c, struct held *held);
+bool beanstalk_held_add(struct connection *c, const struct op_message *message,
+                        int64_t ttr_ms);
+void beanstalk_held_drop(struct connection *c, struct held *held);
 /* When the first of them ends; INT64_MAX: it has none. */
-int64_t held_until(struct connection *c);
+int64_t beanstalk_held_until(struct connection *c);
 
 #endif

@@ -12,12 +12,12 @@ static void drop_late(struct connection *c)
 
     for (unsigned i = c->held_count; i > 0; i--) {
         if (c->held[i - 1].until_ms <= now_ms) {
-            held_drop(c, &c->held[i - 1]);
+            beanstalk_held_drop(c, &c->held[i - 1]);
         }
     }
 }
 
-struct held *held_find(struct connection *c, uint64_t id)
+struct held *beanstalk_held_find(struct connection *c, uint64_t id)
 {
     drop_late(c);
     for (unsigned i = 0; i < c->held_count; i++) {
@@ -28,7 +28,8 @@ struct held *held_find(struct connection *c, uint64_t id)
     return NULL;
 }
 
-bool held_add(struct connection *c, const struct op_message *m, int64_t ttr_ms)
+bool beanstalk_held_add(struct connection *c, const struct op_message *m,
+                        int64_t ttr_ms)
 {
     struct held *held;
 
@@ -52,12 +53,12 @@ bool held_add(struct connection *c, const struct op_message *m, int64_t ttr_ms)
     return true;
 }
 
-void held_drop(struct connection *c, struct held *held)
+void beanstalk_held_drop(struct connection *c, struct held *held)
 {
     *held = c->held[--c->held_count];
 }
 
-int64_t held_until(struct connection *c)
+int64_t beanstalk_held_until(struct connection *c)
 {
     int64_t first = INT64_MAX;
 

@@ -10,7 +10,7 @@
 
 /* ---- what it is ---- */
 
-uint32_t job_priority(uint64_t given)
+uint32_t beanstalk_job_priority(uint64_t given)
 {
     static const uint64_t ends[] = {1,     2,     3,        4,        32,
                                     256,   1024,  1025,     4096,     16384,
@@ -23,12 +23,12 @@ uint32_t job_priority(uint64_t given)
     return priority;
 }
 
-uint32_t job_rank(const struct op_message *m)
+uint32_t beanstalk_job_rank(const struct op_message *m)
 {
     return m->has_rank ? (uint32_t)m->rank : m->priority;
 }
 
-int64_t job_ttr(const struct op_message *m)
+int64_t beanstalk_job_ttr(const struct op_message *m)
 {
     int64_t seconds = pairs_find_number(m->attributes, JOB_TTR);
 
@@ -49,14 +49,15 @@ struct finding {
 
 static void look_on(struct connection *c);
 
-bool job_is_kept(const struct op_settle_result *extended)
+bool beanstalk_job_is_kept(const struct op_settle_result *extended)
 {
     return extended->error.status == HF_OK ||
            (extended->error.status == HF_E_LEASE_CAP_REACHED &&
             extended->state == MESSAGE_LEASED);
 }
 
-const struct op_message *job_keep(struct connection *c, const struct op_message *m)
+const struct op_message *beanstalk_job_keep(struct connection *c,
+                                            const struct op_message *m)
 {
     struct op_message *kept = arena_copy(&c->arena, m, sizeof *m);
     struct slice *const texts[] = {&kept->queue, &kept->receipt, &kept->body,
@@ -85,7 +86,7 @@ static void on_got(struct connection *c, const struct op_error *error,
     const struct op_message *m;
 
     if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     if (reply == NULL || reply->receive.count == 0 ||
@@ -93,7 +94,7 @@ static void on_got(struct connection *c, const struct op_error *error,
         look_on(c);
         return;
     }
-    m = job_keep(c, &reply->receive.messages[0]);
+    m = beanstalk_job_keep(c, &reply->receive.messages[0]);
     finish(c, m);
 }
 
@@ -103,7 +104,7 @@ static void get(struct connection *c, struct slice queue)
     struct op_request request = {
         .op = OP_GET, .get = {.queue = queue, .has_id = true, .id = f->id, .limit = 1}};
 
-    ask(c, &request, on_got);
+    beanstalk_ask(c, &request, on_got);
 }
 
 static void on_listed(struct connection *c, const struct op_error *error,
@@ -112,7 +113,7 @@ static void on_listed(struct connection *c, const struct op_error *error,
     struct finding *f = c->state;
 
     if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     f->queue_count = 0;
@@ -140,7 +141,7 @@ static void list(struct connection *c, struct slice after)
     struct op_request request = {.op = OP_QUEUE_LIST,
                                  .queue_list = {.after = after, .limit = PAGE}};
 
-    ask(c, &request, on_listed);
+    beanstalk_ask(c, &request, on_listed);
 }
 
 static void look_on(struct connection *c)
@@ -153,9 +154,9 @@ static void look_on(struct connection *c)
         tube = f->tube++; /* it was asked first */
     }
     if (tube == 0) {
-        get(c, tube_queue(c, c->used));
+        get(c, beanstalk_tube_queue(c, c->used));
     } else if (tube <= c->watched_count) {
-        get(c, tube_queue(c, c->watched[tube - 1]));
+        get(c, beanstalk_tube_queue(c, c->watched[tube - 1]));
     } else if (f->next < f->queue_count) {
         get(c, f->queues[f->next++]);
     } else if (f->queues == NULL) {
@@ -167,7 +168,7 @@ static void look_on(struct connection *c)
     }
 }
 
-void job_find(struct connection *c, uint64_t id, job_found_fn found)
+void beanstalk_job_find(struct connection *c, uint64_t id, job_found_fn found)
 {
     struct finding *f = arena_get(&c->arena, sizeof *f);
 
@@ -200,28 +201,30 @@ static void on_taken(struct connection *c, const struct op_error *error,
                error->status == HF_E_VERSION_MISMATCH) {
         t->taken(c, NULL);
     } else {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     }
 }
 
 /* With a version the request is not repeated when its answer is lost. A repeat would find
  * its own lease, and the program would hear that the job is somebody else's. */
-void job_take(struct connection *c, const struct op_message *m, job_found_fn taken)
+void beanstalk_job_take(struct connection *c, const struct op_message *m,
+                        job_found_fn taken)
 {
     struct taking *t = arena_get(&c->arena, sizeof *t);
-    const struct op_request request = {.op = OP_MODIFY,
-                                       .modify = {.queue = m->queue,
-                                                  .kind = MODIFY_TAKE,
-                                                  .has_id = true,
-                                                  .id = m->id,
-                                                  .if_version = m->version,
-                                                  .lease = {true, job_ttr(m) * 1000}}};
+    const struct op_request request = {
+        .op = OP_MODIFY,
+        .modify = {.queue = m->queue,
+                   .kind = MODIFY_TAKE,
+                   .has_id = true,
+                   .id = m->id,
+                   .if_version = m->version,
+                   .lease = {true, beanstalk_job_ttr(m) * 1000}}};
 
     if (t == NULL) {
-        answer_error(c, &(struct op_error){.status = HF_E_MEMORY_LOW});
+        beanstalk_answer_error(c, &(struct op_error){.status = HF_E_MEMORY_LOW});
         return;
     }
     *t = (struct taking){*m, taken};
     c->state = t;
-    ask(c, &request, on_taken);
+    beanstalk_ask(c, &request, on_taken);
 }

@@ -12,25 +12,27 @@
 #define JOB_TTR_MAX   43200 /* the longest lease there is */
 
 /* For a cluster below level 2, which has no ranks: 32 bits to 16 priorities, in order. */
-uint32_t job_priority(uint64_t given);
+uint32_t beanstalk_job_priority(uint64_t given);
 
-uint32_t job_rank(const struct op_message *m);
-int64_t job_ttr(const struct op_message *m); /* in seconds */
+uint32_t beanstalk_job_rank(const struct op_message *m);
+int64_t beanstalk_job_ttr(const struct op_message *m); /* in seconds */
 
 /* After an extend: the job is still reserved, if only up to its queue's max_lease_total. */
-bool job_is_kept(const struct op_settle_result *extended);
+bool beanstalk_job_is_kept(const struct op_settle_result *extended);
 
 /* A copy that lives until the command ends. NULL: out of memory. */
-const struct op_message *job_keep(struct connection *c, const struct op_message *m);
+const struct op_message *beanstalk_job_keep(struct connection *c,
+                                            const struct op_message *m);
 
 /* Look for a job in the tubes that the connection uses and watches, then in all others.
  * `found` gets NULL if there is none; the message lives until the command ends. If the
  * cluster cannot tell, the command ends with that error instead. */
 typedef void (*job_found_fn)(struct connection *c, const struct op_message *m);
-void job_find(struct connection *c, uint64_t id, job_found_fn found);
+void beanstalk_job_find(struct connection *c, uint64_t id, job_found_fn found);
 
 /* Reserve exactly this one, wherever it waits. NULL: somebody else was faster. Other
  * refusals end the command. */
-void job_take(struct connection *c, const struct op_message *m, job_found_fn taken);
+void beanstalk_job_take(struct connection *c, const struct op_message *m,
+                        job_found_fn taken);
 
 #endif

@@ -22,23 +22,23 @@ static void on_put(struct connection *c, const struct op_error *error,
     if (error != NULL && error->status == HF_E_UNSUPPORTED &&
         request->send.entries->has_rank) {
         request->send.entries->has_rank = false; /* the cluster is below level 2 */
-        tube_ask(c, request, request->send.queue, on_put);
+        beanstalk_tube_ask(c, request, request->send.queue, on_put);
         return;
     }
     if (error == NULL && reply->send.results[0].error.status != HF_OK) {
         error = &reply->send.results[0].error;
     }
     if (error == NULL) {
-        statistics_of(c)->jobs++;
-        answer(c, "INSERTED %" PRIu64, reply->send.results[0].id.low);
+        beanstalk_statistics_of(c)->jobs++;
+        beanstalk_answer(c, "INSERTED %" PRIu64, reply->send.results[0].id.low);
     } else if (error->status == HF_E_TOO_LARGE) {
-        answer(c, "JOB_TOO_BIG");
+        beanstalk_answer(c, "JOB_TOO_BIG");
     } else {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     }
 }
 
-void command_put(struct connection *c)
+void beanstalk_put(struct connection *c)
 {
     const uint64_t *n = c->words.numbers;
     struct op_send_entry *entry = arena_get(&c->arena, sizeof *entry);
@@ -48,30 +48,30 @@ void command_put(struct connection *c)
 
     c->producer = true;
     if (n[0] > UINT32_MAX || n[1] > UINT32_MAX || n[2] > UINT32_MAX) {
-        answer(c, "BAD_FORMAT");
+        beanstalk_answer(c, "BAD_FORMAT");
         return;
     }
-    if (is_draining(c)) {
-        answer(c, "DRAINING");
+    if (beanstalk_is_draining(c)) {
+        beanstalk_answer(c, "DRAINING");
         return;
     }
     pairs_number(&attributes, JOB_TTR, n[2] == 0 ? 1 : (int64_t)n[2]);
     if (entry == NULL || request == NULL) {
         pairs_drop(&attributes);
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
     entry->attributes = pairs_close(&attributes, &c->arena, &failed);
     entry->body = c->words.body;
-    entry->priority = job_priority(n[0]);
+    entry->priority = beanstalk_job_priority(n[0]);
     entry->delay = (struct optional_ms){true, (int64_t)n[1] * 1000};
     entry->has_rank = true;
     entry->rank = (int64_t)n[0];
     c->state = request;
     request->op = OP_SEND;
-    request->send =
-        (struct op_send){.queue = tube_queue(c, c->used), .entries = entry, .count = 1};
-    tube_ask(c, request, request->send.queue, on_put);
+    request->send = (struct op_send){
+        .queue = beanstalk_tube_queue(c, c->used), .entries = entry, .count = 1};
+    beanstalk_tube_ask(c, request, request->send.queue, on_put);
 }
 
 /* ---- settle: jobs that this connection has reserved ---- */
@@ -90,7 +90,8 @@ static bool is_done(enum settle_kind kind, const struct op_settle_result *result
     const struct op_error *error = &result->error;
     bool stale = error->status == HF_E_STALE_RECEIPT;
 
-    return error->status == HF_OK || (kind == SETTLE_EXTEND && job_is_kept(result)) ||
+    return error->status == HF_OK ||
+           (kind == SETTLE_EXTEND && beanstalk_job_is_kept(result)) ||
            (kind == SETTLE_RELEASE && (stale || error->gone == GONE_ACKED)) ||
            (kind == SETTLE_PARK && stale && error->state == MESSAGE_PARKED);
 }
@@ -99,12 +100,12 @@ static void on_settled(struct connection *c, const struct op_error *error,
                        const struct op_reply *reply)
 {
     struct settling *s = c->state;
-    struct held *held = held_find(c, s->held.id);
+    struct held *held = beanstalk_held_find(c, s->held.id);
     enum settle_kind kind = s->request.settle.kind;
 
     if (error != NULL && error->status == HF_E_UNSUPPORTED && s->entry.has_rank) {
         s->entry.has_rank = false; /* the cluster is below level 2 */
-        ask(c, &s->request, on_settled);
+        beanstalk_ask(c, &s->request, on_settled);
         return;
     }
     if (error == NULL &&
@@ -112,13 +113,14 @@ static void on_settled(struct connection *c, const struct op_error *error,
         error = &reply->settle.results[0].error; /* the delay; the job stays reserved */
     }
     if (error != NULL) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     if (kind != SETTLE_EXTEND && held != NULL) {
-        held_drop(c, held);
+        beanstalk_held_drop(c, held);
     }
-    answer(c, "%s", is_done(kind, &reply->settle.results[0]) ? s->words : "NOT_FOUND");
+    beanstalk_answer(c, "%s",
+                     is_done(kind, &reply->settle.results[0]) ? s->words : "NOT_FOUND");
 }
 
 static void settle(struct connection *c, const struct held *held, enum settle_kind kind,
@@ -127,7 +129,7 @@ static void settle(struct connection *c, const struct held *held, enum settle_ki
     struct settling *s = arena_get(&c->arena, sizeof *s);
 
     if (s == NULL) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
     *s = (struct settling){
@@ -138,18 +140,18 @@ static void settle(struct connection *c, const struct held *held, enum settle_ki
                                            .entries = &s->entry,
                                            .count = 1};
     c->state = s;
-    ask(c, &s->request, on_settled);
+    beanstalk_ask(c, &s->request, on_settled);
 }
 
-void command_release(struct connection *c)
+void beanstalk_release(struct connection *c)
 {
     const uint64_t *n = c->words.numbers;
-    const struct held *held = held_find(c, n[0]);
+    const struct held *held = beanstalk_held_find(c, n[0]);
 
     if (n[1] > UINT32_MAX || n[2] > UINT32_MAX) {
-        answer(c, "BAD_FORMAT");
+        beanstalk_answer(c, "BAD_FORMAT");
     } else if (held == NULL) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
     } else {
         settle(c, held, SETTLE_RELEASE,
                (struct op_settle_entry){.delay = {n[2] > 0, (int64_t)n[2] * 1000},
@@ -159,15 +161,15 @@ void command_release(struct connection *c)
     }
 }
 
-void command_bury(struct connection *c)
+void beanstalk_bury(struct connection *c)
 {
     const uint64_t *n = c->words.numbers;
-    const struct held *held = held_find(c, n[0]);
+    const struct held *held = beanstalk_held_find(c, n[0]);
 
     if (n[1] > UINT32_MAX) {
-        answer(c, "BAD_FORMAT");
+        beanstalk_answer(c, "BAD_FORMAT");
     } else if (held == NULL) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
     } else {
         settle(c, held, SETTLE_PARK,
                (struct op_settle_entry){.has_rank = true, .rank = (int64_t)n[1]},
@@ -175,12 +177,12 @@ void command_bury(struct connection *c)
     }
 }
 
-void command_touch(struct connection *c)
+void beanstalk_touch(struct connection *c)
 {
-    struct held *held = held_find(c, c->words.numbers[0]);
+    struct held *held = beanstalk_held_find(c, c->words.numbers[0]);
 
     if (held == NULL) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
         return;
     }
     held->until_ms = clock_mono_ms() + held->ttr_ms;
@@ -193,9 +195,9 @@ void command_touch(struct connection *c)
 static void on_taken(struct connection *c, const struct op_message *m)
 {
     if (m == NULL) {
-        answer(c, "NOT_FOUND");
-    } else if (!held_add(c, m, job_ttr(m) * 1000)) {
-        answer_error(c, &no_memory);
+        beanstalk_answer(c, "NOT_FOUND");
+    } else if (!beanstalk_held_add(c, m, beanstalk_job_ttr(m) * 1000)) {
+        beanstalk_answer_error(c, &no_memory);
     } else {
         settle(c, &c->held[c->held_count - 1], SETTLE_ACK, (struct op_settle_entry){0},
                "DELETED");
@@ -208,14 +210,15 @@ static void on_cancelled(struct connection *c, const struct op_error *error,
     (void)reply;
     if (error == NULL ||
         error->gone == GONE_CANCELLED) { /* by the first of two tries */
-        answer(c, "DELETED");
+        beanstalk_answer(c, "DELETED");
     } else if (error->status == HF_E_INVALID_ARGUMENT) {
-        job_take(c, c->state, on_taken); /* ready again: only an ack removes it */
+        beanstalk_job_take(c, c->state,
+                           on_taken); /* ready again: only an ack removes it */
     } else if (error->status == HF_E_IN_FLIGHT ||
                error->status == HF_E_MESSAGE_NOT_FOUND) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
     } else {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     }
 }
 
@@ -224,7 +227,7 @@ static void on_found(struct connection *c, const struct op_message *m)
     struct op_request request = {.op = OP_MODIFY};
 
     if (m == NULL || m->state == MESSAGE_LEASED) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
         return;
     }
     c->state = (void *)(uintptr_t)m;
@@ -233,17 +236,17 @@ static void on_found(struct connection *c, const struct op_message *m)
                                         .has_id = true,
                                         .id = m->id,
                                         .include_ready = true};
-    ask(c, &request, on_cancelled);
+    beanstalk_ask(c, &request, on_cancelled);
 }
 
-void command_delete(struct connection *c)
+void beanstalk_delete(struct connection *c)
 {
-    const struct held *held = held_find(c, c->words.numbers[0]);
+    const struct held *held = beanstalk_held_find(c, c->words.numbers[0]);
 
     if (held != NULL) {
         settle(c, held, SETTLE_ACK, (struct op_settle_entry){0}, "DELETED");
     } else {
-        job_find(c, c->words.numbers[0], on_found);
+        beanstalk_job_find(c, c->words.numbers[0], on_found);
     }
 }
 
@@ -273,7 +276,7 @@ static void on_fired(struct connection *c, const struct op_error *error,
 
     (void)reply;
     if (error != NULL && !has_moved_on(error)) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     k->kicked += error == NULL;
@@ -286,14 +289,14 @@ static void fire_next(struct connection *c)
     struct op_request request = {.op = OP_MODIFY};
 
     if (k->next == k->count) {
-        answer(c, "KICKED %" PRIu64, k->kicked);
+        beanstalk_answer(c, "KICKED %" PRIu64, k->kicked);
         return;
     }
     request.modify = (struct op_modify){.queue = k->queue,
                                         .kind = MODIFY_FIRE_NOW,
                                         .has_id = true,
                                         .id = k->ids[k->next++]};
-    ask(c, &request, on_fired);
+    beanstalk_ask(c, &request, on_fired);
 }
 
 static void on_delayed(struct connection *c, const struct op_error *error,
@@ -319,7 +322,7 @@ static void on_kicked(struct connection *c, const struct op_error *error,
     struct op_request request = {.op = OP_PEEK};
 
     if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     if (reply != NULL && reply->count.count > 0) {
@@ -327,13 +330,13 @@ static void on_kicked(struct connection *c, const struct op_error *error,
         k->left -= reply->count.count < k->left ? reply->count.count : k->left;
         kick_on(c);
     } else if (k->kicked > 0 || error != NULL) {
-        answer(c, "KICKED %" PRIu64, k->kicked);
+        beanstalk_answer(c, "KICKED %" PRIu64, k->kicked);
     } else {
         request.peek = (struct op_peek){.queue = k->queue,
                                         .state = MESSAGE_SCHEDULED,
                                         .limit = k->left < KICK_MAX ? (uint32_t)k->left
                                                                     : KICK_MAX};
-        ask(c, &request, on_delayed);
+        beanstalk_ask(c, &request, on_delayed);
     }
 }
 
@@ -343,23 +346,24 @@ static void kick_on(struct connection *c)
     struct op_request request = {.op = OP_KICK};
 
     if (k->left == 0) {
-        answer(c, "KICKED %" PRIu64, k->kicked);
+        beanstalk_answer(c, "KICKED %" PRIu64, k->kicked);
         return;
     }
     request.kick = (struct op_kick){
         .queue = k->queue, .count = k->left < KICK_MAX ? (uint32_t)k->left : KICK_MAX};
-    ask(c, &request, on_kicked);
+    beanstalk_ask(c, &request, on_kicked);
 }
 
-void command_kick(struct connection *c)
+void beanstalk_kick(struct connection *c)
 {
     struct kicking *k = arena_get(&c->arena, sizeof *k);
 
     if (k == NULL) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
-    *k = (struct kicking){.queue = tube_queue(c, c->used), .left = c->words.numbers[0]};
+    *k = (struct kicking){.queue = beanstalk_tube_queue(c, c->used),
+                          .left = c->words.numbers[0]};
     c->state = k;
     kick_on(c);
 }
@@ -369,9 +373,9 @@ static void on_job_kicked(struct connection *c, const struct op_error *error,
 {
     (void)reply;
     if (error != NULL && !has_moved_on(error)) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     } else {
-        answer(c, error == NULL ? "KICKED" : "NOT_FOUND");
+        beanstalk_answer(c, error == NULL ? "KICKED" : "NOT_FOUND");
     }
 }
 
@@ -386,13 +390,13 @@ static void kick_found(struct connection *c, const struct op_message *m)
         request.modify = (struct op_modify){
             .queue = m->queue, .kind = MODIFY_FIRE_NOW, .has_id = true, .id = m->id};
     } else {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
         return;
     }
-    ask(c, &request, on_job_kicked);
+    beanstalk_ask(c, &request, on_job_kicked);
 }
 
-void command_kick_job(struct connection *c)
+void beanstalk_kick_job(struct connection *c)
 {
-    job_find(c, c->words.numbers[0], kick_found);
+    beanstalk_job_find(c, c->words.numbers[0], kick_found);
 }

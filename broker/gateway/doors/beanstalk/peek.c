@@ -8,22 +8,23 @@
 static void show(struct connection *c, const struct op_message *m)
 {
     if (m == NULL) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
     } else {
-        answer_data(c, m->body, "FOUND %" PRIu64 " %u", m->id.low, m->body.len);
+        beanstalk_answer_data(c, m->body, "FOUND %" PRIu64 " %u", m->id.low,
+                              m->body.len);
     }
 }
 
-void command_peek(struct connection *c)
+void beanstalk_peek(struct connection *c)
 {
-    job_find(c, c->words.numbers[0], show);
+    beanstalk_job_find(c, c->words.numbers[0], show);
 }
 
 static void on_peeked(struct connection *c, const struct op_error *error,
                       const struct op_reply *reply)
 {
     if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     } else {
         show(c, reply != NULL && reply->receive.count > 0 ? &reply->receive.messages[0]
                                                           : NULL);
@@ -32,24 +33,25 @@ static void on_peeked(struct connection *c, const struct op_error *error,
 
 static void peek_state(struct connection *c, enum message_state state)
 {
-    struct op_request request = {
-        .op = OP_PEEK,
-        .peek = {.queue = tube_queue(c, c->used), .state = state, .limit = 1}};
+    struct op_request request = {.op = OP_PEEK,
+                                 .peek = {.queue = beanstalk_tube_queue(c, c->used),
+                                          .state = state,
+                                          .limit = 1}};
 
-    ask(c, &request, on_peeked);
+    beanstalk_ask(c, &request, on_peeked);
 }
 
-void command_peek_ready(struct connection *c)
+void beanstalk_peek_ready(struct connection *c)
 {
     peek_state(c, MESSAGE_READY);
 }
 
-void command_peek_delayed(struct connection *c)
+void beanstalk_peek_delayed(struct connection *c)
 {
     peek_state(c, MESSAGE_SCHEDULED);
 }
 
-void command_peek_buried(struct connection *c)
+void beanstalk_peek_buried(struct connection *c)
 {
     peek_state(c, MESSAGE_PARKED);
 }

@@ -55,11 +55,12 @@ static void give(struct connection *c, const struct op_message *m, int64_t ttr_m
 {
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
-    if (!held_add(c, m, ttr_ms)) {
-        answer_error(c, &no_memory);
+    if (!beanstalk_held_add(c, m, ttr_ms)) {
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
-    answer_data(c, m->body, "RESERVED %" PRIu64 " %u", m->id.low, m->body.len);
+    beanstalk_answer_data(c, m->body, "RESERVED %" PRIu64 " %u", m->id.low,
+                          m->body.len);
 }
 
 static void on_extended(struct connection *c, const struct op_error *error,
@@ -68,18 +69,18 @@ static void on_extended(struct connection *c, const struct op_error *error,
     const struct op_message *m = ((struct reserving *)c->state)->message;
 
     if (error != NULL) {
-        answer_error(c, error);
-    } else if (!job_is_kept(&reply->settle.results[0])) {
-        answer_error(c, &reply->settle.results[0].error);
+        beanstalk_answer_error(c, error);
+    } else if (!beanstalk_job_is_kept(&reply->settle.results[0])) {
+        beanstalk_answer_error(c, &reply->settle.results[0].error);
     } else {
-        give(c, m, job_ttr(m) * 1000);
+        give(c, m, beanstalk_job_ttr(m) * 1000);
     }
 }
 
 static void on_reserved(struct connection *c, const struct op_message *m)
 {
     struct reserving *r = c->state;
-    int64_t ttr_ms = job_ttr(m) * 1000;
+    int64_t ttr_ms = beanstalk_job_ttr(m) * 1000;
     struct op_request request = {.op = OP_SETTLE};
     struct op_settle_entry *entry;
 
@@ -90,7 +91,7 @@ static void on_reserved(struct connection *c, const struct op_message *m)
     }
     usual_lease_ms = ttr_ms;
     entry = arena_get(&c->arena, sizeof *entry);
-    r->message = job_keep(c, m);
+    r->message = beanstalk_job_keep(c, m);
     if (entry == NULL || r->message == NULL) {
         give(c, m, ttr_ms < r->lease_ms ? ttr_ms : r->lease_ms);
         return;
@@ -101,7 +102,7 @@ static void on_reserved(struct connection *c, const struct op_message *m)
                                         .kind = SETTLE_EXTEND,
                                         .entries = entry,
                                         .count = 1};
-    ask(c, &request, on_extended);
+    beanstalk_ask(c, &request, on_extended);
 }
 
 /* ---- the survey ---- */
@@ -129,7 +130,7 @@ static void end_survey(struct connection *c)
         }
     }
     if (r->count == 0) {
-        answer_error(c, &r->refusal);
+        beanstalk_answer_error(c, &r->refusal);
     } else {
         try_again(c);
     }
@@ -168,7 +169,7 @@ static void make_missing(struct connection *c)
 
     for (; r->making < c->watched_count; r->making++) {
         if (r->sights[r->making].status == HF_E_QUEUE_NOT_FOUND) {
-            tube_make(c, r->sights[r->making].queue, on_made);
+            beanstalk_tube_make(c, r->sights[r->making].queue, on_made);
             return;
         }
     }
@@ -184,7 +185,7 @@ static void on_seen(void *ctx, const struct op_error *error,
     if (error != NULL) {
         note_refusal(s, error);
     } else if (reply->receive.count > 0) {
-        s->rank = job_rank(&reply->receive.messages[0]);
+        s->rank = beanstalk_job_rank(&reply->receive.messages[0]);
         s->id = reply->receive.messages[0].id.low;
     }
     if (--r->unseen == 0) {
@@ -202,13 +203,13 @@ static void survey(struct connection *c)
     for (unsigned i = 0; i < count; i++) {
         const struct op_request request = {
             .op = OP_PEEK,
-            .peek = {.queue = tube_queue(c, c->watched[i]),
+            .peek = {.queue = beanstalk_tube_queue(c, c->watched[i]),
                      .state = MESSAGE_READY,
                      .limit = 1}};
 
         r->sights[i] = (struct sight){
             .connection = c, .queue = request.peek.queue, .rank = UINT64_MAX};
-        ask_with(c, &request, on_seen, &r->sights[i]);
+        beanstalk_ask_with(c, &request, on_seen, &r->sights[i]);
     }
 }
 
@@ -223,15 +224,16 @@ static void on_received(struct connection *c, const struct op_error *error,
     if (error != NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
         survey(c);
     } else if (error != NULL) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     } else if (reply->receive.count > 0) {
         on_reserved(c, &reply->receive.messages[0]);
     } else if (!c->waiting && r->at != 0) {
         try_again(c); /* each tube is asked once before any wait or time-out */
-    } else if (held_until(c) - MARGIN_MS <= now_ms) {
-        answer(c, "DEADLINE_SOON");
-    } else if (now_ms >= r->until_ms || c->ended || c->gone || is_draining(c)) {
-        answer(c, "TIMED_OUT");
+    } else if (beanstalk_held_until(c) - MARGIN_MS <= now_ms) {
+        beanstalk_answer(c, "DEADLINE_SOON");
+    } else if (now_ms >= r->until_ms || c->ended || c->gone ||
+               beanstalk_is_draining(c)) {
+        beanstalk_answer(c, "TIMED_OUT");
     } else if (c->waiting && r->at == 0) {
         reserve(c, r->until_ms);
     } else {
@@ -245,7 +247,7 @@ static void try_again(struct connection *c)
 {
     struct reserving *r = c->state;
     int64_t left_ms = r->until_ms - clock_mono_ms();
-    int64_t margin_ms = held_until(c) - MARGIN_MS - clock_mono_ms();
+    int64_t margin_ms = beanstalk_held_until(c) - MARGIN_MS - clock_mono_ms();
     unsigned count = r->count - r->at;
     struct op_request request = {.op = OP_RECEIVE};
 
@@ -266,7 +268,7 @@ static void try_again(struct connection *c)
                             .wait_ms = c->waiting && left_ms > 0 ? left_ms : 0,
                             .lease = {true, r->lease_ms}};
     r->at = r->at + count < r->count ? r->at + count : 0;
-    ask(c, &request, on_received);
+    beanstalk_ask(c, &request, on_received);
 }
 
 /* Without waiting first: then it is known whether there is a job at all. Each further
@@ -280,7 +282,7 @@ static void reserve(struct connection *c, int64_t until_ms)
     r = arena_get(&c->arena, sizeof *r + c->watched_count * sizeof *r->sights);
     c->worker = true;
     if (r == NULL) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
     r->until_ms = until_ms;
@@ -288,22 +290,22 @@ static void reserve(struct connection *c, int64_t until_ms)
     if (c->watched_count > 1) {
         survey(c);
     } else {
-        r->queues[r->count++] = tube_queue(c, c->watched[0]);
+        r->queues[r->count++] = beanstalk_tube_queue(c, c->watched[0]);
         try_again(c);
     }
 }
 
-void command_reserve(struct connection *c)
+void beanstalk_reserve(struct connection *c)
 {
     reserve(c, INT64_MAX / 2);
 }
 
-void command_reserve_with_timeout(struct connection *c)
+void beanstalk_reserve_with_timeout(struct connection *c)
 {
     uint64_t seconds = c->words.numbers[0];
 
     if (seconds > UINT32_MAX) {
-        answer(c, "BAD_FORMAT");
+        beanstalk_answer(c, "BAD_FORMAT");
     } else {
         reserve(c, clock_mono_ms() + (int64_t)seconds * 1000);
     }
@@ -314,23 +316,23 @@ void command_reserve_with_timeout(struct connection *c)
 static void on_taken(struct connection *c, const struct op_message *m)
 {
     if (m == NULL) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
     } else {
-        give(c, m, job_ttr(m) * 1000);
+        give(c, m, beanstalk_job_ttr(m) * 1000);
     }
 }
 
 static void on_found(struct connection *c, const struct op_message *m)
 {
     if (m == NULL) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
     } else {
-        job_take(c, m, on_taken);
+        beanstalk_job_take(c, m, on_taken);
     }
 }
 
-void command_reserve_job(struct connection *c)
+void beanstalk_reserve_job(struct connection *c)
 {
     c->worker = true;
-    job_find(c, c->words.numbers[0], on_found);
+    beanstalk_job_find(c, c->words.numbers[0], on_found);
 }

@@ -35,9 +35,9 @@ static void answer_yaml(struct connection *c, struct op_buffer *yaml)
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
     if (yaml->failed) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
     } else {
-        answer_data(c, slice_of(yaml->data, yaml->len), "OK %zu", yaml->len);
+        beanstalk_answer_data(c, slice_of(yaml->data, yaml->len), "OK %zu", yaml->len);
     }
     op_buffer_done(yaml);
 }
@@ -57,21 +57,21 @@ static void show_job(struct connection *c, const struct op_message *m)
     uint32_t others; /* deliveries that no release has ended */
 
     if (m == NULL || m->state == MESSAGE_ACKED || m->state == MESSAGE_DELETED) {
-        answer(c, "NOT_FOUND");
+        beanstalk_answer(c, "NOT_FOUND");
         return;
     }
     left_ms = m->next_visible_at > now_ms ? m->next_visible_at - now_ms : 0;
     others = m->failures + (m->state == MESSAGE_LEASED || m->state == MESSAGE_PARKED);
-    tube_of_queue(m->queue, tube);
+    beanstalk_tube_of_queue(m->queue, tube);
     add(&yaml, "---");
     add(&yaml, "id: %" PRIu64, m->id.low);
     add(&yaml, "tube: %s", tube);
     add(&yaml, "state: %s", states[m->state]);
-    add(&yaml, "pri: %" PRIu32, job_rank(m));
+    add(&yaml, "pri: %" PRIu32, beanstalk_job_rank(m));
     add(&yaml, "age: %" PRId64, (now_ms - m->sent_at) / 1000);
     add(&yaml, "delay: %" PRId64,
         m->state == MESSAGE_SCHEDULED ? (m->next_visible_at - m->sent_at) / 1000 : 0);
-    add(&yaml, "ttr: %" PRId64, job_ttr(m));
+    add(&yaml, "ttr: %" PRId64, beanstalk_job_ttr(m));
     add(&yaml, "time-left: %" PRId64, left_ms / 1000);
     add(&yaml, "file: 0");
     add(&yaml, "reserves: %u", m->deliveries);
@@ -82,9 +82,9 @@ static void show_job(struct connection *c, const struct op_message *m)
     answer_yaml(c, &yaml);
 }
 
-void command_stats_job(struct connection *c)
+void beanstalk_stats_job(struct connection *c)
 {
-    job_find(c, c->words.numbers[0], show_job);
+    beanstalk_job_find(c, c->words.numbers[0], show_job);
 }
 
 /* ---- a tube ---- */
@@ -123,16 +123,16 @@ static void on_tube(struct connection *c, const struct op_error *error,
     bool paused = q->paused == PAUSE_RECEIVE && q->paused_until > clock_wall_ms();
 
     if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     if (q->ready + q->leased + q->scheduled + q->parked == 0 &&
-        !tube_is_wanted(c, tube)) {
-        answer(c, "NOT_FOUND");
+        !beanstalk_tube_is_wanted(c, tube)) {
+        beanstalk_answer(c, "NOT_FOUND");
         return;
     }
     left_s = paused ? left_s : 0;
-    each_connection(c, count, &people);
+    beanstalk_each_connection(c, count, &people);
     add(&yaml, "---");
     add(&yaml, "name: %s", tube);
     add(&yaml, "current-jobs-urgent: 0");
@@ -151,12 +151,13 @@ static void on_tube(struct connection *c, const struct op_error *error,
     answer_yaml(c, &yaml);
 }
 
-void command_stats_tube(struct connection *c)
+void beanstalk_stats_tube(struct connection *c)
 {
     struct op_request request = {.op = OP_QUEUE_SHOW,
-                                 .queue_show.queue = tube_queue(c, c->words.tube)};
+                                 .queue_show.queue =
+                                     beanstalk_tube_queue(c, c->words.tube)};
 
-    ask(c, &request, on_tube);
+    beanstalk_ask(c, &request, on_tube);
 }
 
 /* ---- everything ---- */
@@ -175,7 +176,7 @@ static void show_all(struct connection *c)
 #undef X
     };
     const struct sum *s = c->state;
-    const struct statistics *counted = statistics_of(c);
+    const struct statistics *counted = beanstalk_statistics_of(c);
     struct people people = {0};
     struct op_buffer yaml = {0};
     struct utsname system = {0};
@@ -183,7 +184,7 @@ static void show_all(struct connection *c)
 
     (void)uname(&system);
     (void)getrusage(RUSAGE_SELF, &usage);
-    each_connection(c, count, &people);
+    beanstalk_each_connection(c, count, &people);
     add(&yaml, "---");
     add(&yaml, "current-jobs-urgent: 0");
     add(&yaml, "current-jobs-ready: %" PRIu64, s->ready);
@@ -214,7 +215,7 @@ static void show_all(struct connection *c)
     add(&yaml, "binlog-records-migrated: 0");
     add(&yaml, "binlog-records-written: 0");
     add(&yaml, "binlog-max-size: 0");
-    add(&yaml, "draining: %s", is_draining(c) ? "true" : "false");
+    add(&yaml, "draining: %s", beanstalk_is_draining(c) ? "true" : "false");
     add(&yaml, "id: %016" PRIx64, (uint64_t)counted->since_ms);
     add(&yaml, "hostname: \"%s\"", system.nodename);
     add(&yaml, "os: \"%s\"", system.version);
@@ -230,7 +231,7 @@ static void on_page(struct connection *c, const struct op_error *error,
     struct sum *s = c->state;
 
     if (error != NULL) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     for (uint32_t i = 0; i < reply->queue_list.count; i++) {
@@ -259,16 +260,16 @@ static void sum_on(struct connection *c)
     struct op_request request = {.op = OP_QUEUE_LIST,
                                  .queue_list = {.after = s->after, .limit = PAGE}};
 
-    ask(c, &request, on_page);
+    beanstalk_ask(c, &request, on_page);
 }
 
-void command_stats(struct connection *c)
+void beanstalk_stats(struct connection *c)
 {
     struct sum *s = arena_get(&c->arena, sizeof *s);
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
     if (s == NULL) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
     c->state = s;

@@ -12,7 +12,7 @@
 #define BEGINS           "_:"
 #define ATTRIBUTES_BYTES 4096u /* room for what is stored with a job */
 
-bool tube_is_name(struct slice name)
+bool beanstalk_tube_is_name(struct slice name)
 {
     bool sound = name.len > 0 && name.len <= TUBE_MAX && name.data[0] != '-';
 
@@ -22,7 +22,7 @@ bool tube_is_name(struct slice name)
     return sound;
 }
 
-struct slice tube_queue(struct connection *c, const char *tube)
+struct slice beanstalk_tube_queue(struct connection *c, const char *tube)
 {
     char name[sizeof BEGINS + 3 * TUBE_MAX + 1];
     size_t len = 0;
@@ -46,7 +46,7 @@ static int digit_of(uint8_t c)
     return isdigit(c) ? c - '0' : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
-void tube_of_queue(struct slice queue, char out[LIMIT_QUEUE_NAME + 1])
+void beanstalk_tube_of_queue(struct slice queue, char out[LIMIT_QUEUE_NAME + 1])
 {
     uint32_t i = queue.len > 2 && memcmp(queue.data, BEGINS, 2) == 0 &&
                          (queue.data[2] == ':' || !isalnum(queue.data[2]))
@@ -80,11 +80,11 @@ static void look(void *ctx, const struct connection *other)
     }
 }
 
-bool tube_is_wanted(const struct connection *c, const char *tube)
+bool beanstalk_tube_is_wanted(const struct connection *c, const char *tube)
 {
     struct wanted w = {tube, strcmp(tube, DEFAULT_TUBE) == 0};
 
-    each_connection(c, look, &w);
+    beanstalk_each_connection(c, look, &w);
     return w.found;
 }
 
@@ -107,12 +107,12 @@ static void on_made(struct connection *c, const struct op_error *error,
     if (error != NULL && error->status != HF_E_QUEUE_EXISTS) {
         m->done(c, error, NULL);
     } else {
-        ask(c, &m->request, m->done);
+        beanstalk_ask(c, &m->request, m->done);
     }
 }
 
 /* Jobs stay until somebody deletes them, however often they fail. */
-void tube_make(struct connection *c, struct slice queue, asked_fn done)
+void beanstalk_tube_make(struct connection *c, struct slice queue, asked_fn done)
 {
     struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = queue};
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
@@ -127,7 +127,7 @@ void tube_make(struct connection *c, struct slice queue, asked_fn done)
     if (failed) {
         done(c, &no_memory, NULL);
     } else {
-        ask(c, &create, done);
+        beanstalk_ask(c, &create, done);
     }
 }
 
@@ -137,15 +137,15 @@ static void on_asked(struct connection *c, const struct op_error *error,
     struct making *m = c->state;
 
     if (error != NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
-        tube_make(c, m->queue, on_made);
+        beanstalk_tube_make(c, m->queue, on_made);
         return;
     }
     c->state = m->state;
     m->done(c, error, reply);
 }
 
-void tube_ask(struct connection *c, const struct op_request *request,
-              struct slice queue, asked_fn done)
+void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
+                        struct slice queue, asked_fn done)
 {
     struct making *m = arena_get(&c->arena, sizeof *m);
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
@@ -156,5 +156,5 @@ void tube_ask(struct connection *c, const struct op_request *request,
     }
     *m = (struct making){*request, queue, done, c->state};
     c->state = m;
-    ask(c, request, on_asked);
+    beanstalk_ask(c, request, on_asked);
 }

@@ -9,19 +9,19 @@
 #include "broker/gateway/doors/beanstalk/connection.h"
 
 /* Letters, digits and -+/;.$_() and no - at the beginning. */
-bool tube_is_name(struct slice name);
+bool beanstalk_tube_is_name(struct slice name);
 /* The queue's name, in the arena of the command. It may be longer than queues can have. */
-struct slice tube_queue(struct connection *c, const char *tube);
-void tube_of_queue(struct slice queue, char out[LIMIT_QUEUE_NAME + 1]);
+struct slice beanstalk_tube_queue(struct connection *c, const char *tube);
+void beanstalk_tube_of_queue(struct slice queue, char out[LIMIT_QUEUE_NAME + 1]);
 
 /* Is it used or watched by somebody? */
-bool tube_is_wanted(const struct connection *c, const char *tube);
+bool beanstalk_tube_is_wanted(const struct connection *c, const char *tube);
 
 /* Make the queue of a tube; it may be there. */
-void tube_make(struct connection *c, struct slice queue, asked_fn done);
+void beanstalk_tube_make(struct connection *c, struct slice queue, asked_fn done);
 /* The same as ask, for a request that needs the queue: it is made, and the request repeated,
  * if it is not there. */
-void tube_ask(struct connection *c, const struct op_request *request,
-              struct slice queue, asked_fn done);
+void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
+                        struct slice queue, asked_fn done);
 
 #endif

@@ -8,10 +8,10 @@
 
 #define PAGE 1000
 
-void command_use(struct connection *c)
+void beanstalk_use(struct connection *c)
 {
     memcpy(c->used, c->words.tube, sizeof c->used);
-    answer(c, "USING %s", c->used);
+    beanstalk_answer(c, "USING %s", c->used);
 }
 
 static unsigned watched_at(const struct connection *c, const char *tube)
@@ -24,7 +24,7 @@ static unsigned watched_at(const struct connection *c, const char *tube)
     return i;
 }
 
-void command_watch(struct connection *c)
+void beanstalk_watch(struct connection *c)
 {
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     void *grown;
@@ -34,21 +34,21 @@ void command_watch(struct connection *c)
                     ? realloc(c->watched, (c->watched_count + 1) * sizeof *c->watched)
                     : NULL;
         if (grown == NULL) {
-            answer_error(c, &no_memory);
+            beanstalk_answer_error(c, &no_memory);
             return;
         }
         c->watched = grown;
         memcpy(c->watched[c->watched_count++], c->words.tube, sizeof c->words.tube);
     }
-    answer(c, "WATCHING %u", c->watched_count);
+    beanstalk_answer(c, "WATCHING %u", c->watched_count);
 }
 
-void command_ignore(struct connection *c)
+void beanstalk_ignore(struct connection *c)
 {
     unsigned at = watched_at(c, c->words.tube);
 
     if (at < c->watched_count && c->watched_count == 1) {
-        answer(c, "NOT_IGNORED");
+        beanstalk_answer(c, "NOT_IGNORED");
         return;
     }
     if (at < c->watched_count) {
@@ -56,12 +56,12 @@ void command_ignore(struct connection *c)
         memmove(c->watched[at], c->watched[at + 1],
                 (c->watched_count - at) * sizeof *c->watched);
     }
-    answer(c, "WATCHING %u", c->watched_count);
+    beanstalk_answer(c, "WATCHING %u", c->watched_count);
 }
 
-void command_list_tube_used(struct connection *c)
+void beanstalk_list_tube_used(struct connection *c)
 {
-    answer(c, "USING %s", c->used);
+    beanstalk_answer(c, "USING %s", c->used);
 }
 
 /* ---- lists ---- */
@@ -79,14 +79,14 @@ static void answer_list(struct connection *c, struct op_buffer list)
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
     if (list.failed) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
     } else {
-        answer_data(c, slice_of(list.data, list.len), "OK %zu", list.len);
+        beanstalk_answer_data(c, slice_of(list.data, list.len), "OK %zu", list.len);
     }
     op_buffer_done(&list);
 }
 
-void command_list_tubes_watched(struct connection *c)
+void beanstalk_list_tubes_watched(struct connection *c)
 {
     struct op_buffer list = {0};
 
@@ -147,16 +147,16 @@ static void on_listed(struct connection *c, const struct op_error *error,
 
     if (error != NULL) {
         op_buffer_done(&l->list);
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
         return;
     }
     for (uint32_t i = 0; i < reply->queue_list.count; i++) {
         const struct op_queue_info *queue = &reply->queue_list.queues[i];
         char tube[LIMIT_QUEUE_NAME + 1];
 
-        tube_of_queue(queue->name, tube);
+        beanstalk_tube_of_queue(queue->name, tube);
         if (queue->ready + queue->leased + queue->scheduled + queue->parked > 0 &&
-            !tube_is_wanted(c, tube)) {
+            !beanstalk_tube_is_wanted(c, tube)) {
             add_tube(&l->list, tube);
         }
         l->after = slice_of(arena_copy(&c->arena, queue->name.data, queue->name.len),
@@ -175,23 +175,23 @@ static void list_on(struct connection *c)
     struct op_request request = {.op = OP_QUEUE_LIST,
                                  .queue_list = {.after = l->after, .limit = PAGE}};
 
-    ask(c, &request, on_listed);
+    beanstalk_ask(c, &request, on_listed);
 }
 
-void command_list_tubes(struct connection *c)
+void beanstalk_list_tubes(struct connection *c)
 {
     struct listing *l = arena_get(&c->arena, sizeof *l);
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     struct naming naming = {0};
 
     if (l == NULL) {
-        answer_error(c, &no_memory);
+        beanstalk_answer_error(c, &no_memory);
         return;
     }
     op_buffer_append(&l->list, "---\n", 4);
     naming.list = &l->list;
     name_once(&naming, "default");
-    each_connection(c, name_wanted, &naming);
+    beanstalk_each_connection(c, name_wanted, &naming);
     free(naming.named);
     c->state = l;
     list_on(c);
@@ -204,27 +204,27 @@ static void on_paused(struct connection *c, const struct op_error *error,
 {
     (void)reply;
     if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        answer_error(c, error);
+        beanstalk_answer_error(c, error);
     } else {
-        answer(c, error == NULL ? "PAUSED" : "NOT_FOUND");
+        beanstalk_answer(c, error == NULL ? "PAUSED" : "NOT_FOUND");
     }
 }
 
-void command_pause_tube(struct connection *c)
+void beanstalk_pause_tube(struct connection *c)
 {
     uint64_t seconds = c->words.numbers[0];
     struct op_request request = {
         .op = OP_PAUSE,
-        .pause = {.queue = tube_queue(c, c->words.tube),
+        .pause = {.queue = beanstalk_tube_queue(c, c->words.tube),
                   .mode = seconds > 0 ? PAUSE_RECEIVE : PAUSE_NONE,
                   .until = {seconds > 0,
                             clock_wall_ms() + (int64_t)(uint32_t)seconds * 1000}}};
 
     if (seconds > UINT32_MAX) {
-        answer(c, "BAD_FORMAT");
-    } else if (tube_is_wanted(c, c->words.tube)) {
-        tube_ask(c, &request, request.pause.queue, on_paused);
+        beanstalk_answer(c, "BAD_FORMAT");
+    } else if (beanstalk_tube_is_wanted(c, c->words.tube)) {
+        beanstalk_tube_ask(c, &request, request.pause.queue, on_paused);
     } else {
-        ask(c, &request, on_paused);
+        beanstalk_ask(c, &request, on_paused);
     }
 }

@@ -149,7 +149,7 @@ static struct session *session_of(struct console *c, const struct http_request *
     }
     memcpy(id, at + strlen(COOKIE), sizeof id - 1);
     id[sizeof id - 1] = '\0';
-    return session_find(&c->sessions, id);
+    return console_session_find(&c->sessions, id);
 }
 
 static bool has_code(const struct session *session, const struct http_request *http)
@@ -214,7 +214,7 @@ struct signing {
 static void end_signing(struct signing *s, int status, struct slice why)
 {
     struct session *session =
-        status == HF_OK ? session_begin(&s->console->sessions) : NULL;
+        status == HF_OK ? console_session_begin(&s->console->sessions) : NULL;
 
     if (status != HF_OK) {
         console_refuse(s->http, status, why);
@@ -317,7 +317,7 @@ static void sign_out(struct console *c, struct http_request *http)
     struct session *session = session_of(c, http);
 
     if (session != NULL && has_code(session, http)) {
-        session_end(session);
+        console_session_end(session);
     }
     http_add_header(http, "Set-Cookie",
                     COOKIE "; Path=/; HttpOnly; SameSite=Strict; Max-Age=0");

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-struct session *session_begin(struct sessions *s)
+struct session *console_session_begin(struct sessions *s)
 {
     struct session *place = &s->list[0];
     uint8_t random[32];
@@ -20,14 +20,14 @@ struct session *session_begin(struct sessions *s)
     if (!secret_random(random, sizeof random)) {
         return NULL;
     }
-    session_end(place);
+    console_session_end(place);
     (void)hex_write(slice_of(random, 16), place->id);
     (void)hex_write(slice_of(random + 16, 16), place->code);
     place->used_ms = clock_mono_ms();
     return place;
 }
 
-struct session *session_find(struct sessions *s, const char *id)
+struct session *console_session_find(struct sessions *s, const char *id)
 {
     int64_t now_ms = clock_mono_ms();
 
@@ -40,7 +40,7 @@ struct session *session_find(struct sessions *s, const char *id)
             continue;
         }
         if (now_ms - one->used_ms > SESSION_IDLE_MS) {
-            session_end(one);
+            console_session_end(one);
             return NULL;
         }
         one->used_ms = now_ms;
@@ -49,7 +49,7 @@ struct session *session_find(struct sessions *s, const char *id)
     return NULL;
 }
 
-void session_end(struct session *session)
+void console_session_end(struct session *session)
 {
     secret_wipe(session, sizeof *session);
 }

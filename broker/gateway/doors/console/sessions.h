@@ -24,9 +24,9 @@ struct sessions {
 };
 
 /* The oldest one gives way when there are too many. NULL: the system has no random bytes. */
-struct session *session_begin(struct sessions *s);
+struct session *console_session_begin(struct sessions *s);
 /* NULL: there is none, or it was idle for too long. */
-struct session *session_find(struct sessions *s, const char *id);
-void session_end(struct session *session);
+struct session *console_session_find(struct sessions *s, const char *id);
+void console_session_end(struct session *session);
 
 #endif

@@ -8,7 +8,7 @@
 #define PREFIX_BYTES (sizeof PREFIX - 1)
 #define TEXT_BYTES   (PREFIX_BYTES + MNS_ID_BYTES - 1)
 
-void delayed_write(struct message_id id, struct op_buffer *body)
+void mns_delayed_write(struct message_id id, struct op_buffer *body)
 {
     char text[TEXT_BYTES + 1] = PREFIX;
 
@@ -16,7 +16,7 @@ void delayed_write(struct message_id id, struct op_buffer *body)
     xml_text(body, "ReceiptHandle", slice_text(text));
 }
 
-bool delayed_read(struct mns_call *c, struct slice text, struct message_id *out)
+bool mns_delayed_read(struct mns_call *c, struct slice text, struct message_id *out)
 {
     struct slice id;
 
@@ -30,7 +30,7 @@ bool delayed_read(struct mns_call *c, struct slice text, struct message_id *out)
     return true;
 }
 
-void delayed_refusal(const struct op_error *error, struct mns_refusal *out)
+void mns_delayed_refusal(const struct op_error *error, struct mns_refusal *out)
 {
     if (error->state != 0) {
         (void)mns_fault_set(out, MNS_FAULT_MESSAGE_MISSING,

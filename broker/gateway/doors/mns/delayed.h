@@ -9,10 +9,10 @@
 #include "broker/gateway/doors/mns/call.h"
 
 /* Add the element ReceiptHandle. */
-void delayed_write(struct message_id id, struct op_buffer *body);
+void mns_delayed_write(struct message_id id, struct op_buffer *body);
 /* False: the text is no such receipt. */
-bool delayed_read(struct mns_call *c, struct slice text, struct message_id *out);
+bool mns_delayed_read(struct mns_call *c, struct slice text, struct message_id *out);
 /* Why the cluster did not cancel or move the message. */
-void delayed_refusal(const struct op_error *error, struct mns_refusal *out);
+void mns_delayed_refusal(const struct op_error *error, struct mns_refusal *out);
 
 #endif

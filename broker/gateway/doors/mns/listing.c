@@ -12,7 +12,7 @@ static struct slice header(const struct mns_call *c, const char *name)
     return text != NULL ? slice_text(text) : (struct slice){0};
 }
 
-bool listing_read(struct mns_call *c, struct listing *out)
+bool mns_listing_read(struct mns_call *c, struct listing *out)
 {
     const char *whole = http_header(c->http, "x-mns-with-meta");
     struct mns_refusal refusal;

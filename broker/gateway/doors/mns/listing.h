@@ -12,6 +12,6 @@ struct listing {
 };
 
 /* False: the call was refused. */
-bool listing_read(struct mns_call *c, struct listing *out);
+bool mns_listing_read(struct mns_call *c, struct listing *out);
 
 #endif

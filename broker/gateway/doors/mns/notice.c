@@ -10,8 +10,8 @@
 /* Whose the topic is: there are no accounts here. */
 #define OWNER "holdfast"
 
-void notice_find(const struct op_topic_info *topic, struct slice queue,
-                 struct notice *out)
+void mns_notice_find(const struct op_topic_info *topic, struct slice queue,
+                     struct notice *out)
 {
     struct pack_scalar value;
 
@@ -86,8 +86,8 @@ static struct slice write_json(struct mns_call *c, const struct notice *n,
     return kept;
 }
 
-struct slice notice_write(struct mns_call *c, const struct notice *n,
-                          const struct op_message *m, struct slice text)
+struct slice mns_notice_write(struct mns_call *c, const struct notice *n,
+                              const struct op_message *m, struct slice text)
 {
     char id[MNS_ID_BYTES], md5[MNS_ID_BYTES];
 

@@ -23,10 +23,10 @@ struct notice {
 };
 
 /* What the subscription of this queue says. */
-void notice_find(const struct op_topic_info *topic, struct slice queue,
-                 struct notice *out);
+void mns_notice_find(const struct op_topic_info *topic, struct slice queue,
+                     struct notice *out);
 /* The text that the queue gets. No data: out of memory. */
-struct slice notice_write(struct mns_call *c, const struct notice *notice,
-                          const struct op_message *message, struct slice text);
+struct slice mns_notice_write(struct mns_call *c, const struct notice *notice,
+                              const struct op_message *message, struct slice text);
 
 #endif

@@ -121,8 +121,9 @@ static bool read_all(struct mns_call *c, const struct xml *properties,
     return true;
 }
 
-bool properties_read(struct mns_call *c, const struct xml *message, struct slice topic,
-                     struct slice *out, struct mns_refusal *refusal)
+bool mns_properties_read(struct mns_call *c, const struct xml *message,
+                         struct slice topic, struct slice *out,
+                         struct mns_refusal *refusal)
 {
     struct op_buffer types = {0};
     struct pairs map = {0};
@@ -264,7 +265,7 @@ static void write_some(const struct op_message *m, struct slice types,
     }
 }
 
-void properties_write(const struct op_message *m, struct op_buffer *body)
+void mns_properties_write(const struct op_message *m, struct op_buffer *body)
 {
     struct pack_scalar types;
 
@@ -275,7 +276,7 @@ void properties_write(const struct op_message *m, struct op_buffer *body)
     write_some(m, types.bytes, SYSTEM, "SystemProperties", "SystemPropertyValue", body);
 }
 
-struct slice properties_topic(const struct op_message *m)
+struct slice mns_properties_topic(const struct op_message *m)
 {
     struct pack_scalar topic;
 

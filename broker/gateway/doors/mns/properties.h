@@ -14,11 +14,12 @@
 
 /* The attributes of a message as the protocol wants them; no data: none. `topic` may have no
  * data. */
-bool properties_read(struct mns_call *c, const struct xml *message, struct slice topic,
-                     struct slice *out, struct mns_refusal *refusal);
+bool mns_properties_read(struct mns_call *c, const struct xml *message,
+                         struct slice topic, struct slice *out,
+                         struct mns_refusal *refusal);
 /* Write UserProperties and SystemProperties, if there are any. */
-void properties_write(const struct op_message *message, struct op_buffer *body);
+void mns_properties_write(const struct op_message *message, struct op_buffer *body);
 /* No data: it was not published by a program of MNS. */
-struct slice properties_topic(const struct op_message *message);
+struct slice mns_properties_topic(const struct op_message *message);
 
 #endif

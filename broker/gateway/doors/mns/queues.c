@@ -227,7 +227,7 @@ void mns_queue_list(struct mns_call *c)
     struct op_request request = {.op = OP_QUEUE_LIST};
     struct listing *l = mns_memory(c, sizeof *l);
 
-    if (l == NULL || !listing_read(c, l)) {
+    if (l == NULL || !mns_listing_read(c, l)) {
         return;
     }
     c->state = l;

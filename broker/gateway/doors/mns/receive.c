@@ -54,7 +54,7 @@ static void write_message(const struct receiving *r, uint32_t i, struct op_buffe
     if (m->tag.len > 0) {
         xml_text(body, "MessageTag", m->tag);
     }
-    properties_write(m, body);
+    mns_properties_write(m, body);
 }
 
 static void answer(struct mns_call *c)
@@ -85,16 +85,17 @@ static void on_topic(void *ctx, const struct op_error *error,
 {
     struct mns_call *c = ctx;
     struct receiving *r = c->state;
-    struct slice topic = properties_topic(&r->messages[r->at]);
+    struct slice topic = mns_properties_topic(&r->messages[r->at]);
     struct notice notice = {.format = NOTICE_SIMPLIFIED}; /* the topic is gone */
 
     (void)error;
     if (reply != NULL) {
-        notice_find(&reply->topic_list.topics[0], c->name, &notice);
+        mns_notice_find(&reply->topic_list.topics[0], c->name, &notice);
     }
     for (uint32_t i = r->at; i < r->count; i++) {
-        if (slice_equal(properties_topic(&r->messages[i]), topic)) {
-            struct slice text = notice_write(c, &notice, &r->messages[i], r->texts[i]);
+        if (slice_equal(mns_properties_topic(&r->messages[i]), topic)) {
+            struct slice text =
+                mns_notice_write(c, &notice, &r->messages[i], r->texts[i]);
 
             r->texts[i] = text.data != NULL ? text : r->texts[i];
             r->messages[i].topic_message_id = (struct message_id){0}; /* done */
@@ -111,7 +112,7 @@ static void write_notices(struct mns_call *c)
     for (; r->at < r->count; r->at++) {
         const struct op_message *m = &r->messages[r->at];
 
-        show.topic_show.topic = properties_topic(m);
+        show.topic_show.topic = mns_properties_topic(m);
         if (m->topic_message_id.low != 0 && show.topic_show.topic.data != NULL) {
             forward(c->http, c->cluster, &show, on_topic, c);
             return;

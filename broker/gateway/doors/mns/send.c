@@ -31,7 +31,7 @@ static bool read_message(struct mns_call *c, const struct xml *message,
                     DELAY_MAX, &delay, refusal) ||
         !mns_number(xml_find_text(message, "Priority"), "Priority", 1, PRIORITIES,
                     &priority, refusal) ||
-        !properties_read(c, message, topic, &out->attributes, refusal)) {
+        !mns_properties_read(c, message, topic, &out->attributes, refusal)) {
         return false;
     }
     out->body = xml_find_text(message, "MessageBody");
@@ -62,7 +62,7 @@ static void write_result(const struct op_send_result *r, struct slice text,
 {
     write_sent(r->id, text, body);
     if (r->state == MESSAGE_SCHEDULED) {
-        delayed_write(r->id, body);
+        mns_delayed_write(r->id, body);
     }
 }
 

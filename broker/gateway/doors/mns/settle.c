@@ -32,7 +32,7 @@ static bool read_receipt(struct mns_call *c, struct slice text, struct settling 
 {
     struct slice *out = &s->entries[s->count].receipt;
 
-    if (delayed_read(c, text, &s->others[s->other_count].id)) {
+    if (mns_delayed_read(c, text, &s->others[s->other_count].id)) {
         s->others[s->other_count++].text = text;
         return true;
     }
@@ -150,7 +150,7 @@ static void on_cancelled(void *ctx, const struct op_error *error,
         if (one->refusal == NULL) {
             return;
         }
-        delayed_refusal(error, one->refusal);
+        mns_delayed_refusal(error, one->refusal);
     }
     if (reply == NULL && c->input == NULL) {
         mns_refuse(c, one->refusal);
@@ -226,7 +226,7 @@ static void on_rescheduled(void *ctx, const struct op_error *error,
     if (reply != NULL) {
         answer_visibility(c, s->others[0].text, reply->modify.due_ms);
     } else {
-        delayed_refusal(error, &refusal);
+        mns_delayed_refusal(error, &refusal);
         mns_refuse(c, &refusal);
     }
 }

@@ -440,7 +440,7 @@ void mns_subscription_list(struct mns_call *c)
 {
     struct listing *l = mns_memory(c, sizeof *l);
 
-    if (l != NULL && listing_read(c, l)) {
+    if (l != NULL && mns_listing_read(c, l)) {
         c->state = l;
         show_topic(c, all_shown);
     }

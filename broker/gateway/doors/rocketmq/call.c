@@ -75,7 +75,7 @@ static struct slice message_of(const struct op_error *error)
 
 void rocketmq_refuse_error(struct rocketmq_call *c, const struct op_error *error)
 {
-    refuse(c, code_of(error), rocketmq_text(c, message_of(error)));
+    refuse(c, rocketmq_code_of(error), rocketmq_text(c, message_of(error)));
 }
 
 Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
@@ -103,7 +103,7 @@ Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *
 
     return error->status == HF_OK
                ? &ok
-               : rocketmq_status(c, code_of(error), message_of(error));
+               : rocketmq_status(c, rocketmq_code_of(error), message_of(error));
 }
 
 /* ---- calls to the cluster ---- */

@@ -29,7 +29,7 @@ static enum code code_of_argument(struct slice element)
     return CODE_BAD_REQUEST;
 }
 
-enum code code_of(const struct op_error *error)
+enum code rocketmq_code_of(const struct op_error *error)
 {
     switch (error->status) {
     case HF_OK:
@@ -72,7 +72,7 @@ enum code code_of(const struct op_error *error)
     }
 }
 
-unsigned code_http(enum code code)
+unsigned rocketmq_code_http(enum code code)
 {
     return code == CODE_MESSAGE_NOT_FOUND ? 200 : (unsigned)code / 100;
 }

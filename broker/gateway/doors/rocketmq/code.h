@@ -34,8 +34,8 @@ enum code {
 };
 
 /* Of a refusal of the cluster. */
-enum code code_of(const struct op_error *error);
+enum code rocketmq_code_of(const struct op_error *error);
 /* The HTTP code that says the same, for whoever counts. */
-unsigned code_http(enum code code);
+unsigned rocketmq_code_http(enum code code);
 
 #endif

@@ -54,7 +54,7 @@ void rocketmq_answered(const struct rocketmq_call *c)
 {
     const struct rocketmq_config *config = c->door;
 
-    config->answered(config->ctx, code_http(c->code), c->waits, c->grpc->gone,
+    config->answered(config->ctx, rocketmq_code_http(c->code), c->waits, c->grpc->gone,
                      (uint64_t)(now_us() - c->begun_us));
 }
 
@@ -79,7 +79,7 @@ static bool sign_in(struct rocketmq_call *c)
     struct op_error refused;
 
     if (config->key_secret[0] != '\0' &&
-        !signature_of_call(c->grpc, config->key_secret, token)) {
+        !rocketmq_signature_check(c->grpc, config->key_secret, token)) {
         rocketmq_refuse(c, CODE_UNAUTHORIZED,
                         "the signature is not that of this key: check its secret, and "
                         "that the gateways and 'holdfast user key' have the same key "

@@ -62,13 +62,13 @@ static void remember(const struct group *group)
     k->until_ms = rocketmq_now_ms() + KNOWN_MS;
 }
 
-void group_forget(const struct names *names)
+void rocketmq_group_forget(const struct names *names)
 {
     place_of(names)->until_ms = 0;
 }
 
-void group_recall(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
-                  group_fn done)
+void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
+                           int64_t until_ms, group_fn done)
 {
     const struct known *k = place_of(names);
     struct group group = {.names = *names, .fifo = k->fifo, .held = k->held};
@@ -77,7 +77,7 @@ void group_recall(struct rocketmq_call *c, const struct names *names, int64_t un
         slice_equal(slice_text(k->queue), names->queue)) {
         done(c, &group);
     } else {
-        group_find(c, names, until_ms, done);
+        rocketmq_group_find(c, names, until_ms, done);
     }
 }
 
@@ -189,7 +189,8 @@ static void on_let_go(void *ctx, const struct op_error *error,
         rocketmq_refuse_error(c, error);
     } else {
         f->group.held = true;
-        move_go_on(c, &f->group.names, slice_text(MOVE_WANTED), f->until_ms, on_moved);
+        rocketmq_move_go_on(c, &f->group.names, slice_text(MOVE_WANTED), f->until_ms,
+                            on_moved);
     }
 }
 
@@ -274,7 +275,7 @@ static void on_queue(void *ctx, const struct op_error *error,
         } else if (f->group.names.topic.data != NULL &&
                    pairs_find(queue->labels, MOVE_LABEL, &value) &&
                    value.type == PACK_TEXT) {
-            move_go_on(c, &f->group.names, value.bytes, f->until_ms, on_moved);
+            rocketmq_move_go_on(c, &f->group.names, value.bytes, f->until_ms, on_moved);
         } else {
             finish(c);
         }
@@ -324,8 +325,8 @@ static void look(struct rocketmq_call *c)
     }
 }
 
-void group_find(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
-                group_fn done)
+void rocketmq_group_find(struct rocketmq_call *c, const struct names *names,
+                         int64_t until_ms, group_fn done)
 {
     struct finding *f = rocketmq_memory(c, sizeof *f);
 
@@ -417,8 +418,8 @@ static void hold_look(struct rocketmq_call *c)
     rocketmq_forward(c, &request, on_hold_topic);
 }
 
-void group_hold(struct rocketmq_call *c, const struct names *names,
-                void (*done)(struct rocketmq_call *c))
+void rocketmq_group_hold(struct rocketmq_call *c, const struct names *names,
+                         void (*done)(struct rocketmq_call *c))
 {
     struct holding *h = rocketmq_memory(c, sizeof *h);
 

@@ -31,17 +31,17 @@ typedef void (*group_fn)(struct rocketmq_call *c, const struct group *group);
 
 /* Find the group, or make what is missing of it. Refuses the call if that cannot be. While
  * it is `moving` this waits, up to `until_ms` of the monotonic clock. */
-void group_find(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
-                group_fn done);
+void rocketmq_group_find(struct rocketmq_call *c, const struct names *names,
+                         int64_t until_ms, group_fn done);
 /* The same, but what was found in the last minute will do; without attributes. */
-void group_recall(struct rocketmq_call *c, const struct names *names, int64_t until_ms,
-                  group_fn done);
+void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
+                           int64_t until_ms, group_fn done);
 /* It is not as it was found. */
-void group_forget(const struct names *names);
+void rocketmq_group_forget(const struct names *names);
 
 /* No queue has taken a message of this topic: see that one does, unless there are some that
  * do not want it. */
-void group_hold(struct rocketmq_call *c, const struct names *names,
-                void (*done)(struct rocketmq_call *c));
+void rocketmq_group_hold(struct rocketmq_call *c, const struct names *names,
+                         void (*done)(struct rocketmq_call *c));
 
 #endif

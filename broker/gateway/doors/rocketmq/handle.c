@@ -4,7 +4,7 @@
 #include "broker/gateway/codec/encode.h"
 #include "proto/limits.h"
 
-char *handle_write(struct rocketmq_call *c, const struct handle *handle)
+char *rocketmq_handle_write(struct rocketmq_call *c, const struct handle *handle)
 {
     char text[2 + HEX_BYTES(LIMIT_RECEIPT)];
 
@@ -14,7 +14,7 @@ char *handle_write(struct rocketmq_call *c, const struct handle *handle)
     return rocketmq_text(c, slice_text(text));
 }
 
-bool handle_read(struct rocketmq_call *c, const char *text, struct handle *out)
+bool rocketmq_handle_read(struct rocketmq_call *c, const char *text, struct handle *out)
 {
     if ((text[0] != 'p' && text[0] != 's') || (text[1] != 'h' && text[1] != 'q')) {
         return false;

@@ -10,8 +10,9 @@ struct handle {
     struct slice receipt;
 };
 
-char *handle_write(struct rocketmq_call *c, const struct handle *handle);
+char *rocketmq_handle_write(struct rocketmq_call *c, const struct handle *handle);
 /* False: it is none. */
-bool handle_read(struct rocketmq_call *c, const char *text, struct handle *out);
+bool rocketmq_handle_read(struct rocketmq_call *c, const char *text,
+                          struct handle *out);
 
 #endif

@@ -127,8 +127,8 @@ static struct slice read_attributes(struct rocketmq_call *c, const Rmq__Message 
     return packed;
 }
 
-bool message_read(struct rocketmq_call *c, const Rmq__Message *m,
-                  struct op_send_entry *out, struct message_refusal *refusal)
+bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
+                           struct op_send_entry *out, struct message_refusal *refusal)
 {
     static const Rmq__Properties none = RMQ__PROPERTIES__INIT;
     const Rmq__Properties *p = m->properties != NULL ? m->properties : &none;
@@ -157,7 +157,7 @@ bool message_read(struct rocketmq_call *c, const Rmq__Message *m,
 
 /* ---- to a client ---- */
 
-char *message_id_text(struct rocketmq_call *c, struct message_id id)
+char *rocketmq_message_id_text(struct rocketmq_call *c, struct message_id id)
 {
     char text[33];
 
@@ -331,8 +331,8 @@ static Rmq__DeadLetter *origin_of(struct rocketmq_call *c, const struct op_messa
     return origin;
 }
 
-Rmq__Message *message_show(struct rocketmq_call *c, const struct op_message *m,
-                           Rmq__Resource *topic)
+Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_message *m,
+                                    Rmq__Resource *topic)
 {
     ProtobufCAllocator allocator = {arena_alloc, arena_free, c->asker.arena};
     Rmq__Message *out = arena_get(c->asker.arena, sizeof *out);
@@ -358,7 +358,7 @@ Rmq__Message *message_show(struct rocketmq_call *c, const struct op_message *m,
         make_up(c, m, p);
     }
     if (p->message_id[0] == '\0') {
-        p->message_id = message_id_text(
+        p->message_id = rocketmq_message_id_text(
             c, m->topic_message_id.high != 0 ? m->topic_message_id : m->id);
     }
     p->encoding = p->encoding != 0 ? p->encoding : IDENTITY;

@@ -17,15 +17,15 @@ struct message_refusal {
 };
 
 /* Slices of `out` point into the message and the arena. False: it is refused. */
-bool message_read(struct rocketmq_call *c, const Rmq__Message *message,
-                  struct op_send_entry *out, struct message_refusal *refusal);
+bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *message,
+                           struct op_send_entry *out, struct message_refusal *refusal);
 
 /* For a consumer that asked for `topic`. Gives NULL when there is no memory. The caller adds
  * the receipt. */
-Rmq__Message *message_show(struct rocketmq_call *c, const struct op_message *m,
-                           Rmq__Resource *topic);
+Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_message *m,
+                                    Rmq__Resource *topic);
 
 /* The id that clients know a message by, if its producer gave it none. */
-char *message_id_text(struct rocketmq_call *c, struct message_id id);
+char *rocketmq_message_id_text(struct rocketmq_call *c, struct message_id id);
 
 #endif

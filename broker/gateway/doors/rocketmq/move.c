@@ -112,8 +112,8 @@ static void on_started(void *ctx, const struct op_error *error,
     note(m, m->redrive, on_noted);
 }
 
-void move_go_on(struct rocketmq_call *c, const struct names *names, struct slice label,
-                int64_t until_ms, move_fn done)
+void rocketmq_move_go_on(struct rocketmq_call *c, const struct names *names,
+                         struct slice label, int64_t until_ms, move_fn done)
 {
     const struct op_request request = {
         .op = OP_REDRIVE_START,

@@ -20,7 +20,7 @@ typedef void (*move_fn)(struct rocketmq_call *c, bool moving);
 
 /* Go on from this value of the label, and wait for the end until `until_ms` of the monotonic
  * clock. `names` is borrowed until `done`. Refuses the call if the cluster does not answer. */
-void move_go_on(struct rocketmq_call *c, const struct names *names, struct slice label,
-                int64_t until_ms, move_fn done);
+void rocketmq_move_go_on(struct rocketmq_call *c, const struct names *names,
+                         struct slice label, int64_t until_ms, move_fn done);
 
 #endif

@@ -34,8 +34,8 @@ static struct slice join(struct rocketmq_call *c, const char *space, const char 
     return slice_text(rocketmq_text(c, slice_of(text, len)));
 }
 
-bool names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
-                const Rmq__Resource *group, struct names *out)
+bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
+                         const Rmq__Resource *group, struct names *out)
 {
     const char *name = topic != NULL ? topic->name : "";
     const char *space = topic != NULL ? topic->space : "";

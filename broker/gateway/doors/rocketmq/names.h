@@ -21,7 +21,7 @@ struct names {
 
 /* `group` may be NULL. The names live until the answer. False: the call was refused, since
  * a name has signs that ours cannot have, or is too long. */
-bool names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
-                const Rmq__Resource *group, struct names *out);
+bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
+                         const Rmq__Resource *group, struct names *out);
 
 #endif

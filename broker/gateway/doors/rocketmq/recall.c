@@ -129,7 +129,7 @@ void rocketmq_recall_message(struct rocketmq_call *c)
         return;
     }
     r = rocketmq_memory(c, sizeof *r);
-    if (r == NULL || !names_read(c, in->topic, NULL, &names)) {
+    if (r == NULL || !rocketmq_names_read(c, in->topic, NULL, &names)) {
         return;
     }
     if (names.topic.data == NULL) {

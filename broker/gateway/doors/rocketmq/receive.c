@@ -56,9 +56,9 @@ static void add_message(struct rocketmq_call *c, const struct op_message *m)
     Rmq__ReceiveAnswer answer = RMQ__RECEIVE_ANSWER__INIT;
 
     answer.content_case = RMQ__RECEIVE_ANSWER__CONTENT_MESSAGE;
-    answer.message = message_show(c, m, in->queue->topic);
+    answer.message = rocketmq_message_show(c, m, in->queue->topic);
     if (answer.message != NULL) { /* else it comes again after its lease */
-        answer.message->properties->receipt = handle_write(c, &handle);
+        answer.message->properties->receipt = rocketmq_handle_write(c, &handle);
         answer.message->properties->invisible =
             in->renew ? rocketmq_time(c, SESSION_LEASE_MS) : in->invisible;
         rocketmq_add(c, &answer.base);
@@ -122,7 +122,7 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
     uint32_t sent = choose(c, received, fates);
 
     if (sent < received->count) {
-        release_unsent(c, received, fates, r->receive.session);
+        rocketmq_release_unsent(c, received, fates, r->receive.session);
         if (sent == 0 && ask_for_more(c)) {
             return;
         }
@@ -152,8 +152,8 @@ static bool ask_again(struct rocketmq_call *c)
     struct group own = r->group;
 
     if (++r->missing == 1) {
-        group_forget(&own.names);
-        group_find(c, &own.names, r->until_ms + MOVE_MS, ask);
+        rocketmq_group_forget(&own.names);
+        rocketmq_group_find(c, &own.names, r->until_ms + MOVE_MS, ask);
     } else if (own.held) {
         own.held = false;
         ask(c, &own);
@@ -179,7 +179,7 @@ static void on_received(void *ctx, const struct op_error *error,
     }
     if (reply == NULL) {
         if (error->status == HF_E_UNKNOWN_OUTCOME) {
-            session_abandon(r->receive.session);
+            rocketmq_session_abandon(r->receive.session);
         }
         rocketmq_refuse_error(c, error);
         return;
@@ -275,7 +275,7 @@ static bool read_request(struct rocketmq_call *c, struct op_receive *out)
     out->wait_ms = read_wait(c, in->wait);
     out->attempt = read_attempt(c, in->attempt);
     if (in->renew) {
-        out->session = session_of(c, in->group);
+        out->session = rocketmq_session_of(c, in->group);
     }
     c->waits = out->wait_ms > 0;
     return true;
@@ -293,9 +293,9 @@ void rocketmq_receive_message(struct rocketmq_call *c)
     c->state = r;
     if (in->group == NULL || in->queue == NULL) {
         rocketmq_refuse(c, CODE_BAD_REQUEST, "a group and a message queue are needed");
-    } else if (names_read(c, in->queue->topic, in->group, &names) &&
+    } else if (rocketmq_names_read(c, in->queue->topic, in->group, &names) &&
                read_request(c, &r->receive)) {
         r->until_ms = clock_mono_ms() + r->receive.wait_ms;
-        group_recall(c, &names, r->until_ms + MOVE_MS, ask);
+        rocketmq_group_recall(c, &names, r->until_ms + MOVE_MS, ask);
     }
 }

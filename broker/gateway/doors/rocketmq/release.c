@@ -44,7 +44,7 @@ static void on_released(void *ctx, const struct op_error *error,
         return;
     }
     if (error != NULL || leased) {
-        session_abandon(r->session);
+        rocketmq_session_abandon(r->session);
     }
     release_free(r);
 }
@@ -105,8 +105,9 @@ static bool release_run(struct rocketmq_call *c, struct run run, enum fate fate,
 }
 
 /* The first group of a topic receives from two queues, and a release names one. */
-void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *received,
-                    const enum fate *fates, struct slice session)
+void rocketmq_release_unsent(struct rocketmq_call *c,
+                             const struct op_receive_reply *received,
+                             const enum fate *fates, struct slice session)
 {
     const struct op_message *m = received->messages;
 
@@ -117,7 +118,7 @@ void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *rece
             /* Acks first: a release takes the later messages of its group with it. */
             if (!release_run(c, run, FATE_PASSED_OVER, session) ||
                 !release_run(c, run, FATE_RELEASED, session)) {
-                session_abandon(session);
+                rocketmq_session_abandon(session);
             }
             first = end;
         }

@@ -15,7 +15,8 @@ enum fate {
 
 /* Settle each message as its fate says. `session` is that of the receive. Copies what it
  * needs, and nobody waits for it. */
-void release_unsent(struct rocketmq_call *c, const struct op_receive_reply *received,
-                    const enum fate *fates, struct slice session);
+void rocketmq_release_unsent(struct rocketmq_call *c,
+                             const struct op_receive_reply *received,
+                             const enum fate *fates, struct slice session);
 
 #endif

@@ -56,7 +56,7 @@ int rocketmq_open(const struct rocketmq_config *config, struct rocketmq **out,
     struct grpc_config port = {.listen_fd = -1,
                                .plain = config->plain,
                                .handle = rocketmq_dispatch,
-                               .lost = session_abandon};
+                               .lost = rocketmq_session_abandon};
     struct rocketmq *r = calloc(1, sizeof *r);
     int rc;
 

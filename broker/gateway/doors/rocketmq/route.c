@@ -107,7 +107,7 @@ static void look(struct rocketmq_call *c, const Rmq__Resource *topic,
     struct looking *l = rocketmq_memory(c, sizeof *l);
     struct names names;
 
-    if (l == NULL || !names_read(c, topic, NULL, &names)) {
+    if (l == NULL || !rocketmq_names_read(c, topic, NULL, &names)) {
         return;
     }
     *l = (struct looking){c, found, names.topic};

@@ -29,7 +29,7 @@ static Rmq__Sent *show(struct rocketmq_call *c, const Rmq__Message *m,
     sent->status = rocketmq_status_of(c, &r->error);
     sent->message_id = p != NULL && p->message_id[0] != '\0'
                            ? p->message_id
-                           : message_id_text(c, r->topic_message_id);
+                           : rocketmq_message_id_text(c, r->topic_message_id);
     sent->offset = (int64_t)(r->topic_message_id.low & INT64_MAX);
     if (p != NULL && p->deliver_at != NULL) {
         sent->recall = sent->message_id;
@@ -47,7 +47,7 @@ static void answer(struct rocketmq_call *c, const struct op_publish_result *resu
 
     if (first->error.status == HF_OK && first->queues == 0 && !s->again) {
         s->again = true;
-        group_hold(c, &s->names, publish);
+        rocketmq_group_hold(c, &s->names, publish);
         return;
     }
     out.entries = rocketmq_memory(c, in->n_messages * sizeof *out.entries);
@@ -69,7 +69,7 @@ static void answer(struct rocketmq_call *c, const struct op_publish_result *resu
         }
     }
     out.n_entries = in->n_messages;
-    c->code = code_of(&first->error);
+    c->code = rocketmq_code_of(&first->error);
     rocketmq_answer(c, &out.base);
 }
 
@@ -228,7 +228,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
         return;
     }
     s = rocketmq_memory(c, sizeof *s);
-    if (s == NULL || !names_read(c, in->messages[0]->topic, NULL, &s->names)) {
+    if (s == NULL || !rocketmq_names_read(c, in->messages[0]->topic, NULL, &s->names)) {
         return;
     }
     if (s->names.topic.data == NULL) {
@@ -247,7 +247,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
             rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "a send is of one topic");
             return;
         }
-        if (!message_read(c, in->messages[i], &s->entries[i], &refusal)) {
+        if (!rocketmq_message_read(c, in->messages[i], &s->entries[i], &refusal)) {
             rocketmq_refuse(c, refusal.code, "%s", refusal.why);
             return;
         }

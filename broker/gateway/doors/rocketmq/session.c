@@ -32,7 +32,7 @@ static uint64_t *find_salt(const struct rocketmq_call *c, const Rmq__Resource *g
     return salt_of(hash);
 }
 
-struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
+struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *group)
 {
     uint8_t hash[SECRET_HASH_BYTES];
     uint64_t *salt = find_salt(c, group, hash);
@@ -49,7 +49,7 @@ struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group)
     return slice_of(arena_copy(c->asker.arena, hash, SESSION_BYTES), SESSION_BYTES);
 }
 
-void session_abandon(struct slice session)
+void rocketmq_session_abandon(struct slice session)
 {
     if (session.data != NULL && session.len == SESSION_BYTES &&
         *salt_of(session.data) == bytes_get_u64(session.data + 8)) {
@@ -89,10 +89,10 @@ void rocketmq_heartbeat(struct rocketmq_call *c)
     }
     request = rocketmq_memory(c, sizeof *request);
     if (request != NULL) {
-        *request =
-            (struct op_request){.op = OP_HEARTBEAT,
-                                .heartbeat = {.session = session_of(c, in->group),
-                                              .lease = {true, SESSION_LEASE_MS}}};
+        *request = (struct op_request){
+            .op = OP_HEARTBEAT,
+            .heartbeat = {.session = rocketmq_session_of(c, in->group),
+                          .lease = {true, SESSION_LEASE_MS}}};
         c->state = request;
         rocketmq_forward(c, request, on_extended);
     }

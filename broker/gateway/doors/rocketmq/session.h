@@ -12,9 +12,9 @@
 #define SESSION_LEASE_MS 60000
 
 /* The consumer session of this client in its group; no data: it does not say who it is. */
-struct slice session_of(struct rocketmq_call *c, const Rmq__Resource *group);
+struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *group);
 /* The session may hold messages that its client never got. The client gets a new one, so
  * the leases of this one run out. Does nothing for an empty slice, or a session that was abandoned. */
-void session_abandon(struct slice session);
+void rocketmq_session_abandon(struct slice session);
 
 #endif

@@ -141,9 +141,9 @@ static void subscribe_next(struct rocketmq_call *c)
 
     if (s->next == subscription->n_entries) {
         answer(c);
-    } else if (names_read(c, subscription->entries[s->next]->topic, subscription->group,
-                          &names)) {
-        group_find(c, &names, 0, on_group);
+    } else if (rocketmq_names_read(c, subscription->entries[s->next]->topic,
+                                   subscription->group, &names)) {
+        rocketmq_group_find(c, &names, 0, on_group);
     }
 }
 

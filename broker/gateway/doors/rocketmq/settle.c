@@ -98,7 +98,7 @@ static bool prepare(struct rocketmq_call *c, struct acking *a)
         rmq__acked__init(a->acked[i]);
         a->acked[i]->message_id = in->entries[i]->message_id;
         a->acked[i]->receipt = in->entries[i]->receipt;
-        if (!handle_read(c, in->entries[i]->receipt, &a->handles[i])) {
+        if (!rocketmq_handle_read(c, in->entries[i]->receipt, &a->handles[i])) {
             note(a, i,
                  rocketmq_status(c, CODE_INVALID_RECEIPT,
                                  slice_text("this is no receipt handle")));
@@ -128,7 +128,7 @@ void rocketmq_ack_message(struct rocketmq_call *c)
     a->handles = (struct handle *)(a->acked + n);
     a->entries = (struct op_settle_entry *)(a->handles + n);
     a->places = (size_t *)(a->entries + n);
-    if (names_read(c, in->topic, in->group, &a->names) && prepare(c, a)) {
+    if (rocketmq_names_read(c, in->topic, in->group, &a->names) && prepare(c, a)) {
         ack_next(c);
     }
 }
@@ -144,10 +144,10 @@ static void settle_one(struct rocketmq_call *c, const Rmq__Resource *topic,
     struct handle handle = {0};
     struct names names;
 
-    if (!names_read(c, topic, group, &names)) {
+    if (!rocketmq_names_read(c, topic, group, &names)) {
         return;
     }
-    if (!handle_read(c, receipt, &handle)) {
+    if (!rocketmq_handle_read(c, receipt, &handle)) {
         rocketmq_refuse(c, CODE_INVALID_RECEIPT, "this is no receipt handle");
         return;
     }

@@ -32,8 +32,8 @@ static struct slice id_of(struct slice credential)
                          : credential;
 }
 
-bool signature_of_call(const struct grpc_call *call, const char *key_secret,
-                       char token[ACCESS_KEY_SECRET_BYTES])
+bool rocketmq_signature_check(const struct grpc_call *call, const char *key_secret,
+                              char token[ACCESS_KEY_SECRET_BYTES])
 {
     const char *header = call->headers[GRPC_AUTHORIZATION];
     const char *time = call->headers[GRPC_DATE_TIME];

@@ -13,7 +13,7 @@
 
 /* Write the token of the key that signed the call; "": it is not signed. False: the
  * signature is wrong. Whether the key still holds is for the cluster to say. */
-bool signature_of_call(const struct grpc_call *call, const char *key_secret,
-                       char token[ACCESS_KEY_SECRET_BYTES]);
+bool rocketmq_signature_check(const struct grpc_call *call, const char *key_secret,
+                              char token[ACCESS_KEY_SECRET_BYTES]);
 
 #endif

@@ -17,20 +17,21 @@ static bool refuse_missing(const struct sqs_call *c, size_t at, const char *name
 
     (void)snprintf(full, sizeof full, "%sRequestEntry.%zu.%s", c->operation->name,
                    at + 1, name);
-    return fault_missing(refusal, full);
+    return sqs_fault_missing(refusal, full);
 }
 
 static bool check_id(const struct batch *b, const char *id, struct sqs_refusal *refusal)
 {
     if (*id == '\0' || strlen(id) > ID_BYTES || !is_word(id)) {
-        return fault_set(refusal, FAULT_BATCH_ID,
-                         "A batch entry id can only contain alphanumeric characters, "
-                         "hyphens and underscores. It can be at most %u letters long.",
-                         ID_BYTES);
+        return sqs_fault_set(
+            refusal, FAULT_BATCH_ID,
+            "A batch entry id can only contain alphanumeric characters, "
+            "hyphens and underscores. It can be at most %u letters long.",
+            ID_BYTES);
     }
     for (uint32_t i = 0; i < b->count; i++) {
         if (strcmp(b->entries[i].id, id) == 0) {
-            return fault_set(refusal, FAULT_BATCH_TWICE, "Id %s repeated.", id);
+            return sqs_fault_set(refusal, FAULT_BATCH_TWICE, "Id %s repeated.", id);
         }
     }
     return true;
@@ -44,15 +45,17 @@ static bool read_entries(const struct sqs_call *c, struct batch *b, const char *
     size_t i;
 
     if (json_array_size(entries) == 0) {
-        return fault_set(refusal, FAULT_BATCH_EMPTY,
-                         "There should be at least one %sRequestEntry in the request.",
-                         c->operation->name);
+        return sqs_fault_set(
+            refusal, FAULT_BATCH_EMPTY,
+            "There should be at least one %sRequestEntry in the request.",
+            c->operation->name);
     }
     if (json_array_size(entries) > BATCH_MAX) {
-        return fault_set(refusal, FAULT_BATCH_ENTRIES,
-                         "Maximum number of entries per request are %u. You have sent "
-                         "%zu.",
-                         BATCH_MAX, json_array_size(entries));
+        return sqs_fault_set(
+            refusal, FAULT_BATCH_ENTRIES,
+            "Maximum number of entries per request are %u. You have sent "
+            "%zu.",
+            BATCH_MAX, json_array_size(entries));
     }
     json_array_foreach(entries, i, entry)
     {
@@ -69,7 +72,7 @@ static bool read_entries(const struct sqs_call *c, struct batch *b, const char *
     return true;
 }
 
-struct batch *batch_open(struct sqs_call *c, bool single, const char *needed)
+struct batch *sqs_batch_open(struct sqs_call *c, bool single, const char *needed)
 {
     struct batch *b = sqs_memory(c, sizeof *b);
     struct sqs_refusal refusal;
@@ -80,7 +83,8 @@ struct batch *batch_open(struct sqs_call *c, bool single, const char *needed)
     }
     if (single) {
         b->entries[b->count++].input = c->input;
-        sound = sqs_text(c->input, needed).len > 0 || fault_missing(&refusal, needed);
+        sound =
+            sqs_text(c->input, needed).len > 0 || sqs_fault_missing(&refusal, needed);
     } else {
         sound = read_entries(c, b, needed, &refusal);
     }
@@ -99,8 +103,8 @@ static void drop_outputs(struct batch *b)
     }
 }
 
-void batch_refuse(struct sqs_call *c, struct batch *b,
-                  const struct sqs_refusal *refusal)
+void sqs_batch_refuse(struct sqs_call *c, struct batch *b,
+                      const struct sqs_refusal *refusal)
 {
     drop_outputs(b);
     sqs_refuse(c, refusal);
@@ -109,8 +113,8 @@ void batch_refuse(struct sqs_call *c, struct batch *b,
 static json_t *failure_of(const struct batch_entry *e)
 {
     return json_pack("{s:s, s:s, s:s, s:b}", "Id", e->id, "Code",
-                     fault_code(e->refusal.fault), "Message", e->refusal.message,
-                     "SenderFault", fault_of_sender(e->refusal.fault));
+                     sqs_fault_code(e->refusal.fault), "Message", e->refusal.message,
+                     "SenderFault", sqs_fault_of_sender(e->refusal.fault));
 }
 
 static json_t *success_of(const struct batch_entry *e)
@@ -119,7 +123,7 @@ static json_t *success_of(const struct batch_entry *e)
                           "Id", e->id);
 }
 
-void batch_answer(struct sqs_call *c, struct batch *b)
+void sqs_batch_answer(struct sqs_call *c, struct batch *b)
 {
     json_t *output = json_object();
     json_t *successful = json_array();
@@ -133,7 +137,7 @@ void batch_answer(struct sqs_call *c, struct batch *b)
         json_decref(failed);
         if (e->refusal.fault != FAULT_NONE) {
             json_decref(output);
-            batch_refuse(c, b, &e->refusal);
+            sqs_batch_refuse(c, b, &e->refusal);
             return;
         }
         whole = e->output == NULL || json_object_update(output, e->output) == 0;

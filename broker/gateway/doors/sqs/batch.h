@@ -25,11 +25,11 @@ struct batch {
 
 /* Read the member Entries, or with `single` the request. Each entry needs an Id and the
  * text `needed`: without them the whole request is refused. NULL: it was refused. */
-struct batch *batch_open(struct sqs_call *c, bool single, const char *needed);
+struct batch *sqs_batch_open(struct sqs_call *c, bool single, const char *needed);
 /* Answer with what the entries say; ends the call. */
-void batch_answer(struct sqs_call *c, struct batch *b);
+void sqs_batch_answer(struct sqs_call *c, struct batch *b);
 /* Refuse the whole request; ends the call. */
-void batch_refuse(struct sqs_call *c, struct batch *b,
-                  const struct sqs_refusal *refusal);
+void sqs_batch_refuse(struct sqs_call *c, struct batch *b,
+                      const struct sqs_refusal *refusal);
 
 #endif

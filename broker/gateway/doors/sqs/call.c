@@ -48,7 +48,7 @@ static void write_xml(struct sqs_call *c, const json_t *output, const char *id,
     if (c->operation->returns) {
         (void)snprintf(text, sizeof text, "<%sResult>", name);
         xml_raw(body, text);
-        shape_write(body, output, name);
+        sqs_shape_write(body, output, name);
         (void)snprintf(text, sizeof text, "</%sResult>", name);
         xml_raw(body, text);
     }
@@ -80,7 +80,7 @@ void sqs_answer(struct sqs_call *c, json_t *output)
 void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
 {
     struct op_buffer body = {0};
-    const char *side = fault_of_sender(r->fault) ? "Sender" : "Receiver";
+    const char *side = sqs_fault_of_sender(r->fault) ? "Sender" : "Receiver";
     char text[128];
     char id[UUID_BYTES];
 
@@ -90,7 +90,7 @@ void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
         xml_raw(&body, "<?xml version=\"1.0\"?>\n<ErrorResponse xmlns=\"" NAMESPACE
                        "\"><Error>");
         xml_text(&body, "Type", slice_text(side));
-        xml_text(&body, "Code", slice_text(fault_code(r->fault)));
+        xml_text(&body, "Code", slice_text(sqs_fault_code(r->fault)));
         xml_text(&body, "Message", slice_text(r->message));
         xml_raw(&body, "<Detail/></Error>");
         xml_text(&body, "RequestId", slice_text(id));
@@ -98,21 +98,22 @@ void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
     } else {
         json_t *output;
 
-        (void)snprintf(text, sizeof text, "%s;%s", fault_code(r->fault), side);
+        (void)snprintf(text, sizeof text, "%s;%s", sqs_fault_code(r->fault), side);
         http_add_header(c->http, "x-amzn-query-error", text);
-        (void)snprintf(text, sizeof text, "com.amazonaws.sqs#%s", fault_type(r->fault));
+        (void)snprintf(text, sizeof text, "com.amazonaws.sqs#%s",
+                       sqs_fault_type(r->fault));
         output = json_pack("{s:s, s:s}", "__type", text, "message", r->message);
         json_write(&body, output);
         json_decref(output);
     }
-    end(c, fault_http(r->fault), &body);
+    end(c, sqs_fault_http(r->fault), &body);
 }
 
 void sqs_refuse_error(struct sqs_call *c, const struct op_error *error)
 {
     struct sqs_refusal refusal;
 
-    (void)fault_from(&refusal, error);
+    (void)sqs_fault_from(&refusal, error);
     sqs_refuse(c, &refusal);
 }
 
@@ -225,7 +226,7 @@ bool sqs_number(const json_t *object, const char *name, int64_t low, int64_t hig
         (void)snprintf(reason, sizeof reason,
                        "Must be between %" PRId64 " and %" PRId64 ", if provided.", low,
                        high);
-        return fault_value(refusal, given, name, reason);
+        return sqs_fault_value(refusal, given, name, reason);
     }
     *out = number;
     return true;

@@ -68,8 +68,8 @@ static void digest_of(const struct item *items, uint32_t count,
 
 static bool wrong(struct sqs_refusal *refusal, const char *name, const char *why)
 {
-    return fault_set(refusal, FAULT_VALUE, "Message (user) attribute '%.64s' %s", name,
-                     why);
+    return sqs_fault_set(refusal, FAULT_VALUE, "Message (user) attribute '%.64s' %s",
+                         name, why);
 }
 
 static size_t characters_of(const char *text)
@@ -158,18 +158,19 @@ static bool read_item(struct sqs_call *c, const char *name, const json_t *value,
         strpbrk((const char *)item->type.data, "\t\r\n") != NULL ||
         (!item->binary && !has_type(item->type, "String") &&
          !has_type(item->type, "Number"))) {
-        return fault_set(refusal, FAULT_VALUE,
-                         "The type of message (user) attribute '%.64s' is invalid. You "
-                         "must use only the following supported type prefixes: Binary, "
-                         "Number, String.",
-                         name);
+        return sqs_fault_set(
+            refusal, FAULT_VALUE,
+            "The type of message (user) attribute '%.64s' is invalid. You "
+            "must use only the following supported type prefixes: Binary, "
+            "Number, String.",
+            name);
     }
     item->value = sqs_text(value, item->binary ? "BinaryValue" : "StringValue");
     if (item->binary && !base64_read(item->value, &c->http->arena, &item->value)) {
         return wrong(refusal, name, "has a BinaryValue that is not base64");
     }
     if (item->value.len == 0) {
-        return fault_set(
+        return sqs_fault_set(
             refusal, FAULT_VALUE,
             "Message (user) attribute '%.64s' must contain a non-empty value "
             "of type '%.6s'.",
@@ -181,10 +182,11 @@ static bool read_item(struct sqs_call *c, const char *name, const json_t *value,
                      "is " CONTENTS_CHARACTERS);
     }
     return !has_type(item->type, "Number") || is_number(item->value) ||
-           fault_set(refusal, FAULT_VALUE,
-                     "Can't cast the value of message (user) attribute '%.64s' to a "
-                     "number.",
-                     name);
+           sqs_fault_set(
+               refusal, FAULT_VALUE,
+               "Can't cast the value of message (user) attribute '%.64s' to a "
+               "number.",
+               name);
 }
 
 static bool read_items(struct sqs_call *c, const json_t *map, bool system,
@@ -195,7 +197,7 @@ static bool read_items(struct sqs_call *c, const json_t *map, bool system,
     json_t *value;
 
     if (json_object_size(map) > ATTRIBUTES) {
-        return fault_set(
+        return sqs_fault_set(
             refusal, FAULT_VALUE,
             "Number of message attributes [%zu] exceeds the allowed maximum "
             "[%u].",
@@ -258,9 +260,9 @@ static void store_item(struct pairs *map, const struct item *item, uint32_t numb
     }
 }
 
-bool contents_write(struct sqs_call *c, const json_t *entry, struct slice dedup_id,
-                    struct slice group_id, struct contents *out,
-                    struct sqs_refusal *refusal)
+bool sqs_contents_write(struct sqs_call *c, const json_t *entry, struct slice dedup_id,
+                        struct slice group_id, struct contents *out,
+                        struct sqs_refusal *refusal)
 {
     const json_t *given = sqs_member(entry, "MessageAttributes");
     const json_t *given_system = sqs_member(entry, "MessageSystemAttributes");
@@ -302,7 +304,7 @@ bool contents_write(struct sqs_call *c, const json_t *entry, struct slice dedup_
     digest_of(items, count, out->digest);
     digest_of(system, system_count, out->system_digest);
     out->attributes = pairs_close(&map, &c->http->arena, &failed);
-    return !failed || fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
+    return !failed || sqs_fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
 }
 
 /* ---- to SQS ---- */
@@ -410,8 +412,8 @@ static json_t *show_items(const struct item *items, uint32_t count)
     return shown;
 }
 
-json_t *contents_show(const struct op_message *message, const json_t *names,
-                      char digest[MD5_TEXT_BYTES])
+json_t *sqs_contents_show(const struct op_message *message, const json_t *names,
+                          char digest[MD5_TEXT_BYTES])
 {
     struct item items[LIMIT_ATTRIBUTES];
     char texts[LIMIT_ATTRIBUTES][32];

@@ -32,12 +32,12 @@ struct contents {
 
 /* Read the attributes of an entry of a send. `dedup_id` and `group_id` are kept with them
  * if they have data. */
-bool contents_write(struct sqs_call *c, const json_t *entry, struct slice dedup_id,
-                    struct slice group_id, struct contents *out,
-                    struct sqs_refusal *refusal);
+bool sqs_contents_write(struct sqs_call *c, const json_t *entry, struct slice dedup_id,
+                        struct slice group_id, struct contents *out,
+                        struct sqs_refusal *refusal);
 
 /* Those that the names ask for, with their digest. NULL: none. */
-json_t *contents_show(const struct op_message *message, const json_t *names,
-                      char digest[MD5_TEXT_BYTES]);
+json_t *sqs_contents_show(const struct op_message *message, const json_t *names,
+                          char digest[MD5_TEXT_BYTES]);
 
 #endif

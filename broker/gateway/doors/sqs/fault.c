@@ -17,28 +17,28 @@ static const struct {
 #undef X
 };
 
-const char *fault_type(enum sqs_fault fault)
+const char *sqs_fault_type(enum sqs_fault fault)
 {
     return faults[fault].type;
 }
 
-const char *fault_code(enum sqs_fault fault)
+const char *sqs_fault_code(enum sqs_fault fault)
 {
     return faults[fault].code;
 }
 
-unsigned fault_http(enum sqs_fault fault)
+unsigned sqs_fault_http(enum sqs_fault fault)
 {
     return faults[fault].http;
 }
 
-bool fault_of_sender(enum sqs_fault fault)
+bool sqs_fault_of_sender(enum sqs_fault fault)
 {
     return faults[fault].http < 500;
 }
 
-bool fault_set(struct sqs_refusal *refusal, enum sqs_fault fault, const char *format,
-               ...)
+bool sqs_fault_set(struct sqs_refusal *refusal, enum sqs_fault fault,
+                   const char *format, ...)
 {
     va_list args;
 
@@ -50,19 +50,19 @@ bool fault_set(struct sqs_refusal *refusal, enum sqs_fault fault, const char *fo
     return false;
 }
 
-bool fault_value(struct sqs_refusal *refusal, struct slice value, const char *name,
-                 const char *reason)
+bool sqs_fault_value(struct sqs_refusal *refusal, struct slice value, const char *name,
+                     const char *reason)
 {
-    return fault_set(refusal, FAULT_VALUE,
-                     "Value %.*s for parameter %s is invalid. Reason: %s",
-                     value.len > VALUE_SHOWN ? (int)VALUE_SHOWN : (int)value.len,
-                     (const char *)value.data, name, reason);
+    return sqs_fault_set(refusal, FAULT_VALUE,
+                         "Value %.*s for parameter %s is invalid. Reason: %s",
+                         value.len > VALUE_SHOWN ? (int)VALUE_SHOWN : (int)value.len,
+                         (const char *)value.data, name, reason);
 }
 
-bool fault_missing(struct sqs_refusal *refusal, const char *name)
+bool sqs_fault_missing(struct sqs_refusal *refusal, const char *name)
 {
-    return fault_set(refusal, FAULT_MISSING,
-                     "The request must contain the parameter %.96s.", name);
+    return sqs_fault_set(refusal, FAULT_MISSING,
+                         "The request must contain the parameter %.96s.", name);
 }
 
 static enum sqs_fault fault_of_status(int status)
@@ -95,7 +95,7 @@ static enum sqs_fault fault_of_status(int status)
     }
 }
 
-bool fault_from(struct sqs_refusal *refusal, const struct op_error *error)
+bool sqs_fault_from(struct sqs_refusal *refusal, const struct op_error *error)
 {
     struct slice message = error->message;
 
@@ -105,6 +105,6 @@ bool fault_from(struct sqs_refusal *refusal, const struct op_error *error)
     if (message.len == 0) {
         message = slice_text(status_text(error->status));
     }
-    return fault_set(refusal, fault_of_status(error->status), "%.*s", (int)message.len,
-                     (const char *)message.data);
+    return sqs_fault_set(refusal, fault_of_status(error->status), "%.*s",
+                         (int)message.len, (const char *)message.data);
 }

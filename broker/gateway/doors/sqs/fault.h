@@ -51,20 +51,20 @@ struct sqs_refusal {
     char message[384];
 };
 
-const char *fault_type(enum sqs_fault fault);
-const char *fault_code(enum sqs_fault fault);
-unsigned fault_http(enum sqs_fault fault);
+const char *sqs_fault_type(enum sqs_fault fault);
+const char *sqs_fault_code(enum sqs_fault fault);
+unsigned sqs_fault_http(enum sqs_fault fault);
 /* Is the sender to blame? */
-bool fault_of_sender(enum sqs_fault fault);
+bool sqs_fault_of_sender(enum sqs_fault fault);
 
 /* Fill *refusal and return false: a check ends with it. */
-bool fault_set(struct sqs_refusal *refusal, enum sqs_fault fault, const char *format,
-               ...) __attribute__((format(printf, 3, 4)));
+bool sqs_fault_set(struct sqs_refusal *refusal, enum sqs_fault fault,
+                   const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* "Value VALUE for parameter NAME is invalid. Reason: REASON" */
-bool fault_value(struct sqs_refusal *refusal, struct slice value, const char *name,
-                 const char *reason);
-bool fault_missing(struct sqs_refusal *refusal, const char *name);
+bool sqs_fault_value(struct sqs_refusal *refusal, struct slice value, const char *name,
+                     const char *reason);
+bool sqs_fault_missing(struct sqs_refusal *refusal, const char *name);
 /* The same, from a refusal by the cluster. */
-bool fault_from(struct sqs_refusal *refusal, const struct op_error *error);
+bool sqs_fault_from(struct sqs_refusal *refusal, const struct op_error *error);
 
 #endif

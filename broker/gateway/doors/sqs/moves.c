@@ -82,7 +82,7 @@ static void refuse(struct sqs_call *c, enum sqs_fault fault, const char *message
 {
     struct sqs_refusal refusal;
 
-    (void)fault_set(&refusal, fault, "%s", message);
+    (void)sqs_fault_set(&refusal, fault, "%s", message);
     sqs_refuse(c, &refusal);
 }
 
@@ -282,7 +282,7 @@ static json_t *show_task(const struct sqs_call *c, const struct op_redrive_info 
     }
     if (r->state == REDRIVE_FAILED) {
         (void)json_object_set_new(task, "FailureReason",
-                                  json_string(fault_code(FAULT_QUEUE_MISSING)));
+                                  json_string(sqs_fault_code(FAULT_QUEUE_MISSING)));
     }
     return task;
 }

@@ -130,13 +130,14 @@ static void change(struct sqs_call *c, const struct op_reply *reply, bool add)
     struct sqs_refusal refusal;
 
     if (found == add) {
-        (void)fault_value(&refusal, slice_text(label), "Label",
-                          add ? "Already exists."
-                              : "can't find label on existing policy.");
+        (void)sqs_fault_value(&refusal, slice_text(label), "Label",
+                              add ? "Already exists."
+                                  : "can't find label on existing policy.");
         sqs_refuse(c, &refusal);
     } else if (add ? json_array_append_new(statements, statement_of(c, label)) != 0
                    : json_array_remove(statements, at) != 0) {
-        (void)fault_set(&refusal, FAULT_VALUE, "the policy has no list of statements");
+        (void)sqs_fault_set(&refusal, FAULT_VALUE,
+                            "the policy has no list of statements");
         sqs_refuse(c, &refusal);
     } else {
         store(c, policy);
@@ -179,14 +180,14 @@ static bool check_actions(const json_t *names, struct sqs_refusal *refusal)
     size_t i;
 
     if (json_array_size(names) > ACTIONS_MAX) {
-        return fault_set(refusal, FAULT_LIMIT,
-                         "%zu Actions were found, maximum allowed is %u.",
-                         json_array_size(names), ACTIONS_MAX);
+        return sqs_fault_set(refusal, FAULT_LIMIT,
+                             "%zu Actions were found, maximum allowed is %u.",
+                             json_array_size(names), ACTIONS_MAX);
     }
     json_array_foreach(names, i, name)
     {
         if (!json_is_string(name) || !is_one_of(json_string_value(name), actions)) {
-            return fault_value(
+            return sqs_fault_value(
                 refusal, sqs_slice(name), "ActionName",
                 "Please refer to the appropriate WSDL for a list of valid "
                 "actions.");
@@ -206,8 +207,8 @@ static bool check_accounts(const json_t *accounts, struct sqs_refusal *refusal)
 
         if (id == NULL || strlen(id) != strlen(SQS_ACCOUNT) ||
             strspn(id, "0123456789") != strlen(id)) {
-            return fault_value(refusal, sqs_slice(account), "PrincipalId",
-                               "Unable to verify.");
+            return sqs_fault_value(refusal, sqs_slice(account), "PrincipalId",
+                                   "Unable to verify.");
         }
     }
     return true;
@@ -217,9 +218,9 @@ static bool check_label(struct slice label, struct sqs_refusal *refusal)
 {
     if (label.len > LABEL_BYTES ||
         strspn((const char *)label.data, LABEL_CHARACTERS) != label.len) {
-        return fault_value(refusal, label, "Label",
-                           "Can only include alphanumeric characters, hyphens, or "
-                           "underscores. 1 to 80 in length");
+        return sqs_fault_value(refusal, label, "Label",
+                               "Can only include alphanumeric characters, hyphens, or "
+                               "underscores. 1 to 80 in length");
     }
     return true;
 }
@@ -231,13 +232,13 @@ static void begin(struct sqs_call *c, const char *const *members,
     struct sqs_refusal refusal;
 
     if (sqs_text(c->input, "Label").len == 0) {
-        (void)fault_missing(&refusal, "Label");
+        (void)sqs_fault_missing(&refusal, "Label");
         sqs_refuse(c, &refusal);
         return;
     }
     for (; *members != NULL; members++) {
         if (!json_is_array(sqs_member(c->input, *members))) {
-            (void)fault_missing(&refusal, *members);
+            (void)sqs_fault_missing(&refusal, *members);
             sqs_refuse(c, &refusal);
             return;
         }

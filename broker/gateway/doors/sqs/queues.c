@@ -31,7 +31,7 @@ static void refuse_missing(struct sqs_call *c, const char *member)
 {
     struct sqs_refusal refusal;
 
-    (void)fault_missing(&refusal, member);
+    (void)sqs_fault_missing(&refusal, member);
     sqs_refuse(c, &refusal);
 }
 
@@ -66,14 +66,15 @@ static void on_target(void *ctx, const struct op_error *error,
         return;
     }
     if (reply == NULL) {
-        (void)fault_value(&refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
-                          "Dead letter target does not exist.");
+        (void)sqs_fault_value(&refusal, sqs_text(given, "RedrivePolicy"),
+                              "RedrivePolicy", "Dead letter target does not exist.");
     } else if (pairs_find(reply->queue_list.queues[0].labels,
                           SETTINGS_LABEL "RedriveAllowPolicy", &policy) &&
-               !redrive_allows(policy.bytes, c->queue)) {
-        (void)fault_value(&refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
-                          "The RedriveAllowPolicy of the dead letter target does not "
-                          "allow this queue.");
+               !sqs_redrive_allows(policy.bytes, c->queue)) {
+        (void)sqs_fault_value(
+            &refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
+            "The RedriveAllowPolicy of the dead letter target does not "
+            "allow this queue.");
     }
     if (refusal.fault != FAULT_NONE) {
         sqs_refuse(c, &refusal);
@@ -136,10 +137,10 @@ static void create(struct sqs_call *c)
     struct sqs_refusal refusal;
     bool failed = false;
 
-    settings_write_defaults(c, given, &attributes);
-    if (!settings_write(c, given, &attributes, &labels, &refusal) ||
-        !tags_write(tags != NULL ? tags : sqs_member(c->input, "Tags"), &labels,
-                    &refusal)) {
+    sqs_settings_write_defaults(c, given, &attributes);
+    if (!sqs_settings_write(c, given, &attributes, &labels, &refusal) ||
+        !sqs_tags_write(tags != NULL ? tags : sqs_member(c->input, "Tags"), &labels,
+                        &refusal)) {
         pairs_drop(&attributes);
         pairs_drop(&labels);
         sqs_refuse(c, &refusal);
@@ -170,15 +171,15 @@ static void on_shown(void *ctx, const struct op_error *error,
         }
         return;
     }
-    shown = settings_show(c, &reply->queue_list.queues[0]);
-    other = settings_difference(shown, sqs_member(c->input, "Attributes"));
+    shown = sqs_settings_show(c, &reply->queue_list.queues[0]);
+    other = sqs_settings_difference(shown, sqs_member(c->input, "Attributes"));
     if (other == NULL) {
         answer_url(c, reply);
     } else {
-        (void)fault_set(&refusal, FAULT_QUEUE_EXISTS,
-                        "A queue already exists with the same name and a different "
-                        "value for attribute %.64s",
-                        other);
+        (void)sqs_fault_set(&refusal, FAULT_QUEUE_EXISTS,
+                            "A queue already exists with the same name and a different "
+                            "value for attribute %.64s",
+                            other);
         sqs_refuse(c, &refusal);
     }
     json_decref(shown);
@@ -193,13 +194,14 @@ static void create_show(struct sqs_call *c)
 
 static bool refuse_name(bool fifo, struct sqs_refusal *refusal)
 {
-    return fault_set(refusal, FAULT_VALUE,
-                     fifo ? "The name of a FIFO queue can only include alphanumeric "
-                            "characters, hyphens, or underscores, must end with .fifo "
-                            "suffix and be 1 to %u in length"
-                          : "Can only include alphanumeric characters, hyphens, or "
-                            "underscores. 1 to %u in length",
-                     NAME_BYTES);
+    return sqs_fault_set(
+        refusal, FAULT_VALUE,
+        fifo ? "The name of a FIFO queue can only include alphanumeric "
+               "characters, hyphens, or underscores, must end with .fifo "
+               "suffix and be 1 to %u in length"
+             : "Can only include alphanumeric characters, hyphens, or "
+               "underscores. 1 to %u in length",
+        NAME_BYTES);
 }
 
 static bool check_name(const struct sqs_call *c, struct sqs_refusal *refusal)
@@ -225,7 +227,7 @@ static bool check_attributes(const struct sqs_call *c, struct sqs_refusal *refus
     if (c->fifo != (fifo != NULL && strcasecmp(fifo, "true") == 0)) {
         return refuse_name(!c->fifo, refusal);
     }
-    sound = settings_write(c, given, &attributes, &labels, refusal);
+    sound = sqs_settings_write(c, given, &attributes, &labels, refusal);
     pairs_drop(&attributes);
     pairs_drop(&labels);
     return sound;
@@ -258,8 +260,8 @@ void sqs_get_queue_url(struct sqs_call *c)
     if (c->queue.len == 0) {
         refuse_missing(c, "QueueName");
     } else if (!op_queue_name_valid(c->queue)) {
-        (void)fault_set(&refusal, FAULT_QUEUE_MISSING,
-                        "The specified queue does not exist.");
+        (void)sqs_fault_set(&refusal, FAULT_QUEUE_MISSING,
+                            "The specified queue does not exist.");
         sqs_refuse(c, &refusal);
     } else {
         show_queue(c, answer_url);
@@ -300,7 +302,7 @@ static bool read_token(struct sqs_call *c, struct slice *after,
     }
     if (!base64_read(token, &c->http->arena, &text) || text.len <= begin ||
         memcmp(text.data, TOKEN, begin) != 0) {
-        return fault_set(refusal, FAULT_VALUE, "Invalid or expired next token.");
+        return sqs_fault_set(refusal, FAULT_VALUE, "Invalid or expired next token.");
     }
     *after = slice_of(text.data + begin, text.len - begin);
     return true;
@@ -424,7 +426,7 @@ void sqs_delete_queue(struct sqs_call *c)
 static void attributes_shown(struct sqs_call *c, const struct op_reply *reply)
 {
     const json_t *names = sqs_member(c->input, "AttributeNames");
-    json_t *shown = settings_show(c, &reply->queue_list.queues[0]);
+    json_t *shown = sqs_settings_show(c, &reply->queue_list.queues[0]);
     json_t *asked = json_object();
     const json_t *name;
     size_t i;
@@ -458,9 +460,9 @@ void sqs_get_queue_attributes(struct sqs_call *c)
     {
         const char *text = json_string_value(name);
 
-        if (text == NULL || (strcmp(text, "All") != 0 && !settings_known(text))) {
-            (void)fault_set(&refusal, FAULT_ATTRIBUTE_NAME, "Unknown Attribute %.64s.",
-                            text != NULL ? text : "");
+        if (text == NULL || (strcmp(text, "All") != 0 && !sqs_settings_known(text))) {
+            (void)sqs_fault_set(&refusal, FAULT_ATTRIBUTE_NAME,
+                                "Unknown Attribute %.64s.", text != NULL ? text : "");
             sqs_refuse(c, &refusal);
             return;
         }
@@ -493,7 +495,7 @@ void sqs_set_queue_attributes(struct sqs_call *c)
         refuse_missing(c, "Attributes");
         return;
     }
-    if (!settings_write(c, given, &attributes, &labels, &refusal)) {
+    if (!sqs_settings_write(c, given, &attributes, &labels, &refusal)) {
         pairs_drop(&attributes);
         pairs_drop(&labels);
         sqs_refuse(c, &refusal);

@@ -141,7 +141,7 @@ static json_t *show_message(const struct sqs_call *c, const struct op_message *m
         }
         json_decref(attributes);
     }
-    attributes = contents_show(m, attribute_names, digest);
+    attributes = sqs_contents_show(m, attribute_names, digest);
     if (attributes != NULL) {
         (void)json_object_set_new(shown, "MD5OfMessageAttributes", json_string(digest));
         (void)json_object_set_new(shown, "MessageAttributes", attributes);
@@ -177,7 +177,7 @@ static void on_queue_shown(void *ctx, const struct op_error *error,
     struct sqs_call *c = ctx;
     const struct giving_back *g = c->state;
 
-    if (error == NULL && settings_has_no_lease(&reply->queue_list.queues[0])) {
+    if (error == NULL && sqs_settings_has_no_lease(&reply->queue_list.queues[0])) {
         forward(c->http, c->cluster, &g->settle, on_given_back, c);
     } else {
         sqs_answer(c, g->output);
@@ -260,8 +260,8 @@ static bool read_attempt(struct sqs_call *c, struct op_receive *receive,
     uint8_t hash[SECRET_HASH_BYTES];
 
     if (id.len > 128) {
-        return fault_value(refusal, id, "ReceiveRequestAttemptId",
-                           "It has up to 128 characters.");
+        return sqs_fault_value(refusal, id, "ReceiveRequestAttemptId",
+                               "It has up to 128 characters.");
     }
     if (id.len > 0 && c->fifo) {
         secret_hmac(c->queue, id, hash);

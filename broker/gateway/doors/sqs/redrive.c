@@ -13,7 +13,8 @@
  *
  * {"deadLetterTargetArn": ARN, "maxReceiveCount": 1 to 1000, as number or text} */
 
-bool redrive_read(const json_t *value, struct redrive *out, struct sqs_refusal *refusal)
+bool sqs_redrive_read(const json_t *value, struct redrive *out,
+                      struct sqs_refusal *refusal)
 {
     struct slice text = sqs_slice(value);
     json_t *policy = json_read(text, 0, NULL);
@@ -42,7 +43,7 @@ bool redrive_read(const json_t *value, struct redrive *out, struct sqs_refusal *
                        (const char *)queue.data);
     }
     json_decref(policy);
-    return reason == NULL || fault_value(refusal, text, "RedrivePolicy", reason);
+    return reason == NULL || sqs_fault_value(refusal, text, "RedrivePolicy", reason);
 }
 
 /* ---- RedriveAllowPolicy ----
@@ -50,7 +51,7 @@ bool redrive_read(const json_t *value, struct redrive *out, struct sqs_refusal *
  * {"redrivePermission": "allowAll" or "denyAll"}, or
  * {"redrivePermission": "byQueue", "sourceQueueArns": [ARN, ...]} */
 
-bool redrive_check_allow(const json_t *value, struct sqs_refusal *refusal)
+bool sqs_redrive_check_allow(const json_t *value, struct sqs_refusal *refusal)
 {
     struct slice text = sqs_slice(value);
     json_t *policy = json_read(text, 0, NULL);
@@ -71,12 +72,12 @@ bool redrive_check_allow(const json_t *value, struct sqs_refusal *refusal)
     }
     json_decref(policy);
     return sound ||
-           fault_value(refusal, text, "RedriveAllowPolicy",
-                       "Amazon SQS can't create the redrive allow policy, as it's "
-                       "in an unsupported format.");
+           sqs_fault_value(refusal, text, "RedriveAllowPolicy",
+                           "Amazon SQS can't create the redrive allow policy, as it's "
+                           "in an unsupported format.");
 }
 
-bool redrive_allows(struct slice text, struct slice source)
+bool sqs_redrive_allows(struct slice text, struct slice source)
 {
     json_t *policy = json_read(text, 0, NULL);
     struct slice permission = sqs_text(policy, "redrivePermission");

@@ -12,12 +12,12 @@ struct redrive {
 };
 
 /* Read a RedrivePolicy. */
-bool redrive_read(const json_t *value, struct redrive *out,
-                  struct sqs_refusal *refusal);
+bool sqs_redrive_read(const json_t *value, struct redrive *out,
+                      struct sqs_refusal *refusal);
 
 /* Is it a RedriveAllowPolicy? */
-bool redrive_check_allow(const json_t *value, struct sqs_refusal *refusal);
+bool sqs_redrive_check_allow(const json_t *value, struct sqs_refusal *refusal);
 /* May `source` send its dead letters to the queue that has this RedriveAllowPolicy? */
-bool redrive_allows(struct slice policy, struct slice source);
+bool sqs_redrive_allows(struct slice policy, struct slice source);
 
 #endif

@@ -49,7 +49,7 @@ static bool read_token(const json_t *entry, const char *name, struct slice *out,
                    "%s can only include alphanumeric and punctuation characters. 1 to "
                    "128 in length.",
                    name);
-    return fault_value(refusal, text, name, reason);
+    return sqs_fault_value(refusal, text, name, reason);
 }
 
 static bool read_delay(const struct sqs_call *c, const json_t *entry,
@@ -64,8 +64,8 @@ static bool read_delay(const struct sqs_call *c, const json_t *entry,
         char text[24];
 
         (void)snprintf(text, sizeof text, "%" PRId64, seconds);
-        return fault_value(refusal, slice_text(text), "DelaySeconds",
-                           NOT_OF_THIS_QUEUE);
+        return sqs_fault_value(refusal, slice_text(text), "DelaySeconds",
+                               NOT_OF_THIS_QUEUE);
     }
     if (seconds >= 0 && !c->fifo) {
         out->delay = (struct optional_ms){true, seconds * 1000};
@@ -75,10 +75,10 @@ static bool read_delay(const struct sqs_call *c, const json_t *entry,
 
 static bool refuse_size(int64_t most, struct sqs_refusal *refusal)
 {
-    return fault_set(refusal, FAULT_VALUE,
-                     "One or more parameters are invalid. Reason: Message must be "
-                     "shorter than %" PRId64 " bytes.",
-                     most);
+    return sqs_fault_set(refusal, FAULT_VALUE,
+                         "One or more parameters are invalid. Reason: Message must be "
+                         "shorter than %" PRId64 " bytes.",
+                         most);
 }
 
 /* What refuses an entry, but not the others of its batch. */
@@ -91,21 +91,22 @@ static bool read_entry(struct sqs_call *c, const json_t *entry,
 
     out->body = sqs_text(entry, "MessageBody");
     if (!xml_holds(out->body)) {
-        return fault_set(refusal, FAULT_CONTENTS,
-                         "Invalid binary character was found in the message body, the "
-                         "set of allowed characters is " CONTENTS_CHARACTERS);
+        return sqs_fault_set(
+            refusal, FAULT_CONTENTS,
+            "Invalid binary character was found in the message body, the "
+            "set of allowed characters is " CONTENTS_CHARACTERS);
     }
     if (!read_token(entry, "MessageGroupId", &group, refusal) ||
         !read_token(entry, "MessageDeduplicationId", &dedup_id, refusal)) {
         return false;
     }
     if (!c->fifo && dedup_id.len > 0) {
-        return fault_value(refusal, dedup_id, "MessageDeduplicationId",
-                           NOT_OF_THIS_QUEUE);
+        return sqs_fault_value(refusal, dedup_id, "MessageDeduplicationId",
+                               NOT_OF_THIS_QUEUE);
     }
     if (!read_delay(c, entry, out, refusal) ||
-        !contents_write(c, entry, c->fifo ? dedup_id : none, c->fifo ? none : group,
-                        contents, refusal)) {
+        !sqs_contents_write(c, entry, c->fifo ? dedup_id : none, c->fifo ? none : group,
+                            contents, refusal)) {
         return false;
     }
     if (c->fifo) {
@@ -160,12 +161,12 @@ static void on_sent(struct sqs_call *c, const struct op_reply *reply)
             (void)refuse_size(r->error.high - (c->fifo ? SETTINGS_FIFO_BYTES : 0),
                               &e->refusal);
         } else if (r->error.status != HF_OK) {
-            (void)fault_from(&e->refusal, &r->error);
+            (void)sqs_fault_from(&e->refusal, &r->error);
         } else {
             e->output = output_of(c, e, &s->contents[i], r);
         }
     }
-    batch_answer(c, s->batch);
+    sqs_batch_answer(c, s->batch);
 }
 
 static void send_now(struct sqs_call *c)
@@ -176,7 +177,7 @@ static void send_now(struct sqs_call *c)
         .send = {.queue = c->queue, .entries = s->entries, .count = s->count}};
 
     if (s->count == 0) {
-        batch_answer(c, s->batch);
+        sqs_batch_answer(c, s->batch);
     } else {
         sqs_forward(c, &send, on_sent);
     }
@@ -208,9 +209,9 @@ static bool make_dedup_id(struct sqs_call *c, const struct batch_entry *e,
     len = hex_write(slice_of(hash, sizeof hash), text);
     entry->dedup_id = sqs_keep(c, slice_of(text, len));
     if (entry->dedup_id.data == NULL ||
-        !contents_write(c, e->input, entry->dedup_id, (struct slice){0}, contents,
-                        refusal)) {
-        return fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
+        !sqs_contents_write(c, e->input, entry->dedup_id, (struct slice){0}, contents,
+                            refusal)) {
+        return sqs_fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
     }
     entry->attributes = contents->attributes;
     return true;
@@ -225,11 +226,11 @@ static void on_fifo_shown(struct sqs_call *c, const struct op_reply *reply)
     if (!pairs_find(reply->queue_list.queues[0].labels,
                     SETTINGS_LABEL "ContentBasedDeduplication", &by_content) ||
         !slice_equal(by_content.bytes, slice_text("true"))) {
-        (void)fault_set(
+        (void)sqs_fault_set(
             &refusal, FAULT_VALUE,
             "The queue should either have ContentBasedDeduplication enabled "
             "or MessageDeduplicationId provided explicitly");
-        batch_refuse(c, s->batch, &refusal);
+        sqs_batch_refuse(c, s->batch, &refusal);
         return;
     }
     for (uint32_t i = 0; i < s->batch->count; i++) {
@@ -237,7 +238,7 @@ static void on_fifo_shown(struct sqs_call *c, const struct op_reply *reply)
 
         if (e->sent && s->entries[e->place].dedup_id.len == 0 &&
             !make_dedup_id(c, e, &s->entries[e->place], &s->contents[i], &refusal)) {
-            batch_refuse(c, s->batch, &refusal);
+            sqs_batch_refuse(c, s->batch, &refusal);
             return;
         }
     }
@@ -251,7 +252,7 @@ static bool check_groups(const struct sqs_call *c, const struct batch *b,
 {
     for (uint32_t i = 0; c->fifo && i < b->count; i++) {
         if (sqs_member(b->entries[i].input, "MessageGroupId") == NULL) {
-            (void)fault_missing(refusal, "MessageGroupId");
+            (void)sqs_fault_missing(refusal, "MessageGroupId");
             refusal->fault = b->entries[i].id == NULL ? FAULT_MISSING : FAULT_VALUE;
             return false;
         }
@@ -261,7 +262,7 @@ static bool check_groups(const struct sqs_call *c, const struct batch *b,
 
 static void send_begin(struct sqs_call *c, bool single)
 {
-    struct batch *b = batch_open(c, single, "MessageBody");
+    struct batch *b = sqs_batch_open(c, single, "MessageBody");
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
     struct sqs_refusal refusal;
     struct sending *s;
@@ -286,13 +287,14 @@ static void send_begin(struct sqs_call *c, bool single)
         }
     }
     if (!single && bytes > BYTES_MAX) {
-        (void)fault_set(&refusal, FAULT_BATCH_BYTES,
-                        "Batch requests cannot be longer than %u bytes. You have sent "
-                        "%zu bytes.",
-                        BYTES_MAX, bytes);
-        batch_refuse(c, b, &refusal);
+        (void)sqs_fault_set(
+            &refusal, FAULT_BATCH_BYTES,
+            "Batch requests cannot be longer than %u bytes. You have sent "
+            "%zu bytes.",
+            BYTES_MAX, bytes);
+        sqs_batch_refuse(c, b, &refusal);
     } else if (!check_groups(c, b, &refusal)) {
-        batch_refuse(c, b, &refusal);
+        sqs_batch_refuse(c, b, &refusal);
     } else if (c->fifo && lacks_dedup_id(s)) {
         sqs_forward(c, &show, on_fifo_shown);
     } else {

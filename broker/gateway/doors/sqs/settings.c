@@ -77,12 +77,12 @@ static const struct setting *setting_named(const char *name)
     return NULL;
 }
 
-bool settings_known(const char *name)
+bool sqs_settings_known(const char *name)
 {
     return setting_named(name) != NULL;
 }
 
-bool settings_has_no_lease(const struct op_queue_info *queue)
+bool sqs_settings_has_no_lease(const struct op_queue_info *queue)
 {
     struct pack_scalar label;
 
@@ -100,13 +100,14 @@ static void label_name(const struct setting *s, char out[SETTINGS_LABEL_MAX])
 
 static bool wrong_value(struct sqs_refusal *refusal, const char *name)
 {
-    return fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
-                     "Invalid value for the parameter %s.", name);
+    return sqs_fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
+                         "Invalid value for the parameter %s.", name);
 }
 
 static bool unknown(struct sqs_refusal *refusal, const char *name)
 {
-    return fault_set(refusal, FAULT_ATTRIBUTE_NAME, "Unknown Attribute %.64s.", name);
+    return sqs_fault_set(refusal, FAULT_ATTRIBUTE_NAME, "Unknown Attribute %.64s.",
+                         name);
 }
 
 static const char *flag_of(const json_t *value)
@@ -130,11 +131,11 @@ static bool write_redrive(const struct sqs_call *c, const json_t *value,
         pairs_nil(attributes, "max_failures");
         return true;
     }
-    if (!redrive_read(value, &policy, refusal)) {
+    if (!sqs_redrive_read(value, &policy, refusal)) {
         return false;
     }
     if (sqs_is_fifo(slice_text(policy.queue)) != c->fifo) {
-        return fault_value(
+        return sqs_fault_value(
             refusal, sqs_slice(value), "RedrivePolicy",
             "Dead-letter queue must be same type of queue as the source.");
     }
@@ -207,7 +208,7 @@ static bool write_label(const struct setting *s, const json_t *value,
         pairs_nil(labels, label);
         return true;
     }
-    if (s->kind == SETTING_ALLOW && !redrive_check_allow(value, refusal)) {
+    if (s->kind == SETTING_ALLOW && !sqs_redrive_check_allow(value, refusal)) {
         return false;
     }
     if (s->kind == SETTING_JSON) {
@@ -253,9 +254,9 @@ static bool write_setting(const struct sqs_call *c, const struct setting *s,
     case SETTING_FIFO:
         flag = flag_of(value);
         return (flag != NULL && strcmp(flag, "true") == 0) ||
-               fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
-                         "Invalid value for the parameter FifoQueue. Reason: "
-                         "Modifying queue type is not supported.");
+               sqs_fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
+                             "Invalid value for the parameter FifoQueue. Reason: "
+                             "Modifying queue type is not supported.");
     case SETTING_FLAG:
     case SETTING_TEXT:
     case SETTING_JSON:
@@ -278,9 +279,10 @@ static bool write_encryption(const json_t *given, struct pairs *labels,
     bool by_key = sqs_text(given, key).len > 0;
 
     if (by_service && by_key) {
-        return fault_set(refusal, FAULT_ATTRIBUTE_VALUE,
-                         "You can use one type of server-side encryption (SSE) at one "
-                         "time. You can either enable KMS SSE or SQS SSE.");
+        return sqs_fault_set(
+            refusal, FAULT_ATTRIBUTE_VALUE,
+            "You can use one type of server-side encryption (SSE) at one "
+            "time. You can either enable KMS SSE or SQS SSE.");
     }
     if (by_service && json_object_get(given, key) == NULL) {
         pairs_nil(labels, SETTINGS_LABEL "KmsMasterKeyId");
@@ -291,9 +293,9 @@ static bool write_encryption(const json_t *given, struct pairs *labels,
     return true;
 }
 
-bool settings_write(const struct sqs_call *c, const json_t *given,
-                    struct pairs *attributes, struct pairs *labels,
-                    struct sqs_refusal *refusal)
+bool sqs_settings_write(const struct sqs_call *c, const json_t *given,
+                        struct pairs *attributes, struct pairs *labels,
+                        struct sqs_refusal *refusal)
 {
     const char *name;
     json_t *value;
@@ -312,8 +314,8 @@ bool settings_write(const struct sqs_call *c, const json_t *given,
     return write_encryption(given, labels, refusal);
 }
 
-void settings_write_defaults(const struct sqs_call *c, const json_t *given,
-                             struct pairs *attributes)
+void sqs_settings_write_defaults(const struct sqs_call *c, const json_t *given,
+                                 struct pairs *attributes)
 {
     if (json_object_get(given, "MaximumMessageSize") == NULL) {
         pairs_number(attributes, "max_message_bytes",
@@ -399,7 +401,7 @@ static void show_setting(const struct sqs_call *c, const struct setting *s,
     switch (s->kind) {
     case SETTING_SECONDS:
         number = pairs_find_number(queue->attributes, s->native) / 1000;
-        if (strcmp(s->name, NO_LEASE) == 0 && settings_has_no_lease(queue)) {
+        if (strcmp(s->name, NO_LEASE) == 0 && sqs_settings_has_no_lease(queue)) {
             number = 0;
         }
         /* Without a retention messages stay: that is the longest there is to say. */
@@ -440,7 +442,7 @@ static void show_setting(const struct sqs_call *c, const struct setting *s,
     }
 }
 
-json_t *settings_show(const struct sqs_call *c, const struct op_queue_info *queue)
+json_t *sqs_settings_show(const struct sqs_call *c, const struct op_queue_info *queue)
 {
     json_t *shown = json_object();
 
@@ -493,8 +495,8 @@ static bool is_same(const struct setting *s, const json_t *shown, const json_t *
         return text == NULL && json_string_length(given) == 0;
     }
     if (s->kind == SETTING_REDRIVE) {
-        return redrive_read(shown, &policy[0], &refusal) &&
-               redrive_read(given, &policy[1], &refusal) &&
+        return sqs_redrive_read(shown, &policy[0], &refusal) &&
+               sqs_redrive_read(given, &policy[1], &refusal) &&
                policy[0].count == policy[1].count &&
                strcmp(policy[0].queue, policy[1].queue) == 0;
     }
@@ -509,7 +511,7 @@ static bool is_same(const struct setting *s, const json_t *shown, const json_t *
     return same;
 }
 
-const char *settings_difference(const json_t *shown, const json_t *given)
+const char *sqs_settings_difference(const json_t *shown, const json_t *given)
 {
     const char *name;
     json_t *value;

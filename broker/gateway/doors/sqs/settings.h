@@ -16,23 +16,23 @@
 #define SETTINGS_FIFO_BYTES 256
 
 /* Check the members of `given`, and add to both maps what they set. */
-bool settings_write(const struct sqs_call *c, const json_t *given,
-                    struct pairs *attributes, struct pairs *labels,
-                    struct sqs_refusal *refusal);
+bool sqs_settings_write(const struct sqs_call *c, const json_t *given,
+                        struct pairs *attributes, struct pairs *labels,
+                        struct sqs_refusal *refusal);
 /* What a new queue has when its maker does not say, where that is not as here. */
-void settings_write_defaults(const struct sqs_call *c, const json_t *given,
-                             struct pairs *attributes);
+void sqs_settings_write_defaults(const struct sqs_call *c, const json_t *given,
+                                 struct pairs *attributes);
 
 /* Every attribute that the queue has, as text. Gives an object, or NULL. */
-json_t *settings_show(const struct sqs_call *c, const struct op_queue_info *queue);
+json_t *sqs_settings_show(const struct sqs_call *c, const struct op_queue_info *queue);
 /* False: SQS has no attribute of this name. */
-bool settings_known(const char *name);
+bool sqs_settings_known(const char *name);
 /* The first member of `given` that is otherwise in `shown`; NULL: none is. */
-const char *settings_difference(const json_t *shown, const json_t *given);
+const char *sqs_settings_difference(const json_t *shown, const json_t *given);
 
 /* The lease of a queue is a second at least. A VisibilityTimeout of 0 is stored as this
  * lease, with a label. */
 #define SETTINGS_NO_LEASE_MS 1000
-bool settings_has_no_lease(const struct op_queue_info *queue);
+bool sqs_settings_has_no_lease(const struct op_queue_info *queue);
 
 #endif

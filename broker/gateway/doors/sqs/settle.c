@@ -19,11 +19,11 @@ struct settling {
 
 static bool refuse_receipt(struct slice receipt, struct sqs_refusal *refusal)
 {
-    return fault_set(refusal, FAULT_RECEIPT,
-                     "The input receipt handle \"%.*s\" is not a valid receipt handle.",
-                     receipt.len > RECEIPT_SHOWN ? (int)RECEIPT_SHOWN
-                                                 : (int)receipt.len,
-                     (const char *)receipt.data);
+    return sqs_fault_set(
+        refusal, FAULT_RECEIPT,
+        "The input receipt handle \"%.*s\" is not a valid receipt handle.",
+        receipt.len > RECEIPT_SHOWN ? (int)RECEIPT_SHOWN : (int)receipt.len,
+        (const char *)receipt.data);
 }
 
 static bool read_entry(struct sqs_call *c, const json_t *input, enum settle_kind kind,
@@ -37,7 +37,7 @@ static bool read_entry(struct sqs_call *c, const json_t *input, enum settle_kind
             return false;
         }
         if (seconds < 0) {
-            return fault_missing(refusal, "VisibilityTimeout");
+            return sqs_fault_missing(refusal, "VisibilityTimeout");
         }
         out->delay = (struct optional_ms){true, seconds * 1000};
     }
@@ -61,24 +61,25 @@ static void judge(const struct sqs_call *c, enum settle_kind kind,
         return;
     }
     if (kind == SETTLE_EXTEND && (gone || r->error.status == HF_E_STALE_RECEIPT)) {
-        (void)fault_value(refusal, receipt, "ReceiptHandle",
-                          "Message does not exist or is not available for visibility "
-                          "timeout change.");
+        (void)sqs_fault_value(
+            refusal, receipt, "ReceiptHandle",
+            "Message does not exist or is not available for visibility "
+            "timeout change.");
     } else if (r->error.status == HF_E_STALE_RECEIPT && e->id != NULL) {
-        (void)fault_set(refusal, FAULT_RECEIPT, "The receipt handle has expired");
+        (void)sqs_fault_set(refusal, FAULT_RECEIPT, "The receipt handle has expired");
     } else if (r->error.status == HF_E_STALE_RECEIPT) {
-        (void)fault_value(refusal, receipt, "ReceiptHandle",
-                          "The receipt handle has expired.");
+        (void)sqs_fault_value(refusal, receipt, "ReceiptHandle",
+                              "The receipt handle has expired.");
     } else if (r->error.status == HF_E_RECEIPT_MALFORMED) {
         (void)refuse_receipt(receipt, refusal);
     } else if (r->error.status == HF_E_LEASE_CAP_REACHED) {
-        (void)fault_set(
+        (void)sqs_fault_set(
             refusal, FAULT_VALUE,
             "Total VisibilityTimeout for the message is beyond the limit [%d "
             "seconds]",
             LEASE_MAX);
     } else {
-        (void)fault_from(refusal, &r->error);
+        (void)sqs_fault_from(refusal, &r->error);
     }
 }
 
@@ -93,12 +94,12 @@ static void on_settled(struct sqs_call *c, const struct op_reply *reply)
             judge(c, s->kind, &reply->settle.results[e->place], e);
         }
     }
-    batch_answer(c, s->batch);
+    sqs_batch_answer(c, s->batch);
 }
 
 static void settle(struct sqs_call *c, enum settle_kind kind, bool single)
 {
-    struct batch *b = batch_open(c, single, "ReceiptHandle");
+    struct batch *b = sqs_batch_open(c, single, "ReceiptHandle");
     struct op_request request = {.op = OP_SETTLE};
     struct settling *s;
 
@@ -118,7 +119,7 @@ static void settle(struct sqs_call *c, enum settle_kind kind, bool single)
     request.settle = (struct op_settle){
         .queue = c->queue, .kind = kind, .entries = s->entries, .count = s->count};
     if (s->count == 0) {
-        batch_answer(c, b);
+        sqs_batch_answer(c, b);
     } else {
         sqs_forward(c, &request, on_settled);
     }

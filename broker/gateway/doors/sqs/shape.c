@@ -203,7 +203,7 @@ static json_t *reshape(const json_t *flat)
     return object;
 }
 
-json_t *shape_read(const struct http_request *request)
+json_t *sqs_shape_read(const struct http_request *request)
 {
     struct reading r = {.flat = json_object()};
     json_t *object = NULL;
@@ -226,7 +226,7 @@ static void write_value(struct op_buffer *out, const char *element, const json_t
 {
     if (json_is_object(value)) {
         xml_open(out, element);
-        shape_write(out, value, operation);
+        sqs_shape_write(out, value, operation);
         xml_close(out, element);
     } else if (json_is_integer(value)) {
         xml_number(out, element, json_integer_value(value));
@@ -255,7 +255,7 @@ static void write_map(struct op_buffer *out, const struct shape *shape,
     }
 }
 
-void shape_write(struct op_buffer *out, const json_t *object, const char *operation)
+void sqs_shape_write(struct op_buffer *out, const json_t *object, const char *operation)
 {
     const char *name;
     json_t *value;

@@ -20,9 +20,10 @@
 
 /* Read the parameters of a request, of its URL and its body. Gives the object, or NULL:
  * more than SHAPE_PARAMETERS, text that is not UTF-8, or no memory. */
-json_t *shape_read(const struct http_request *request);
+json_t *sqs_shape_read(const struct http_request *request);
 
 /* Write the members of an answer of this operation, without an element around them. */
-void shape_write(struct op_buffer *out, const json_t *object, const char *operation);
+void sqs_shape_write(struct op_buffer *out, const json_t *object,
+                     const char *operation);
 
 #endif

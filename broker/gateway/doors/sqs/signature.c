@@ -201,8 +201,9 @@ static const char *scope_of(const char *credential)
     return at > credential ? at + 1 : NULL;
 }
 
-bool signature_check(struct http_request *http, const char *key_secret,
-                     char token[ACCESS_KEY_SECRET_BYTES], struct sqs_refusal *refusal)
+bool sqs_signature_check(struct http_request *http, const char *key_secret,
+                         char token[ACCESS_KEY_SECRET_BYTES],
+                         struct sqs_refusal *refusal)
 {
     const char *header = http_header(http, "Authorization");
     struct signature s = {0};
@@ -218,18 +219,18 @@ bool signature_check(struct http_request *http, const char *key_secret,
         return true;
     }
     if (!read_signature(http, header, &s) || (scope = scope_of(s.credential)) == NULL) {
-        return fault_set(refusal, FAULT_SIGNATURE,
-                         "the request lacks a part of its signature");
+        return sqs_fault_set(refusal, FAULT_SIGNATURE,
+                             "the request lacks a part of its signature");
     }
     if (!is_recent(&s)) {
-        return fault_set(
+        return sqs_fault_set(
             refusal, FAULT_SIGNATURE,
             "the request was signed at %s: the clock of its sender is wrong, "
             "or it comes too late",
             s.time);
     }
     if (!canonical(http, &s, hash)) {
-        return fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
+        return sqs_fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
     }
     access_key_secret(
         key_secret, slice_of(s.credential, (size_t)(scope - s.credential) - 1), token);
@@ -242,7 +243,7 @@ bool signature_check(struct http_request *http, const char *key_secret,
         return true;
     }
     token[0] = '\0';
-    return fault_set(
+    return sqs_fault_set(
         refusal, FAULT_SIGNATURE,
         "the signature is not that of this key: check its secret, and that the "
         "gateways and 'holdfast user key' have the same key secret");

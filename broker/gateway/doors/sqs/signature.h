@@ -12,7 +12,8 @@
 
 /* Write the token of the key that signed the request; "": it is not signed. False: the
  * signature is wrong, or too old. Whether the key still holds is for the cluster to say. */
-bool signature_check(struct http_request *http, const char *key_secret,
-                     char token[ACCESS_KEY_SECRET_BYTES], struct sqs_refusal *refusal);
+bool sqs_signature_check(struct http_request *http, const char *key_secret,
+                         char token[ACCESS_KEY_SECRET_BYTES],
+                         struct sqs_refusal *refusal);
 
 #endif

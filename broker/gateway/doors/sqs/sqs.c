@@ -115,24 +115,25 @@ static bool read_input(struct sqs_call *c, const char **name,
                        ? json_object()
                        : json_read(c->http->body, JSON_ALLOW_NUL, &where);
         if (!json_is_object(c->input)) {
-            return fault_set(
+            return sqs_fault_set(
                 refusal, FAULT_UNREADABLE, "the body is no JSON object%s%s",
                 c->input == NULL ? ": " : "", c->input == NULL ? where.text : "");
         }
         return true;
     }
     c->form = true;
-    c->input = shape_read(c->http);
+    c->input = sqs_shape_read(c->http);
     if (c->input == NULL) {
-        return fault_set(
+        return sqs_fault_set(
             refusal, FAULT_UNREADABLE,
             "the parameters cannot be read: they must be UTF-8, and at most "
             "%u",
             SHAPE_PARAMETERS);
     }
     *name = json_string_value(json_object_get(c->input, "Action"));
-    return *name != NULL || fault_set(refusal, FAULT_ACTION_MISSING,
-                                      "The request must contain the parameter Action.");
+    return *name != NULL ||
+           sqs_fault_set(refusal, FAULT_ACTION_MISSING,
+                         "The request must contain the parameter Action.");
 }
 
 static bool find_queue(struct sqs_call *c, struct sqs_refusal *refusal)
@@ -141,18 +142,19 @@ static bool find_queue(struct sqs_call *c, struct sqs_refusal *refusal)
     bool by_path = is_queue_path(c->http->path);
 
     if (!c->operation->of_queue) {
-        return !by_path || fault_set(refusal, FAULT_ACTION,
-                                     "The action %s is not valid for this endpoint.",
-                                     c->operation->name);
+        return !by_path ||
+               sqs_fault_set(refusal, FAULT_ACTION,
+                             "The action %s is not valid for this endpoint.",
+                             c->operation->name);
     }
     if (url.len == 0 && !by_path) {
-        return fault_missing(refusal, "QueueUrl");
+        return sqs_fault_missing(refusal, "QueueUrl");
     }
     c->queue = sqs_queue_of_url(url.len > 0 ? url : slice_text(c->http->path));
     c->fifo = sqs_is_fifo(c->queue);
     return op_queue_name_valid(c->queue) ||
-           fault_set(refusal, FAULT_QUEUE_MISSING,
-                     "The specified queue does not exist.");
+           sqs_fault_set(refusal, FAULT_QUEUE_MISSING,
+                         "The specified queue does not exist.");
 }
 
 static void answer_unknown(struct http_request *http)
@@ -171,13 +173,14 @@ static bool sign_in(struct sqs_call *c, struct logins *logins, const char *key_s
     struct hf_error error;
     struct op_error refused;
 
-    if (*key_secret != '\0' && !signature_check(c->http, key_secret, secret, refusal)) {
+    if (*key_secret != '\0' &&
+        !sqs_signature_check(c->http, key_secret, secret, refusal)) {
         return false;
     }
     c->cluster = logins_find(logins, secret[0] != '\0' ? secret : token, &error);
     if (c->cluster == NULL) {
         refused = forward_error(&error);
-        return fault_from(refusal, &refused);
+        return sqs_fault_from(refusal, &refused);
     }
     return true;
 }
@@ -195,7 +198,7 @@ void sqs_handle(struct logins *logins, const char *key_secret, const char *token
         return;
     }
     if (c == NULL) {
-        (void)fault_set(&refusal, FAULT_UNAVAILABLE, "out of memory");
+        (void)sqs_fault_set(&refusal, FAULT_UNAVAILABLE, "out of memory");
         sqs_refuse(&none, &refusal);
         return;
     }
@@ -207,8 +210,8 @@ void sqs_handle(struct logins *logins, const char *key_secret, const char *token
     }
     c->operation = operation_named(name);
     if (c->operation == NULL) {
-        (void)fault_set(&refusal, FAULT_ACTION,
-                        "The action %.64s is not valid for this endpoint.", name);
+        (void)sqs_fault_set(&refusal, FAULT_ACTION,
+                            "The action %.64s is not valid for this endpoint.", name);
         sqs_refuse(c, &refusal);
     } else if (!find_queue(c, &refusal) ||
                !sign_in(c, logins, key_secret, token, &refusal)) {

@@ -18,7 +18,8 @@ static bool is_setting(struct slice label)
            strncasecmp((const char *)label.data, SETTINGS_LABEL, len) == 0;
 }
 
-bool tags_write(const json_t *tags, struct pairs *labels, struct sqs_refusal *refusal)
+bool sqs_tags_write(const json_t *tags, struct pairs *labels,
+                    struct sqs_refusal *refusal)
 {
     const char *key;
     json_t *value;
@@ -27,7 +28,7 @@ bool tags_write(const json_t *tags, struct pairs *labels, struct sqs_refusal *re
     {
         if (*key == '\0' || strlen(key) > TAG_BYTES || !json_is_string(value) ||
             json_string_length(value) > VALUE_BYTES || is_setting(slice_text(key))) {
-            return fault_set(
+            return sqs_fault_set(
                 refusal, FAULT_VALUE,
                 "a tag has a key of 1 to 128 characters that does not begin "
                 "with aws:, and a value of up to 256: %.64s",
@@ -36,10 +37,10 @@ bool tags_write(const json_t *tags, struct pairs *labels, struct sqs_refusal *re
         pairs_text(labels, key, sqs_slice(value));
     }
     return json_object_size(tags) <= TAGS ||
-           fault_set(refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
+           sqs_fault_set(refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
 }
 
-json_t *tags_show(const struct op_queue_info *queue)
+json_t *sqs_tags_show(const struct op_queue_info *queue)
 {
     json_t *tags = json_object();
     struct pack_reader r;
@@ -94,15 +95,15 @@ static void set_labels(struct sqs_call *c, struct pairs *labels)
 static void tag_shown(struct sqs_call *c, const struct op_reply *reply)
 {
     const json_t *tags = sqs_member(c->input, "Tags");
-    json_t *present = tags_show(&reply->queue_list.queues[0]);
+    json_t *present = sqs_tags_show(&reply->queue_list.queues[0]);
     struct pairs labels = {0};
     struct sqs_refusal refusal;
 
     (void)json_object_update(present, (json_t *)(uintptr_t)tags);
     if (json_object_size(present) > TAGS) {
-        (void)fault_set(&refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
+        (void)sqs_fault_set(&refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
         sqs_refuse(c, &refusal);
-    } else if (!tags_write(tags, &labels, &refusal)) {
+    } else if (!sqs_tags_write(tags, &labels, &refusal)) {
         pairs_drop(&labels);
         sqs_refuse(c, &refusal);
     } else {
@@ -117,7 +118,7 @@ void sqs_tag_queue(struct sqs_call *c)
     struct sqs_refusal refusal;
 
     if (sqs_member(c->input, "Tags") == NULL) {
-        (void)fault_missing(&refusal, "Tags");
+        (void)sqs_fault_missing(&refusal, "Tags");
         sqs_refuse(c, &refusal);
     } else {
         sqs_forward(c, &show, tag_shown);
@@ -138,14 +139,15 @@ void sqs_untag_queue(struct sqs_call *c)
 
         if (name == NULL || is_setting(slice_text(name)) || i >= TAGS) {
             pairs_drop(&labels);
-            (void)fault_set(&refusal, FAULT_VALUE, "TagKeys must be the keys of tags");
+            (void)sqs_fault_set(&refusal, FAULT_VALUE,
+                                "TagKeys must be the keys of tags");
             sqs_refuse(c, &refusal);
             return;
         }
         pairs_nil(&labels, name);
     }
     if (keys == NULL) {
-        (void)fault_missing(&refusal, "TagKeys");
+        (void)sqs_fault_missing(&refusal, "TagKeys");
         sqs_refuse(c, &refusal);
         return;
     }
@@ -154,7 +156,7 @@ void sqs_untag_queue(struct sqs_call *c)
 
 static void tags_shown(struct sqs_call *c, const struct op_reply *reply)
 {
-    json_t *tags = tags_show(&reply->queue_list.queues[0]);
+    json_t *tags = sqs_tags_show(&reply->queue_list.queues[0]);
 
     if (json_object_size(tags) > 0) {
         sqs_answer(c, json_pack("{s:o}", "Tags", tags));

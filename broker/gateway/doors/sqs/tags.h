@@ -5,8 +5,9 @@
 #include "broker/gateway/doors/sqs/settings.h"
 
 /* Check the members of `tags`, which may be NULL, and add them. */
-bool tags_write(const json_t *tags, struct pairs *labels, struct sqs_refusal *refusal);
+bool sqs_tags_write(const json_t *tags, struct pairs *labels,
+                    struct sqs_refusal *refusal);
 /* Gives an object of texts, or NULL. */
-json_t *tags_show(const struct op_queue_info *queue);
+json_t *sqs_tags_show(const struct op_queue_info *queue);
 
 #endif
