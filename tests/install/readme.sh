@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# The first minutes with Holdfast, typed as README.md has them: in a copy of the tree where nothing was built yet,
+# Follow README.md and docs/tutorial.md as a new user would, in a copy of the tree where nothing has been built:
 #
-# - deploy/quickstart, and what it says to stop its cluster;
-# - every line of "Try it" and "What else it does". What they leave to the reader (the receipt, the end of the worker,
-#   the end of the cluster) is done as a reader would;
+# - run every `sh` and `python` block. The test does what the pages leave to the reader: it fills in the receipt and
+#   stops the worker;
+# - check that each line of a `text` block appears in the output of the block before it;
 # - cmake --install, and an example that is built against what it installed.
 #
 # Takes free ports, leaves nothing. Nothing is optimized: that saves most of the time to build.
@@ -14,13 +14,13 @@ cd "$(dirname "$0")/../.."
 
 tree=$(mktemp -d)
 worker=""
+exec 9>&2 # a failing block exits while its output is redirected
 cleanup()
 {
-    local rc=$? dir
+    local rc=$?
     [ -z "$worker" ] || kill "$worker" 2>/dev/null || true
-    for dir in quickstart local-cluster; do
-        [ ! -e "$tree/build/$dir/settings" ] || deploy/local-cluster stop --dir "$tree/build/$dir" || rc=1
-    done
+    [ $rc = 0 ] || [ ! -e "$tree/out" ] || { echo "readme: output of the last block:"; cat "$tree/out"; } >&9
+    [ ! -e "$tree/build/quickstart/settings" ] || deploy/local-cluster stop --dir "$tree/build/quickstart" || rc=1
     rm -rf "$tree"
     exit $rc
 }
@@ -36,41 +36,74 @@ cd "$tree"
 export CC=$tree/cc
 unset HOLDFAST_CLUSTER HOLDFAST_BUILD CMAKE_GENERATOR
 
-./deploy/quickstart | tee quickstart.out
-eval "$(sed -n 's/^stop it: *//p; s/^forget it: *//p' quickstart.out)"
-[ ! -e build/quickstart ] || die "build/quickstart is still there"
-
-# work_once COMMAND...: a worker has no end of its own; this one may go when it has done what is there to do.
-work_once()
+# until_dead_lettered COMMAND...: run a worker, and stop it when its message has reached the dead-letter queue.
+until_dead_lettered()
 {
     local end=$((SECONDS + 60))
-    "$@" >worker.out 2>&1 &
+    "$@" &
     worker=$!
-    until grep -q '^mail: to: ann' worker.out; do
-        [ $SECONDS -lt $end ] && kill -0 $worker || die "the worker did nothing: $(cat worker.out)"
+    until [[ $(holdfast peek emails-dead 2>/dev/null) = *'dead-lettered at'* ]]; do
+        [ $SECONDS -lt $end ] && kill -0 $worker || die "the worker did not dead-letter its message"
         sleep 0.1
     done
     kill -TERM $worker
-    wait $worker || die "the worker ended with an error: $(cat worker.out)"
+    wait $worker
     worker=""
 }
 
-count=0
-receipt=""
-while IFS= read -r line <&3; do
-    count=$((count + 1))
-    printf '\n$ %s\n' "$line"
-    case $line in
-        'apt install '*|'holdfastd --dev &') continue ;; # tests/install/packages goes that way
-        *RECEIPT*) line=${line/RECEIPT/$receipt} ;;
-        'holdfast worker '*) line="work_once $line" ;;
-    esac
-    eval "$line" >out 2>&1 || { cat out; die "this line of README.md fails: $line"; }
+# Replace what differs from run to run: times, ids, receipts, ports, node numbers and durations.
+masked() { sed -E 's/[0-9-]{10}T[0-9:.]+Z/TIME/g; s/[0-9a-f]{32,}/ID/g; s/(node |leader |127\.0\.0\.1:)[0-9]+/\1N/g
+    s/[0-9]+ ms/N ms/g'; }
+
+# expect_output TEXT: the lines of TEXT appear in the file "out", in this order. "..." stands for any text.
+expect_output()
+{
+    local expected actual
+    while IFS= read -r expected; do
+        while IFS= read -r actual <&4 || die "$page shows a line that was not printed: $expected"; do
+            # shellcheck disable=SC2053 # a pattern
+            [[ $actual != ${expected//.../*} ]] || break
+        done
+    done < <(printf %s "$1" | masked) 4< <(masked <out)
+}
+
+# run_block LANGUAGE TEXT: run it in this shell, so that its variables stay set, and keep its output in the file "out".
+run_block()
+{
+    local text=${2//RECEIPT/$receipt}
+    printf '\n%s' "$text"
+    case $1 in
+        sh) eval "${text/holdfast worker emails -- /until_dead_lettered holdfast worker emails -- }" ;;
+        python) python3 -c "${text//http:\/\/127.0.0.1:7403/$(deploy/local-cluster gateway --dir build/quickstart)}" ;;
+        *) die "$page has a block in an unknown language: '$1'" ;;
+    esac >out 2>&1
     cat out
-    receipt=$(sed -n 's/^ *receipt //p' out | grep . || echo "$receipt")
-done 3< <(awk '/^## / {on = $0 == "## Try it" || $0 == "## What else it does"} on && sub(/^    /, "")' README.md)
-[ $count -gt 15 ] || die "README.md has only $count lines to type"
-deploy/local-cluster stop
+    receipt=$(sed -n 's/^ *receipt //p' out | tail -n 1 | grep . || echo "$receipt")
+}
+
+# follow PAGE MINIMUM: run the fenced blocks of PAGE, which must have at least MINIMUM of them.
+# tests/install/packages runs the indented block of the tutorial, which needs the Debian packages.
+follow()
+{
+    local line language="" text="" inside=no count=0
+    page=$1
+    while IFS= read -r line <&3; do
+        case $inside$line in
+            no'```'*) inside=yes language=${line#'```'} text="" ;;
+            yes'```')
+                inside=no count=$((count + 1))
+                if [ "$language" = text ]; then expect_output "$text"; else run_block "$language" "$text"; fi ;;
+            yes*) text+=$line$'\n' ;;
+        esac
+    done 3<"$page"
+    [ $count -ge "$2" ] || die "$page has only $count blocks"
+}
+
+receipt=""
+follow README.md 5
+follow docs/tutorial.md 20
+[ ! -e build/quickstart ] || die "build/quickstart is still there"
+rm out
 
 DESTDIR=$tree/installed cmake --install build >/dev/null
 prefix=$tree/installed/usr/local
