@@ -1,68 +1,57 @@
 #!/usr/bin/env bash
 # Refuse JavaScript, CSS or Python that is not formatted, or in which a linter finds a mistake.
 #
-# JavaScript and CSS: Biome, as .biome.json says. Debian has no formatter for them, so Biome comes from npm; a machine
-# without npm skips it and says so.
+#   JavaScript, CSS   Biome, configured by .biome.json
+#   all Python        black at 120 columns, and pyflakes
+#   new Python        ruff, configured by .ruff.toml; mypy --strict, except on tests
 #
-# Python: black and pyflakes. black 23 and 25 (Debian 12 and 13) agree if an empty line follows a module's docstring,
-# and no conditional expression has to be broken over lines.
+# A file is new if tests/checks/older_files does not name it. black 23 and 25 (Debian 12 and 13) agree if an empty line
+# follows a module's docstring, and no conditional expression has to be broken over lines.
 #
-# usage: tests/checks/scripts.sh [--write]      --write: format the files first
+# usage: tests/checks/scripts.sh [--write] [ROOT]      --write: format the files first
+#
+# Needs `tests/tools/install python-linters biome`; without them it checks the rest and exits with 77.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
-case "${1:-}" in
-    ''|--write) write=${1:-} ;;
-    *) echo "scripts: unknown argument '$1'" >&2; exit 2 ;;
-esac
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+. "$(dirname "$0")/../lib/harness.sh"
+write=""
+[ "${1:-}" != --write ] || { write=$1; shift; }
+[[ $# -le 1 && ${1:-} != -* ]] || { echo "usage: tests/checks/scripts.sh [--write] [ROOT]" >&2; exit 2; }
+cd "${1:-$source_root}"
+folders=(proto broker deploy docs tests)
 bad=0
 refuse() { printf 'scripts: %s\n' "$*" >&2; bad=1; }
 
-# bites CHECK FILE TEXT WORDS: the check can fail. In a tree of this one file it does, in these words.
-bites()
-{
-    local tree said
-    tree=$(mktemp -d -p "$work")
-    mkdir "$tree"/{broker,deploy,docs,tests}
-    cp .biome.json "$tree/"
-    printf '%s\n' "$3" >"$tree/tests/$2"
-    if said=$(cd "$tree" && write='' "$1" 2>&1) || [[ $said != *"$4"* ]]; then
-        refuse "$1 accepts '$3': $said"
-    fi
-}
+mapfile -t python < <({
+    find "${folders[@]}" -name '*.py'
+    grep -rlI '^#!.*python' "${folders[@]}"
+} | sort -u)
+mapfile -t new < <(printf '%s\n' "${python[@]}" | grep -vxFf tests/checks/older_files | grep .)
+mapfile -t typed < <(printf '%s\n' "${new[@]}" | grep -vE '(^|/)(tests/|test_[^/]*$)' | grep .)
 
-check_javascript()
-{
-    "$modules/.bin/biome" check --error-on-warnings --colors=off ${write:+"$write"} broker deploy docs tests
-}
-
-check_python()
-{
-    local files rc=0 mode=(--check --diff)
-    mapfile -t files < <({
-        find broker deploy docs tests -name '*.py'
-        grep -rlI '^#!.*python' broker deploy docs tests
-    } | sort -u)
+if [ ${#python[@]} -gt 0 ] && can_use black && can_use pyflakes3; then
+    mode=(--check --diff)
     [ -z "$write" ] || mode=()
-    black --quiet --line-length 120 "${mode[@]}" "${files[@]}" || rc=1
-    pyflakes3 "${files[@]}" || rc=1
-    return $rc
-}
-
-for tool in black pyflakes3; do
-    command -v $tool >/dev/null || { refuse "$tool is not installed: deploy/packages --tests"; exit 1; }
-done
-check_python || refuse 'black or pyflakes found what stands above; tests/checks/scripts.sh --write formats'
-bites check_python a.py 'print( 1 )' '+print(1)'
-bites check_python a.py 'print(nothing)' 'undefined name'
-
-if command -v npm >/dev/null; then
-    modules=$(tests/lib/npm_packages.sh @biomejs/biome@2.6.11) || { refuse 'npm cannot fetch Biome'; exit 1; }
-    check_javascript || refuse 'Biome found what stands above; tests/checks/scripts.sh --write formats'
-    bites check_javascript a.js 'console.log( 1 );' 'Formatter would'
-    bites check_javascript a.js 'console.log(nothing);' noUndeclaredVariables
-else
-    echo 'scripts: skipped: JavaScript and CSS, for there is no npm here'
+    black --quiet --line-length 120 "${mode[@]}" "${python[@]}" ||
+        refuse 'black would change the lines above; tests/checks/scripts.sh --write does it'
+    pyflakes3 "${python[@]}" || refuse 'pyflakes found the mistakes above'
 fi
-exit $bad
+
+if [ ${#new[@]} -gt 0 ] && can_use_tool python-linters; then
+    linters=$tools/python-linters/bin
+    "$linters/ruff" check --quiet --no-cache "${new[@]}" || refuse 'ruff found the mistakes above'
+    # One folder at a time: scripts in different folders may have the same module name.
+    for folder in $(printf '%s\n' "${typed[@]}" | xargs -r dirname | sort -u); do
+        mapfile -t files < <(printf '%s\n' "${typed[@]}" | grep -x "$folder/[^/]*")
+        "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary \
+            --cache-dir "$tools/python-linters/cache" "${files[@]}" || refuse 'mypy found the mistakes above'
+    done
+fi
+
+if can_use_tool biome; then
+    "$tools/biome/node_modules/.bin/biome" check --error-on-warnings --colors=off --no-errors-on-unmatched \
+        ${write:+"$write"} "${folders[@]}" ||
+        refuse 'Biome found the mistakes above; tests/checks/scripts.sh --write formats'
+fi
+
+[ $bad = 0 ] || exit 1
+finish

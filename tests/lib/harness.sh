@@ -1,0 +1,93 @@
+# shellcheck shell=bash
+# What test scripts share: skips, third-party tools, and waits for servers to start. Source it from a script that runs
+# with `set -e`. tests/lib/run_ctest.py reads the exit codes and lines that these functions produce.
+
+source_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+
+# ---- skips ----
+
+# skip REASON: end the test as skipped. The reason names what is missing.
+skip()
+{
+    echo "skipped: $*"
+    exit 77
+}
+
+# skip_part REASON: go on without a part of the test. The script must end with `finish`.
+skipped_parts=0
+skip_part()
+{
+    echo "skipped: $*"
+    skipped_parts=$((skipped_parts + 1))
+}
+
+# finish: everything that ran has passed.
+finish()
+{
+    [ $skipped_parts = 0 ] || exit 77
+    exit 0
+}
+
+# need PROGRAM...: skip the test unless all of them are installed.
+need()
+{
+    local program
+    for program in "$@"; do
+        command -v "$program" >/dev/null || skip "$program is not installed"
+    done
+}
+
+# can_use PROGRAM: is it installed? If not, the part that needs it counts as skipped.
+can_use()
+{
+    command -v "$1" >/dev/null || { skip_part "$1 is not installed"; return 1; }
+}
+
+# ---- third-party tools: tests/tools/NAME is installed in $tools/NAME ----
+
+tools=${HOLDFAST_TOOLS:-$source_root/build/tools}
+
+tool_stamp() { cat "$source_root/tests/tools/$1"/* | cksum; }
+
+have_tool() { [ "$(cat "$tools/$1/installed" 2>/dev/null)" = "$(tool_stamp "$1")" ]; }
+
+# can_use_tool NAME: is it installed? If not, the part that needs it counts as skipped.
+can_use_tool()
+{
+    have_tool "$1" || { skip_part "$1 is not installed (tests/tools/install $1)"; return 1; }
+}
+
+# ---- waits for a server to start ----
+
+# start_timed_out WHAT: end the test, and allow tests/run one retry. Only for a server that is still running but not yet
+# ready, when no check has failed so far. Never use it for a wait for messages, counts or digests: a lost message looks
+# like such a timeout.
+start_timed_out()
+{
+    echo "start timed out: $*" >&2
+    exit 75
+}
+
+# start_cluster ARGUMENT...: deploy/local-cluster start, for a new cluster.
+start_cluster()
+{
+    local errors
+    errors=$("$source_root/deploy/local-cluster" start "$@" 2>&1 >/dev/null) && return 0
+    echo "$errors" >&2
+    [[ $errors != *'was not ready within'* ]] || start_timed_out 'the cluster is not ready'
+    exit 1
+}
+
+# wait_started PID WHAT COMMAND...: wait until COMMAND succeeds. The test fails if the process ends first.
+wait_started()
+{
+    local end=$((SECONDS + ${START_SECONDS:-30}))
+    until "${@:3}" 2>/dev/null; do
+        kill -0 "$1" 2>/dev/null || { echo "$2 ended while starting" >&2; return 1; }
+        [ $SECONDS -lt $end ] || start_timed_out "$2 is not ready"
+        sleep 0.05
+    done
+}
+
+# listening PORT: does a server accept connections on this port of loopback?
+listening() { (exec 3<>"/dev/tcp/127.0.0.1/$1"); }
