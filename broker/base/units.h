@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_BASE_UNITS_H
 #define HF_BROKER_BASE_UNITS_H
 
+#include <inttypes.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -48,5 +49,10 @@ bool unit_read_time(const char *text, int64_t *ms);
 /* Why it is no time, as "it has no time zone: ..."; NULL: it is nothing like one. */
 const char *unit_time_doubt(const char *text);
 bool unit_is_seconds(int64_t ms);
+
+/* What to tell a user whose time is such a number. Takes the number twice. */
+#define UNIT_SECONDS_FORMAT                                                            \
+    "%" PRId64 " looks like Unix seconds: say %" PRId64 "000, or a time like "         \
+    "2031-01-01T00:00:00Z"
 
 #endif

@@ -258,8 +258,7 @@ bool tool_flag_time(struct tool *t, const char *name, bool *has, int64_t *ms)
         return true;
     }
     if (unit_read_number(text, 1, INT64_MAX, &number) && unit_is_seconds(number)) {
-        (void)tool_usage(t, "--%s %s looks like Unix seconds: say %s000, or a time like "
-                         "2031-01-01T00:00:00Z", name, text, text);
+        (void)tool_usage(t, "--%s " UNIT_SECONDS_FORMAT, name, number, number);
         return false;
     }
     doubt = unit_time_doubt(text);

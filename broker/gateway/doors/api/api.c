@@ -1,6 +1,7 @@
 /* api.c: see api.h. */
 #include "broker/gateway/doors/api/api.h"
 
+#include "broker/gateway/doors/api/batch.h"
 #include "broker/gateway/doors/api/json_fields.h"
 #include "broker/gateway/doors/api/openapi.h"
 #include "broker/gateway/doors/api/subscribe.h"
@@ -70,16 +71,28 @@ static void answer_json(struct http_request *http, unsigned code, json_t *json)
     http_answer(http, code, "application/json", &body);
 }
 
-static void answer_refusal(struct http_request *http, const struct op_error *error)
+/* Respond with the HTTP status of `error`. Takes json. A 429 always has Retry-After: one
+ * second if the cluster gave no advice. */
+static void answer_error(struct http_request *http, const struct op_error *error,
+                         json_t *json)
 {
+    unsigned code = http_code(error->status);
+    int64_t wait_ms = error->retry_after_ms > 0 ? error->retry_after_ms
+                      : code == 429             ? 1000
+                                                : 0;
     char seconds[24];
 
-    if (error->retry_after_ms > 0) {
+    if (wait_ms > 0) {
         (void)snprintf(seconds, sizeof seconds, "%lld",
-                       (long long)(error->retry_after_ms + 999) / 1000);
+                       (long long)(wait_ms + 999) / 1000);
         http_add_header(http, "Retry-After", seconds);
     }
-    answer_json(http, http_code(error->status), json_of_error(error));
+    answer_json(http, code, json);
+}
+
+static void answer_refusal(struct http_request *http, const struct op_error *error)
+{
+    answer_error(http, error, json_of_error(error));
 }
 
 static void refuse(struct http_request *http, int status, const char *message)
@@ -103,6 +116,28 @@ json_t *api_refusal(const struct hf_error *error)
     return json_of_error(&refusal);
 }
 
+/* A batch in which every entry failed is an error, and keeps its `results`. */
+static void answer_reply(struct http_request *http, const struct op_reply *reply)
+{
+    struct batch_outcome outcome = batch_outcome_of(reply);
+    json_t *json = json_of_reply(reply);
+
+    if (outcome.failed > 0 &&
+        json_object_set_new(json, "failed", json_integer(outcome.failed)) != 0) {
+        json_decref(json);
+        json = NULL;
+    }
+    if (outcome.error == NULL) {
+        answer_json(http, 200, json);
+        return;
+    }
+    if (json_object_update_new(json, json_of_error(outcome.error)) != 0) {
+        json_decref(json);
+        json = NULL;
+    }
+    answer_error(http, outcome.error, json);
+}
+
 /* ---- one call ---- */
 
 static void on_done(void *ctx, const struct op_error *error,
@@ -111,7 +146,7 @@ static void on_done(void *ctx, const struct op_error *error,
     if (reply == NULL) {
         answer_refusal(ctx, error);
     } else {
-        answer_json(ctx, 200, json_of_reply(reply));
+        answer_reply(ctx, reply);
     }
 }
 

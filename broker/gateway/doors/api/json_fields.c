@@ -123,12 +123,30 @@ static int read_words(struct writer *w, const struct field *f, const char *name,
     return HF_OK;
 }
 
+/* True if a time is given in Unix seconds: as a number, with or without a fraction, or as
+ * a string of digits. Read as milliseconds it would lie in 1970, and so mean "now". */
+static bool is_seconds(const json_t *value, int64_t *seconds)
+{
+    double number = json_number_value(value);
+
+    if (json_is_string(value)) {
+        return unit_read_number(json_string_value(value), 1, INT64_MAX, seconds) &&
+               unit_is_seconds(*seconds);
+    }
+    *seconds = number > 0 && number < (double)LIMIT_TIME_MAX_MS ? (int64_t)number : 0;
+    return unit_is_seconds(*seconds);
+}
+
 /* A number, or a text that stands for one. */
 static int read_number(struct writer *w, const struct field *f, const char *name,
                        const json_t *value, int64_t *out)
 {
     const char *text = json_string_value(value);
+    int64_t seconds;
 
+    if (field_is_time(f) && is_seconds(value, &seconds)) {
+        return refuse(w, name, "%s " UNIT_SECONDS_FORMAT, name, seconds, seconds);
+    }
     if (read_whole(value, out)) {
         return HF_OK;
     }

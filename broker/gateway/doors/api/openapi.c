@@ -3,6 +3,7 @@
 #include "broker/gateway/doors/api/openapi.h"
 
 #include "broker/gateway/doors/api/api.h"
+#include "broker/gateway/doors/api/batch.h"
 #include "proto/field.h"
 
 #include <stdio.h>
@@ -141,14 +142,37 @@ static json_t *answer(unsigned op)
     return content("application/json", record);
 }
 
+/* The error of a batch can have the fields of its reply, too. */
+static json_t *rejection(unsigned op)
+{
+    if (!batch_has_statuses((enum op_code)op)) {
+        return content("application/json", record_of_error());
+    }
+    return json_pack("{s:{s:{s:[o, o]}}}", "application/json", "schema", "allOf",
+                     reference(record_of_error()), reference(record_of_reply(op)));
+}
+
+/* Describe a field that the HTTP API adds to a record of the protocol. */
+static void add_property(json_t *schemas, const struct record *record, const char *name,
+                         const char *type, const char *description)
+{
+    (void)json_object_set_new(
+        json_object_get(json_object_get(schemas, record->name), "properties"), name,
+        json_pack("{s:s, s:s}", "type", type, "description", description));
+}
+
 static json_t *operation(unsigned op)
 {
+    const char *done = batch_has_statuses((enum op_code)op)
+                           ? "at least one entry succeeded; check `failed`"
+                           : "done";
+
     return json_pack("{s:{s:s, s:{s:o}, s:{s:{s:s, s:o}, s:{s:s, s:o}}}}", "post",
                      "operationId", op_name(op), "requestBody", "content",
                      content("application/json", record_of_request(op)), "responses",
-                     "200", "description", "done", "content", answer(op), "default",
+                     "200", "description", done, "content", answer(op), "default",
                      "description", "refused; `status` says why", "content",
-                     content("application/json", record_of_error()));
+                     rejection(op));
 }
 
 json_t *openapi_document(void)
@@ -166,8 +190,14 @@ json_t *openapi_document(void)
         (void)json_object_set_new(paths, path, operation(op));
         add_schema(schemas, record_of_request(op), true);
         add_schema(schemas, record_of_reply(op), false);
+        if (batch_has_statuses((enum op_code)op)) {
+            add_property(schemas, record_of_reply(op), "failed", "integer",
+                         "how many entries failed; absent = none");
+        }
     }
     add_schema(schemas, record_of_error(), false);
+    add_property(schemas, record_of_error(), "status", "string",
+                 "the name of the error, such as QueueFull");
     return json_pack("{s:s, s:{s:s, s:s}, s:o, s:{s:o}}", "openapi", "3.0.3", "info",
                      "title", "Holdfast", "version", HOLDFAST_VERSION, "paths", paths,
                      "components", "schemas", schemas);

@@ -1,0 +1,23 @@
+/* batch.h: the overall outcome of an operation whose entries succeed or fail one by one.
+ *
+ * The native protocol reports such a request as successful and gives each entry a status.
+ * HTTP clients look at the status code, so the API needs one outcome for the batch. */
+#ifndef HF_BROKER_GATEWAY_DOORS_API_BATCH_H
+#define HF_BROKER_GATEWAY_DOORS_API_BATCH_H
+
+#include "proto/op.h"
+
+struct batch_outcome {
+    uint32_t failed; /* number of entries that failed */
+    /* NULL unless every entry failed. Then the error of the first entry that may have
+     * taken effect, or else of the first entry. Borrowed from the reply. */
+    const struct op_error *error;
+};
+
+/* True if the reply of this operation has a status for each entry. */
+bool batch_has_statuses(enum op_code op);
+
+/* All zero for the reply of any other operation. */
+struct batch_outcome batch_outcome_of(const struct op_reply *reply);
+
+#endif

@@ -1,0 +1,151 @@
+"""The HTTP API reports work that was not done as an error.
+
+usage: URL=http://HOST:PORT python3 tests/doors/api/rejections.py
+"""
+
+import json
+import os
+import re
+import time
+import unittest
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+URL = os.environ["URL"]
+SMALL, LARGE = {"body": "x"}, {"body": "x" * 2000}
+
+
+def post(operation, **fields):
+    """Returns the HTTP status, the body and the headers."""
+    try:
+        response = urllib.request.urlopen(f"{URL}/v1/{operation}", json.dumps(fields).encode(), timeout=60)
+    except urllib.error.HTTPError as error:
+        response = error
+    with response:
+        return response.status, json.load(response), response.headers
+
+
+def call(operation, **fields):
+    code, body, _ = post(operation, **fields)
+    assert code == 200 and "failed" not in body, (code, body)
+    return body
+
+
+def create(queue, **attributes):
+    call("queue-create", queue=queue, attributes={"max_message_bytes": 1024, **attributes})
+    return queue
+
+
+def openapi():
+    with urllib.request.urlopen(f"{URL}/v1/openapi.json") as response:
+        return json.load(response)
+
+
+def resolve(document, schema):
+    schema = schema.get("items", schema)
+    return document["components"]["schemas"][schema["$ref"].split("/")[-1]] if "$ref" in schema else schema
+
+
+def schema_of(part):
+    return next(iter(part["content"].values()))["schema"]
+
+
+class Batches(unittest.TestCase):
+    def assert_rejected(self, response, code, *statuses):
+        got, body, headers = response
+        self.assertEqual((got, body.get("status"), body.get("failed")), (code, statuses[0], len(statuses)), body)
+        self.assertEqual(tuple(result["status"] for result in body["results"]), statuses)
+        self.assertEqual(body["message"], body["results"][0]["message"])
+        if code == 429:
+            self.assertGreaterEqual(int(headers["Retry-After"]), 1)
+
+    def test_a_full_or_paused_queue_gives_429(self):
+        call("send", queue=create("full", max_messages=1), entries=[SMALL])
+        call("pause", queue=create("paused"), mode="send")
+        with ThreadPoolExecutor() as pool:
+            full, paused = pool.map(lambda queue: post("send", queue=queue, entries=[SMALL]), ("full", "paused"))
+        self.assert_rejected(full, 429, "QueueFull")
+        self.assert_rejected(paused, 429, "Paused")
+
+    def test_the_first_error_decides(self):
+        queue, late = create("first", max_delay="1m"), {"body": "x", "delay": "1h"}
+        self.assert_rejected(post("send", queue=queue, entries=[LARGE, late]), 413, "TooLarge", "InvalidArgument")
+        self.assert_rejected(post("send", queue=queue, entries=[late, LARGE]), 400, "InvalidArgument", "TooLarge")
+
+    def test_a_publish_that_no_queue_took_is_an_error(self):
+        call("topic-create", topic="news")
+        call("topic-subscribe", topic="news", queue=create("reader"))
+        self.assert_rejected(post("publish", topic="news", entries=[LARGE]), 413, "TooLarge")
+        code, body, _ = post("publish", topic="news", entries=[SMALL, LARGE])
+        self.assertEqual((code, body["failed"]), (200, 1))
+
+    def test_an_ack_with_a_stale_receipt_is_an_error(self):
+        call("send", queue=create("stale"), entries=[SMALL])
+        old = {"receipt": call("receive", queues=["stale"])["messages"][0]["receipt"]}
+        call("settle", queue="stale", kind="release", entries=[old])
+        new = {"receipt": call("receive", queues=["stale"], wait="20s")["messages"][0]["receipt"]}
+        self.assert_rejected(post("settle", queue="stale", kind="ack", entries=[old]), 409, "StaleReceipt")
+        code, body, _ = post("settle", queue="stale", kind="ack", entries=[old, new])
+        self.assertEqual((code, body["failed"]), (200, 1))
+
+    def test_a_mixed_batch_counts_its_failures(self):
+        code, body, _ = post("send", queue=create("mixed"), entries=[LARGE, SMALL, LARGE])
+        self.assertEqual((code, body["failed"], body.get("status")), (200, 2, None))
+        self.assertEqual([result.get("status") for result in body["results"]], ["TooLarge", None, "TooLarge"])
+
+    def test_openapi_has_failed_wherever_entries_have_a_status(self):
+        document, batches = openapi(), set()
+        for path, methods in document["paths"].items():
+            responses = methods["post"]["responses"]
+            fields = resolve(document, schema_of(responses["200"]))["properties"]
+            if any("status" in resolve(document, field).get("properties", {}) for field in fields.values()):
+                batches.add(path)
+                error = [resolve(document, part)["properties"] for part in schema_of(responses["default"])["allOf"]]
+                self.assertLessEqual({"status", "results", "failed"}, {name for part in error for name in part})
+        self.assertLessEqual({"/v1/SEND", "/v1/PUBLISH", "/v1/SETTLE"}, batches)
+
+    def test_the_python_example_of_the_manual_notices_both_cases(self):
+        with open("docs/http.md") as page:
+            example = re.search(r"```python\n(.*?)\ncall\(", page.read(), re.S)[1]
+        names = {}
+        exec(example, names)
+        for entries in ([LARGE], [SMALL, LARGE]):
+            with self.assertRaises((urllib.error.HTTPError, RuntimeError)):
+                names["call"]("send", queue=create("example"), entries=entries)
+
+
+def requests_with_a_time(document, schema, value):
+    """For each time field at any depth: its name, and a request that has only that field."""
+    for name, field in resolve(document, schema).get("properties", {}).items():
+        if "Unix ms" in field.get("description", ""):
+            yield name, {name: value}
+        for inner, request in requests_with_a_time(document, field, value):
+            yield inner, {name: [request] if "items" in field else request}
+
+
+class Times(unittest.TestCase):
+    def test_unix_seconds_are_rejected_in_every_time_field(self):
+        document, seen = openapi(), set()
+        for value in (1924992000, 1924992000.0, 1924992000.25, "1924992000"):
+            for path, methods in document["paths"].items():
+                for name, request in requests_with_a_time(document, schema_of(methods["post"]["requestBody"]), value):
+                    code, body, _ = post(path.removeprefix("/v1/"), **request)
+                    self.assertEqual((code, body.get("element")), (400, name), (path, request, body))
+                    self.assertIn("looks like Unix seconds: say 1924992000000", body["message"])
+                    seen.add(path.removeprefix("/v1/"))
+        self.assertLessEqual({"SEND", "PUBLISH", "MODIFY", "TX", "PAUSE", "RECUR_SET", "TOKEN_CREATE", "PEEK"}, seen)
+
+    def test_milliseconds_zero_and_durations_are_accepted(self):
+        queue, soon = create("times"), int(time.time() + 3600) * 1000
+        for value in (soon, float(soon), str(soon)):
+            [result] = call("send", queue=queue, entries=[{"body": "x", "deliver_at": value}])["results"]
+            self.assertEqual(result["due"], soon)
+        for value in (0, "0", None, "1970-01-02T00:00:00Z"):
+            call("send", queue=queue, entries=[{"body": "x", "deliver_at": value}])
+        call("send", queue=queue, entries=[{"body": "x", "delay": 5000}])
+        self.assertEqual(len(call("peek", queue=queue, state="scheduled", **{"from": soon})["messages"]), 3)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Run rejections.py against a cluster of three nodes.
+#
+# usage: HOLDFAST_BUILD=build tests/doors/api/rejections.sh
+set -euo pipefail
+cd "$(dirname "$0")/../../.."
+work=$(mktemp -d)
+trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
+
+deploy/local-cluster start --dir "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
+    ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"} >/dev/null
+URL=$(deploy/local-cluster gateway --dir "$work/cluster") python3 -B tests/doors/api/rejections.py
