@@ -576,7 +576,8 @@ const struct tool_command tool_commands[] = {
      "make an access key for programs that sign their requests, and print it",
      "Programs of Amazon SQS sign: they get the key in their environment. Its secret can be "
      "reckoned from its id with the key secret, a line of text in a file that the gateways "
-     "have, too. In the cluster the key is a token of the user.",
+     "have, too. In the cluster the key is a token of the user. Every key gets a new id and "
+     "secret, and replaces the key or token of the same name.",
      key_create_flags, tool_key_create},
     {"user revoke-token", "U NAME", 2, 2, "make a token worthless", NULL, NULL,
      tool_token_revoke},

@@ -489,8 +489,7 @@ int tool_key_create(struct tool *t)
     struct hf_client *client;
     struct hf_error error;
     char key_secret[TOOL_SECRET];
-    char id[ACCESS_KEY_ID_BYTES];
-    char secret[ACCESS_KEY_SECRET_BYTES];
+    struct access_key key;
     int64_t expires_ms;
     int rc = expiry_of(t, &expires_ms);
 
@@ -507,18 +506,21 @@ int tool_key_create(struct tool *t)
     if (client == NULL) {
         return TOOL_USAGE;
     }
-    (void)snprintf(id, sizeof id, "%s@%s", t->words[0], t->words[1]);
-    access_key_secret(key_secret, slice_text(id), secret);
-    if (client_token_store(client, t->words[0], t->words[1], expires_ms, secret, &error) !=
-        HF_OK) {
+    if (!access_key_create(key_secret, slice_text(t->words[0]), slice_text(t->words[1]),
+                           &key)) {
+        return tool_failed(t, "the system gives no random bytes", "try again");
+    }
+    if (client_token_store(client, t->words[0], t->words[1], expires_ms, key.secret,
+                           &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     if (t->json) {
         tool_print(json_pack("{s:s, s:s, s:s, s:s, s:I}", "user", t->words[0], "name",
-                             t->words[1], "id", id, "secret", secret, "expires_at",
-                             (json_int_t)expires_ms));
+                             t->words[1], "id", key.id, "secret", key.secret,
+                             "expires_at", (json_int_t)expires_ms));
     } else {
-        printf("export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n", id, secret);
+        printf("export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n", key.id,
+               key.secret);
     }
     return TOOL_DONE;
 }

@@ -1,6 +1,7 @@
 /* keys.c: see keys.h. */
 #include "broker/gateway/doors/console/keys.h"
 
+#include "broker/base/units.h"
 #include "broker/gateway/doors/console/answer.h"
 #include "broker/gateway/call/forward.h"
 #include "proto/access_key.h"
@@ -11,8 +12,9 @@
 
 struct new_key {
     struct http_request *http;
-    char id[ACCESS_KEY_ID_BYTES];
-    char secret[ACCESS_KEY_SECRET_BYTES];
+    char user[LIMIT_USER + 1];
+    char name[LIMIT_USER + 1];
+    struct access_key created;
     uint8_t hash[SECRET_HASH_BYTES];
 };
 
@@ -25,9 +27,10 @@ static void on_stored(void *ctx, const struct op_error *error,
         console_refuse(key->http, error->status, error->message);
     } else {
         console_answer(key->http, 200,
-                       json_pack("{s:s, s:s}", "id", key->id, "secret", key->secret));
+                       json_pack("{s:s, s:s}", "id", key->created.id, "secret",
+                                 key->created.secret));
     }
-    secret_wipe(key->secret, sizeof key->secret);
+    secret_wipe(key->created.secret, sizeof key->created.secret);
 }
 
 static bool is_name(const char *text)
@@ -48,9 +51,10 @@ static bool read_key(struct slice body, struct new_key *key,
                  is_name(user) && is_name(name);
 
     if (valid) {
-        (void)snprintf(key->id, sizeof key->id, "%s@%s", user, name);
-        token->user = slice_of(key->id, strlen(user));
-        token->name = slice_text(key->id + strlen(user) + 1);
+        (void)snprintf(key->user, sizeof key->user, "%s", user);
+        (void)snprintf(key->name, sizeof key->name, "%s", name);
+        token->user = slice_text(key->user);
+        token->name = slice_text(key->name);
         token->hash = slice_of(key->hash, sizeof key->hash);
         token->expires_at =
             (struct optional_ms){.set = expires_at != 0, .value = expires_at};
@@ -59,10 +63,20 @@ static bool read_key(struct slice body, struct new_key *key,
     return valid;
 }
 
+static void refuse_seconds(struct http_request *http, int64_t seconds)
+{
+    char text[160];
+
+    (void)snprintf(text, sizeof text, "expires_at " UNIT_SECONDS_FORMAT, seconds,
+                   seconds);
+    console_refuse(http, HF_E_INVALID_ARGUMENT, slice_text(text));
+}
+
 void console_key_make(struct hf_client *cluster, const char *key_secret,
                       struct http_request *http)
 {
     struct op_request request = {.op = OP_TOKEN_CREATE};
+    struct op_token_create *token = &request.token_create;
     struct new_key *key = arena_get(&http->arena, sizeof *key);
 
     if (key == NULL) {
@@ -71,15 +85,19 @@ void console_key_make(struct hf_client *cluster, const char *key_secret,
         console_refuse(http, HF_E_UNSUPPORTED,
                        slice_text("this gateway cannot make keys: start it with "
                                   "--key-secret-file"));
-    } else if (!read_key(http->body, key, &request.token_create)) {
+    } else if (!read_key(http->body, key, token)) {
         console_refuse(
             http, HF_E_INVALID_ARGUMENT,
             slice_text("give a user and a name: each 1 to 64 letters, digits "
                        "and _ . - : /"));
+    } else if (unit_is_seconds(token->expires_at.value)) {
+        refuse_seconds(http, token->expires_at.value);
+    } else if (!access_key_create(key_secret, token->user, token->name,
+                                  &key->created)) {
+        console_refuse(http, HF_E_IO, slice_text("the system gives no random bytes"));
     } else {
         key->http = http;
-        access_key_secret(key_secret, slice_text(key->id), key->secret);
-        secret_hash(slice_text(key->secret), key->hash);
+        secret_hash(slice_text(key->created.secret), key->hash);
         forward(http, cluster, &request, on_stored, key);
     }
 }
