@@ -32,7 +32,7 @@ until (exec 3<>"/dev/tcp/127.0.0.1/$((port + 1))") 2>/dev/null; do kill -0 $thei
 python3 tests/doors/beanstalk/compare.py "127.0.0.1:$((port + 1))" "127.0.0.1:$port" "$@"
 
 # The commands of the page, typed.
-said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/beanstalk.md | sed "s/11300/$port/" |
+said=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' docs/beanstalk.md | sed "s/7405/$port/" |
     PATH=$build:$PATH bash -e)
 [[ $said == *hello* ]] || { echo "beanstalk: the commands of the page say: $said" >&2; exit 1; }
 tests/doors/console/visited.sh "$gateway" beanstalk

@@ -1,4 +1,4 @@
-"""What programs written for Alibaba MNS see, asked with nothing but HTTP: one function per rule of docs/mns.md.
+"""What programs written for Alibaba MNS see, asked with nothing but HTTP: one function per rule in README.md.
 
 usage: python3 tests/doors/mns/behaviour.py URL [NAME...]      a gateway; only these functions
 """

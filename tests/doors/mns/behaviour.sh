@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ask the MNS door of a gateway for every rule of docs/mns.md, on three nodes.
+# Ask the MNS door of a gateway for every rule in README.md, on three nodes.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/mns/behaviour.sh [NAME...]
 set -euo pipefail

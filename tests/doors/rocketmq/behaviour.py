@@ -1,4 +1,4 @@
-"""What programs of RocketMQ 5 see, asked without its clients: one function per rule of docs/rocketmq.md.
+"""What programs of RocketMQ 5 see, asked without its clients: one function per rule in README.md.
 
 usage: python3 tests/doors/rocketmq/behaviour.py HOST:PORT HOLDFAST [NAME...]
     the gRPC port of a gateway, and the tool with its cluster in HOLDFAST_CLUSTER; only these functions

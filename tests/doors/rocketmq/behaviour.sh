@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ask the RocketMQ door of a gateway for every rule of docs/rocketmq.md, on three nodes.
+# Ask the RocketMQ door of a gateway for every rule in README.md, on three nodes.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/rocketmq/behaviour.sh [NAME...]
 set -euo pipefail

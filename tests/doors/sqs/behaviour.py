@@ -1,4 +1,4 @@
-"""What programs written for Amazon SQS see, asked with nothing but HTTP: one function per rule of docs/sqs.md.
+"""What programs written for Amazon SQS see, asked with nothing but HTTP: one function per rule in README.md.
 
 usage: python3 tests/doors/sqs/behaviour.py URL [NAME...]      a gateway; only these functions
 """

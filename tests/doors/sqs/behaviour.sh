@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ask the SQS door of a gateway for every rule of docs/sqs.md, on three nodes.
+# Ask the SQS door of a gateway for every rule in README.md, on three nodes.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/sqs/behaviour.sh [NAME...]
 set -euo pipefail
