@@ -50,7 +50,7 @@ spec:
                 matchLabels: {app: holdfast}
       containers:
         - name: holdfastd
-          image: holdfast:0.2.0
+          image: holdfast:0.3.0
           env:
             - {name: FOUNDERS, value: "3"} # never change it: the first nodes, which found the cluster
             - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/tls.crt} # for the tool
@@ -132,7 +132,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 999, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: gateway
-          image: holdfast:0.2.0
+          image: holdfast:0.3.0
           command: [holdfast-gateway]
           args:
             - --cluster=holdfast-0.holdfast:7400,holdfast-1.holdfast:7400,holdfast-2.holdfast:7400
@@ -177,7 +177,7 @@ spec:
           securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: backup
-              image: holdfast:0.2.0
+              image: holdfast:0.3.0
               command: [/bin/sh, -c]
               args:
                 - >-

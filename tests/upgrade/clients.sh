@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# A program written for the last release needs no change: its source compiles with the
+# A program written for an earlier release needs no change: its source compiles with the
 # header of today, its binary finds all structures and numbers as they were.
 #
-# usage: tests/upgrade/clients.sh BUILD CC
+# usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/clients.sh BUILD CC
 #
 # Compares the headers, compiles the examples of the release in both ways, and runs
 # upgrade_clients with them. Needs released.sh to have run.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(cd "$1" && pwd) cc=$2
-then=$build/released/source
+released=$build/released/$HOLDFAST_RELEASE
+then=$released/source
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -27,13 +28,13 @@ trap 'rm -rf "$work"' EXIT
 "$work/layout_now" >"$work/now.txt"
 [ "$(wc -l <"$work/then.txt")" -gt 100 ] || { echo "clients: holdfast.h was not understood" >&2; exit 1; }
 diff "$work/then.txt" "$work/now.txt" ||
-    { echo "clients: holdfast.h breaks programs compiled with the last release" >&2; exit 1; }
+    { echo "clients: holdfast.h breaks programs compiled with release $HOLDFAST_RELEASE" >&2; exit 1; }
 
 mkdir "$work/source" "$work/binary"
 for example in "$then"/docs/examples/*.c; do
     name=$(basename "$example" .c)
     "$cc" -std=gnu11 -Wall -Wextra -Werror -I "$root/proto" "$example" \
         -L "$build" -lholdfast -Wl,-rpath,"$build" -o "$work/source/$name"
-    "$cc" -std=gnu11 -I "$then/proto" "$example" -L "$build/released" -lholdfast -o "$work/binary/$name"
+    "$cc" -std=gnu11 -I "$then/proto" "$example" -L "$released" -lholdfast -o "$work/binary/$name"
 done
-"$build/upgrade_clients" "$work"
+LEVEL=$HOLDFAST_RELEASE_LEVEL "$build/upgrade_clients" "$work"

@@ -24,8 +24,8 @@ mapfile -t places < <(grep -rnE 'level (>=|<) [0-9]' raftlog/machine --include=*
 [ ${#places[@]} -gt 0 ] || { echo "levels: nothing waits for a level" >&2; exit 1; }
 
 for ((seed = 1; seed <= episodes; seed++)); do
-    "$build/released/replay" draw $seed $commands "$work/log$seed"
-    "$build/released/replay" apply "$work/log$seed" >"$work/then$seed"
+    "$build/released/0.1.0/replay" draw $seed $commands 1 "$work/log$seed"
+    "$build/released/0.1.0/replay" apply "$work/log$seed" >"$work/then$seed"
 done
 
 # noticed: by which test.

@@ -4,7 +4,7 @@
 #
 # usage: [LEVEL=N] tests/upgrade/make_stored.sh RELEASED OUT.tar.xz
 #
-# RELEASED is a folder as released.sh makes it, from level 2 on with holdfast-gateway too.
+# RELEASED is a folder as released.sh makes it, such as build/released/0.2.0.
 # Needs lmdb-utils. Run it once for each release, with the highest level that it knows, and
 # commit the file, which is never made again. scenario.sh says what is in it; there is a
 # record in every tree of the state.

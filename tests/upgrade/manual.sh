@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of "Upgrade" in docs/operations.md, typed on three machines that run the last release: all are upgraded,
+# The commands of "Upgrade" in docs/operations.md, typed on three machines that run release 0.1.0: all are upgraded,
 # one goes back and forth, the level is raised, and then nobody can go back.
 #
 # usage: tests/upgrade/manual.sh BUILD
@@ -62,7 +62,7 @@ upgrade=1 raise=2 back=3
 
 for here in 1 2 3; do
     mkdir -p n$here/usr/local/bin
-    cp "$build/released/holdfastd" n$here/usr/local/bin/
+    cp "$build/released/0.1.0/holdfastd" n$here/usr/local/bin/
     cat >n$here/holdfastd.conf <<END
 node-id = $here
 data = $work/n$here/data

@@ -1,76 +1,77 @@
 #!/usr/bin/env bash
-# Build the programs of the last release from the history of this repository.
+# Build the programs of every release from the history of this repository.
 #
 # usage: tests/upgrade/released.sh BUILD CC [COMMAND...]
 #
-# BUILD/released then holds holdfastd, holdfast, libholdfast, the nemesis and the
-# examples of that release, replay/ compiled with it, and its source. This is done once for each build folder, at
-# the lowest priority. COMMAND, a test that needs all that, is run behind it.
+# BUILD/released/VERSION then holds the source of that release, its programs, libholdfast, nemesis and examples,
+# and replay/ compiled against it. The releases are listed in tests/upgrade/releases. Each is built once per
+# build folder, at the lowest priority. Afterwards COMMAND, a test that needs these programs, is run.
 #
-# A source tree without that history (a tarball, a shallow clone) is no failure: the
-# script says what is missing, does not run COMMAND, and ends with 77 if there is one,
-# which ctest takes for a skipped test.
+# In a source tree without that history (a tarball, a shallow clone) the script says what is missing and does not run
+# COMMAND. It exits with 77 if there is a COMMAND, which ctest reports as a skipped test.
 set -euo pipefail
-
-# 0.1.0. Its clusters can be upgraded to the version in this tree.
-release=21e217f304d6f3ec1fb5cc673adb1e63918196ac
 
 root=$(cd "$(dirname "$0")/../.." && pwd -P)
 mkdir -p "$1/released"
-out=$(cd "$1/released" && pwd)
+released=$(cd "$1/released" && pwd)
 compiler=$2
 shift 2
+skip_code=$(($# > 0 ? 77 : 0))
 
 # Several tests may ask at the same time.
-exec 9>"$out/lock"
+exec 9>"$released/lock"
 flock 9
 
 missing()
 {
-    echo "skipped, the programs of the last release cannot be built: $1"
-    [ $# = 1 ] || exit 77
-    exit 0
+    echo "skipped, the programs of earlier releases cannot be built: $1"
+    exit $skip_code
 }
 
-made()
-{
-    [ $# -gt 0 ] || exit 0
-    exec 9>&-
-    exec "$@"
-}
-
-# What was made, and of what.
-mark="$release $(cat "$root"/tests/upgrade/replay/* | cksum)"
-[ "$(cat "$out/made" 2>/dev/null)" != "$mark" ] || made "$@"
-command -v git >/dev/null || missing "git is not installed" "$@"
 # The clone may belong to another user than the one who runs the tests.
 history() { git -c safe.directory='*' -C "$root" "$@"; }
-[ "$(history rev-parse --show-toplevel 2>/dev/null)" = "$root" ] ||
-    missing "this source tree has no history (.git)" "$@"
-history cat-file -e "$release^{commit}" 2>/dev/null ||
-    missing "this clone has no commit ${release:0:7} (git fetch --unshallow)" "$@"
 
-rm -rf "$out/source" "$out/build"
-mkdir -p "$out/source"
-history archive "$release" | tar -x -C "$out/source"
-cp -r "$root/tests/upgrade/replay" "$out/source/tests/"
-
-mapfile -t examples < <(cd "$out/source/docs/examples" && ls ./*.c | sed 's|./\(.*\)\.c|example_\1|')
-# -w: what a later compiler warns of is no reason to have no released programs.
-built="$out/build"
+# build_release VERSION COMMIT
+build_release()
 {
-    cmake -S "$out/source" -B "$built" -DCMAKE_BUILD_TYPE=Release \
-        -DCMAKE_C_FLAGS_RELEASE=-O1 -DCMAKE_C_FLAGS=-w -DCMAKE_C_COMPILER="$compiler" \
-        '-DHOLDFAST_TEST_FOLDERS=attack;replay' &&
-        nice -n 19 cmake --build "$built" -j "$(nproc)" --target \
-            holdfastd holdfast holdfast_static holdfast_shared nemesis replay "${examples[@]}"
-} >"$out/build.log" 2>&1 || {
-    grep -E -A8 'error|Error' "$out/build.log" >&2 || tail -n 40 "$out/build.log" >&2
-    echo "the programs of the last release cannot be built: $out/build.log" >&2
-    exit 1
+    local out=$released/$1 commit=$2 mark built examples programs=(holdfastd holdfast nemesis replay)
+
+    mark="$commit $(cat "$root"/tests/upgrade/replay/* | cksum)"
+    [ "$(cat "$out/made" 2>/dev/null)" != "$mark" ] || return 0
+    command -v git >/dev/null || missing "git is not installed"
+    [ "$(history rev-parse --show-toplevel 2>/dev/null)" = "$root" ] || missing "this source tree has no history (.git)"
+    history cat-file -e "$commit^{commit}" 2>/dev/null ||
+        missing "this clone has no commit ${commit:0:7} (git fetch --unshallow)"
+
+    rm -rf "$out"
+    mkdir -p "$out/source"
+    history archive "$commit" | tar -x -C "$out/source"
+    rm -rf "$out/source/tests/upgrade"
+    cp -r "$root/tests/upgrade/replay" "$out/source/tests/"
+
+    [ ! -d "$out/source/broker/gateway" ] || programs+=(holdfast-gateway)
+    mapfile -t examples < <(cd "$out/source/docs/examples" && ls ./*.c | sed 's|./\(.*\)\.c|example_\1|')
+    # A build type that the release does not know turns off link-time optimisation, which would compile the node twice.
+    # -w: warnings of a later compiler must not stop the build.
+    built="$out/build"
+    {
+        cmake -S "$out/source" -B "$built" -DCMAKE_BUILD_TYPE=Plain '-DCMAKE_C_FLAGS=-O1 -w' \
+            -DCMAKE_C_COMPILER="$compiler" '-DHOLDFAST_TEST_FOLDERS=attack;replay' &&
+            nice -n 19 cmake --build "$built" -j "$(nproc)" --target \
+                "${programs[@]}" holdfast_static holdfast_shared "${examples[@]}"
+    } >"$out/build.log" 2>&1 || {
+        grep -E -A8 'error|Error' "$out/build.log" >&2 || tail -n 40 "$out/build.log" >&2
+        echo "the programs of release $1 cannot be built: $out/build.log" >&2
+        exit 1
+    }
+    mv "${programs[@]/#/$built/}" "$built/examples" "$built"/libholdfast.* "$out/"
+    rm -rf "$built" "$out/build.log"
+    echo "$mark" >"$out/made"
 }
-rm -rf "$out/examples"
-mv "$built"/{holdfastd,holdfast,nemesis,replay,examples} "$built"/libholdfast.* "$out/"
-rm -rf "$built" "$out/build.log"
-echo "$mark" >"$out/made"
-made "$@"
+
+while read -r version commit _ <&3; do
+    build_release "$version" "$commit" 3<&-
+done 3< <(grep '^[0-9]' "$root/tests/upgrade/releases")
+
+exec 9>&-
+[ $# = 0 ] || exec "$@"

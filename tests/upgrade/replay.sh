@@ -1,27 +1,28 @@
 #!/usr/bin/env bash
-# The state machine of this tree decides every command as that of the last release, and
+# The state machine of this tree decides every command as that of a release, and
 # leaves the same bytes: random logs of each are applied by both. Needs released.sh to
 # have run.
 #
-# usage: tests/upgrade/replay.sh BUILD EPISODES COMMANDS
+# usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/replay.sh BUILD EPISODES COMMANDS
 set -euo pipefail
 build=$1 episodes=$2 commands=$3
+released=$build/released/$HOLDFAST_RELEASE level=$HOLDFAST_RELEASE_LEVEL
 [ ! -w /dev/shm ] || export TMPDIR=/dev/shm # nothing here must outlive a crash
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 for ((seed = 1; seed <= episodes; seed++)); do
-    for writer in "$build" "$build/released"; do
-        "$writer/replay" draw $seed "$commands" "$work/log"
-        for reader in "$build" "$build/released"; do
+    for writer in "$build" "$released"; do
+        "$writer/replay" draw $seed "$commands" "$level" "$work/log"
+        for reader in "$build" "$released"; do
             "$reader/replay" apply "$work/log" >"$work/$(basename "$reader")" || true
         done
-        if ! cmp -s "$work/$(basename "$build")" "$work/released"; then
-            diff "$work/released" "$work/$(basename "$build")" | head -n 4 || true
-            echo "the versions differ on: $writer/replay draw $seed $commands FILE" >&2
+        if ! cmp -s "$work/$(basename "$build")" "$work/$HOLDFAST_RELEASE"; then
+            diff "$work/$HOLDFAST_RELEASE" "$work/$(basename "$build")" | head -n 4 || true
+            echo "the versions differ on: $writer/replay draw $seed $commands $level FILE" >&2
             exit 1
         fi
-        grep -q 'status 0$' "$work/released" || { cat "$work/released" >&2; exit 1; }
+        grep -q 'status 0$' "$work/$HOLDFAST_RELEASE" || { cat "$work/$HOLDFAST_RELEASE" >&2; exit 1; }
     done
 done
 echo "$((2 * episodes)) logs of $commands commands leave the same state"

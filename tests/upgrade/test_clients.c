@@ -1,4 +1,4 @@
-/* test_clients.c: programs of the last release on nodes of today, and the other way
+/* test_clients.c: programs of an earlier release on nodes of today, and the other way
  * round.
  *
  *     upgrade_clients FOLDER
@@ -6,12 +6,13 @@
  * clients.sh has compiled the examples of the release into FOLDER, once with the header
  * and library of today (source/), once with those of the release (binary/). */
 #include "tests/lib/cases.h"
+#include "tests/upgrade/release.h"
 #include "tests/upgrade/stored.h"
 
 #include <inttypes.h>
 #include <unistd.h>
 
-#define RELEASED    "released/holdfastd"
+#define RELEASED    release_daemon()
 #define RUNS_MAX    32
 #define RUN_MS      90000
 #define SCENARIO_MS 120000
@@ -67,7 +68,7 @@ static void released_programs_run_on_nodes_of_today(void **state)
     char from[512];
 
     (void)state;
-    snprintf(from, sizeof from, "%s", cluster_program("released/examples"));
+    snprintf(from, sizeof from, "%s", cluster_program(release_file("examples")));
     start_all(&r, from, "then");
     snprintf(from, sizeof from, "%s/source", folder);
     start_all(&r, from, "source");
@@ -106,7 +107,7 @@ static char *scenario(const char *name, const char *daemon, const char *tool)
     snprintf(programs[1], sizeof programs[1], "%s", cluster_program(tool));
     snprintf(path, sizeof path, "%s/%s", folder, name);
     snprintf(line, sizeof line, "%s %s %s %s", programs[0], programs[1],
-             cluster_program("released/source"), path);
+             cluster_program(release_file("source")), path);
     run_words(HOLDFAST_SOURCE "/tests/upgrade/scenario.sh", line, "", 0, SCENARIO_MS,
               &r);
     if (r.exit_code != 0) {
@@ -166,7 +167,7 @@ static json_t *of_the_release(json_t *line, const json_t *released)
  * the other version, and it shows the same. */
 static void tools_and_nodes_of_two_versions_go_together(void **state)
 {
-    char *then = scenario("then", "holdfastd", "released/holdfast");
+    char *then = scenario("then", "holdfastd", release_file("holdfast"));
     char *now = scenario("now", RELEASED, "holdfast");
     char *then_rest = then, *now_rest = now, *then_line, *now_line;
     int lines = 0;

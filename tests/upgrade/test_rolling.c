@@ -1,14 +1,15 @@
-/* test_rolling.c: a cluster of the last release is upgraded while it runs, node by node,
+/* test_rolling.c: a cluster of an earlier release is upgraded while it runs, node by node,
  * and taken back. Whoever leads whom, no client notices, and all nodes hold the same
  * after each step. */
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"
 #include "tests/lib/raise.h"
+#include "tests/upgrade/release.h"
 #include "tests/upgrade/stored.h"
 
-#define RELEASED "released/holdfastd"
+#define RELEASED release_daemon()
 #define TODAY    "holdfastd"
-#define STORED   HOLDFAST_SOURCE "/tests/upgrade/stored/0.1.0.tar.xz"
+#define STORED   HOLDFAST_SOURCE "/tests/upgrade/stored/%s.tar.xz"
 #define LONG_MS  20000
 
 #define BACKUP_BYTES_MAX (64u << 20)
@@ -322,12 +323,14 @@ static void add(struct cluster *c, int node)
 static void an_empty_disk_is_filled_by_either(void **state)
 {
     struct cluster_options o = {.nodes = 1, .spares = 2, .program = RELEASED};
-    char *stored = stored_unpack(STORED);
+    char *stored;
     char line[1024], data[512];
     struct cluster *c;
     struct run r;
 
     (void)state;
+    snprintf(line, sizeof line, STORED, release_version());
+    stored = stored_unpack(line);
     snprintf(data, sizeof data, "%s/data", stored);
     snprintf(line, sizeof line, "--restore %s/backup --data %s", stored, data);
     run_words(cluster_program(RELEASED), line, "", 0, LONG_MS, &r);
@@ -358,8 +361,14 @@ int main(void)
         cmocka_unit_test(due_messages_are_moved_alike),
         cmocka_unit_test(an_empty_disk_is_filled_by_either),
         cmocka_unit_test(nodes_are_upgraded_and_taken_back),
+    };
+    const struct CMUnitTest with_a_new_level[] = {
         cmocka_unit_test(a_raised_level_is_for_good),
     };
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    if (release_lacks_a_level()) {
+        failed += cmocka_run_group_tests(with_a_new_level, NULL, NULL);
+    }
+    return failed;
 }

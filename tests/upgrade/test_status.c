@@ -2,8 +2,9 @@
  * run side by side, and while the cluster's level is still that of the older one. */
 #include "tests/lib/cases.h"
 #include "tests/lib/situation.h"
+#include "tests/upgrade/release.h"
 
-#define RELEASED  "released/holdfastd"
+#define RELEASED  release_daemon()
 #define TODAY     "holdfastd"
 #define WITHIN_MS 30000
 
@@ -101,20 +102,26 @@ static void first_is_replaced_by_the_release(struct cluster *c)
 
 static void two_releases(void **state)
 {
-    static const struct situation situations[] = {
-        {"three nodes of the release", queue_is_made, .says = "level 1",
-         .tool_only = true},
-        {"the third was upgraded and leads", third_is_upgraded, .says = "upgrade it",
-         .may_fail = 1},
+    const bool behind = release_lacks_a_level();
+    const bool quiet = strcmp(release_version(), "0.1.0") == 0;
+    const struct situation mixed[] = {
+        {"three nodes of the release", queue_is_made,
+         .says = behind ? "level 1" : "level 3", .may_fail = 1, .tool_only = quiet},
+        {"the third was upgraded and leads", third_is_upgraded,
+         .says = behind ? "upgrade it" : release_version(), .may_fail = 1},
         {"one of the release died", second_dies, 1, "DEGRADED: 2 of 3", .silent = 1},
         {"it is back", second_is_back, .may_fail = 1},
         {"the upgraded one died, the release leads", old_one_leads_and_third_dies, 1,
-         "DEGRADED: 2 of 3", .tool_only = true},
+         "DEGRADED: 2 of 3", .silent = 1, .tool_only = quiet},
         {"it is back and leads", third_is_back, .may_fail = 1},
         {"a machine was replaced by one at another address", second_is_replaced,
          .may_fail = 1},
         {"all were upgraded", last_is_upgraded,
-         .says = "level 1 of the cluster: every node", .may_fail = 1},
+         .says =
+             behind ? "level 1 of the cluster: every node" : "level 3 of the cluster",
+         .may_fail = 1},
+    };
+    static const struct situation raised[] = {
         {"the new level is used", new_level_is_used, .says = "level 3 of the cluster",
          .may_fail = 1},
         {"a machine was replaced by one with the release",
@@ -126,7 +133,10 @@ static void two_releases(void **state)
     struct cluster *c = cluster_start(&o);
 
     (void)state;
-    situations_hold(c, "", situations, sizeof situations / sizeof situations[0]);
+    situations_hold(c, "", mixed, sizeof mixed / sizeof mixed[0]);
+    if (behind) {
+        situations_hold(c, "", raised, sizeof raised / sizeof raised[0]);
+    }
     cluster_agree(c);
     cluster_stop(c);
 }

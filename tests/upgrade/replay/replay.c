@@ -1,11 +1,11 @@
 /* replay.c: a log of random commands, made by one version and applied by another.
  *
- *     replay draw SEED COMMANDS FILE     run an episode of test_model, keep its log up to
- *                                        where the level of the cluster is raised
- *     replay apply FILE                  print the digest after every 64th entry
+ *     replay draw SEED COMMANDS LEVEL FILE   run an episode of test_model; keep its log
+ *                                            until the cluster level goes above LEVEL
+ *     replay apply FILE                      print the digest after every 64th entry
  *
- * This file is compiled in the source tree of the last release, too, so it uses only what
- * is in both. */
+ * This file is also compiled in the source tree of each release, so it uses only what all
+ * of them have. */
 #include "proto/check.h"
 #include "tests/lib/rig.h"
 #include "tests/machine/episode.h"
@@ -18,14 +18,24 @@
 #define EVERY     64u
 #define ENTRY_MAX (64u << 20)
 
-#ifndef COMMAND_LEVEL
-#define COMMAND_LEVEL 255u /* release 0.1.0 has none */
+/* The level that a command raises the cluster to, or 0. Release 0.1.0 has no levels. */
+static uint32_t level_of(const struct command *c)
+{
+    uint32_t level = 0;
+
+#ifdef COMMAND_LEVEL
+    if (c->type == COMMAND_LEVEL) {
+        CHECK(command_unpack_level(c->body, &level) == HF_OK);
+    }
 #endif
+    return level;
+}
 
 enum verdict { KEPT, LEFT_OUT, THE_END };
 
 /* A leader logs only what it has decoded; an episode tries its machine with more. */
-static enum verdict judge(struct slice entry, struct arena *arena)
+static enum verdict judge(struct slice entry, uint32_t level_max, uint32_t *level,
+                          struct arena *arena)
 {
     struct op_request request = {.op = OP_NOOP};
     struct entry_reader reader;
@@ -35,7 +45,8 @@ static enum verdict judge(struct slice entry, struct arena *arena)
     CHECK(entry_open(entry, &reader) == HF_OK);
     while (reader.count > 0) {
         CHECK(entry_next(&reader, &c) == HF_OK);
-        if (c.type == COMMAND_LEVEL) {
+        *level = level_of(&c) > *level ? level_of(&c) : *level;
+        if (*level > level_max) {
             return THE_END;
         }
         if (op_name(c.type) != NULL &&
@@ -43,18 +54,20 @@ static enum verdict judge(struct slice entry, struct arena *arena)
                 HF_OK) {
             return LEFT_OUT;
         }
-        /* A leader logs a first time from level 2 on; the release does not decode it. */
-        if (c.type == OP_RECUR_SET && request.recur_set.template->deliver_at.set) {
+        /* A leader logs a first time from level 2 on; 0.1.0 does not decode it. */
+        if (*level < 2 && c.type == OP_RECUR_SET &&
+            request.recur_set.template->deliver_at.set) {
             return LEFT_OUT;
         }
     }
     return KEPT;
 }
 
-static void keep(struct slice log, FILE *f)
+static void keep(struct slice log, uint32_t level_max, FILE *f)
 {
     enum verdict verdict = KEPT;
     struct arena arena;
+    uint32_t level = 1;
     uint32_t len;
 
     arena_init(&arena, ENTRY_MAX);
@@ -62,7 +75,7 @@ static void keep(struct slice log, FILE *f)
         const uint8_t *entry = log.data + at + sizeof len;
 
         memcpy(&len, log.data + at, sizeof len);
-        verdict = judge(slice_of(entry, len), &arena);
+        verdict = judge(slice_of(entry, len), level_max, &level, &arena);
         if (verdict == KEPT) {
             CHECK(fwrite(&len, sizeof len, 1, f) == 1);
             CHECK(fwrite(entry, 1, len, f) == len);
@@ -72,7 +85,7 @@ static void keep(struct slice log, FILE *f)
     arena_done(&arena);
 }
 
-static int draw(uint64_t seed, uint64_t commands, FILE *f)
+static int draw(uint64_t seed, uint64_t commands, uint32_t level_max, FILE *f)
 {
     struct episode *e = episode_open();
 
@@ -82,7 +95,7 @@ static int draw(uint64_t seed, uint64_t commands, FILE *f)
             return 1;
         }
     }
-    keep(episode_log(e), f);
+    keep(episode_log(e), level_max, f);
     episode_close(e);
     return 0;
 }
@@ -115,12 +128,13 @@ static int apply(FILE *f)
 
 int main(int argc, char **argv)
 {
-    bool draws = argc == 5 && strcmp(argv[1], "draw") == 0;
+    bool draws = argc == 6 && strcmp(argv[1], "draw") == 0;
     FILE *f;
     int rc;
 
     if (!draws && (argc != 3 || strcmp(argv[1], "apply") != 0)) {
-        fprintf(stderr, "usage: replay draw SEED COMMANDS FILE | replay apply FILE\n");
+        fprintf(stderr,
+                "usage: replay draw SEED COMMANDS LEVEL FILE | replay apply FILE\n");
         return 2;
     }
     f = fopen(argv[argc - 1], draws ? "w" : "r");
@@ -128,7 +142,8 @@ int main(int argc, char **argv)
         perror(argv[argc - 1]);
         return 2;
     }
-    rc = draws ? draw(strtoull(argv[2], NULL, 10), strtoull(argv[3], NULL, 10), f)
+    rc = draws ? draw(strtoull(argv[2], NULL, 10), strtoull(argv[3], NULL, 10),
+                      (uint32_t)strtoul(argv[4], NULL, 10), f)
                : apply(f);
     return fclose(f) != 0 ? 2 : rc;
 }
