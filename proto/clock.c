@@ -4,26 +4,26 @@
 
 #include <time.h>
 
-static int64_t read_ms(clockid_t id)
+static int64_t read_us(clockid_t id)
 {
     struct timespec now;
     int rc;
 
     rc = clock_gettime(id, &now);
     CHECK(rc == 0); /* both clocks exist on every Linux */
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
 static int64_t system_wall_ms(void *ctx)
 {
     (void)ctx;
-    return read_ms(CLOCK_REALTIME);
+    return read_us(CLOCK_REALTIME) / 1000;
 }
 
 static int64_t system_mono_ms(void *ctx)
 {
     (void)ctx;
-    return read_ms(CLOCK_MONOTONIC);
+    return read_us(CLOCK_MONOTONIC) / 1000;
 }
 
 static const struct clock_source system_clock = {
@@ -45,4 +45,9 @@ int64_t clock_mono_ms(void)
 int64_t clock_wall_ms(void)
 {
     return clock_system()->wall_ms(clock_system()->ctx);
+}
+
+int64_t clock_mono_us(void)
+{
+    return read_us(CLOCK_MONOTONIC);
 }

@@ -20,5 +20,7 @@ const struct clock_source *clock_system(void);
 /* What they say, for code that needs no clock of its own. */
 int64_t clock_mono_ms(void);
 int64_t clock_wall_ms(void);
+/* CLOCK_MONOTONIC in microseconds, for latencies. */
+int64_t clock_mono_us(void);
 
 #endif

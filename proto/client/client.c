@@ -315,6 +315,13 @@ size_t client_watch(const struct hf_client *c, struct pollfd *fds, int *timeout_
     return count;
 }
 
+void client_on_socket_close(struct hf_client *c, void (*closes)(void *ctx, int fd),
+                            void *ctx)
+{
+    c->finder.socket_closes = closes;
+    c->finder.socket_closes_ctx = ctx;
+}
+
 static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
                           int64_t until_ms)
 {

@@ -377,6 +377,10 @@ size_t client_watch(const struct hf_client *c, struct pollfd *fds, int *timeout_
  * ends the calls whose answers came. The second must follow: it writes what waits. */
 void client_read(struct hf_client *c, const struct pollfd *fds, size_t count);
 void client_write(struct hf_client *c);
+/* Call `closes` just before the client closes a descriptor of client_watch, except in
+ * hf_client_close. An event loop must forget a descriptor before its number is reused. */
+void client_on_socket_close(struct hf_client *c, void (*closes)(void *ctx, int fd),
+                            void *ctx);
 
 /* ---- blocking calls and their answers (client_ending.c) ---- */
 

@@ -241,6 +241,9 @@ void finder_lose(struct finder *f, unsigned node, int64_t now_ms, const char *wh
     if (why != n->why) {
         snprintf(n->why, sizeof n->why, "%s", why);
     }
+    if (f->socket_closes != NULL) {
+        f->socket_closes(f->socket_closes_ctx, n->link.fd);
+    }
     link_close(&n->link);
     forget_login(n);
     n->refusal = HF_OK;

@@ -101,6 +101,8 @@ struct finder {
     bool stale_reads;    /* for HELLO; so, too */
     const struct finder_events *events;
     void *ctx;
+    void (*socket_closes)(void *ctx, int fd); /* see client_on_socket_close */
+    void *socket_closes_ctx;
     struct arena arena;
 };
 
