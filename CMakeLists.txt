@@ -205,7 +205,7 @@ ${PAGE_ARRAYS}const struct console_file console_files[] = {${PAGE_ROWS}{NULL, NU
 ")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PAGE_FILES})
 add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c)
-target_link_libraries(gateway PUBLIC base PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
+target_link_libraries(gateway PUBLIC base PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::JANSSON PkgConfig::GNUTLS
                       PkgConfig::EXPAT PkgConfig::NGHTTP2 rocketmq_messages)
 add_executable(holdfast-gateway broker/gateway/main.c)
 target_link_libraries(holdfast-gateway PRIVATE gateway)

@@ -13,7 +13,8 @@
 # - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
 #   hashes in proto/secret.c and raftlog/peer/handshake.c, its TLS in proto/tls.c.
 # - <nghttp2/nghttp2.h> lives in broker/gateway/net/grpc_inside.h.
-# - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/net/http_tls.c.
+# - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/net/server_tls.c.
+# - A door (broker/gateway/doors/) accepts no socket, touches no TLS and runs no loop: net/ and call/ do that.
 # - <uv.h> stays out of proto, and in raftlog out of everything that the simulator runs.
 # - Includes of ours are written from the repository root, so that the direction can be seen in each file.
 #
@@ -124,7 +125,7 @@ while IFS=: read -r file line text; do
             [ "$file" = broker/gateway/net/grpc_inside.h ] ||
                 refuse "$where" "<$target> belongs to broker/gateway/net/grpc_inside.h" ;;
         gnutls/*)
-            [ "$file" = broker/gateway/net/http_tls.c ] || refuse "$where" "<$target> belongs to broker/gateway/net/http_tls.c" ;;
+            [ "$file" = broker/gateway/net/server_tls.c ] || refuse "$where" "<$target> belongs to broker/gateway/net/server_tls.c" ;;
         openssl/*)
             case "$file" in proto/secret.c|raftlog/peer/handshake.c|broker/gateway/codec/encode.c) ;;
                 *) refuse "$where" "<$target> belongs to proto/secret.c" ;;
@@ -139,5 +140,18 @@ while IFS=: read -r file line text; do
             esac ;;
     esac
 done < <(grep -nHE '^[[:space:]]*#[[:space:]]*include' $sources)
+
+# Headers reach a door through net/, too, so calls are checked as well as includes.
+door_headers='sys/(socket|epoll|select|poll|timerfd|signalfd|eventfd)|poll|netdb|uv|microhttpd|netinet/.*'
+door_headers+='|proto/tls|broker/base/certificates|broker/gateway/net/server_tls|broker/gateway/call/poller'
+door_calls='accept4?|bind|listen|connect|socket|shutdown|[gs]etsockopt|send(to|msg)?|recv(from|msg)?|p?poll|p?select'
+door_calls+='|(epoll|uv|MHD|tls|server_tls|certificates|gnutls|SSL)_[A-Za-z0-9_]+|address_bind|listener_open|hf_poll|net_flush'
+if [ -d broker/gateway/doors ]; then
+    while IFS=: read -r file line _; do
+        refuse "$file:$line" "a door must not use sockets, TLS or the event loop: that belongs to broker/gateway/net"
+    done < <(grep -rnE --include='*.[ch]' \
+        -e "^[[:space:]]*#[[:space:]]*include[[:space:]]*[<\"]($door_headers)\.h" \
+        -e "^([^*/\"]|[^ ]\*|\*[^ /])*\b($door_calls)\(" broker/gateway/doors)
+fi
 
 exit $bad

@@ -1,13 +1,12 @@
-/* health.h: GET /readyz: can this gateway reach the cluster? */
+/* health.h: /healthz, /readyz and /metrics, for supervisors, load balancers and Prometheus.
+ * They need no login. */
 #ifndef HF_BROKER_GATEWAY_HEALTH_H
 #define HF_BROKER_GATEWAY_HEALTH_H
 
+#include "broker/gateway/gateway.h"
 #include "broker/gateway/net/http.h"
-#include "proto/client/client.h"
 
-/* 200 when a leader that has a majority answers within HEALTH_MS, else 503 with the
- * reason. */
-#define HEALTH_MS 1500
-void health_answer(struct hf_client *own, struct http_request *request);
+bool health_claims(const struct http_request *request);
+void health_handle(struct gateway *g, struct http_request *request);
 
 #endif

@@ -5,6 +5,7 @@
 #include "broker/base/log.h"
 #include "broker/base/roff.h"
 #include "broker/base/text_input.h"
+#include "broker/base/units.h"
 #include "proto/host_port.h"
 #include "proto/limits.h"
 
@@ -212,6 +213,17 @@ static bool is_beanstalk_safe(const struct gateway_options *o)
     return false;
 }
 
+static bool read_client_timeout(struct gateway_options *o)
+{
+    if (unit_read_duration(o->client_timeout, &o->client_timeout_ms) &&
+        o->client_timeout_ms >= 5000 && o->client_timeout_ms <= 3600000) {
+        return true;
+    }
+    log_fatal("option client-timeout", "it is not a duration from 5s to 1h",
+              "give one like 60s or 5m");
+    return false;
+}
+
 enum options_result options_read(struct gateway_options *o, int argc, char **argv)
 {
     struct option flags[OPTIONS + 4] = {0};
@@ -256,7 +268,7 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
                    read_secret("token-file", o->token_file, o->token) &&
                    read_secret("key-secret-file", o->key_secret_file, o->key_secret) &&
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
-                   is_beanstalk_safe(o)
+                   is_beanstalk_safe(o) && read_client_timeout(o)
                ? OPTIONS_RUN
                : OPTIONS_WRONG;
 }

@@ -4,6 +4,7 @@
 #define HF_BROKER_GATEWAY_OPTIONS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 
 #define GRPC_LISTEN_USUAL      "127.0.0.1:8081"
@@ -22,6 +23,11 @@
     VALUE(beanstalk_listen, "beanstalk-listen", "HOST:PORT", BEANSTALK_LISTEN_USUAL,   \
           "where programs of beanstalkd connect to, always in plain text; off: "       \
           "nowhere")                                                                   \
+    VALUE(                                                                             \
+        client_timeout, "client-timeout", "DURATION", "60s",                           \
+        "disconnect a client that does not read its responses, or an idle HTTP or "    \
+        "RocketMQ connection, after this time (5s to 1h); a client that has vanished " \
+        "is noticed after half of it")                                                 \
     VALUE(tls_cert, "tls-cert", "FILE", NULL,                                          \
           "certificate of both ports, in PEM; switches TLS on at http-listen")         \
     VALUE(tls_key, "tls-key", "FILE", NULL,                                            \
@@ -53,6 +59,7 @@ struct gateway_options {
 #undef FLAG
     char token[OPTION_SECRET_BYTES];      /* what token_file holds, "" = none */
     char key_secret[OPTION_SECRET_BYTES]; /* the same of key_secret_file */
+    int64_t client_timeout_ms;
 };
 
 enum options_result {

@@ -1,5 +1,4 @@
-"""What clients may do to their connections with the HTTP port of a gateway, also in a crowd of waiting receives, where
-the gateway takes sockets from its HTTP library and writes the answers itself.
+"""What clients may do to their connections with the HTTP port of a gateway, alone and in a crowd of waiting receives.
 
 usage: python3 tests/cluster/gateway_connections.py URL PID      of a gateway, which the last check stops
 """
@@ -15,7 +14,7 @@ import sys
 import time
 import urllib.parse
 
-CROWD = 64  # HTTP_UNPARKED_MAX
+CROWD = 64
 BOUND_S = 30
 URL = urllib.parse.urlsplit(sys.argv[1])
 
@@ -75,7 +74,6 @@ def until(gauge, value):
 
 def until_it_waits(crowd):
     until("receives_waiting", crowd + 1)
-    until("connections_parked", 1 if crowd else 0)
 
 
 def a_connection_serves_one_long_poll_after_the_other(queue, crowd):
@@ -188,7 +186,7 @@ def an_error_names_the_queue_of_a_dead_letter():
 
 def a_stop_answers_the_whole_crowd(others):
     others += [Connection(receive("crowd")) for _ in range(100)]
-    until("connections_parked", 100)
+    until("receives_waiting", len(others))
     os.kill(int(sys.argv[2]), signal.SIGTERM)
     for c in others:
         assert c.answer() == "{}\n"

@@ -27,8 +27,7 @@ enum gateway_door {
     X(pending, "gateway_requests_pending", "Requests that have no answer yet")         \
     X(waiting, "gateway_receives_waiting",                                             \
       "Of these, receives that wait for messages")                                     \
-    X(parked, "gateway_connections_parked",                                            \
-      "Of those, receives whose connection holds no buffer")                           \
+    X(parked, "gateway_connections_parked", "Deprecated, always 0")                    \
     X(streams, "gateway_subscriptions", "Clients that are sent messages as they come") \
     X(logins, "gateway_cluster_clients", "Clients of the cluster, one for each login") \
     X(certificate_expires_s, "gateway_tls_certificate_expires_seconds",                \

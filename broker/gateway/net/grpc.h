@@ -1,17 +1,16 @@
-/* grpc.h: a port that speaks gRPC: messages come whole, and go whole.
+/* grpc.h: a gRPC server on top of libnghttp2. Messages arrive whole and are sent whole.
  *
- * HTTP/2 is libnghttp2's. One thread, no waiting: grpc_turn does what is to do, and
- * grpc_descriptor says when.
- *
- * A call has a message of its client, or several:
+ * A call carries one or more messages from its client:
  *
  *     waiting --message--> handed to `handle` --grpc_next--> waiting
- *                                 |    `-- client gone: `gone` is set, the rest is owed
+ *                                 |    `-- client gone: `gone` is set; still end the call
  *                                 `--grpc_end--> freed
  *
- * For each message that was handed over, grpc_next or grpc_end is called exactly once.
- * Meanwhile further ones wait. A call whose client has nothing more to say ends by
- * itself. */
+ * The handler calls grpc_next or grpc_end exactly once for each message. Further messages
+ * wait until then. A call ends by itself when its client has sent its last message.
+ *
+ * When the gateway stops, clients get a GOAWAY, and each connection closes after its last
+ * response. */
 #ifndef HF_BROKER_GATEWAY_NET_GRPC_H
 #define HF_BROKER_GATEWAY_NET_GRPC_H
 
@@ -21,7 +20,7 @@
 #include "proto/slice.h"
 
 struct grpc;
-struct tls_context;
+struct listener;
 
 /* Those that are sent, with the numbers of gRPC. */
 enum grpc_status {
@@ -53,39 +52,25 @@ struct grpc_call {
     struct slice message; /* until grpc_next or grpc_end, and so is the arena */
     struct arena arena;
     bool gone;                     /* nobody is there any more to read an answer */
-    const bool *stopping;          /* grpc_stop was called */
+    const bool *stopping;          /* the gateway is stopping */
     struct visitor_socket *socket; /* borrowed until it is `gone` */
 };
 
 struct grpc_config {
-    int listen_fd;           /* bound and listening; taken */
-    struct tls_context *tls; /* borrowed; see grpc_set_tls */
-    bool plain;              /* plain text is taken, too */
+    struct listener *listener;
     void (*handle)(void *ctx, struct grpc_call *call);
     void (*lost)(struct slice note); /* see grpc_watch */
     void *ctx;
 };
 
-int grpc_open(const struct grpc_config *config, struct grpc **out);
-/* Nothing may be owed any more. Accepts NULL. */
+/* NULL: out of memory. */
+struct grpc *grpc_open(const struct grpc_config *config);
+/* The handler must have ended every call. */
 void grpc_close(struct grpc *g);
-/* For connections to come. */
-void grpc_set_tls(struct grpc *g, struct tls_context *tls);
-/* Take no new connections and calls; calls end with the answer that is owed. */
-void grpc_stop(struct grpc *g);
-/* Messages that were handed over and whose end is owed; connections. */
-size_t grpc_owed(const struct grpc *g);
-size_t grpc_connections(const struct grpc *g);
+/* Is a call with the handler, or a connection open? */
+bool grpc_is_busy(const struct grpc *g);
 
-/* For poll(2): readable when grpc_turn has something to do. */
-int grpc_descriptor(const struct grpc *g);
-/* Milliseconds until grpc_turn must be called, whatever the descriptor says. */
-int grpc_timeout_ms(const struct grpc *g);
-void grpc_turn(struct grpc *g, bool readable);
-/* Write what was answered since. */
-void grpc_flush(struct grpc *g);
-
-/* ---- for whoever answers ---- */
+/* ---- for the handler ---- */
 
 /* The call is answered soon: see warm.h. */
 void grpc_warm(const struct grpc_call *call);

@@ -6,7 +6,6 @@
 
 #include "broker/gateway/net/warm.h"
 #include "proto/check.h"
-#include "proto/tls.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 
@@ -24,14 +23,14 @@
 #define SPARES_MAX  1024u
 #define SPARE_BYTES (8u << 10)
 
-static struct call *call_of(const struct grpc_call *call)
+static struct h2_call *call_of(const struct grpc_call *call)
 {
-    return (struct call *)(uintptr_t)call;
+    return (struct h2_call *)(uintptr_t)call;
 }
 
 /* ---- calls ---- */
 
-static void count_held(struct call *x)
+static void count_held(struct h2_call *x)
 {
     size_t held = x->in.capacity + x->message.capacity + x->out.capacity;
 
@@ -39,13 +38,13 @@ static void count_held(struct call *x)
     x->held = held;
 }
 
-static void call_destroy(struct call *x)
+static void call_destroy(struct h2_call *x)
 {
     arena_done(&x->call.arena);
     free(x);
 }
 
-static void call_free(struct call *x)
+static void call_free(struct h2_call *x)
 {
     struct grpc *g = x->port;
 
@@ -67,10 +66,10 @@ static void call_free(struct call *x)
     g->spare_count++;
 }
 
-void call_free_spares(struct grpc *g)
+void h2_call_free_spares(struct grpc *g)
 {
     for (; g->spare != NULL; g->spare_count--) {
-        struct call *x = g->spare;
+        struct h2_call *x = g->spare;
 
         g->spare = x->next;
         call_destroy(x);
@@ -78,9 +77,9 @@ void call_free_spares(struct grpc *g)
 }
 
 /* Zeroed but for its empty arena. */
-static struct call *call_blank(struct grpc *g)
+static struct h2_call *call_blank(struct grpc *g)
 {
-    struct call *x = g->spare;
+    struct h2_call *x = g->spare;
 
     if (x != NULL) {
         g->spare = x->next;
@@ -89,7 +88,7 @@ static struct call *call_blank(struct grpc *g)
             warm(g->spare->next, sizeof *x);
             warm(g->spare->call.arena.first, GRPC_USUAL_BYTES);
         }
-        *x = (struct call){.call.arena = x->call.arena};
+        *x = (struct h2_call){.call.arena = x->call.arena};
         return x;
     }
     x = calloc(1, sizeof *x);
@@ -101,9 +100,9 @@ static struct call *call_blank(struct grpc *g)
     return x;
 }
 
-static struct call *call_new(struct connection *c, int32_t id)
+static struct h2_call *call_new(struct h2_connection *c, int32_t id)
 {
-    struct call *x = call_blank(c->port);
+    struct h2_call *x = call_blank(c->port);
 
     if (x == NULL) {
         return NULL;
@@ -111,30 +110,16 @@ static struct call *call_new(struct connection *c, int32_t id)
     x->port = c->port;
     x->connection = c;
     x->id = id;
-    x->call.stopping = &c->port->stopping;
-    x->call.socket = &c->socket;
-    if (c->wire.tls != NULL && c->socket.tls_version == NULL) {
-        tls_agreed(c->wire.tls, &c->socket.tls_version, &c->socket.tls_cipher);
-    }
-    x->next = c->calls;
-    if (x->next != NULL) {
-        x->next->prev = x;
-    }
-    c->calls = x;
+    x->call.stopping = &c->port->config.listener->net->stopping;
+    x->call.socket = net_stream_client(c->stream);
+    DL_PREPEND(c->calls, x);
     return x;
 }
 
 /* Its stream is closed. */
-void call_leave(struct connection *c, struct call *x)
+void h2_call_leave(struct h2_connection *c, struct h2_call *x)
 {
-    if (x->prev != NULL) {
-        x->prev->next = x->next;
-    } else {
-        c->calls = x->next;
-    }
-    if (x->next != NULL) {
-        x->next->prev = x->prev;
-    }
+    DL_DELETE(c->calls, x);
     x->connection = NULL;
     x->call.gone = true;
     if (!x->owed) {
@@ -150,7 +135,7 @@ void call_leave(struct connection *c, struct call *x)
             (len), NGHTTP2_NV_FLAG_NO_COPY_NAME                                        \
     }
 
-static int add_trailer(struct call *x)
+static int add_trailer(struct h2_call *x)
 {
     char status[8] = "0";
     int len = x->status == GRPC_OK
@@ -169,7 +154,7 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *room,
                            size_t size, uint32_t *flags, nghttp2_data_source *source,
                            void *ctx)
 {
-    struct call *x = source->ptr;
+    struct h2_call *x = source->ptr;
     size_t len = x->out.len - x->out_sent;
 
     (void)session;
@@ -194,7 +179,7 @@ static ssize_t read_answer(nghttp2_session *session, int32_t id, uint8_t *room,
 }
 
 /* There is more to send. */
-static void answer(struct call *x)
+static void answer(struct h2_call *x)
 {
     static const nghttp2_nv head[] = {
         HEADER(":status", "200", 3),
@@ -213,10 +198,10 @@ static void answer(struct call *x)
         (void)nghttp2_session_resume_data(x->connection->session, x->id);
     }
     x->connection->over = x->connection->over || rc != 0;
-    connection_touch(x->connection);
+    net_stream_wake(x->connection->stream);
 }
 
-void call_end(struct call *x, enum grpc_status status, const char *why)
+void h2_call_end(struct h2_call *x, enum grpc_status status, const char *why)
 {
     if (x->ended) {
         return;
@@ -231,7 +216,7 @@ void call_end(struct call *x, enum grpc_status status, const char *why)
 
 /* Take the next message out of what has come. False: it is not whole yet, or the call has
  * ended. */
-static bool next_message(struct call *x)
+static bool next_message(struct h2_call *x)
 {
     const uint8_t *p = x->in.data + x->in_read;
     size_t left = x->in.len - x->in_read;
@@ -242,11 +227,11 @@ static bool next_message(struct call *x)
     }
     len = (size_t)p[1] << 24 | (size_t)p[2] << 16 | (size_t)p[3] << 8 | p[4];
     if (p[0] != 0) {
-        call_end(x, GRPC_UNIMPLEMENTED, "compressed messages are not taken");
+        h2_call_end(x, GRPC_UNIMPLEMENTED, "compressed messages are not taken");
         return false;
     }
     if (len > MESSAGE_BYTES) {
-        call_end(x, GRPC_EXHAUSTED, "the message is too long");
+        h2_call_end(x, GRPC_EXHAUSTED, "the message is too long");
         return false;
     }
     if (left < PREFIX_BYTES + len) {
@@ -260,14 +245,14 @@ static bool next_message(struct call *x)
         x->in_read += PREFIX_BYTES + len;
     }
     if (x->message.failed) {
-        call_end(x, GRPC_UNAVAILABLE, "out of memory");
+        h2_call_end(x, GRPC_UNAVAILABLE, "out of memory");
         return false;
     }
     x->call.message = slice_of(x->message.data + PREFIX_BYTES, len);
     return true;
 }
 
-static void hand_over(struct call *x)
+static void hand_over(struct h2_call *x)
 {
     if (x->handing) {
         return; /* it goes on below */
@@ -282,8 +267,8 @@ static void hand_over(struct call *x)
     if (x->heard_all && !x->owed) {
         bool whole = x->in.len == x->in_read;
 
-        call_end(x, whole ? GRPC_OK : GRPC_INVALID,
-                 whole ? NULL : "the message is not whole");
+        h2_call_end(x, whole ? GRPC_OK : GRPC_INVALID,
+                    whole ? NULL : "the message is not whole");
     }
 }
 
@@ -312,8 +297,8 @@ static int64_t read_timeout(const char *text)
 
 static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
 {
-    struct connection *c = ctx;
-    struct call *x;
+    struct h2_connection *c = ctx;
+    struct h2_call *x;
 
     if (frame->hd.type != NGHTTP2_HEADERS ||
         frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
@@ -327,7 +312,7 @@ static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *
 }
 
 /* NULL: it has none. Most frames are of the newest call, which needs no search. */
-static struct call *call_of_stream(const struct connection *c, int32_t id)
+static struct h2_call *call_of_stream(const struct h2_connection *c, int32_t id)
 {
     return c->calls != NULL && c->calls->id == id
                ? c->calls
@@ -356,7 +341,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
         [GRPC_CLIENT_ID] = NAME("x-mq-client-id"),
         [GRPC_DATE_TIME] = NAME("x-mq-date-time"),
         [GRPC_NAMESPACE] = NAME("x-mq-namespace")};
-    struct call *x = call_of_stream(ctx, frame->hd.stream_id);
+    struct h2_call *x = call_of_stream(ctx, frame->hd.stream_id);
     struct slice name = text_of(name_buffer), value = text_of(value_buffer);
 
     (void)session;
@@ -388,7 +373,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame,
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
                    const uint8_t *data, size_t len, void *ctx)
 {
-    struct call *x = call_of_stream(ctx, id);
+    struct h2_call *x = call_of_stream(ctx, id);
 
     (void)session;
     (void)flags;
@@ -406,8 +391,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
         x->in.len > MESSAGE_BYTES + PREFIX_BYTES + GRPC_WINDOW_BYTES) {
         op_buffer_done(&x->in);
         x->in_read = 0;
-        call_end(x, GRPC_EXHAUSTED,
-                 "too much is being sent here: try again in a moment");
+        h2_call_end(x, GRPC_EXHAUSTED,
+                    "too much is being sent here: try again in a moment");
     } else {
         hand_over(x);
     }
@@ -416,17 +401,18 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
 {
-    struct call *x = frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA
-                         ? call_of_stream(ctx, frame->hd.stream_id)
-                         : NULL;
+    struct h2_call *x =
+        frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA
+            ? call_of_stream(ctx, frame->hd.stream_id)
+            : NULL;
 
     (void)session;
-    watch_frame(ctx, frame);
+    h2_watch_frame(ctx, frame);
     if (x == NULL) {
         return 0;
     }
-    if (x->port->stopping && frame->hd.type == NGHTTP2_HEADERS) {
-        call_end(x, GRPC_UNAVAILABLE, "the gateway stops");
+    if (*x->call.stopping && frame->hd.type == NGHTTP2_HEADERS) {
+        h2_call_end(x, GRPC_UNAVAILABLE, "the gateway is stopping");
     }
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
         x->heard_all = true;
@@ -438,13 +424,13 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 /* A call that ended before its client had said all is over for that one, too. */
 static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *ctx)
 {
-    const struct call *x;
+    const struct h2_call *x;
 
     if (frame->hd.type != NGHTTP2_HEADERS ||
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
         return 0;
     }
-    watch_sent(ctx, frame->hd.stream_id);
+    h2_watch_sent(ctx, frame->hd.stream_id);
     x = call_of_stream(ctx, frame->hd.stream_id);
     if (x != NULL && !x->heard_all) {
         return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE,
@@ -455,16 +441,16 @@ static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *c
 
 static int on_closed(nghttp2_session *session, int32_t id, uint32_t code, void *ctx)
 {
-    struct call *x = nghttp2_session_get_stream_user_data(session, id);
+    struct h2_call *x = nghttp2_session_get_stream_user_data(session, id);
 
     (void)code;
     if (x != NULL) {
-        call_leave(ctx, x);
+        h2_call_leave(ctx, x);
     }
     return 0;
 }
 
-void call_set_callbacks(nghttp2_session_callbacks *callbacks)
+void h2_call_set_callbacks(nghttp2_session_callbacks *callbacks)
 {
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
     nghttp2_session_callbacks_set_on_header_callback2(callbacks, on_header);
@@ -474,16 +460,16 @@ void call_set_callbacks(nghttp2_session_callbacks *callbacks)
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_closed);
 }
 
-/* ---- for whoever answers ---- */
+/* ---- for the handler ---- */
 
 void grpc_warm(const struct grpc_call *call)
 {
-    warm(call, sizeof(struct call));
+    warm(call, sizeof(struct h2_call));
 }
 
 uint8_t *grpc_add(struct grpc_call *call, size_t len)
 {
-    struct call *x = call_of(call);
+    struct h2_call *x = call_of(call);
     const uint8_t prefix[PREFIX_BYTES] = {0, (uint8_t)(len >> 24), (uint8_t)(len >> 16),
                                           (uint8_t)(len >> 8), (uint8_t)len};
     uint8_t *room;
@@ -496,7 +482,7 @@ uint8_t *grpc_add(struct grpc_call *call, size_t len)
     if (room == NULL) {
         op_buffer_done(&x->out);
         x->out_sent = 0;
-        call_end(x, GRPC_UNAVAILABLE, "out of memory");
+        h2_call_end(x, GRPC_UNAVAILABLE, "out of memory");
         return NULL;
     }
     memcpy(room, prefix, PREFIX_BYTES);
@@ -506,7 +492,7 @@ uint8_t *grpc_add(struct grpc_call *call, size_t len)
 }
 
 /* What was handed over is done with. False: the call is freed. */
-static bool settle(struct call *x)
+static bool settle(struct h2_call *x)
 {
     CHECK(x->owed);
     x->owed = false;
@@ -523,7 +509,7 @@ static bool settle(struct call *x)
 
 void grpc_next(struct grpc_call *call)
 {
-    struct call *x = call_of(call);
+    struct h2_call *x = call_of(call);
 
     if (!settle(x)) {
         return;
@@ -531,8 +517,8 @@ void grpc_next(struct grpc_call *call)
     arena_done(&call->arena);
     arena_init(&call->arena, ARENA_BYTES);
     answer(x);
-    if (x->port->stopping) {
-        call_end(x, GRPC_OK, NULL);
+    if (*x->call.stopping) {
+        h2_call_end(x, GRPC_OK, NULL);
     } else {
         hand_over(x);
     }
@@ -540,9 +526,9 @@ void grpc_next(struct grpc_call *call)
 
 void grpc_end(struct grpc_call *call, enum grpc_status status, const char *why)
 {
-    struct call *x = call_of(call);
+    struct h2_call *x = call_of(call);
 
     if (settle(x)) {
-        call_end(x, status, why);
+        h2_call_end(x, status, why);
     }
 }

@@ -24,7 +24,7 @@ struct watched {
 };
 
 /* The place in the list that has this stream, or the end of the list. */
-static struct watched **place_of(struct connection *c, int64_t stream)
+static struct watched **place_of(struct h2_connection *c, int64_t stream)
 {
     struct watched **at = &c->watched;
 
@@ -34,7 +34,7 @@ static struct watched **place_of(struct connection *c, int64_t stream)
     return at;
 }
 
-static void end_watch(struct connection *c, struct watched **at, bool arrived)
+static void end_watch(struct h2_connection *c, struct watched **at, bool arrived)
 {
     struct watched *w = *at;
 
@@ -50,8 +50,8 @@ static void end_watch(struct connection *c, struct watched **at, bool arrived)
 
 void grpc_watch(struct grpc_call *call, const uint8_t note[GRPC_NOTE_BYTES])
 {
-    const struct call *x = (const struct call *)call;
-    struct connection *c = x->connection;
+    const struct h2_call *x = (const struct h2_call *)call;
+    struct h2_connection *c = x->connection;
     struct watched *w = c != NULL ? malloc(sizeof *w) : NULL;
     struct watched **end;
     unsigned count = 0;
@@ -71,7 +71,7 @@ void grpc_watch(struct grpc_call *call, const uint8_t note[GRPC_NOTE_BYTES])
     }
 }
 
-void watch_sent(struct connection *c, int32_t stream)
+void h2_watch_sent(struct h2_connection *c, int32_t stream)
 {
     uint8_t data[8];
 
@@ -82,7 +82,7 @@ void watch_sent(struct connection *c, int32_t stream)
     }
 }
 
-void watch_frame(struct connection *c, const nghttp2_frame *frame)
+void h2_watch_frame(struct h2_connection *c, const nghttp2_frame *frame)
 {
     if (frame->hd.type == NGHTTP2_RST_STREAM) {
         end_watch(c, place_of(c, frame->hd.stream_id), false);
@@ -92,7 +92,7 @@ void watch_frame(struct connection *c, const nghttp2_frame *frame)
     }
 }
 
-void watch_expire(struct connection *c, int64_t at_ms)
+void h2_watch_expire(struct h2_connection *c, int64_t at_ms)
 {
     while (c->watched != NULL && c->watched->until_ms <= at_ms) {
         end_watch(c, &c->watched, false);

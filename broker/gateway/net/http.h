@@ -1,12 +1,13 @@
-/* http.h: the gateway's HTTP port: requests come whole, answers go whole.
+/* http.h: the gateway's HTTP server. Requests arrive whole, and responses are sent whole or
+ * as a stream.
  *
- * One thread, no callback of a library's own: http_turn does what is to do, and
- * http_watch says when. A request that waits for the cluster is suspended and costs
- * its memory alone; what is heard of its client meanwhile is that it went away.
+ * libmicrohttpd parses and writes HTTP on the sockets that the listener accepts. A request
+ * that waits for the cluster is suspended; meanwhile we only learn that its client has left.
+ * When the gateway stops, each connection closes after its response.
  *
  *     reading --whole--> handed to `handle` --http_answer--> written --> freed
- *                              |  `-- client gone: `gone` is set, an answer is still owed
- *                              `--http_stream--> goes on --> `ended` --> freed */
+ *                              |  `-- client gone: `gone` is set; still answer it
+ *                              `--http_stream--> streaming --> `ended` --> freed */
 #ifndef HF_BROKER_GATEWAY_NET_HTTP_H
 #define HF_BROKER_GATEWAY_NET_HTTP_H
 
@@ -15,40 +16,36 @@
 #include "proto/buffer.h"
 #include "proto/slice.h"
 
-#include <poll.h>
-
-#define HTTP_DESCRIPTORS 2u
-
 struct http;
+struct listener;
 
 struct http_request {
     const char *method;
     const char *path;   /* decoded, without the query */
     const char *target; /* both, as they were sent */
     struct slice body;
-    struct arena arena;     /* for whoever answers; freed with the request */
+    struct arena arena;     /* for the handler; freed with the request */
     bool gone;              /* nobody is there any more to read the answer */
     bool waits;             /* http_wait was called */
-    unsigned door;          /* for whoever counts */
-    void *data;             /* of whoever answers */
-    struct visitor visitor; /* for whoever counts; zeroed until then */
+    unsigned door;          /* for the metrics */
+    void *data;             /* of the handler */
+    struct visitor visitor; /* for the metrics; zeroed until then */
 };
 
-/* Who writes an answer that goes on. */
+/* The producer of a streamed response. */
 struct http_writer {
     /* The client has taken some of it. */
     void (*taken)(void *ctx);
     /* The port closes: end it soon. */
     void (*stop)(void *ctx);
     /* Nothing more will be sent; called once, and the request is freed after it. `gone`: the
-     * client left, or did not read for a minute. */
+     * client left, or stopped reading. */
     void (*ended)(void *ctx, bool gone);
     void *ctx;
 };
 
 struct http_config {
-    int listen_fd; /* bound and listening; taken */
-    bool tls;      /* with the certificate of http_tls.h */
+    struct listener *listener; /* with `tls`, only HTTPS is served */
     /* Answer now or later, exactly once. */
     void (*handle)(void *ctx, struct http_request *request);
     /* It was answered, so long after it was handed over. */
@@ -57,30 +54,27 @@ struct http_config {
     void *ctx;
 };
 
-int http_open(const struct http_config *config, struct http **out);
-/* Every request must have been answered. Accepts NULL. */
-void http_close(struct http *h);
-/* Take no new connections, and end each one after its answer. */
-void http_stop(struct http *h);
-/* Answers that go on end now, whatever is unsent: before those who write them go. */
-void http_drop_streams(struct http *h);
-/* Requests whose answers are not written yet. */
-size_t http_owed(const struct http *h);
-/* Requests that have no answer yet; those among them that wait for messages; connections
- * that are open. */
-size_t http_pending(const struct http *h);
-size_t http_waiting(const struct http *h);
-size_t http_parked(const struct http *h); /* of those that wait: see http_socket.h */
-size_t http_streams(const struct http *h);
-size_t http_connections(const struct http *h);
+struct http_counts {
+    size_t pending; /* requests that have no response yet */
+    size_t waiting; /* of these, long polls */
+    size_t streams;
+};
 
-/* What to give to poll(2). Returns the milliseconds until http_turn must be called,
- * whatever the descriptors say; -1: none. */
-int http_watch(struct http *h, struct pollfd fds[HTTP_DESCRIPTORS]);
-/* Both take these descriptors after poll(2). The first notes which clients have gone, and
- * belongs before the answers of the cluster are read; the second reads and writes. */
-void http_notice(struct http *h, const struct pollfd fds[HTTP_DESCRIPTORS]);
-void http_turn(struct http *h, const struct pollfd fds[HTTP_DESCRIPTORS]);
+/* NULL: out of memory or file descriptors. */
+struct http *http_open(const struct http_config *config);
+/* End the streamed responses now, and hand over no more requests. Call it before the
+ * producers of these responses are freed. */
+void http_abort(struct http *h);
+struct http_counts http_counts(const struct http *h);
+/* The monotonic time by which http_turn is due, even if no socket has an event. */
+int64_t http_wake_ms(const struct http *h);
+
+/* The server's row in the table of ports; `server` is the struct http. */
+int64_t http_turn(void *server);
+bool http_is_busy(const void *server);
+void http_close(void *server);
+
+/* ---- for the handler ---- */
 
 /* A header of the request, or NULL. Borrowed until it is answered. */
 const char *http_header(const struct http_request *request, const char *name);
@@ -101,10 +95,9 @@ const char *http_base(struct http_request *request);
 struct visitor_socket *http_client(const struct http_request *request);
 /* Does a browser say that a page of another site made it send this? */
 bool http_is_from_other_site(const struct http_request *request);
-/* The answer may take as long as nobody sends a message. The body, headers and
- * parameters of such a request are gone when `handle` returns; http_base stays. */
+/* The request is a long poll. Its body is freed when `handle` returns. */
 void http_wait(struct http_request *request);
-/* Was http_stop called? Borrowed until the answer. */
+/* Is the gateway stopping? Borrowed until the answer. */
 const bool *http_stops(const struct http_request *request);
 /* Takes what is in `body`, and empties it. One that failed for want of memory becomes a
  * 503. The request is freed later, not before this returns. */

@@ -43,7 +43,7 @@ static const char *read_base(struct http_request *request)
     const char *host = http_header(request, "Host");
     const char *scheme = http_header(request, "X-Forwarded-Proto");
     bool secure = scheme != NULL ? strcasecmp(scheme, "https") == 0
-                                 : exchange_of(request)->http->config.tls;
+                                 : exchange_of(request)->http->config.listener->tls;
 
     if (host == NULL || *host == '\0' ||
         host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"

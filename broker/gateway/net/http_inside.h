@@ -1,64 +1,62 @@
-/* http_inside.h: what the files of the HTTP port share: the port and one exchange on
- * it, a request with its answer. */
+/* http_inside.h: what the files of the HTTP server share: the server, a connection, and an
+ * exchange, which is a request with its response. */
 #ifndef HF_BROKER_GATEWAY_NET_HTTP_INSIDE_H
 #define HF_BROKER_GATEWAY_NET_HTTP_INSIDE_H
 
 #include "broker/gateway/net/http.h"
+#include "broker/gateway/net/stream.h"
 
 #include <microhttpd.h>
-#include <sys/queue.h>
 
-#define HTTP_HEADERS   7u /* of an answer: four of its door, and three that all have */
-#define HTTP_TIMEOUT_S 60u
+#define HTTP_HEADERS 8u /* of a response: four from its door, and four from here */
 
 struct http {
     struct http_config config;
     struct MHD_Daemon *daemon;
-    int epoll_fd; /* of http_socket.c */
-    int library_fd;
-    bool stopping;
-    size_t owed; /* requests that were handed over, until their answers are written */
-    size_t pending;
-    size_t waiting; /* of these */
-    size_t parked;  /* of those */
-    size_t connections;
-    unsigned connections_max;
-    TAILQ_HEAD(, http_socket) timed; /* parked sockets, the next to expire first */
+    uv_poll_t poll; /* of libmicrohttpd's epoll descriptor */
+    /* libmicrohttpd has work to do. Its own timeout does not cover resumed connections. */
+    bool due;
+    bool aborted;
+    struct http_counts counts;
+    size_t owed; /* requests that were handed over, until their responses are written */
     size_t body_bytes;
     size_t answer_bytes;
-    size_t stream_count;
     struct exchange *streams;
-    bool
-        resumed; /* answers wait to be written; the library's own time-out does not say so */
+};
+
+struct http_connection {
+    struct net_stream *stream;
+    struct exchange *exchange; /* NULL between two requests */
+    bool hung_up;              /* the client will send no more */
 };
 
 struct exchange {
-    struct http_request request; /* first: whoever answers has its address */
+    struct http_request request; /* first: the handler has its address */
     struct http *http;
-    struct MHD_Connection *connection; /* NULL: it is parked */
-    const char *base;                  /* of http_base; NULL: not asked for yet */
+    struct MHD_Connection *connection;
+    struct http_connection *client;
+    const char *base; /* of http_base; NULL: not computed yet */
     struct op_buffer body;
     bool too_large;
-    bool too_many; /* bodies at once */
+    bool too_many; /* the server holds too many bodies or responses */
     bool handed;
     bool answered;
     bool suspended;
-    uint64_t handed_us;
-    struct http_socket *socket;
+    int64_t handed_us;
     struct MHD_Response *response;
     size_t answer_len;
     unsigned code;
     const char *names[HTTP_HEADERS];
     const char *values[HTTP_HEADERS];
     unsigned headers;
-    /* An answer that goes on. */
+    /* A streamed response. */
     struct exchange *prev, *next;
     bool streaming;
     bool ending;
     struct http_writer writer;
-    struct op_buffer out; /* also the whole answer of a parked request */
-    size_t out_taken;     /* of what is in it */
-    uint64_t taken;       /* before that */
+    struct op_buffer out;
+    size_t out_taken; /* bytes of `out` that libmicrohttpd has taken */
+    uint64_t taken;   /* bytes taken before those */
 };
 
 static inline struct exchange *exchange_of(const struct http_request *request)
@@ -66,15 +64,24 @@ static inline struct exchange *exchange_of(const struct http_request *request)
     return (struct exchange *)(uintptr_t)request;
 }
 
-void exchange_free(struct exchange *x);
+/* libmicrohttpd's callbacks for a request: its target, its parts, and its end. */
+void *exchange_on_target(void *ctx, const char *target,
+                         struct MHD_Connection *connection);
+enum MHD_Result exchange_on_request(void *ctx, struct MHD_Connection *connection,
+                                    const char *path, const char *method,
+                                    const char *version, const char *data, size_t *len,
+                                    void **state);
+void exchange_on_completed(void *ctx, struct MHD_Connection *connection, void **state,
+                           enum MHD_RequestTerminationCode why);
+
 void exchange_suspend(struct exchange *x);
 void exchange_resume(struct exchange *x);
-/* The client of a suspended or parked request has hung up. */
+/* The client of a suspended request has hung up. */
 void exchange_lose_client(struct exchange *x);
-/* The answer begins. Takes the response. */
+/* Begin the response. Takes `response`. */
 void exchange_answer(struct exchange *x, unsigned code, const char *type,
                      struct MHD_Response *response);
-/* The connection of a stream has ended. */
+/* A streamed response is over: tell its producer. */
 void exchange_stream_over(struct exchange *x, bool gone);
 
 #endif

@@ -1,48 +1,26 @@
-/* http_stream.c: answers that go on: lines are added, and sent as the client reads. */
-#include "broker/gateway/net/http_socket.h"
+/* http_stream.c: streamed responses: the producer adds lines, and the client takes them. */
+#include "broker/gateway/net/http_inside.h"
 
 #include "proto/check.h"
 
 #include <string.h>
-#include <sys/socket.h>
+#include <utlist.h>
 
 #define STREAM_BLOCK 4096u
-/* What the system takes of a stream before its client reads: messages that lie there are
- * leased to somebody who has not seen them. */
+/* The kernel's buffer for a stream is small, because messages in it are leased to a client
+ * that has not seen them. */
 #define STREAM_SENT_BYTES (32 << 10)
 
-static void stream_link(struct exchange *x)
-{
-    struct http *h = x->http;
-
-    x->next = h->streams;
-    if (x->next != NULL) {
-        x->next->prev = x;
-    }
-    h->streams = x;
-    h->stream_count++;
-}
-
-/* Its writer hears of it no more. */
 void exchange_stream_over(struct exchange *x, bool gone)
 {
-    struct http *h = x->http;
-
-    if (x->prev != NULL) {
-        x->prev->next = x->next;
-    } else {
-        h->streams = x->next;
-    }
-    if (x->next != NULL) {
-        x->next->prev = x->prev;
-    }
-    h->stream_count--;
+    DL_DELETE(x->http->streams, x);
+    x->http->counts.streams--;
     x->streaming = false;
     x->ending = true;
     x->writer.ended(x->writer.ctx, gone);
 }
 
-/* The library asks for what to send next; until there is something, it shall not ask. */
+/* libmicrohttpd asks for the next bytes. Without any, the connection is suspended. */
 static ssize_t stream_read(void *ctx, uint64_t at, char *room, size_t size)
 {
     struct exchange *x = ctx;
@@ -62,10 +40,11 @@ static ssize_t stream_read(void *ctx, uint64_t at, char *room, size_t size)
     len = len < size ? len : size;
     memcpy(room, x->out.data + x->out_taken, len);
     x->out_taken += len;
+    net_stream_expect_ack(x->client->stream);
     if (x->out_taken == x->out.len) {
         x->taken += x->out_taken;
         x->out_taken = 0;
-        op_buffer_done(&x->out); /* many wait for long */
+        op_buffer_done(&x->out); /* an idle stream holds no buffer */
     }
     if (x->streaming) {
         x->writer.taken(x->writer.ctx);
@@ -73,8 +52,9 @@ static ssize_t stream_read(void *ctx, uint64_t at, char *room, size_t size)
     return (ssize_t)len;
 }
 
-void http_drop_streams(struct http *h)
+void http_abort(struct http *h)
 {
+    h->aborted = true;
     while (h->streams != NULL) {
         struct exchange *x = h->streams;
 
@@ -90,13 +70,13 @@ void http_stream(struct http_request *request, const char *type,
                  const struct http_writer *writer)
 {
     struct exchange *x = exchange_of(request);
-    const int sent = STREAM_SENT_BYTES;
 
     CHECK(x->handed && !x->answered);
-    (void)setsockopt(x->socket->fd, SOL_SOCKET, SO_SNDBUF, &sent, sizeof sent);
+    net_stream_limit_buffer(x->client->stream, STREAM_SENT_BYTES);
     x->streaming = true;
     x->writer = *writer;
-    stream_link(x);
+    DL_APPEND(x->http->streams, x);
+    x->http->counts.streams++;
     exchange_answer(x, 200, type,
                     MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK,
                                                       stream_read, x, NULL));

@@ -88,15 +88,8 @@ static struct visitor_traffic uncounted(const struct visitor_socket *s)
 
 void visitor_socket_init(struct visitor_socket *s, int fd)
 {
-    struct visitor_traffic before;
-
     *s = (struct visitor_socket){.fd = fd};
     read_host(fd, s->host);
-    before = uncounted(s);
-    if (before.bytes_out > 0) { /* it was parked, and counted then */
-        s->counted_in = before.bytes_in;
-        s->counted_out = before.bytes_out;
-    }
 }
 
 void visitor_socket_done(struct visitor_socket *s)
@@ -125,14 +118,6 @@ static void adopt(struct visitor_entry *e, struct visitor_socket *s)
     DL_APPEND(e->sockets, s);
     e->figures.tls_version = s->tls_version;
     e->figures.tls_cipher = s->tls_cipher;
-}
-
-void visitor_socket_move(struct visitor_socket *from, struct visitor_socket *to)
-{
-    adopt(from->owner, to);
-    visitor_socket_done(from);
-    to->counted_in = from->counted_in;
-    to->counted_out = from->counted_out;
 }
 
 struct visitor_traffic visitor_traffic(const struct visitor_figures *v)

@@ -63,8 +63,6 @@ void visitors_done(struct visitors *all);
 /* The descriptor stays the door's. Call `done` before it is closed. */
 void visitor_socket_init(struct visitor_socket *s, int fd);
 void visitor_socket_done(struct visitor_socket *s);
-/* The connection goes on under the descriptor of `to`. */
-void visitor_socket_move(struct visitor_socket *from, struct visitor_socket *to);
 
 /* `socket` and `program` may be NULL. The latter is cut, and only printable ASCII is kept. */
 void visitor_init(struct visitor *v, struct visitors *all, const char *door,

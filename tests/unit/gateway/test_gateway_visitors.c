@@ -71,7 +71,6 @@ static void a_socket_and_its_bytes_belong_to_its_last_user(void **state)
     const struct visitor_figures *ann;
     const struct visitor_figures *bob;
     struct visitor_socket first;
-    struct visitor_socket parked;
     struct visitors all = {0};
     struct visitor one;
     int near;
@@ -86,8 +85,6 @@ static void a_socket_and_its_bytes_belong_to_its_last_user(void **state)
     pass(near, far, 7);
     visitor_note(&one, "bob", &send, NULL);
     pass(near, far, 1);
-    visitor_socket_init(&parked, near);
-    visitor_socket_move(&first, &parked);
     pass(near, far, 2);
     ann = visitors_next(&all, NULL);
     bob = visitors_next(&all, ann);
@@ -97,11 +94,10 @@ static void a_socket_and_its_bytes_belong_to_its_last_user(void **state)
     assert_int_equal(visitor_disconnect(ann), 0);
     assert_int_equal(visitor_disconnect(bob), 1);
     assert_int_equal(read(far, &(char){0}, 1), 0);
-    one.socket = &parked;
     visitor_waits(&one, "ann");
     assert_int_equal(visitor_traffic(ann).sockets, 1);
     visitors_done(&all);
-    visitor_socket_done(&parked); /* it may outlive its visitor */
+    visitor_socket_done(&first); /* it may outlive its visitor */
     close(near);
     close(far);
 }

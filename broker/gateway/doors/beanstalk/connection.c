@@ -1,49 +1,37 @@
-/* connection.c: the port of beanstalkd's protocol: its connections, their lines and the order
- * of their answers. See beanstalk.h and connection.h. */
+/* connection.c: beanstalkd connections: cut their input into commands, run these in order,
+ * and send the responses. See beanstalk.h and connection.h. */
 #include "broker/gateway/doors/beanstalk/commands.h"
 #include "broker/gateway/doors/beanstalk/gathering.h"
 #include "broker/base/log.h"
+#include "broker/gateway/net/stream.h"
 #include "proto/clock.h"
 
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
+#include <utlist.h>
 
-#define CONNECTIONS_MAX 8192u
-#define ARENA_BYTES     (16u << 20)
-#define READ_BYTES      (64u << 10)
-#define EVENTS_AT_ONCE  64
-#define WAITED_US       1000000 /* a call that fails sooner has not waited for the cluster */
-/* No more is read while so much waits in each direction. */
-#define UNSENT_BYTES (1u << 20)
+#define ARENA_BYTES (16u << 20)
+#define WAITED_US   1000000 /* a call that fails sooner has not waited for the cluster */
+/* Reading pauses while this much input waits. */
 #define UNREAD_BYTES (BEANSTALK_JOB_BYTES + 2u * BEANSTALK_LINE_BYTES)
 
 struct beanstalk {
     struct beanstalk_config config;
-    int epoll_fd;
-    bool stopping;
     bool any_over; /* a link is to be freed */
-    struct link *links;
-    size_t count;
+    struct connection *connections;
     int64_t told_ms; /* when the reason of an error was last logged */
     struct statistics statistics;
     struct gathering gathering;
 };
 
-/* A connection with its socket. */
+/* A connection with its stream and input. */
 struct link {
     struct connection connection; /* first: commands have its address */
-    int fd;                       /* -1: closed */
-    struct op_buffer in, out;
-    size_t in_taken, out_taken;
+    struct net_stream *stream;    /* NULL: the client reads no more */
+    struct op_buffer in;
+    size_t in_taken;
     size_t skip; /* bytes of a body that is too large, or of a line */
     bool skip_line;
     bool turning; /* take_commands runs */
@@ -51,7 +39,6 @@ struct link {
     bool over; /* to be freed by the next turn */
     int64_t since_us;
     struct pace pace;
-    uint32_t watched_events;
 };
 
 static struct link *link_of(const struct connection *c)
@@ -59,29 +46,11 @@ static struct link *link_of(const struct connection *c)
     return (struct link *)(uintptr_t)c;
 }
 
-static int64_t now_us(void)
-{
-    struct timespec t = {0};
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* it is always there */
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
-
 static void link_free(struct link *l)
 {
-    struct beanstalk *b = l->connection.port;
-
-    if (l->connection.prev != NULL) {
-        l->connection.prev->next = l->connection.next;
-    } else {
-        b->links = (struct link *)l->connection.next;
-    }
-    if (l->connection.next != NULL) {
-        l->connection.next->prev = l->connection.prev;
-    }
-    b->count--;
+    DL_DELETE(l->connection.port->connections, &l->connection);
+    net_stream_finish(l->stream);
     op_buffer_done(&l->in);
-    op_buffer_done(&l->out);
     arena_done(&l->connection.arena);
     free(l->connection.watched);
     free(l->connection.held);
@@ -92,14 +61,11 @@ static void link_free(struct link *l)
 
 static void leave(struct link *l);
 
-static void close_socket(struct link *l)
+static void close_stream(struct link *l)
 {
-    if (l->fd >= 0) {
-        visitor_socket_done(&l->connection.socket);
-        l->connection.visitor.socket = NULL;
-        (void)close(l->fd);
-        l->fd = -1;
-    }
+    net_stream_finish(l->stream);
+    l->stream = NULL;
+    l->connection.visitor.socket = NULL;
 }
 
 /* A release that waited in vain, as for a majority, is tried again until the job's time is
@@ -109,7 +75,8 @@ static void on_released(struct connection *c, const struct op_error *error,
 {
     (void)reply;
     if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT &&
-        !c->port->stopping && now_us() - link_of(c)->since_us >= WAITED_US &&
+        !beanstalk_is_draining(c) &&
+        clock_mono_us() - link_of(c)->since_us >= WAITED_US &&
         c->held[c->held_count].until_ms > clock_mono_ms()) {
         c->held_count++;
     }
@@ -123,7 +90,7 @@ static void leave(struct link *l)
     struct op_request request = {.op = OP_SETTLE};
     struct op_settle_entry *entry;
 
-    close_socket(l);
+    close_stream(l);
     c->gone = true;
     if (c->busy) {
         return; /* its command ends first */
@@ -147,66 +114,14 @@ static void leave(struct link *l)
         .entries = entry,
         .count = 1};
     c->busy = true;
-    l->since_us = now_us();
+    l->since_us = clock_mono_us();
     beanstalk_ask(c, &request, on_released);
 }
 
-/* The client reads no more. The jobs that a producer has sent are stored all the same. */
-static void lose_reader(struct link *l)
+static void reply(const struct link *l, const void *data, size_t len)
 {
-    if (l->connection.worker || l->quitting) {
-        leave(l);
-        return;
-    }
-    close_socket(l);
-    l->connection.ended = true;
-}
-
-/* ---- writing ---- */
-
-static void watch(struct link *l)
-{
-    struct epoll_event event = {.data.ptr = l};
-    size_t unsent = l->out.len - l->out_taken;
-
-    if (l->fd < 0) {
-        return;
-    }
-    /* Without either, a client that goes away is still heard of. */
-    event.events = unsent > 0 ? EPOLLOUT : 0;
-    if (!l->connection.ended) {
-        event.events |= EPOLLRDHUP;
-        event.events |= l->in.len - l->in_taken < UNREAD_BYTES && unsent < UNSENT_BYTES
-                            ? EPOLLIN
-                            : 0;
-    }
-    if (event.events != l->watched_events) {
-        (void)epoll_ctl(l->connection.port->epoll_fd, EPOLL_CTL_MOD, l->fd, &event);
-        l->watched_events = event.events;
-    }
-}
-
-static void flush(struct link *l)
-{
-    while (l->fd >= 0 && l->out_taken < l->out.len) {
-        ssize_t n = send(l->fd, l->out.data + l->out_taken, l->out.len - l->out_taken,
-                         MSG_NOSIGNAL);
-
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n > 0) {
-            l->out_taken += (size_t)n;
-        } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
-            return;
-        } else {
-            lose_reader(l);
-        }
-    }
-    l->out.len = 0;
-    l->out_taken = 0;
-    if (l->quitting && !l->connection.gone) {
-        leave(l);
+    if (l->stream != NULL) {
+        net_stream_add(l->stream, data, len);
     }
 }
 
@@ -307,18 +222,17 @@ static bool take_command(struct link *l)
         }
     }
     l->in_taken += len;
-    l->since_us = now_us();
+    l->since_us = clock_mono_us();
     gathering_command(&c->port->gathering, &l->pace, l->since_us);
     c->busy = true;
     c->waited = false;
     if (command == NULL) {
         beanstalk_answer(c, "%s", refusal);
     } else if (command->run == NULL || /* quit, or it has no use without a reader */
-               (l->fd < 0 && command->run != beanstalk_put &&
+               (l->stream == NULL && command->run != beanstalk_put &&
                 command->run != beanstalk_use)) {
         c->busy = false;
         l->quitting = true;
-        flush(l);
     } else {
         if (command->counted < COUNTED) {
             c->port->statistics.commands[command->counted]++;
@@ -330,26 +244,29 @@ static bool take_command(struct link *l)
 
 static void take_commands(struct link *l)
 {
-    bool open = l->fd >= 0;
+    struct connection *c = &l->connection;
+    bool starved = false; /* no whole command is left */
 
     if (l->turning) {
-        return; /* an answer that came at once */
+        return; /* a command was answered at once */
     }
     l->turning = true;
-    while (!l->connection.busy && !l->connection.gone && !l->quitting &&
-           l->out.len - l->out_taken < UNSENT_BYTES && take_command(l)) {
+    while (!starved && !c->busy && !c->gone && !l->quitting &&
+           (l->stream == NULL || net_stream_is_writable(l->stream))) {
+        starved = !take_command(l);
     }
     l->turning = false;
-    l->quitting = l->quitting || (l->connection.ended && !l->connection.busy);
     if (l->in_taken > 0) {
         memmove(l->in.data, l->in.data + l->in_taken, l->in.len - l->in_taken);
         l->in.len -= l->in_taken;
         l->in_taken = 0;
     }
-    flush(l);
-    watch(l);
-    if (open && l->fd < 0 && !l->connection.gone) {
-        take_commands(l); /* no event will come any more */
+    if (l->stream != NULL) {
+        net_stream_write(l->stream); /* now: gathering.h measures from here */
+        net_stream_pause(l->stream, l->in.len >= UNREAD_BYTES);
+    }
+    if (!c->busy && !c->gone && (l->quitting || (c->ended && starved))) {
+        leave(l);
     }
 }
 
@@ -363,14 +280,12 @@ static void end(struct connection *c, bool failed)
     c->busy = false;
     c->waiting = false;
     config->answered(config->ctx, failed ? 500 : 200, c->waited, c->gone,
-                     (uint64_t)(now_us() - l->since_us));
+                     (uint64_t)(clock_mono_us() - l->since_us));
     if (c->gone) {
-        leave(l);
-    } else if (l->out.failed) {
         leave(l);
     } else {
         if (!l->turning) { /* else the cluster was not asked */
-            gathering_answer(&c->port->gathering, &l->pace, now_us());
+            gathering_answer(&c->port->gathering, &l->pace, clock_mono_us());
         }
         take_commands(l);
     }
@@ -382,8 +297,8 @@ static void add_line(struct connection *c, const char *format, va_list args)
     char line[512];
     int len = vsnprintf(line, sizeof line, format, args);
 
-    op_buffer_append(&l->out, line, (size_t)len);
-    op_buffer_append(&l->out, "\r\n", 2);
+    reply(l, line, (size_t)len);
+    reply(l, "\r\n", 2);
 }
 
 void beanstalk_answer(struct connection *c, const char *format, ...)
@@ -405,8 +320,8 @@ void beanstalk_answer_data(struct connection *c, struct slice data, const char *
     va_start(args, format);
     add_line(c, format, args);
     va_end(args);
-    op_buffer_append(&l->out, data.data, data.len);
-    op_buffer_append(&l->out, "\r\n", 2);
+    reply(l, data.data, data.len);
+    reply(l, "\r\n", 2);
     end(c, false);
 }
 
@@ -424,8 +339,8 @@ void beanstalk_answer_error(struct connection *c, const struct op_error *error)
                  status_name(error->status), (int)error->message.len,
                  error->message.len > 0 ? (const char *)error->message.data : "");
     }
-    op_buffer_append(&l->out, word, strlen(word));
-    op_buffer_append(&l->out, "\r\n", 2);
+    reply(l, word, strlen(word));
+    reply(l, "\r\n", 2);
     end(c, true);
 }
 
@@ -471,202 +386,156 @@ struct statistics *beanstalk_statistics_of(const struct connection *c)
 
 bool beanstalk_is_draining(const struct connection *c)
 {
-    return c->port->stopping;
+    return c->port->config.listener->net->stopping;
 }
 
 void beanstalk_each_connection(const struct connection *c,
                                void (*visit)(void *ctx, const struct connection *other),
                                void *ctx)
 {
-    for (const struct link *l = c->port->links; l != NULL;
-         l = (const struct link *)l->connection.next) {
-        if (!l->connection.gone) {
-            visit(ctx, &l->connection);
+    for (const struct connection *o = c->port->connections; o != NULL; o = o->next) {
+        if (!o->gone) {
+            visit(ctx, o);
         }
     }
 }
 
-/* ---- reading ---- */
+/* ---- events of the stream ---- */
 
-/* A short read has emptied the socket; only its end may follow, if the client hung up. */
-static void read_all(struct link *l, bool hung_up)
+static bool on_read(void *ctx, const uint8_t *data, size_t len)
 {
-    while (l->fd >= 0 && !l->connection.ended &&
-           l->in.len - l->in_taken < UNREAD_BYTES) {
-        uint8_t *room = op_buffer_reserve(&l->in, READ_BYTES);
-        ssize_t n = room != NULL ? recv(l->fd, room, READ_BYTES, 0) : 0;
+    struct link *l = ctx;
 
-        if (n > 0) {
-            l->in.len += (size_t)n;
-            if ((size_t)n < READ_BYTES && !hung_up) {
-                return;
-            }
-        } else if (n < 0 && errno == EINTR) {
-            continue;
-        } else {
-            if (n == 0 && !l->connection.waiting) {
-                l->connection.ended = true; /* what it sent before is done yet */
-            } else if (n == 0) { /* it may still read: beanstalkd ends the wait so */
-                op_buffer_append(&l->out, "TIMED_OUT\r\n", strlen("TIMED_OUT\r\n"));
-                flush(l);
-                leave(l);
-            } else if (errno != EAGAIN && errno != EWOULDBLOCK) {
-                lose_reader(l);
-            }
-            return;
-        }
+    op_buffer_append(&l->in, data, len);
+    if (l->in.failed) {
+        leave(l);
+    } else {
+        take_commands(l);
     }
+    return true;
 }
 
-static void accept_one(struct beanstalk *b, int fd)
+static void on_flush(void *ctx)
 {
-    struct link *l = b->count < CONNECTIONS_MAX ? calloc(1, sizeof *l) : NULL;
-    struct epoll_event event = {.events = EPOLLIN | EPOLLRDHUP, .data.ptr = l};
-    struct connection *c;
-    int on = 1;
+    take_commands(ctx);
+}
 
-    if (l == NULL || epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
-        free(l);
-        (void)close(fd);
-        return;
-    }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    c = &l->connection;
-    l->fd = fd;
-    l->watched_events = event.events;
-    c->port = b;
-    c->asker = (struct asker){&c->arena, &c->gone, &b->stopping, &c->visitor, false};
-    visitor_socket_init(&c->socket, fd);
-    visitor_init(&c->visitor, b->config.visitors, "beanstalk", &c->socket, NULL);
-    arena_init(&c->arena, ARENA_BYTES);
-    c->next = (struct connection *)b->links;
-    if (c->next != NULL) {
-        c->next->prev = c;
-    }
-    b->links = l;
-    b->count++;
-    b->statistics.connections++;
-    if (!beanstalk_commands_begin(c)) {
+/* Commands that were sent before are still run. */
+static void on_ended(void *ctx)
+{
+    struct link *l = ctx;
+
+    l->connection.ended = true;
+    if (l->connection.waiting) { /* beanstalkd ends a waiting reserve this way */
+        reply(l, "TIMED_OUT\r\n", strlen("TIMED_OUT\r\n"));
         leave(l);
     }
 }
 
-static void accept_all(struct beanstalk *b)
+/* The jobs that a producer has already sent are still stored. */
+static void on_failed(void *ctx)
 {
-    for (int i = 0; i < EVENTS_AT_ONCE && !b->stopping; i++) {
-        int fd = accept4(b->config.listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    struct link *l = ctx;
 
-        if (fd < 0) {
-            return; /* none is there, or no descriptor is left: it waits */
-        }
-        accept_one(b, fd);
-    }
-}
-
-static void free_left(struct beanstalk *b)
-{
-    for (struct link *l = b->links; l != NULL;) {
-        struct link *next = (struct link *)l->connection.next;
-
-        if (l->over) {
-            link_free(l);
-        }
-        l = next;
-    }
-}
-
-void beanstalk_turn(struct beanstalk *b, bool readable)
-{
-    struct epoll_event events[EVENTS_AT_ONCE];
-    int count = readable ? epoll_wait(b->epoll_fd, events, EVENTS_AT_ONCE, 0) : 0;
-
-    for (int i = 0; i < count; i++) {
-        struct link *l = events[i].data.ptr;
-
-        if (l == NULL) {
-            accept_all(b);
-            continue;
-        }
-        if ((events[i].events & ~(uint32_t)EPOLLOUT) != 0) {
-            read_all(l, (events[i].events & EPOLLRDHUP) != 0);
-        }
-        if (!l->connection.gone) {
-            take_commands(l);
-        }
-    }
-    if (b->any_over) {
-        b->any_over = false;
-        free_left(b);
-    }
-}
-
-int64_t beanstalk_wait_us(struct beanstalk *b)
-{
-    return gathering_wait_us(&b->gathering, now_us());
-}
-
-/* ---- the port ---- */
-
-int beanstalk_open(const struct beanstalk_config *config, struct beanstalk **out)
-{
-    struct beanstalk *b = calloc(1, sizeof *b);
-    struct epoll_event event = {.events = EPOLLIN};
-
-    if (b == NULL) {
-        (void)close(config->listen_fd);
-        return HF_E_MEMORY_LOW;
-    }
-    b->config = *config;
-    b->statistics.since_ms = clock_mono_ms();
-    b->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (b->epoll_fd < 0 ||
-        epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, config->listen_fd, &event) != 0) {
-        beanstalk_close(b);
-        return HF_E_IO;
-    }
-    *out = b;
-    return HF_OK;
-}
-
-void beanstalk_stop(struct beanstalk *b)
-{
-    b->stopping = true;
-    (void)epoll_ctl(b->epoll_fd, EPOLL_CTL_DEL, b->config.listen_fd, NULL);
-    for (struct link *l = b->links; l != NULL; l = (struct link *)l->connection.next) {
-        if (!l->connection.busy && !l->connection.gone) {
-            leave(l);
-        } else {
-            l->quitting = true;
-        }
-    }
-}
-
-void beanstalk_close(struct beanstalk *b)
-{
-    if (b == NULL) {
+    if (l->connection.worker || l->quitting) {
+        leave(l);
         return;
     }
-    while (b->links != NULL) {
-        if (b->links->fd >= 0) {
-            visitor_socket_done(&b->links->connection.socket);
-            (void)close(b->links->fd);
+    close_stream(l);
+    l->connection.ended = true;
+    take_commands(l);
+}
+
+static void on_stop(void *ctx)
+{
+    struct link *l = ctx;
+
+    l->quitting = true;
+    take_commands(l);
+}
+
+static bool on_accepted(void *ctx, int fd)
+{
+    static const struct net_stream_events events = {.read = on_read,
+                                                    .flush = on_flush,
+                                                    .ended = on_ended,
+                                                    .failed = on_failed,
+                                                    .stop = on_stop};
+    struct beanstalk *b = ctx;
+    struct link *l = calloc(1, sizeof *l);
+    struct connection *c;
+
+    if (l == NULL) {
+        return false;
+    }
+    l->stream = net_stream_open(b->config.listener, fd, &events, l);
+    if (l->stream == NULL) {
+        free(l);
+        return false;
+    }
+    c = &l->connection;
+    c->port = b;
+    c->asker = (struct asker){&c->arena, &c->gone, &b->config.listener->net->stopping,
+                              &c->visitor, false};
+    visitor_init(&c->visitor, b->config.visitors, "beanstalk",
+                 net_stream_client(l->stream), NULL);
+    arena_init(&c->arena, ARENA_BYTES);
+    DL_PREPEND(b->connections, c);
+    b->statistics.connections++;
+    if (!beanstalk_commands_begin(c)) {
+        leave(l);
+    }
+    return true;
+}
+
+/* ---- the server ---- */
+
+struct beanstalk *beanstalk_open(const struct beanstalk_config *config)
+{
+    struct beanstalk *b = calloc(1, sizeof *b);
+
+    if (b != NULL) {
+        b->config = *config;
+        b->statistics.since_ms = clock_mono_ms();
+        listener_start(config->listener, on_accepted, b);
+    }
+    return b;
+}
+
+static void free_links(struct beanstalk *b, bool all)
+{
+    struct connection *c;
+    struct connection *next;
+
+    DL_FOREACH_SAFE(b->connections, c, next)
+    {
+        if (all || link_of(c)->over) {
+            link_free(link_of(c));
         }
-        link_free(b->links);
     }
-    if (b->epoll_fd >= 0) {
-        (void)close(b->epoll_fd);
-    }
-    (void)close(b->config.listen_fd);
-    free(b);
 }
 
-size_t beanstalk_connections(const struct beanstalk *b)
+int64_t beanstalk_turn(void *server)
 {
-    return b->count;
+    struct beanstalk *b = server;
+
+    if (b->any_over) {
+        b->any_over = false;
+        free_links(b, false);
+    }
+    return gathering_wait_us(&b->gathering, clock_mono_us()) > 0 ? b->gathering.until_us
+                                                                 : 0;
 }
 
-int beanstalk_descriptor(const struct beanstalk *b)
+bool beanstalk_is_busy(const void *server)
 {
-    return b->epoll_fd;
+    const struct beanstalk *b = server;
+
+    return b->connections != NULL || b->config.listener->connections > 0;
+}
+
+void beanstalk_close(void *server)
+{
+    free_links(server, true);
+    free(server);
 }

@@ -34,7 +34,6 @@ struct connection {
     struct connection *prev, *next;
     struct asker asker;
     struct visitor visitor;
-    struct visitor_socket socket;
     struct arena arena; /* of the command that runs */
     struct words words;
     char used[TUBE_MAX + 1];

@@ -1,40 +1,31 @@
-/* rocketmq.h: the door for programs of RocketMQ 5: their gRPC calls as calls to the
- * cluster. */
+/* rocketmq.h: the door for RocketMQ 5 clients: their gRPC calls as calls to the cluster. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_ROCKETMQ_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_ROCKETMQ_H
-
-#include "broker/base/config_error.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-struct grpc;
+struct listener;
 struct logins;
 struct rocketmq;
 
 struct rocketmq_config {
-    const char *listen;     /* HOST:PORT */
-    bool plain;             /* plain text is taken beside TLS */
-    const char *cert, *key; /* files; NULL: it makes a certificate of its own */
+    struct listener *listener;
+    const char *listen; /* its HOST:PORT */
     struct logins *logins;
     struct visitors *visitors;
-    const char *key_secret; /* "": signatures are not looked at */
-    /* A call was answered, so long after it came, with what HTTP code would say it. */
+    const char *key_secret; /* "": signatures are not checked */
+    /* For the metrics: a call ended after `us`, with the equivalent of this HTTP code. */
     void (*answered)(void *ctx, unsigned code, bool waited, bool gone, uint64_t us);
     void *ctx;
 };
 
-/* Begin to listen. Texts of the configuration are borrowed. HF_E_INVALID_ARGUMENT, HF_E_IO,
- * HF_E_MEMORY_LOW: error says why. */
-int rocketmq_open(const struct rocketmq_config *config, struct rocketmq **out,
-                  struct config_error *error);
-/* Every call must have been answered. Accepts NULL. */
-void rocketmq_close(struct rocketmq *r);
-/* Read the certificate again. On an error that in use stays. */
-int rocketmq_reload(struct rocketmq *r, struct config_error *error);
-/* Instead of grpc_turn. */
-void rocketmq_turn(struct rocketmq *r, bool readable);
-/* For the other functions of grpc.h. */
-struct grpc *rocketmq_port(const struct rocketmq *r);
+/* Borrows what the configuration points to. NULL: out of memory. */
+struct rocketmq *rocketmq_open(const struct rocketmq_config *config);
+
+/* The door's row in the table of ports; `server` is the struct rocketmq. */
+int64_t rocketmq_turn(void *server);
+bool rocketmq_is_busy(const void *server);
+void rocketmq_close(void *server);
 
 #endif

@@ -1,5 +1,5 @@
-/* http_tls.c: see http_tls.h. */
-#include "broker/gateway/net/http_tls.h"
+/* server_tls.c: see server_tls.h. */
+#include "broker/gateway/net/server_tls.h"
 
 #include "broker/base/certificates.h"
 #include "proto/status.h"
@@ -15,12 +15,13 @@ struct credential {
     gnutls_pcert_st chain[CHAIN_MAX];
     unsigned count;
     gnutls_privkey_t key;
-    int64_t expires_s;
 };
 
-/* The one in use is first. Those before it stay, some KiB each: a handshake that began
- * with one may not be over. */
+/* For GnuTLS, the one in use first. Older ones are kept, a few KiB each, because a handshake
+ * that began with one may not be over. */
 static struct credential *credentials;
+/* For streams. */
+static struct certificates certificates;
 
 static void credential_free(struct credential *c)
 {
@@ -33,7 +34,7 @@ static void credential_free(struct credential *c)
     free(c);
 }
 
-/* A negative code of GnuTLS. */
+/* Returns a negative GnuTLS code on error. */
 static int read_files(const char *cert, const char *key, struct credential *c)
 {
     gnutls_datum_t text = {0};
@@ -58,46 +59,21 @@ static int read_files(const char *cert, const char *key, struct credential *c)
     return rc;
 }
 
-/* As holdfastd judges them: they belong together, nobody else can read the key, and what
- * replaces a certificate has not expired. */
-static int check_files(const char *cert, const char *key, int64_t *expires_s,
-                       struct config_error *error)
-{
-    const struct certificate_paths paths = {.cert = cert, .key = key};
-    struct certificates checked = {0};
-    int rc = (credentials == NULL ? certificates_load
-                                  : certificates_reload)(paths, &checked, error);
-
-    if (rc == HF_OK) {
-        *expires_s = certificates_expire(&checked);
-        certificates_done(&checked);
-    }
-    return rc;
-}
-
-int http_tls_load(const char *cert, const char *key, struct config_error *error)
+static int load_credential(const char *cert, const char *key,
+                           struct config_error *error)
 {
     struct credential *c = calloc(1, sizeof *c);
-    int rc;
+    int rc = c != NULL ? read_files(cert, key, c) : GNUTLS_E_MEMORY_ERROR;
 
-    *error = (struct config_error){
-        .what = "TLS", .why = "out of memory", .remedy = "free memory, then try again"};
-    if (c == NULL) {
-        return HF_E_MEMORY_LOW;
-    }
-    rc = check_files(cert, key, &c->expires_s, error);
-    if (rc != HF_OK) {
-        credential_free(c);
-        return rc;
-    }
-    rc = read_files(cert, key, c);
     if (rc < 0) {
-        credential_free(c);
+        if (c != NULL) {
+            credential_free(c);
+        }
+        *error =
+            (struct config_error){.remedy = "give a certificate and its key in PEM"};
         (void)snprintf(error->what, sizeof error->what, "TLS for clients, %.200s",
                        cert);
         (void)snprintf(error->why, sizeof error->why, "%s", gnutls_strerror(rc));
-        (void)snprintf(error->remedy, sizeof error->remedy,
-                       "give a certificate and its key in PEM");
         return HF_E_INVALID_ARGUMENT;
     }
     c->older = credentials;
@@ -105,8 +81,44 @@ int http_tls_load(const char *cert, const char *key, struct config_error *error)
     return HF_OK;
 }
 
-void http_tls_unload(void)
+int server_tls_load(const char *cert, const char *key, struct config_error *error)
 {
+    const struct certificate_paths paths = {.cert = cert, .key = key};
+    const struct tls_options self_signed = {.own = true};
+    struct certificates fresh = {0};
+    int rc;
+
+    *error = (struct config_error){.what = "TLS of the RocketMQ port",
+                                   .remedy = "give --tls-cert and --tls-key"};
+    if (cert == NULL) {
+        rc = tls_context_open(&self_signed, &fresh.client, error->why,
+                              sizeof error->why);
+    } else if (credentials == NULL) {
+        rc = certificates_load(paths, &fresh, error);
+    } else {
+        rc = certificates_reload(paths, &fresh, error); /* rejects an expired one */
+    }
+    if (rc == HF_OK && cert != NULL) {
+        rc = load_credential(cert, key, error);
+    }
+    if (rc != HF_OK) {
+        certificates_done(&fresh);
+        return rc;
+    }
+    tls_context_speak(fresh.client, "h2"); /* only gRPC has streams with TLS */
+    certificates_done(&certificates);
+    certificates = fresh;
+    return HF_OK;
+}
+
+struct tls_context *server_tls_context(void)
+{
+    return certificates.client;
+}
+
+void server_tls_unload(void)
+{
+    certificates_done(&certificates);
     while (credentials != NULL) {
         struct credential *older = credentials->older;
 
@@ -115,9 +127,9 @@ void http_tls_unload(void)
     }
 }
 
-int64_t http_tls_expires(void)
+int64_t server_tls_expires(void)
 {
-    return credentials != NULL ? credentials->expires_s : 0;
+    return credentials != NULL ? certificates_expire(&certificates) : 0;
 }
 
 static int on_handshake(gnutls_session_t session, const gnutls_datum_t *authorities,
@@ -136,7 +148,7 @@ static int on_handshake(gnutls_session_t session, const gnutls_datum_t *authorit
     return 0;
 }
 
-void http_tls_options(struct MHD_OptionItem options[HTTP_TLS_OPTIONS])
+void server_tls_http_options(struct MHD_OptionItem options[SERVER_TLS_HTTP_OPTIONS])
 {
     /* As proto/tls.h: TLS 1.2 and 1.3, forward secrecy, authenticated encryption. */
     static const char priorities[] =
@@ -150,8 +162,8 @@ void http_tls_options(struct MHD_OptionItem options[HTTP_TLS_OPTIONS])
     options[2] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
 }
 
-void http_tls_agreed(struct MHD_Connection *connection, const char **version,
-                     const char **cipher)
+void server_tls_http_agreed(struct MHD_Connection *connection, const char **version,
+                            const char **cipher)
 {
     gnutls_session_t session =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)

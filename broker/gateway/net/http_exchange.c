@@ -1,0 +1,351 @@
+/* http_exchange.c: one HTTP request, from its first line to its response. See http.h. */
+#include "broker/gateway/net/http_inside.h"
+
+#include "broker/gateway/net/server_tls.h"
+#include "proto/check.h"
+#include "proto/clock.h"
+#include "proto/limits.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Base64 takes a third more. */
+#define HTTP_BODY_BYTES (LIMIT_FRAME_BYTES / 3 * 4)
+/* Bodies of all requests that are not answered yet. */
+#define HTTP_BODIES_BYTES (256u << 20)
+/* Answers that are not written yet: above it there are no further ones. */
+#define HTTP_ANSWERS_BYTES (256u << 20)
+#define HTTP_ARENA_BYTES   (64u << 20)
+
+static void drop_body(struct exchange *x)
+{
+    x->http->body_bytes -= x->body.len;
+    op_buffer_done(&x->body);
+    x->request.body = (struct slice){0};
+}
+
+static void exchange_free(struct exchange *x)
+{
+    x->client->exchange = NULL;
+    x->http->owed -= x->handed;
+    x->http->answer_bytes -= x->answer_len;
+    drop_body(x);
+    op_buffer_done(&x->out);
+    arena_done(&x->request.arena);
+    if (x->response != NULL) {
+        MHD_destroy_response(x->response);
+    }
+    free(x);
+}
+
+/* ---- waiting connections ---- */
+
+void exchange_lose_client(struct exchange *x)
+{
+    x->request.gone = true;
+    if (x->answered) {
+        exchange_resume(x); /* a stream, which ends now */
+    }
+}
+
+void exchange_suspend(struct exchange *x)
+{
+    x->suspended = true;
+    MHD_suspend_connection(x->connection);
+    if (x->client->hung_up) {
+        exchange_lose_client(x);
+    }
+}
+
+void exchange_resume(struct exchange *x)
+{
+    x->suspended = false;
+    x->http->due = true;
+    MHD_resume_connection(x->connection);
+}
+
+/* ---- the library's callbacks ---- */
+
+/* A request begins with its target, before anything of it is decoded. */
+void *exchange_on_target(void *ctx, const char *target,
+                         struct MHD_Connection *connection)
+{
+    struct http_connection *client =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+            ->socket_context;
+    struct exchange *x = client != NULL ? calloc(1, sizeof *x) : NULL;
+
+    if (x == NULL) {
+        return NULL;
+    }
+    x->http = ctx;
+    x->connection = connection;
+    x->client = client;
+    client->exchange = x;
+    arena_init(&x->request.arena, HTTP_ARENA_BYTES);
+    x->request.target = arena_copy(&x->request.arena, target, strlen(target) + 1);
+    return x;
+}
+
+static bool exchange_begin(struct exchange *x, const char *path, const char *method)
+{
+    x->request.path = arena_copy(&x->request.arena, path, strlen(path) + 1);
+    x->request.method = arena_copy(&x->request.arena, method, strlen(method) + 1);
+    return x->request.target != NULL && x->request.path != NULL &&
+           x->request.method != NULL;
+}
+
+static enum MHD_Result exchange_send(struct exchange *x)
+{
+    return MHD_queue_response(x->connection, x->code, x->response);
+}
+
+static void refuse_body(struct exchange *x)
+{
+    static const char large[] = "{\"status\":\"TooLarge\",\"message\":\"the request is "
+                                "longer than this port takes\"}\n";
+    static const char many[] =
+        "{\"status\":\"RateLimited\",\"message\":\"too much is being sent and not read "
+        "here: try again in a moment\"}\n";
+    struct op_buffer body = {0};
+
+    op_buffer_append(&body, x->too_large ? large : many,
+                     x->too_large ? sizeof large - 1 : sizeof many - 1);
+    http_answer(&x->request, x->too_large ? 413 : 429, "application/json", &body);
+}
+
+/* Buffer a part of the body, within the limits. A rejected body is still read to its end, so
+ * that its client gets the error. False: out of memory. */
+static bool take_body(struct exchange *x, const char *data, size_t len)
+{
+    struct http *h = x->http;
+
+    x->too_large = x->too_large || len > HTTP_BODY_BYTES - x->body.len;
+    x->too_many = x->too_many || h->body_bytes + len > HTTP_BODIES_BYTES;
+    if (x->too_large || x->too_many) {
+        drop_body(x);
+        return true;
+    }
+    op_buffer_append(&x->body, data, len);
+    h->body_bytes += x->body.failed ? 0 : len;
+    return !x->body.failed;
+}
+
+/* A request without parameters asks for metrics or health. Those responses are short, and
+ * are needed most when the server is overloaded. */
+static bool has_parameters(const struct exchange *x)
+{
+    return x->body.len > 0 || MHD_get_connection_values(
+                                  x->connection, MHD_GET_ARGUMENT_KIND, NULL, NULL) > 0;
+}
+
+/* A client that expects 100 Continue reads the error before it sends its body. */
+static bool asks_to_send_too_much(const struct http_request *request)
+{
+    const char *expect = http_header(request, "Expect");
+    const char *length;
+
+    if (expect == NULL || strcasecmp(expect, "100-continue") != 0) {
+        return false;
+    }
+    length = http_header(request, "Content-Length"); /* the library has checked it */
+    return length != NULL && strtoull(length, NULL, 10) > HTTP_BODY_BYTES;
+}
+
+/* The request is whole, or refused before its body. */
+static void hand_over(struct exchange *x)
+{
+    struct http *h = x->http;
+
+    x->handed = true;
+    x->handed_us = clock_mono_us();
+    h->owed++;
+    h->counts.pending++;
+    h->config.listener->had_input = true;
+    x->request.body = slice_of(x->body.data, x->body.len);
+    x->too_many =
+        x->too_many || (h->answer_bytes > HTTP_ANSWERS_BYTES && has_parameters(x));
+    if (x->too_large || x->too_many) {
+        refuse_body(x);
+    } else {
+        h->config.handle(h->config.ctx, &x->request);
+    }
+    if (x->request.waits) {
+        drop_body(x);
+    }
+}
+
+enum MHD_Result exchange_on_request(void *ctx, struct MHD_Connection *connection,
+                                    const char *path, const char *method,
+                                    const char *version, const char *data, size_t *len,
+                                    void **state)
+{
+    struct http *h = ctx;
+    struct exchange *x = *state;
+
+    (void)connection;
+    (void)version;
+    if (x == NULL || (h->aborted && !x->handed)) {
+        return MHD_NO; /* out of memory, or too late: close the connection */
+    }
+    if (x->request.path == NULL) {
+        if (!exchange_begin(x, path, method)) {
+            return MHD_NO;
+        }
+        x->too_large = asks_to_send_too_much(&x->request);
+        if (!x->too_large) {
+            return MHD_YES;
+        }
+    }
+    if (*len > 0) {
+        size_t came = *len;
+
+        *len = 0;
+        return take_body(x, data, came) ? MHD_YES : MHD_NO;
+    }
+    if (!x->handed) {
+        hand_over(x);
+    }
+    if (x->answered) {
+        return exchange_send(x);
+    }
+    if (x->suspended) {
+        return MHD_YES;
+    }
+    exchange_suspend(x);
+    return MHD_YES;
+}
+
+/* A request that was handed out has been answered by now: until then its connection is
+ * suspended, and the library ends no suspended one. */
+void exchange_on_completed(void *ctx, struct MHD_Connection *connection, void **state,
+                           enum MHD_RequestTerminationCode why)
+{
+    struct exchange *x = *state;
+
+    (void)ctx;
+    (void)connection;
+    if (x != NULL) {
+        CHECK(!x->handed || x->answered);
+        if (x->streaming) {
+            exchange_stream_over(x, why != MHD_REQUEST_TERMINATED_COMPLETED_OK);
+        }
+        exchange_free(x);
+        *state = NULL;
+    }
+}
+
+/* ---- for the handler ---- */
+
+struct visitor_socket *http_client(const struct http_request *request)
+{
+    const struct exchange *x = exchange_of(request);
+    struct visitor_socket *client = net_stream_client(x->client->stream);
+
+    if (x->http->config.listener->tls && client->tls_version == NULL) {
+        server_tls_http_agreed(x->connection, &client->tls_version,
+                               &client->tls_cipher);
+    }
+    return client;
+}
+
+const char *http_header(const struct http_request *request, const char *name)
+{
+    return MHD_lookup_connection_value(exchange_of(request)->connection,
+                                       MHD_HEADER_KIND, name);
+}
+
+const char *http_parameter(const struct http_request *request, const char *name)
+{
+    return MHD_lookup_connection_value(exchange_of(request)->connection,
+                                       MHD_GET_ARGUMENT_KIND, name);
+}
+
+/* Borrows both texts until the answer. */
+static void add_header(struct exchange *x, const char *name, const char *value)
+{
+    CHECK(x->headers < HTTP_HEADERS);
+    x->names[x->headers] = name;
+    x->values[x->headers++] = value;
+}
+
+void http_add_header(struct http_request *request, const char *name, const char *value)
+{
+    const char *copy = arena_copy(&request->arena, value, strlen(value) + 1);
+
+    if (copy != NULL) { /* a header that finds no memory is left out */
+        add_header(exchange_of(request), name, copy);
+    }
+}
+
+void http_wait(struct http_request *request)
+{
+    exchange_of(request)->http->counts.waiting += !request->waits;
+    request->waits = true;
+}
+
+const bool *http_stops(const struct http_request *request)
+{
+    return &exchange_of(request)->http->config.listener->net->stopping;
+}
+
+void http_answer_text(struct http_request *request, unsigned code, const char *text)
+{
+    struct op_buffer body = {0};
+
+    op_buffer_append(&body, text, strlen(text));
+    op_buffer_append(&body, "\n", 1);
+    http_answer(request, code, "text/plain; charset=utf-8", &body);
+}
+
+static void note_answer(struct exchange *x, unsigned code, const char *type)
+{
+    add_header(x, "Content-Type", type);
+    add_header(x, "Cache-Control", "no-store");
+    add_header(x, "X-Content-Type-Options", "nosniff");
+    if (*http_stops(&x->request)) {
+        add_header(x, "Connection", "close");
+    }
+    net_stream_expect_ack(x->client->stream);
+    x->code = code;
+    x->answered = true;
+    x->http->counts.pending--;
+    x->http->counts.waiting -= x->request.waits;
+    x->http->config.answered(x->http->config.ctx, &x->request, x->code,
+                             (uint64_t)(clock_mono_us() - x->handed_us));
+}
+
+void exchange_answer(struct exchange *x, unsigned code, const char *type,
+                     struct MHD_Response *response)
+{
+    CHECK(response != NULL); /* not even a few hundred bytes are left */
+    note_answer(x, code, type);
+    x->response = response;
+    for (unsigned i = 0; i < x->headers; i++) {
+        /* A header that finds no memory is left out. */
+        (void)MHD_add_response_header(response, x->names[i], x->values[i]);
+    }
+    if (x->suspended) {
+        exchange_resume(x);
+    }
+}
+
+void http_answer(struct http_request *request, unsigned code, const char *type,
+                 struct op_buffer *body)
+{
+    static const char busy[] = "{\"status\":\"MemoryLow\"}\n";
+    struct exchange *x = exchange_of(request);
+
+    CHECK(x->handed && !x->answered);
+    if (body->failed) {
+        op_buffer_done(body);
+        op_buffer_append(body, busy, sizeof busy - 1); /* or the code says it alone */
+        code = MHD_HTTP_SERVICE_UNAVAILABLE;
+    }
+    x->answer_len = body->len;
+    x->http->answer_bytes += body->len;
+    exchange_answer(
+        x, code, type,
+        MHD_create_response_from_buffer(body->len, body->data, MHD_RESPMEM_MUST_FREE));
+    *body = (struct op_buffer){0};
+}

@@ -1,0 +1,200 @@
+/* listener.c: see listener.h. */
+#include "broker/gateway/net/listener.h"
+
+#include "broker/base/address.h"
+#include "broker/base/log.h"
+#include "broker/gateway/net/stream.h"
+#include "proto/check.h"
+#include "proto/status.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#define BACKLOG          1024
+#define ACCEPTS_PER_TURN 16
+/* Descriptors kept for the cluster and for files: a quarter of all, at most this many. */
+#define FILES_RESERVED 1024u
+/* Each port can always use an eighth of the budget. */
+#define PORT_SHARE       8u
+#define TICK_MS          1000
+#define STOPPING_TICK_MS 20
+#define KEEPALIVE_PROBES 3
+
+static size_t connection_budget(void)
+{
+    struct rlimit files = {0};
+    size_t reserved;
+
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &files); /* the old limit works too */
+    }
+    CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
+    reserved = files.rlim_cur / 4;
+    return files.rlim_cur - (reserved < FILES_RESERVED ? reserved : FILES_RESERVED);
+}
+
+static bool has_capacity(const struct listener *l)
+{
+    size_t share = l->net->connections_max / PORT_SHARE;
+    size_t taken = l->connections;
+
+    for (const struct listener *o = l->net->listeners; o != NULL; o = o->next) {
+        if (o != l) {
+            taken += o->connections > share ? o->connections : share;
+        }
+    }
+    return l->connections < l->connections_max && taken < l->net->connections_max;
+}
+
+static void pause_accepting(struct listener *l, const char *why)
+{
+    log_line(LOG_WARN, "gateway",
+             "the %s port is not accepting connections: %s connections=%zu", l->name,
+             why, l->connections);
+    l->paused = true;
+    CHECK(uv_poll_stop(&l->poll) == 0);
+}
+
+/* Only the first round knows that a client is waiting, so only it pauses the port. */
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct listener *l = poll->data;
+
+    (void)events;
+    if (status < 0) {
+        pause_accepting(l, uv_strerror(status));
+        return;
+    }
+    if (!has_capacity(l)) {
+        pause_accepting(l, "it is at its connection limit");
+        return;
+    }
+    for (int i = 0; i < ACCEPTS_PER_TURN && has_capacity(l); i++) {
+        int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+        if (fd < 0) {
+            if (i == 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
+                           errno == ENOMEM)) {
+                pause_accepting(l, strerror(errno));
+            }
+            return;
+        }
+        if (!l->accepted(l->ctx, fd)) {
+            (void)close(fd); /* nothing was written to it */
+        }
+    }
+}
+
+void net_resume(struct net *net)
+{
+    for (struct listener *l = net->listeners; l != NULL; l = l->next) {
+        if (l->paused && l->fd >= 0 && has_capacity(l)) {
+            l->paused = false;
+            CHECK(uv_poll_start(&l->poll, UV_READABLE, on_readable) == 0);
+        }
+    }
+}
+
+/* Connections inherit these options from the listening socket. Keep-alive probes find a
+ * client that vanished while nothing is being sent to it. */
+static void set_socket_options(int fd, int64_t timeout_ms)
+{
+    int vanished_s = (int)(timeout_ms / 2000);
+    int interval_s = vanished_s >= 6 ? vanished_s / 6 : 1;
+    int idle_s = vanished_s - KEEPALIVE_PROBES * interval_s;
+    const struct {
+        int level, name, value;
+    } options[] = {{IPPROTO_TCP, TCP_NODELAY, 1},
+                   {SOL_SOCKET, SO_KEEPALIVE, 1},
+                   {IPPROTO_TCP, TCP_KEEPIDLE, idle_s > 0 ? idle_s : 1},
+                   {IPPROTO_TCP, TCP_KEEPINTVL, interval_s},
+                   {IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES}};
+
+    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        /* The socket also works without them. */
+        (void)setsockopt(fd, options[i].level, options[i].name, &options[i].value,
+                         sizeof options[i].value);
+    }
+}
+
+int listener_open(struct listener *l, struct net *net, const char *address, char *why,
+                  size_t size)
+{
+    int rc = address_bind(address, &l->fd, why, size);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    set_socket_options(l->fd, net->timeout_ms);
+    rc =
+        listen(l->fd, BACKLOG) == 0 ? uv_poll_init(net->loop, &l->poll, l->fd) : -errno;
+    if (rc != 0) {
+        (void)snprintf(why, size, "%s", strerror(-rc));
+        (void)close(l->fd); /* nothing was written to it */
+        return HF_E_IO;
+    }
+    l->net = net;
+    l->poll.data = l;
+    LL_PREPEND(net->listeners, l);
+    return HF_OK;
+}
+
+void listener_start(struct listener *l, bool (*accepted)(void *ctx, int fd), void *ctx)
+{
+    CHECK(l->accepted == NULL);
+    l->accepted = accepted;
+    l->ctx = ctx;
+    CHECK(uv_poll_start(&l->poll, UV_READABLE, on_readable) == 0);
+}
+
+static void close_listeners(struct net *net)
+{
+    for (struct listener *l = net->listeners; l != NULL; l = l->next) {
+        if (l->fd >= 0) {
+            uv_close((uv_handle_t *)&l->poll, NULL);
+            (void)close(l->fd); /* nothing was written to it */
+            l->fd = -1;
+        }
+    }
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct net *net = timer->data;
+
+    net_streams_tick(net);
+    net_resume(net); /* after EMFILE, other code may have freed a descriptor */
+}
+
+void net_init(struct net *net, uv_loop_t *loop, int64_t timeout_ms)
+{
+    *net = (struct net){
+        .loop = loop, .timeout_ms = timeout_ms, .connections_max = connection_budget()};
+    CHECK(uv_timer_init(loop, &net->tick) == 0);
+    net->tick.data = net;
+    CHECK(uv_timer_start(&net->tick, on_tick, TICK_MS, TICK_MS) == 0);
+}
+
+void net_stop(struct net *net)
+{
+    CHECK(!net->stopping);
+    net->stopping = true;
+    close_listeners(net);
+    net_streams_stop(net);
+    CHECK(uv_timer_start(&net->tick, on_tick, STOPPING_TICK_MS, STOPPING_TICK_MS) == 0);
+}
+
+void net_done(struct net *net)
+{
+    close_listeners(net);
+    net_streams_close(net);
+    uv_close((uv_handle_t *)&net->tick, NULL);
+}

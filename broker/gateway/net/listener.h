@@ -1,0 +1,67 @@
+/* listener.h: the listening sockets of the gateway, and the limits that they share.
+ *
+ * All ports draw on one budget of file descriptors. A part of the budget is reserved for
+ * each port, so that a flood on one port cannot lock clients out of another. A port that
+ * is at its limit, or gets EMFILE, logs a line and stops accepting. New clients then wait
+ * in the kernel's backlog until a connection closes. */
+#ifndef HF_BROKER_GATEWAY_NET_LISTENER_H
+#define HF_BROKER_GATEWAY_NET_LISTENER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <uv.h>
+
+struct net_stream;
+
+/* State that all ports share. */
+struct net {
+    uv_loop_t *loop;
+    /* A client that does not read is disconnected after this time. A client that has
+     * vanished is noticed after half of it. */
+    int64_t timeout_ms;
+    size_t connections_max; /* of all ports together */
+    bool stopping;
+    struct listener *listeners;
+    struct net_stream *woken; /* streams that net_flush has to visit */
+    uv_timer_t tick;
+};
+
+struct listener {
+    /* Set by the caller before listener_open. */
+    const char *name; /* for log lines */
+    size_t connections_max;
+    bool tls;   /* streams accept TLS, with the certificate of server_tls.h */
+    bool plain; /* streams accept plain text */
+
+    struct net *net;
+    struct listener *next;
+    bool (*accepted)(void *ctx, int fd);
+    void *ctx;
+    int fd; /* -1: closed */
+    uv_poll_t poll;
+    bool paused;
+    bool had_input; /* a request was read; cleared by the gateway's loop */
+    struct net_stream *streams;
+    size_t connections;
+};
+
+/* Also raises the process's limit of open files as far as the system allows. */
+void net_init(struct net *net, uv_loop_t *loop, int64_t timeout_ms);
+/* Begin the orderly stop: close the listening sockets and tell each stream's owner. */
+void net_stop(struct net *net);
+/* Close all remaining sockets. Every stream must have been given up by its owner. The
+ * loop must run once more before `net` and its listeners are freed. */
+void net_done(struct net *net);
+
+/* Listen on HOST:PORT. HF_E_IO: `why` has the system's reason. */
+int listener_open(struct listener *l, struct net *net, const char *address, char *why,
+                  size_t size);
+/* Begin to accept. `accepted` gets each new socket, which is non-blocking, and returns
+ * whether it has taken it. Otherwise the listener closes it. */
+void listener_start(struct listener *l, bool (*accepted)(void *ctx, int fd), void *ctx);
+
+/* For stream.c: a descriptor was freed, so paused ports may accept again. */
+void net_resume(struct net *net);
+
+#endif

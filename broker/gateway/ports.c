@@ -1,0 +1,167 @@
+/* ports.c: see ports.h. */
+#include "broker/gateway/ports.h"
+
+#include "broker/base/address.h"
+#include "broker/base/log.h"
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/doors/beanstalk/beanstalk.h"
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
+#include "broker/gateway/routes.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct port_row {
+    const char *name;
+    const char *option;
+    size_t address_offset; /* in struct gateway_options */
+    /* The default address, which may be taken by another gateway on this machine without
+     * stopping this one. NULL: the port is required. */
+    const char *optional_at;
+    size_t connections_max;
+    enum gateway_door door; /* DOOR_NONE: routes.c decides for each request */
+    /* Returns the server; NULL: out of memory. */
+    void *(*open)(struct port *port);
+    int64_t (*turn)(void *server); /* as ports_turn */
+    bool (*is_busy)(const void *server);
+    void (*close)(void *server);
+};
+
+static void count_request(void *ctx, unsigned code, bool waited, bool gone,
+                          uint64_t us);
+
+static void *open_http(struct port *port)
+{
+    const struct http_config config = {.listener = &port->listener,
+                                       .handle = routes_handle,
+                                       .answered = routes_answered,
+                                       .ctx = port->gateway};
+
+    port->listener.tls = port->gateway->options.tls_cert != NULL;
+    return http_open(&config);
+}
+
+static void *open_rocketmq(struct port *port)
+{
+    struct gateway *g = port->gateway;
+    const struct rocketmq_config config = {.listener = &port->listener,
+                                           .listen = g->options.grpc_listen,
+                                           .logins = g->logins,
+                                           .visitors = &g->visitors,
+                                           .key_secret = g->options.key_secret,
+                                           .answered = count_request,
+                                           .ctx = port};
+
+    port->listener.tls = true;
+    port->listener.plain =
+        address_is_loopback(g->options.grpc_listen) || g->options.allow_insecure;
+    return rocketmq_open(&config);
+}
+
+static void *open_beanstalk(struct port *port)
+{
+    const struct beanstalk_config config = {.listener = &port->listener,
+                                            .cluster =
+                                                logins_own(port->gateway->logins),
+                                            .visitors = &port->gateway->visitors,
+                                            .answered = count_request,
+                                            .ctx = port};
+
+    return beanstalk_open(&config);
+}
+
+static const struct port_row rows[PORTS] = {
+    [PORT_HTTP] = {"HTTP", "http-listen", offsetof(struct gateway_options, http_listen),
+                   NULL, 16384, DOOR_NONE, open_http, http_turn, http_is_busy,
+                   http_close},
+    [PORT_GRPC] = {"RocketMQ", "grpc-listen",
+                   offsetof(struct gateway_options, grpc_listen), GRPC_LISTEN_USUAL,
+                   4096, DOOR_rocketmq, open_rocketmq, rocketmq_turn, rocketmq_is_busy,
+                   rocketmq_close},
+    [PORT_BEANSTALK] = {"beanstalkd", "beanstalk-listen",
+                        offsetof(struct gateway_options, beanstalk_listen),
+                        BEANSTALK_LISTEN_USUAL, 8192, DOOR_beanstalk, open_beanstalk,
+                        beanstalk_turn, beanstalk_is_busy, beanstalk_close}};
+
+static void count_request(void *ctx, unsigned code, bool waited, bool gone, uint64_t us)
+{
+    const struct port *port = ctx;
+    struct gateway *g = port->gateway;
+
+    gateway_metrics_request(&g->metrics, rows[port - g->ports].door, code, waited, gone,
+                            us);
+}
+
+static int port_open(struct port *port, const struct port_row *row)
+{
+    struct gateway *g = port->gateway;
+    const char *address =
+        *(const char *const *)(const void *)((char *)&g->options + row->address_offset);
+    char why[256] = "out of memory";
+    char remedy[64];
+
+    if (strcmp(address, "off") == 0) {
+        return HF_OK;
+    }
+    port->listener.name = row->name;
+    port->listener.connections_max = row->connections_max;
+    if (listener_open(&port->listener, &g->net, address, why, sizeof why) == HF_OK) {
+        port->server = row->open(port);
+    } else if (row->optional_at != NULL && strcmp(address, row->optional_at) == 0) {
+        log_line(LOG_WARN, "gateway", "there is no door for %s: %s", row->name, why);
+        return HF_OK;
+    }
+    if (port->server == NULL) {
+        (void)snprintf(remedy, sizeof remedy, "choose another --%s", row->option);
+        log_fatal("the gateway cannot listen", why, remedy);
+        return HF_E_IO;
+    }
+    return HF_OK;
+}
+
+int ports_open(struct gateway *g)
+{
+    int rc = HF_OK;
+
+    for (enum port_id i = 0; i < PORTS && rc == HF_OK; i++) {
+        g->ports[i].gateway = g;
+        rc = port_open(&g->ports[i], &rows[i]);
+    }
+    return rc;
+}
+
+void ports_close(struct gateway *g)
+{
+    for (enum port_id i = 0; i < PORTS; i++) {
+        if (g->ports[i].server != NULL) {
+            rows[i].close(g->ports[i].server);
+        }
+    }
+}
+
+int64_t ports_turn(struct gateway *g)
+{
+    int64_t hold_until_us = 0;
+    bool urgent = false;
+
+    for (enum port_id i = 0; i < PORTS; i++) {
+        struct port *port = &g->ports[i];
+        int64_t until_us = port->server != NULL ? rows[i].turn(port->server) : 0;
+
+        /* A request never waits for the batch of another port. */
+        urgent = urgent || (until_us == 0 && port->listener.had_input);
+        port->listener.had_input = false;
+        hold_until_us = until_us > hold_until_us ? until_us : hold_until_us;
+    }
+    return urgent ? 0 : hold_until_us;
+}
+
+bool ports_are_busy(const struct gateway *g)
+{
+    for (enum port_id i = 0; i < PORTS; i++) {
+        if (g->ports[i].server != NULL && rows[i].is_busy(g->ports[i].server)) {
+            return true;
+        }
+    }
+    return false;
+}
