@@ -345,6 +345,9 @@ static void run(void **state)
     printf("nemesis: seed %" PRIu64 ", %d nodes, %" PRId64 " s, in %s%s\n",
            options.seed, options.nodes, options.duration_ms / 1000, a->c->dir,
            a->n.skew_library != NULL ? "" : "; clocks are left alone");
+    if (options.skew && !SANITIZED && a->n.skew_library == NULL) {
+        printf("skipped: wrong clocks need %s (package faketime)\n", SKEW_LIBRARY);
+    }
     for (int i = 0; o.flags[i] != NULL; i++) {
         printf("%s%s", o.flags[i], o.flags[i + 1] == NULL ? "\n" : " ");
     }

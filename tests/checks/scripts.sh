@@ -12,6 +12,7 @@
 #
 # Needs `tests/tools/install python-linters biome`; without them it checks the rest and exits with 77.
 set -euo pipefail
+# shellcheck source=tests/lib/harness.sh
 . "$(dirname "$0")/../lib/harness.sh"
 write=""
 [ "${1:-}" != --write ] || { write=$1; shift; }

@@ -18,7 +18,10 @@ check()
     printf '%b\n' "$2" >"$tree/$1"
     output=$(tests/checks/scripts.sh "$tree" 2>&1)
 }
-refuses() { ! check "$1" "$2" && [[ $output == *"$3"* ]] || { echo "scripts.sh accepts $1 '$2': $output" >&2; exit 1; }; }
+refuses()
+{
+    ! check "$1" "$2" && [[ $output == *"$3"* ]] || { echo "scripts.sh accepts $1 '$2': $output" >&2; exit 1; }
+}
 accepts() { check "$1" "$2" || { echo "scripts.sh refuses $1 '$2': $output" >&2; exit 1; }; }
 
 refuses tests/a.py 'print( 1 )' '+print(1)'

@@ -4,10 +4,11 @@
 # usage: HOLDFAST_BUILD=build tests/cluster/gateway_connections.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/lib/harness.sh
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
-command -v python3 >/dev/null || { echo 'gateway connections: skipped: there is no python3 here'; exit 0; }
-deploy/local-cluster start --nodes 1 --dir "$work/cluster" --build "$(realpath "${HOLDFAST_BUILD:-build}")" >/dev/null
+need python3
+start_cluster "$work/cluster" --nodes 1 --build "$(realpath "${HOLDFAST_BUILD:-build}")"
 gateway=$work/cluster/gateway
 fail() { cat "$gateway/log" >&2; exit 1; }
 python3 tests/cluster/gateway_connections.py "$(deploy/local-cluster gateway --dir "$work/cluster")" \

@@ -99,7 +99,7 @@ static void a_crowd_disturbs_nobody(void **state)
     files.rlim_cur = files.rlim_max;
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
     if (files.rlim_max < (rlim_t)(idle_count + slow_count + 200)) {
-        print_message("crowd: only %llu descriptors are allowed: skipped\n",
+        print_message("skipped: only %llu descriptors are allowed (ulimit -Hn)\n",
                       (unsigned long long)files.rlim_max);
         skip();
     }

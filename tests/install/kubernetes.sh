@@ -5,19 +5,17 @@
 #
 # usage: HOLDFAST_BUILD=build tests/install/kubernetes.sh
 #
-# Needs root, for names and addresses of its own (namespaces), and kubernetes-validate from PyPI; says what it skips.
+# Needs root, for names and addresses of its own (namespaces), and `tests/tools/install kubernetes-validate`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/lib/harness.sh
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 manifest=deploy/kubernetes/holdfast.yaml
 
 if [ "${1:-}" != inside ]; then
-    tools=$build/kubernetes-tools
-    [ -e "$tools/made" ] || { rm -rf "$tools"; python3 -m venv "$tools" &&
-        "$tools/bin/pip" install -q --disable-pip-version-check kubernetes-validate && touch "$tools/made"; } >/dev/null 2>&1 ||
-        { echo 'kubernetes: skipped: PyPI brings no kubernetes-validate'; exit 0; }
-    "$tools/bin/kubernetes-validate" --quiet --strict "$manifest"
-    unshare -mn true 2>/dev/null || { echo 'kubernetes: the schemas agree; skipped: no namespace can be made here'; exit 0; }
+    can_use_tool kubernetes-validate || finish
+    "$tools/kubernetes-validate/bin/kubernetes-validate" --quiet --strict "$manifest"
+    unshare -mn true 2>/dev/null || skip 'running the pods needs root and namespaces'
     exec unshare -mn "$0" inside
 fi
 
@@ -32,7 +30,7 @@ ip link set lo up
 ip address add 10.0.77.1/24 dev lo
 { echo '127.0.0.1 localhost'; for i in 0 1 2 3 4; do echo "10.0.77.$((i + 1)) holdfast-$i.holdfast"; done; } >"$work/hosts"
 mount --bind "$work/hosts" /etc/hosts
-"$build/kubernetes-tools/bin/python" - "$manifest" "$work" <<'PYTHON'
+"$tools/kubernetes-validate/bin/python" - "$manifest" "$work" <<'PYTHON'
 import sys, yaml
 for part in yaml.safe_load_all(open(sys.argv[1])):
     spec = part["spec"].get("jobTemplate", part)["spec"]

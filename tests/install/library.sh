@@ -8,6 +8,8 @@
 #
 # usage: tests/install/library.sh BUILD CC
 set -euo pipefail
+# shellcheck source=tests/lib/harness.sh
+. "$(dirname "$0")/../lib/harness.sh"
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=$1 cc=$2
 : "${CFLAGS_EXTRA:=}" # what the libraries were built with, for sanitizers
@@ -21,7 +23,7 @@ cp "$root/proto/holdfast.h" "$work/include/"
 echo '#include <holdfast.h>' >"$work/header.c"
 "$cc" -std=c89 -pedantic -Wall -Wextra -Werror -I "$work/include" -fsyntax-only "$work/header.c" ||
     refuse "holdfast.h is not C89"
-if command -v c++ >/dev/null; then
+if can_use c++; then
     c++ -x c++ -pedantic -Wall -Wextra -Werror -I "$work/include" -fsyntax-only "$work/header.c" ||
         refuse "holdfast.h is not C++"
 fi
@@ -55,4 +57,5 @@ for example in "$work"/example*.c; do
         -o "$work/program" || refuse "example $count of docs/client.md with the shared library"
 done
 [ $count -gt 0 ] || refuse "docs/client.md has no example"
-exit $bad
+[ $bad = 0 ] || exit 1
+finish

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # The alarms and the dashboard in deploy/monitoring ask for metrics that a node has; each alarm has its line in
-# docs/operations.md; and what should raise them does. The last needs promtool, which is unpacked from Debian's package
-# into the build folder if it is not here.
+# docs/operations.md; and what should raise them does. The last needs `tests/tools/install promtool`.
 #
 # usage: HOLDFAST_BUILD=build tests/install/monitoring.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/lib/harness.sh
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
@@ -13,7 +13,7 @@ fail() { printf 'monitoring: %s\n' "$*" >&2; exit 1; }
 
 names() { grep -oE 'holdfast_[a-z_]+' "$@" | sed -E 's/_(bucket|sum|count)$//' | sort -u; }
 
-deploy/local-cluster start --dir "$work/cluster" --build "$build" >/dev/null
+start_cluster "$work/cluster" --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 "$build/holdfast" queue create mail >/dev/null # metrics of queues need one
@@ -28,14 +28,8 @@ while read -r alarm; do
     grep -q "^| \`$alarm\` |" docs/operations.md || fail "docs/operations.md does not say what to do about $alarm"
 done < <(sed -n 's/.*- alert: //p' deploy/monitoring/alerts.yml)
 
-export PATH=$PATH:$build/prometheus/usr/bin
-command -v promtool >/dev/null || {
-    mkdir -p "$build/prometheus"
-    for package in promtool prometheus; do # Debian 13, Debian 12
-        (cd "$build/prometheus" && apt-get download -qq $package && dpkg -x "$package"_*.deb .) >/dev/null 2>&1 && break
-    done
-}
-if command -v promtool >/dev/null; then
+export PATH=$PATH:$tools/promtool/usr/bin
+if can_use promtool; then
     promtool test rules deploy/monitoring/alerts_test.yml >"$work/said" 2>&1 || fail "$(cat "$work/said")"
     { # The queries of the dashboard must be PromQL too.
         echo 'groups: [{name: dashboard, rules: ['
@@ -45,6 +39,5 @@ if command -v promtool >/dev/null; then
     } >"$work/panels.yml"
     promtool check rules --lint=none "$work/panels.yml" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
     echo 'monitoring: the metrics are there, and what should raise an alarm does'
-else
-    echo 'monitoring: the metrics are there; skipped: there is no promtool to try the alarms'
 fi
+finish

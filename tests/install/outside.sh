@@ -5,6 +5,7 @@
 # usage: HOLDFAST_BUILD=build tests/install/outside.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/lib/harness.sh
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
@@ -60,7 +61,7 @@ endforeach()
 CMAKE
 
 env -u DESTDIR cmake --install "$build" --prefix "$work/installed" >/dev/null
-deploy/local-cluster start --dir "$work/cluster" --build "$build" >/dev/null
+start_cluster "$work/cluster" --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 for way in git installed; do

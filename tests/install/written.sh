@@ -9,6 +9,8 @@
 #
 # usage: tests/install/written.sh BUILD
 set -euo pipefail
+# shellcheck source=tests/lib/harness.sh
+. "$(dirname "$0")/../lib/harness.sh"
 build=$(cd "$1" && pwd)
 bad=0
 refuse() { printf 'written: %s\n' "$*" >&2; bad=1; }
@@ -39,7 +41,7 @@ options=$(sed -n 's/^\(# \)\{0,1\}\([a-z-]*\) = .*/\2/p' "$(dirname "$0")/../../
 for option in $options; do
     [ "$option" = name ] || grep -qE -- "^$option( |\$)" "$TMPDIR/written.$$" || refuse "holdfastd.conf.5 does not have $option"
 done
-if command -v groff >/dev/null; then
+if can_use groff; then
     for page in holdfast.1 holdfastd.1 holdfastd.conf.5 holdfast-gateway.1; do
         warnings=$(groff -man -ww -Tutf8 -z "$build/man/$page" 2>&1)
         [ -z "$warnings" ] || refuse "$page: $warnings"
@@ -77,13 +79,14 @@ completes 'holdfast queue list --fo' ''
 completes 'holdfast schedule cancel ot' other
 
 # ---- others ----
-if command -v zsh >/dev/null; then
+if can_use zsh; then
     zsh -n "$build/completion/_holdfast" || refuse "zsh cannot read its script"
 fi
-if command -v fish >/dev/null; then
+if can_use fish; then
     got=$(PATH="$TMPDIR/written-bin.$$:$PATH" fish --no-config -c "source $build/completion/holdfast.fish
         complete -C 'holdfast queue de'; complete -C 'holdfast queue delete --fo'
         complete -C 'holdfast queue delete or'" | cut -f1 | paste -sd' ')
     [ "$got" = 'delete --force orders' ] || refuse "fish completes to '$got'"
 fi
-exit $bad
+[ $bad = 0 ] || exit 1
+finish

@@ -289,6 +289,20 @@ struct cluster *cluster_prepare(const struct cluster_options *o)
     return c;
 }
 
+/* Fails the test if a founder has ended. */
+static bool founders_ready(struct cluster *c)
+{
+    bool ready = true;
+
+    for (int i = 1; i <= c->count; i++) {
+        if (!probe_alive(c->node[i].pid)) {
+            GIVE_UP(c, "node %d ended while starting", i);
+        }
+        ready = ready && node_ready(c, i);
+    }
+    return ready;
+}
+
 struct cluster *cluster_start(const struct cluster_options *o)
 {
     struct cluster *c = cluster_prepare(o);
@@ -298,15 +312,15 @@ struct cluster *cluster_start(const struct cluster_options *o)
     for (i = 1; i <= c->count; i++) {
         node_start(c, i);
     }
-    cluster_leader(c, START_MS);
-    for (i = 1; i <= c->count; i++) {
-        while (!node_ready(c, i)) {
-            if (probe_mono_ms() > end || !probe_alive(c->node[i].pid)) {
-                GIVE_UP(c, "node %d did not become ready", i);
-            }
-            probe_pause(5);
+    while (!founders_ready(c)) {
+        if (probe_mono_ms() > end) {
+            cluster_show_logs(c);
+            cluster_stop(c);
+            probe_start_timed_out("the cluster is not ready");
         }
+        probe_pause(5);
     }
+    cluster_leader(c, START_MS);
     return c;
 }
 

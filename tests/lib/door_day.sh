@@ -1,26 +1,16 @@
 # shellcheck shell=bash
 # door_day.sh NAME: what the tests of a gateway's doors with real clients have in common; sourced. Starts three nodes that
 # want logins, and a gateway that checks signatures: $url, $beanstalk, $endpoints (of RocketMQ), $key_id, $key_secret.
-# Defines python, day, skip and finish.
+# Defines day and fail, and includes harness.sh.
+. tests/lib/harness.sh
 door=$1
 build=$(realpath "${HOLDFAST_BUILD:-build}")
-installed=$build/$door-clients
 work=$(mktemp -d)
 gateway=""
 trap '[ -z "$gateway" ] || kill "$gateway" || true
     deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 
 fail() { printf '%s clients: %s\n' "$door" "$*" >&2; exit 1; }
-
-# python NAME PACKAGE...: an environment with these packages, made once.
-python()
-{
-    local folder=$installed/$1
-    shift
-    [ -e "$folder/made" ] && return 0
-    rm -rf "$folder"
-    python3 -m venv "$folder" && "$folder/bin/pip" install -q --disable-pip-version-check "$@" && touch "$folder/made"
-}
 
 replace_leader()
 {
@@ -31,7 +21,6 @@ replace_leader()
 }
 
 # day NAME COMMAND...: it prints "half" when half of its tasks are done; then the leader is killed.
-done_days=0 skipped=""
 day()
 {
     local name=$1
@@ -48,18 +37,15 @@ day()
         done
         [ $half = yes ]
     } || { tail -n 40 "$work/err" >&2; fail "the day of $name went wrong"; }
-    done_days=$((done_days + 1))
+    printf '%s clients: the day of %s went well\n' "$door" "$name"
 }
-skip() { skipped="$skipped $1,"; }
-finish() { printf '%s clients: %s days went well; skipped:%s\n' "$door" $done_days "${skipped:- none}"; }
 
-mkdir -p "$installed"
 umask 077
 HOLDFAST_TOKEN=a-token-of-the-root-of-this-test
 export HOLDFAST_TOKEN
 printf '%s\n' "$HOLDFAST_TOKEN" >"$work/root"
 echo 'the secret that keys are made with' >"$work/keys"
-deploy/local-cluster start --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root" >/dev/null
+start_cluster "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
@@ -76,4 +62,4 @@ url=http://127.0.0.1:$port beanstalk=127.0.0.1:$((port + 1)) endpoints=127.0.0.1
 "$build/holdfast-gateway" --http-listen "127.0.0.1:$port" --grpc-listen "$endpoints" --beanstalk-listen "$beanstalk" \
     --key-secret-file "$work/keys" --token-file "$work/token" 2>"$work/gateway" &
 gateway=$!
-grep -q -m 1 'ready http' < <(tail --pid=$gateway -n +1 -f "$work/gateway") || fail "$(cat "$work/gateway")"
+wait_started $gateway 'the gateway' grep -q 'ready http' "$work/gateway" || fail "$(cat "$work/gateway")"

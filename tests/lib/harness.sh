@@ -68,13 +68,15 @@ start_timed_out()
     exit 75
 }
 
-# start_cluster ARGUMENT...: deploy/local-cluster start, for a new cluster.
+# start_cluster DIR ARGUMENT...: deploy/local-cluster start, for a new cluster in DIR.
 start_cluster()
 {
-    local errors
-    errors=$("$source_root/deploy/local-cluster" start "$@" 2>&1 >/dev/null) && return 0
+    local cluster=("$source_root/deploy/local-cluster" --dir "$1") errors
+    errors=$("${cluster[@]}" start "${@:2}" 2>&1 >/dev/null) && return 0
     echo "$errors" >&2
-    [[ $errors != *'was not ready within'* ]] || start_timed_out 'the cluster is not ready'
+    if [[ $errors == *'was not ready within'* && $("${cluster[@]}" status 2>&1) != *' stopped '* ]]; then
+        start_timed_out 'the cluster is not ready'
+    fi
     exit 1
 }
 

@@ -20,6 +20,7 @@
 #include <sys/un.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -48,6 +49,13 @@ int64_t probe_wall_ms(void)
 void probe_pause(int ms)
 {
     poll(NULL, 0, ms);
+}
+
+void probe_start_timed_out(const char *what)
+{
+    printf("start timed out: %s\n", what);
+    fflush(NULL);
+    _exit(EX_TEMPFAIL); /* not exit: LeakSanitizer would report the unfinished test */
 }
 
 /* ---- ports and folders ---- */
@@ -489,8 +497,10 @@ double probe_metric(const char *metrics, const char *name, const char *label)
 uint64_t probe_seed(void)
 {
     const char *text = getenv("HOLDFAST_SEED");
-    uint64_t seed = text != NULL ? strtoull(text, NULL, 0) : (uint64_t)probe_wall_ms();
+    uint64_t seed;
 
+    text = text != NULL ? text : getenv("HOLDFAST_RUN_SEED");
+    seed = text != NULL ? strtoull(text, NULL, 0) : (uint64_t)probe_wall_ms();
     print_message("seed %llu (repeat with HOLDFAST_SEED=%llu)\n",
                   (unsigned long long)seed, (unsigned long long)seed);
     return seed;

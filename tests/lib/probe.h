@@ -18,6 +18,11 @@ int64_t probe_wall_ms(void);
  * be waited for. */
 void probe_pause(int ms);
 
+/* End the program, and allow tests/run one retry (see run_ctest.py). Only for a server
+ * that is still running but not yet ready. Never use it for a wait for messages, counts
+ * or digests: a lost message looks like such a timeout. */
+_Noreturn void probe_start_timed_out(const char *what);
+
 /* A TCP port on loopback that nobody uses, from the range in HOLDFAST_TEST_PORTS
  * (default 25000-27999): below the range that outgoing connections take. It is this
  * process's own until it ends: tests that run at the same time do not get it. */
@@ -78,7 +83,8 @@ bool probe_write(int fd, const void *data, size_t len);
  * is thrown away. */
 bool probe_closed(int fd, int timeout_ms);
 
-/* The seed of a random test: HOLDFAST_SEED or one drawn now; printed. */
+/* The seed of a random test: HOLDFAST_SEED, else the one that tests/run chose for this
+ * run, else the clock. Prints it. */
 uint64_t probe_seed(void);
 /* Next number of a small generator (splitmix64). */
 uint64_t probe_random(uint64_t *state);

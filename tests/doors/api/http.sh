@@ -4,6 +4,8 @@
 # usage: HOLDFAST_BUILD=build tests/doors/api/http.sh      (HOLDFAST_BASE_PORT chooses the ports of the cluster)
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/lib/harness.sh
+need curl
 build=${HOLDFAST_BUILD:-build}
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
@@ -16,12 +18,12 @@ awk -v work="$work" '
     /^```$/ { name = ""; next }
     name != "" { print > name }' docs/http.md
 
-deploy/local-cluster start --dir "$work/cluster" --build "$build" \
-    ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"} >/dev/null
+start_cluster "$work/cluster" --build "$build" \
+    ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 URL=$(deploy/local-cluster gateway --dir "$work/cluster")
 export URL
 
-typed=0 skipped=0
+typed=0
 for block in "$work"/[0-9]*.*; do
     case "$block" in
         *.sh) run=(bash -euo pipefail) ;;
@@ -31,11 +33,7 @@ for block in "$work"/[0-9]*.*; do
     esac
     # The first block names the address of the page.
     if grep -q '^export URL=' "$block"; then continue; fi
-    if ! command -v "${run[0]}" >/dev/null; then
-        printf 'http: skipped %s: there is no %s here\n' "${block##*/}" "${run[0]}"
-        skipped=$((skipped + 1))
-        continue
-    fi
+    can_use "${run[0]}" || continue
     "${run[@]}" "$block" >"$work/out" 2>&1 || { cat "$work/out" >&2; fail "this example fails: $(cat "$block")"; }
     ! grep '"message":' "$work/out" || fail "this example is refused: $(cat "$block")"
     typed=$((typed + 1))
@@ -46,4 +44,5 @@ for block in "$work"/[0-9]*.*; do
     case "$(<"$work/out")" in *'"body":"to: ann@example.org"'*) received=yes ;; esac
 done
 [ "${received:-no}" = yes ] || fail "the message that was sent before the leader died was not received"
-printf 'http: %s examples typed, %s skipped\n' $typed $skipped
+printf 'http: %s examples typed\n' $typed
+finish

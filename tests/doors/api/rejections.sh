@@ -4,9 +4,10 @@
 # usage: HOLDFAST_BUILD=build tests/doors/api/rejections.sh
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/lib/harness.sh
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 
-deploy/local-cluster start --dir "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
-    ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"} >/dev/null
+start_cluster "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
+    ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 URL=$(deploy/local-cluster gateway --dir "$work/cluster") python3 -B tests/doors/api/rejections.py

@@ -5,6 +5,8 @@
 # usage: HOLDFAST_BUILD=build tests/doors/console/sign_in.sh
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/lib/harness.sh
+need curl
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
@@ -15,7 +17,7 @@ HOLDFAST_TOKEN=a-token-of-the-root-of-this-test
 export HOLDFAST_TOKEN
 printf '%s\n' "$HOLDFAST_TOKEN" >"$work/root"
 printf 'correct horse\n' >"$work/password"
-deploy/local-cluster start --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root" >/dev/null
+start_cluster "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

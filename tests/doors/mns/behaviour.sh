@@ -4,11 +4,12 @@
 # usage: HOLDFAST_BUILD=build tests/doors/mns/behaviour.sh [NAME...]
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/lib/harness.sh
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
-command -v python3 >/dev/null || { echo 'mns: skipped: there is no python3 here'; exit 0; }
-deploy/local-cluster start --dir "$work/cluster" --build "$build" >/dev/null
+need python3 curl
+start_cluster "$work/cluster" --build "$build"
 # Queues know when they were made from level 2 of the cluster on, which a new one reaches a moment after its start.
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") "$build/holdfast" cluster upgrade >/dev/null
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

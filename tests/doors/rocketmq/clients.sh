@@ -6,21 +6,12 @@
 #
 # usage: HOLDFAST_BUILD=build tests/doors/rocketmq/clients.sh
 #
-# The clients are installed from Maven Central and PyPI, into the build folder. One that cannot be had is skipped, and
-# named.
+# The clients come from tests/tools/install. If one is missing, the others run and the test ends as skipped.
 # shellcheck disable=SC2154 # door_day.sh sets what is not set here
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
-# shellcheck disable=SC2154 # it sets build, installed, work, endpoints and the key
 # shellcheck source=tests/lib/door_day.sh
 . tests/lib/door_day.sh rocketmq
-
-client_of_java()
-{
-    [ -e "$installed/java/made" ] && return 0
-    mvn -q -B dependency:copy -Dartifact=org.apache.rocketmq:rocketmq-client-java:5.2.2 \
-        -DoutputDirectory="$installed/java" && touch "$installed/java/made"
-}
 
 # The groups are there already, with retries that do not take long.
 for topic in days tage; do
@@ -30,16 +21,19 @@ for topic in days tage; do
     done
 done
 
-if curl --version 2>/dev/null | grep -q HTTP2; then
+if [[ $(curl --version) == *HTTP2* ]]; then
     PATH=$build:$PATH python3 tests/doors/rocketmq/keys.py "$endpoints" "$key_id" "$key_secret" "$work/keys"
-else skip 'keys, for want of a curl with HTTP/2'; fi
+else
+    skip_part 'there is no curl with HTTP/2'
+fi
 # Both write their logs to the home folder.
-if command -v java >/dev/null && command -v mvn >/dev/null && client_of_java >"$work/install" 2>&1; then
+if can_use javac && can_use_tool rocketmq-java; then
     # In so short a run the second compiler of Java only takes the processor from the consumers.
-    day Java java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$installed/java/*" \
+    day Java java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$tools/rocketmq-java/jars/*" \
         tests/doors/rocketmq/Day.java "$endpoints" "$key_id" "$key_secret"
-else skip Java; fi
-if python python rocketmq-python-client==5.1.2 >"$work/install" 2>&1; then
-    day Python env HOME="$work" "$installed/python/bin/python" tests/doors/rocketmq/day.py "$endpoints" "$key_id" "$key_secret"
-else skip Python; fi
+fi
+if can_use_tool rocketmq-python; then
+    day Python env HOME="$work" "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/day.py \
+        "$endpoints" "$key_id" "$key_secret"
+fi
 finish

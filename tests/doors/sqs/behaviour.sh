@@ -4,10 +4,11 @@
 # usage: HOLDFAST_BUILD=build tests/doors/sqs/behaviour.sh [NAME...]
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/lib/harness.sh
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
-command -v python3 >/dev/null || { echo 'sqs: skipped: there is no python3 here'; exit 0; }
-deploy/local-cluster start --dir "$work/cluster" --build "$(realpath "${HOLDFAST_BUILD:-build}")" >/dev/null
+need python3 curl
+start_cluster "$work/cluster" --build "$(realpath "${HOLDFAST_BUILD:-build}")"
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
 python3 tests/doors/sqs/behaviour.py "$url" "$@"
 [ $# -gt 0 ] || tests/doors/console/visited.sh "$url" sqs

@@ -5,32 +5,23 @@
 #
 # usage: HOLDFAST_BUILD=build tests/doors/sqs/clients.sh
 #
-# The clients are installed from PyPI and npm, into the build folder. One that cannot be had is skipped, and named.
+# The clients come from tests/tools/install. If one is missing, the others run and the test ends as skipped.
 # shellcheck disable=SC2154 # door_day.sh sets what is not set here
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 # shellcheck source=tests/lib/door_day.sh
 . tests/lib/door_day.sh sqs
 
-packages_of_node()
-{
-    [ -e "$installed/node/made" ] && return 0
-    rm -rf "$installed/node"
-    mkdir -p "$installed/node"
-    (cd "$installed/node" && npm install --silent --no-fund --no-audit @aws-sdk/client-sqs sqs-consumer) &&
-        touch "$installed/node/made"
-}
-
 export AWS_ENDPOINT_URL_SQS=$url AWS_REGION=eu-central-1 AWS_DEFAULT_REGION=eu-central-1
 export AWS_EC2_METADATA_DISABLED=true
 
-if python boto3 boto3 >"$work/install" 2>&1; then
-    day 'boto3' "$installed/boto3/bin/python" tests/doors/sqs/day.py new
-else skip 'boto3'; fi
+if can_use_tool boto3; then
+    day 'boto3' "$tools/boto3/bin/python" tests/doors/sqs/day.py new
+fi
 # The last versions that speak the form-encoded protocol.
-if python boto3-forms 'boto3<1.27' awscli >"$work/install" 2>&1; then
-    day 'boto3 1.26, forms' "$installed/boto3-forms/bin/python" tests/doors/sqs/day.py old
-    aws=("$installed/boto3-forms/bin/aws" --endpoint-url "$AWS_ENDPOINT_URL_SQS" --output text sqs)
+if can_use_tool boto3-forms; then
+    day 'boto3 1.26, forms' "$tools/boto3-forms/bin/python" tests/doors/sqs/day.py old
+    aws=("$tools/boto3-forms/bin/aws" --endpoint-url "$AWS_ENDPOINT_URL_SQS" --output text sqs)
     url=$("${aws[@]}" create-queue --queue-name by-hand)
     "${aws[@]}" send-message --queue-url "$url" --message-body 'by hand' >/dev/null
     [ "$("${aws[@]}" receive-message --queue-url "$url" --query 'Messages[0].Body')" = 'by hand' ] ||
@@ -42,13 +33,13 @@ if python boto3-forms 'boto3<1.27' awscli >"$work/install" 2>&1; then
             fail "a wrong key got in: $key"
         grep -q "$words" "$work/err" || fail "$(cat "$work/err")"
     done
-else skip 'boto3 1.26 and awscli'; fi
-if command -v npm >/dev/null && packages_of_node >"$work/install" 2>&1; then
-    day 'sqs-consumer' env NODE_PATH="$installed/node/node_modules" node tests/doors/sqs/day.js
-else skip 'sqs-consumer'; fi
-if python celery 'celery[sqs]' >"$work/install" 2>&1; then
-    day 'Celery' "$installed/celery/bin/python" tests/doors/sqs/celery_day.py
-else skip 'Celery'; fi
+fi
+if can_use node && can_use_tool sqs-consumer; then
+    day 'sqs-consumer' env NODE_PATH="$tools/sqs-consumer/node_modules" node tests/doors/sqs/day.js
+fi
+if can_use_tool celery; then
+    day 'Celery' "$tools/celery/bin/python" tests/doors/sqs/celery_day.py
+fi
 if [ -n "${aws:-}" ]; then
     "$build/holdfast" user revoke-token worker day >/dev/null
     ! "${aws[@]}" list-queues 2>"$work/err" || fail 'a revoked key got in'

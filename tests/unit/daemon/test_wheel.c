@@ -1,13 +1,14 @@
 /* test_wheel.c: what comes out of the timing wheel, when, and in which order. */
 #include "broker/daemon/leader/wheel.h"
 
+#include "tests/lib/probe.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <cmocka.h>
 
@@ -206,12 +207,9 @@ static void pop_all(struct wheel_item *items, int64_t now_ms)
 static void random_use_agrees_with_a_plain_array(void **state)
 {
     static struct wheel_item items[RANDOM_ITEMS];
-    const char *given = getenv("HOLDFAST_SEED");
-    uint64_t seed = given != NULL ? strtoull(given, NULL, 10) : (uint64_t)time(NULL);
+    uint64_t seed = probe_seed();
 
     (void)state;
-    print_message("seed %llu; again: HOLDFAST_SEED=%llu test_wheel\n",
-                  (unsigned long long)seed, (unsigned long long)seed);
     for (int round = 0; round < 200; round++) {
         int64_t now_ms = (int64_t)random_below(1ull << 41);
 

@@ -4,6 +4,7 @@
 #include "broker/daemon/config.h"
 #include "broker/tool/tool_command.h"
 #include "tests/lib/folder.h"
+#include "tests/lib/probe.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,7 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 /* ---- the cluster ---- */
@@ -1057,11 +1057,9 @@ int main(void)
         cmocka_unit_test(saved_again_it_means_the_same_or_is_refused),
         cmocka_unit_test(typed_again_it_means_the_same_or_is_refused),
     };
-    const char *given = getenv("HOLDFAST_SEED");
     int rc;
 
-    seed = given != NULL ? strtoull(given, NULL, 10) : (uint64_t)time(NULL);
-    printf("HOLDFAST_SEED=%llu\n", (unsigned long long)seed);
+    seed = probe_seed();
     folder_make(folder);
     rc = cmocka_run_group_tests(tests, NULL, NULL);
     forget();
