@@ -1,4 +1,5 @@
 # Each folder of tests has its own label, so that `ctest -L unit` runs one layer.
+# A test with the label full runs only with tests/run --all, one with the label slow only with --long.
 # unit/<subject>/test_<module>.c is one cmocka binary per module.
 file(GLOB TEST_LIB_SOURCES CONFIGURE_DEPENDS lib/*.c)
 if(TEST_LIB_SOURCES)
@@ -66,10 +67,10 @@ set_tests_properties(test_clocks_long PROPERTIES LABELS "unit;slow" TIMEOUT 1800
 # holdfast.h, the two libraries and docs/client.md, from outside.
 add_test(NAME library COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/library.sh ${CMAKE_BINARY_DIR}
          ${CMAKE_C_COMPILER})
-set_tests_properties(library PROPERTIES LABELS unit TIMEOUT 120)
+set_tests_properties(library PROPERTIES LABELS unit TIMEOUT 120 SKIP_RETURN_CODE 77)
 # Man pages and completion, which the build makes.
 add_test(NAME written COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/written.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(written PROPERTIES LABELS unit TIMEOUT 120)
+set_tests_properties(written PROPERTIES LABELS "unit;full" TIMEOUT 120 SKIP_RETURN_CODE 77)
 # The number of the release, and what its programs carry.
 add_test(NAME release COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/release.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(release PROPERTIES LABELS unit TIMEOUT 120)
@@ -82,6 +83,8 @@ endif()
 
 # Tests with a clock of their own run with the time that others leave: so many seconds only end one that hangs.
 set(HANGS 1800)
+
+add_subdirectory(checks)
 
 set(HOLDFAST_TEST_FOLDERS machine sim whole fuzz cluster power upgrade attack bench CACHE STRING
     "folders of tests to build beside unit")

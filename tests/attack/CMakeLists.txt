@@ -13,6 +13,7 @@ nemesis_test(nemesis --duration 60s --seed 20)
 # With clocks left alone the clients' own clock is a witness, too. The first seeds are those that have found something.
 nemesis_test(nemesis_real_time --no-skew --duration 30s --seed 821)
 nemesis_test(nemesis_real_time_tight_log --no-skew --duration 30s --seed 820)
+set_tests_properties(nemesis_real_time nemesis_real_time_tight_log PROPERTIES LABELS "nemesis;full")
 
 add_executable(test_judge test_judge.c)
 target_link_libraries(test_judge PRIVATE clients testlib)

@@ -28,7 +28,7 @@ while IFS= read -r file; do
     for line in $(LC_ALL=C.UTF-8 grep -nE '^[^|].{120}' "$file" | cut -d: -f1); do
         refuse "$file:$line is longer than 120 characters"
     done
-done < <(git ls-files -co --exclude-standard '*.md' | sort -u)
+done < <(find ./*.md proto raftlog broker tests deploy docs -name '*.md' | sort)
 
 for folder in tests deploy; do
     [ -r "$folder/README.md" ] || refuse "$folder has no README.md"

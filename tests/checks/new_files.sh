@@ -18,7 +18,7 @@ bad=0
 refuse() { printf 'new files: %s\n' "$*" >&2; bad=1; }
 
 for tool in clang-format clang-tidy shellcheck; do
-    command -v $tool >/dev/null || { refuse "$tool is not installed: deploy/packages --tests"; exit 1; }
+    command -v $tool >/dev/null || { refuse "$tool is not installed: deploy/packages --all-tests"; exit 1; }
 done
 [ -r "$build/compile_commands.json" ] || { refuse "$build is not configured: cmake -S . -B build"; exit 1; }
 
@@ -46,8 +46,9 @@ printf '%s\0' ${new[@]+"${new[@]}"} | xargs -0 -r -n 1 -P "$(nproc)" bash -c '
         { printf "%s\n" "$found" >&2; exit 1; }
     : >"$passed/$key"' "$build" || refuse "clang-tidy found what stands above"
 
-mapfile -t scripts < <(grep -rlE --exclude-dir='build*' --exclude-dir=.git '^#!.*[/ ](ba)?sh$' .)
-shellcheck -S warning ${scripts[@]+"${scripts[@]}"} >&2 || refuse "shellcheck found what stands above"
+mapfile -t scripts < <(grep -rlE --exclude-dir='build*' --exclude-dir=.git --exclude='*.md' \
+    '^#!.*[/ ](ba)?sh$|^# shellcheck shell=' .)
+shellcheck -x -S warning ${scripts[@]+"${scripts[@]}"} >&2 || refuse "shellcheck found what stands above"
 
 printf 'new files: %d sources and %d scripts looked at\n' ${#new[@]} ${#scripts[@]}
 exit $bad

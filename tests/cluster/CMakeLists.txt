@@ -1,7 +1,8 @@
 # One program per area: test_<area>.c. They start real nodes and mostly wait for deadlines, so many run at a time
 # (tests/run: four for each processor); those that work as much as they wait take the place of three.
 #
-# Label slow (not part of the default run, see tests/run --long): slow_<area>.c, and a second run of those
+# Label full (tests/run --all): tests that need third-party clients or tools, or that build Holdfast again.
+# Label slow (tests/run --long): slow_<area>.c, and a second run of those
 # test_<area>.c whose tests last longer or go further with HOLDFAST_LONG set. These run alone.
 set(ALSO_LONG bad_disks dedup delays failover gateway partition redrives restart
     retries schedules snapshots space topics words)
@@ -22,7 +23,7 @@ function(add_cluster_test name program labels seconds)
     list(FIND LASTING ${area} cost) # -1 = not in it
     add_test(NAME ${name} COMMAND ${program})
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${seconds} RUN_SERIAL ${alone}
-                         PROCESSORS ${places} COST ${cost}
+                         PROCESSORS ${places} COST ${cost} SKIP_RETURN_CODE 77
                          ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR};${ARGN}")
 endfunction()
 
@@ -90,19 +91,18 @@ add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_c
 add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh cluster 300)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh cluster 180)
-add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh cluster 300)
+add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh "cluster;full" 300)
 # The console: what people do in it, and who gets in.
-add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh cluster 300)
+add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh "cluster;full" 300)
 add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh "cluster;slow" 1800 HOLDFAST_LONG=1)
-set_tests_properties(console console_long PROPERTIES SKIP_RETURN_CODE 77)
 add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in.sh cluster 120)
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh cluster 180)
-add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh cluster 300)
+add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh "cluster;full" 300)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh cluster 300)
-add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh cluster 300)
+add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh "cluster;full" 300)
 # The same for RocketMQ.
 add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh cluster 180)
-add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh cluster 300)
+add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh "cluster;full" 300)
 
 # What follows builds programs for itself, in its own way, or tries files that sanitizers do not see.
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
@@ -116,15 +116,15 @@ add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/cluster/terminal.py cluster 
 # Three hosts by one command on each.
 add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/install/setup.sh cluster 100)
 # The client library from outside of this tree.
-add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh cluster 200)
+add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh "cluster;full" 200)
 # The pods of deploy/kubernetes, as processes.
-add_cluster_test(kubernetes ${CMAKE_SOURCE_DIR}/tests/install/kubernetes.sh cluster 200)
+add_cluster_test(kubernetes ${CMAKE_SOURCE_DIR}/tests/install/kubernetes.sh "cluster;full" 200)
 # Alarms and dashboard.
-add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/install/monitoring.sh cluster 120)
+add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/install/monitoring.sh "cluster;full" 120)
 
 # Debian packages; with `slow` on three machines that run them.
 add_test(NAME packages COMMAND ${CMAKE_SOURCE_DIR}/tests/install/packages ${CMAKE_BINARY_DIR})
-set_tests_properties(packages PROPERTIES LABELS cluster TIMEOUT 600 PROCESSORS 3 COST 100 SKIP_RETURN_CODE 77)
+set_tests_properties(packages PROPERTIES LABELS "cluster;full" TIMEOUT 600 PROCESSORS 3 COST 100 SKIP_RETURN_CODE 77)
 foreach(release bookworm trixie)
     add_test(NAME packages_${release}
              COMMAND ${CMAKE_SOURCE_DIR}/tests/upgrade/released.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER}
@@ -141,8 +141,7 @@ foreach(release bookworm trixie)
 endforeach()
 # The image, and the compose files.
 add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINARY_DIR}" "cluster;slow" 3600)
-set_tests_properties(manual_bookworm manual_trixie image PROPERTIES SKIP_RETURN_CODE 77)
 
 # The first minutes of a newcomer. It builds all of Holdfast.
 add_test(NAME readme COMMAND ${CMAKE_SOURCE_DIR}/tests/install/readme.sh)
-set_tests_properties(readme PROPERTIES LABELS cluster TIMEOUT 600 PROCESSORS 3 COST 100)
+set_tests_properties(readme PROPERTIES LABELS "cluster;full" TIMEOUT 600 PROCESSORS 3 COST 100)

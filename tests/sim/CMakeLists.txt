@@ -22,6 +22,7 @@ endif()
 sim_test(sim_three_nodes --seeds ${seeds})
 sim_test(sim_five_nodes --seeds ${seeds_five} --nodes 5)
 sim_test(sim_state_machine --seeds ${seeds_lmdb} --machine lmdb)
+set_tests_properties(sim_state_machine PROPERTIES LABELS "sim;full")
 sim_test(sim_one_and_two_nodes --seeds 100 --nodes 2)
 
 # Without faults: leadership is handed over within two election timeouts, whenever it is asked for.
@@ -30,6 +31,9 @@ sim_test(sim_calm --seeds 100 --mode plain --calm)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     return() # what follows tests the checker, which is the same there
 endif()
+
+# For tests/run without --all, which has no time for sim_state_machine.
+sim_test(sim_state_machine_short --seeds 60 --from 1001 --machine lmdb)
 
 # The checker must find a planted fault, and what each guard prevents, in many more seeds than it usually takes.
 # What seeds do not reach reliably (C2, C4, C8, C13, C14) has unit tests: test_guard.c, test_driver.c.

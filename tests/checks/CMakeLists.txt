@@ -1,0 +1,33 @@
+# Checks of the tree. Those labelled lint need the linters that tests/run --all installs.
+# NAME_selftest.sh proves that the check NAME can fail.
+function(add_check name)
+    set(label checks)
+    if(name MATCHES "^(new_files|scripts)")
+        set(label lint)
+    endif()
+    add_test(NAME check_${name} COMMAND ${ARGN})
+    set_tests_properties(check_${name} PROPERTIES LABELS ${label} TIMEOUT ${HANGS} SKIP_RETURN_CODE 77
+                         ENVIRONMENT BUILD=${CMAKE_BINARY_DIR})
+endfunction()
+
+add_check(layers ${CMAKE_SOURCE_DIR}/tests/layers.sh)
+add_check(docs ${CMAKE_CURRENT_SOURCE_DIR}/docs.sh $<TARGET_FILE:holdfastd>)
+add_check(new_files ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh)
+add_check(scripts ${CMAKE_CURRENT_SOURCE_DIR}/scripts.sh)
+
+# Every static library of the product, except the client library, which is a copy of proto.
+get_directory_property(targets DIRECTORY ${CMAKE_SOURCE_DIR} BUILDSYSTEM_TARGETS)
+set(archives "")
+foreach(target ${targets})
+    get_target_property(type ${target} TYPE)
+    if(type STREQUAL STATIC_LIBRARY AND NOT target STREQUAL holdfast_static)
+        list(APPEND archives $<TARGET_FILE:${target}>)
+    endif()
+endforeach()
+add_check(names ${CMAKE_CURRENT_SOURCE_DIR}/names.sh ${archives})
+
+file(GLOB selftests CONFIGURE_DEPENDS *_selftest.sh)
+foreach(selftest ${selftests})
+    get_filename_component(name ${selftest} NAME_WE)
+    add_check(${name} ${selftest})
+endforeach()

@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# tests/layers.sh must be able to fail: it refuses each of these planted includes.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+rc=0
+for plant in 'proto/a.c "raftlog/machine/machine.h"' 'raftlog/log/wal.c "broker/daemon/request/conn.h"' 'broker/daemon/a.c "raftlog/store/store.h"' \
+    'raftlog/machine/queue.c <lmdb.h>' 'broker/daemon/request/conn.c <openssl/ssl.h>' 'broker/daemon/a.c <raft.h>' \
+    'proto/op.c <msgpack.h>' 'proto/a.c <uv.h>' 'proto/a.c "op.h"' \
+    'proto/op.c "proto/client/run.h"' 'raftlog/log/wal.c "raftlog/consensus/driver.h"' \
+    'raftlog/machine/queue.c "raftlog/image/digest.h"' 'broker/daemon/a.c "broker/tool/tool_command.h"'; do
+    rm -rf "$folder/tree"
+    mkdir -p "$folder/tree"
+    cp -r proto raftlog broker "$folder/tree/"
+    printf '#include %s\n' "${plant#* }" >>"$folder/tree/${plant%% *}"
+    if tests/layers.sh "$folder/tree" >/dev/null 2>&1; then
+        echo "tests/layers.sh accepts $plant" >&2
+        rc=1
+    fi
+done
+# Two rooms that include each other need a row that names a room below it.
+sed 's|^raftlog/log: .*|& raftlog/consensus|' tests/layers.sh >"$folder/layers.sh"
+if bash "$folder/layers.sh" . >/dev/null 2>&1; then
+    echo "tests/layers.sh accepts that raftlog/log and raftlog/consensus include each other" >&2
+    rc=1
+fi
+exit $rc

@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# new_files.sh must be able to fail: in a tree of one file it refuses each of these mistakes, and names it.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+folder=$(mktemp -d)
+trap 'rm -rf "$folder"' EXIT
+rc=0
+for plant in 'proto/a.c|int  a;|clang-format -i proto/a.c' 'proto/a.h|int  a;|clang-format -i proto/a.h' \
+    'proto/a.c|int a(int *p)\n{\n    return p == 0 ? *p : 0;\n}|core.NullDereference' \
+    'tests/a.sh|#!/bin/sh\ncd /tmp|SC2164' 'tests/checks/older_files|proto/gone.c|names proto/gone.c'; do
+    IFS='|' read -r file text words <<<"$plant"
+    rm -rf "$folder/tree"
+    mkdir -p "$folder"/tree/{proto,raftlog,broker,tests/checks}
+    cp .clang-format .clang-tidy "$folder/tree/"
+    : >"$folder/tree/tests/checks/older_files"
+    printf "$text\n" >"$folder/tree/$file"
+    if said=$(tests/checks/new_files.sh "$folder/tree" 2>&1) || [[ $said != *"$words"* ]]; then
+        printf 'tests/checks/new_files.sh accepts %s: %s\n' "$plant" "$said" >&2
+        rc=1
+    fi
+done
+exit $rc
