@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 need python3
-start_cluster "$work/cluster" --nodes 1 --build "$(realpath "${HOLDFAST_BUILD:-build}")"
+start_cluster --dir "$work/cluster" --nodes 1 --build "$(realpath "${HOLDFAST_BUILD:-build}")"
 gateway=$work/cluster/gateway
 fail() { cat "$gateway/log" >&2; exit 1; }
 python3 tests/cluster/gateway_connections.py "$(deploy/local-cluster gateway --dir "$work/cluster")" \

@@ -13,7 +13,7 @@ fail() { printf 'monitoring: %s\n' "$*" >&2; exit 1; }
 
 names() { grep -oE 'holdfast_[a-z_]+' "$@" | sed -E 's/_(bucket|sum|count)$//' | sort -u; }
 
-start_cluster "$work/cluster" --build "$build"
+start_cluster --dir "$work/cluster" --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 "$build/holdfast" queue create mail >/dev/null # metrics of queues need one

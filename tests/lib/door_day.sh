@@ -45,7 +45,7 @@ HOLDFAST_TOKEN=a-token-of-the-root-of-this-test
 export HOLDFAST_TOKEN
 printf '%s\n' "$HOLDFAST_TOKEN" >"$work/root"
 echo 'the secret that keys are made with' >"$work/keys"
-start_cluster "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root"
+start_cluster --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

@@ -68,13 +68,14 @@ start_timed_out()
     exit 75
 }
 
-# start_cluster DIR ARGUMENT...: deploy/local-cluster start, for a new cluster in DIR.
+# start_cluster --dir DIR ARGUMENT...: deploy/local-cluster start, for a new cluster.
 start_cluster()
 {
-    local cluster=("$source_root/deploy/local-cluster" --dir "$1") errors
-    errors=$("${cluster[@]}" start "${@:2}" 2>&1 >/dev/null) && return 0
+    local program=$source_root/deploy/local-cluster errors
+    errors=$("$program" start "$@" 2>&1 >/dev/null) && return 0
     echo "$errors" >&2
-    if [[ $errors == *'was not ready within'* && $("${cluster[@]}" status 2>&1) != *' stopped '* ]]; then
+    # The node that was waited for may be healthy, and lack a majority because others have crashed.
+    if [[ $errors == *'was not ready within'* && $("$program" status "$@" 2>&1) != *' stopped '* ]]; then
         start_timed_out 'the cluster is not ready'
     fi
     exit 1

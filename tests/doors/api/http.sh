@@ -18,7 +18,7 @@ awk -v work="$work" '
     /^```$/ { name = ""; next }
     name != "" { print > name }' docs/http.md
 
-start_cluster "$work/cluster" --build "$build" \
+start_cluster --dir "$work/cluster" --build "$build" \
     ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 URL=$(deploy/local-cluster gateway --dir "$work/cluster")
 export URL

@@ -8,6 +8,6 @@ cd "$(dirname "$0")/../../.."
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 
-start_cluster "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
+start_cluster --dir "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
     ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 URL=$(deploy/local-cluster gateway --dir "$work/cluster") python3 -B tests/doors/api/rejections.py

@@ -14,7 +14,7 @@ trap '[ -z "$theirs" ] || kill "$theirs" || true
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 export PATH=$PATH:$tools/beanstalkd/usr/bin
 need python3 curl
-start_cluster "$work/cluster" --build "$build"
+start_cluster --dir "$work/cluster" --build "$build"
 gateway=$(deploy/local-cluster gateway --dir "$work/cluster")
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER

@@ -9,7 +9,7 @@ build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 need python3 curl
-start_cluster "$work/cluster" --build "$build"
+start_cluster --dir "$work/cluster" --build "$build"
 # Queues know when they were made from level 2 of the cluster on, which a new one reaches a moment after its start.
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") "$build/holdfast" cluster upgrade >/dev/null
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
