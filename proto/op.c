@@ -1,4 +1,4 @@
-/* op.c: messages to bytes and back, by the tables of field.c.
+/* op.c: messages to bytes and back, by the tables of records.gen.c.
  *
  * Encoding looks twice at each field of a record: once to count those that are there,
  * because a msgpack map begins with its length, and once to write them. Decoding walks
@@ -18,16 +18,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-
-_Static_assert(sizeof(enum settle_kind) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum message_state) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum pause_mode) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum modify_kind) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum tx_kind) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum redrive_control) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum redrive_state) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum recur_catch_up) == sizeof(uint32_t), "decoded as KIND_U32");
-_Static_assert(sizeof(enum recur_overlap) == sizeof(uint32_t), "decoded as KIND_U32");
 
 static const struct {
     const char *name;

@@ -5,6 +5,10 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
+#include "raftlog/level.h"
+
+_Static_assert(COMMAND_LEVEL_NEEDED <= LEVEL_HIGHEST,
+               "proto/spec uses a new level: raise LEVEL_HIGHEST in raftlog/level.h");
 
 #define ENTRY_MAGIC     0x48464531u /* "HFE1" */
 #define ENTRY_VERSION   1u

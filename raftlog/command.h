@@ -33,6 +33,7 @@
 
 #include "proto/limits.h"
 #include "proto/op.h"
+#include "raftlog/command.gen.h"
 
 #define COMMAND_FIRE 200u
 #define COMMAND_GRACE 201u
@@ -51,46 +52,11 @@ struct command {
     uint32_t records;
 };
 
-/* The operations that are logged. X(name, member, records, needs_room):
+/* COMMAND_MAP, generated from proto/spec, lists the logged operations as X(name, member, records, needs_room):
  *   member      of struct op_request; it names two functions of raftlog/machine, too:
  *               check_<member> for the leader, apply_<member> for every node
  *   records     as in struct command
- *   needs_room  it is refused while the disk is low
- * The build refuses a logged operation of OP_MAP that has no row here. */
-#define COMMAND_MAP(X)                                                                 \
-    X(QUEUE_CREATE, queue_create, 1, true)                                             \
-    X(QUEUE_SET, queue_set, 1, false)                                                  \
-    X(QUEUE_DELETE, queue_delete, 1, false)                                            \
-    X(QUEUE_PURGE, queue_purge, LIMIT_FIRE, false)                                     \
-    X(PAUSE, pause, 1, false)                                                          \
-    X(SESSION_OPEN, session_open, 1, true)                                             \
-    X(SEND, send, request->send.count, true)                                           \
-    X(RECEIVE, receive, request->receive.max, false)                                   \
-    X(SETTLE, settle, request->settle.count, false)                                    \
-    X(KICK, kick, request->kick.count, false)                                          \
-    X(MODIFY, modify, LIMIT_BATCH, false)                                              \
-    X(TX, tx, request->tx.count, tx_sends(&request->tx))                               \
-    X(HEARTBEAT, heartbeat, LIMIT_BATCH, false)                                        \
-    X(REPLAY, replay, LIMIT_FIRE, false)                                               \
-    X(RECLAIM, reclaim, LIMIT_FIRE, false)                                             \
-    X(PUBLISH, publish, LIMIT_BATCH, true) /* copies: not known yet */                 \
-    X(NOOP, noop, 1, true)                                                             \
-    X(TOPIC_CREATE, topic_create, 1, true)                                             \
-    X(TOPIC_DELETE, topic_delete, 1, false)                                            \
-    X(TOPIC_SUBSCRIBE, topic_subscribe, 1, false)                                      \
-    X(TOPIC_UNSUBSCRIBE, topic_unsubscribe, 1, false)                                  \
-    X(TOPIC_LABEL, topic_label, 1, true)                                               \
-    X(REDRIVE_START, redrive_start, 1, true)                                           \
-    X(REDRIVE_CONTROL, redrive_control, 1, false)                                      \
-    X(RECUR_SET, recur_set, 1, true)                                                   \
-    X(RECUR_REMOVE, recur_remove, 1, false)                                            \
-    X(POLICY_SET, policy_set, 1, true)                                                 \
-    X(USER_LIMIT, user_limit, 1, false)                                                \
-    X(USER_SET, user_set, 1, true)                                                     \
-    X(USER_REMOVE, user_remove, 1, false)                                              \
-    X(TOKEN_CREATE, token_create, 1, true)                                             \
-    X(TOKEN_REVOKE, token_revoke, 1, false)                                            \
-    X(GRANT_SET, grant_set, 1, true)
+ *   needs_room  it is refused while the disk is low */
 
 /* `records` and `needs_room` of a request that is logged; else 1 and false. */
 uint32_t command_records(const struct op_request *request);

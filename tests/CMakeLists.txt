@@ -40,7 +40,7 @@ foreach(source ${UNIT_SOURCES})
     if(name MATCHES "^test_(memory|client|client_consumer)$") # fails allocations one by one
         target_link_options(${name} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
     endif()
-    if(name MATCHES "^test_(attribute|config|gateway_.*|metrics|op|protocol_doc|tool_command)$") # read docs and seeds
+    if(name MATCHES "^test_(attribute|config|gateway_.*|metrics|op|op_vectors|protocol_doc|tool_command)$") # read docs and seeds
         target_compile_definitions(${name} PRIVATE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}")
     endif()
     if(name STREQUAL test_saved_text) # plays a cluster
@@ -60,6 +60,12 @@ foreach(source ${UNIT_SOURCES})
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 120)
 endforeach()
+
+# The generator of proto/spec: its files are up to date, and it rejects a wrong description.
+add_test(NAME spec_generated COMMAND ${CMAKE_SOURCE_DIR}/proto/spec/generate --check)
+add_test(NAME spec_generator COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/test_spec_generator.py)
+set_tests_properties(spec_generated spec_generator PROPERTIES LABELS unit TIMEOUT 120
+                     ENVIRONMENT CC=${CMAKE_C_COMPILER})
 
 add_test(NAME test_clocks_long COMMAND test_clocks)
 set_tests_properties(test_clocks_long PROPERTIES LABELS "unit;slow" TIMEOUT 1800 ENVIRONMENT HOLDFAST_LONG=1)

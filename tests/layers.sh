@@ -72,7 +72,7 @@ done <<<"$(tr -s ' ' <<<"$rooms")"
 room_of()
 {
     case "$1" in
-        raftlog/raftlog.h|raftlog/command.[ch]|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/schedule/zone.h) room=interface ;;
+        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/schedule/zone.h) room=interface ;;
         raftlog/machine/*) room=raftlog/machine ;;
         *) room=${1%/*} ;;
     esac

@@ -41,7 +41,6 @@ static void answer_ready(struct hf_client *own, struct http_request *request)
     }
     call->request.queue_list.limit = 1;
     call->read = true;
-    call->safe = true;
     call->deadline_ms = client_now_ms() + READY_TIMEOUT_MS;
     call->done = on_read;
     call->ctx = request;

@@ -3,6 +3,7 @@
 #include "broker/tool/tool_command.h"
 
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_operations.gen.h"
 
 const struct tool_flag tool_global_flags[] = {
     {"cluster", "HOST:PORT,...", false,
@@ -393,6 +394,7 @@ const struct tool_command tool_commands[] = {
      "Paused. Leases go on.",
      queue_pause_flags, tool_queue_pause},
     {"queue resume", "Q", 1, 1, "end a pause", NULL, NULL, tool_queue_resume},
+    GENERATED_QUEUE_COMMANDS
     {"send", "Q [BODY]", 1, 2, "send a message, or one per line of stdin",
      "Prints the id once a majority has it on disk. With --lines all lines are "
      "confirmed "
@@ -463,6 +465,7 @@ const struct tool_command tool_commands[] = {
     {"schedule priority", "Q [ID]", 1, 2,
      "give a scheduled or ready message another priority", NULL,
      schedule_priority_flags, tool_schedule_priority},
+    GENERATED_SCHEDULE_COMMANDS
     {"recur set", "Q KEY [BODY]", 2, 3, "send a message again and again",
      "KEY names the rule within the queue, and is a key of each of its messages. A "
      "rule "
@@ -475,6 +478,7 @@ const struct tool_command tool_commands[] = {
      tool_recur_remove},
     {"recur list", "Q", 1, 1, "print the rules of a queue, and when they fire next",
      NULL, look_flags, tool_recur_list},
+    GENERATED_RECUR_COMMANDS
     {"stats", "[Q]", 0, 1, "print the counters of one queue or of all", NULL, look_flags,
      tool_stats},
     {"redrive start", "DLQ", 1, 1, "bring dead letters back",
@@ -492,6 +496,7 @@ const struct tool_command tool_commands[] = {
      tool_redrive_resume},
     {"redrive cancel", "ID", 1, 1, "end a redrive; what has moved stays moved", NULL,
      NULL, tool_redrive_cancel},
+    GENERATED_REDRIVE_COMMANDS
     {"policy set", "PATTERN [k=v...]", 1, 65, "set attributes for all queues whose names fit",
      "As in 'mail/*,!*-dead' max_failures=5. It replaces the policy of this pattern. It is "
      "for queues that are made later, and what queue create says wins, unless a flag says more.",
@@ -500,6 +505,7 @@ const struct tool_command tool_commands[] = {
      policy_remove_flags, tool_policy_remove},
     {"policy list", "[Q]", 0, 1, "print the policies, or those of a queue; the last wins", NULL,
      NULL, tool_policy_list},
+    GENERATED_POLICY_COMMANDS
     {"topic create", "T", 1, 1, "make a topic", "Making it again is no error.", NULL,
      tool_topic_create},
     {"topic delete", "T", 1, 1, "delete a topic",
@@ -515,8 +521,7 @@ const struct tool_command tool_commands[] = {
     {"topic subscribe", "T Q", 2, 2, "give a queue a copy of what is published",
      "Doing it again replaces the filter.", topic_subscribe_flags,
      tool_topic_subscribe},
-    {"topic unsubscribe", "T Q", 2, 2, "give a queue nothing of a topic any more", NULL,
-     NULL, tool_topic_unsubscribe},
+    GENERATED_TOPIC_COMMANDS
     {"publish", "T [BODY]", 1, 2,
      "send a message, or one per line of stdin, to every queue that subscribes",
      "As for send. Every queue whose filter takes a message gets a copy, or, when one "
@@ -526,6 +531,7 @@ const struct tool_command tool_commands[] = {
      "The queue must keep them (retain_acked). One by its id, or all that were acked "
      "since --from.",
      replay_flags, tool_replay},
+    GENERATED_OTHER_COMMANDS
     {"worker", "Q -- COMMAND ARG...", 2, TOOL_WORDS_ANY,
      "run a command for each message",
      "The body comes on stdin; HOLDFAST_ID, HOLDFAST_QUEUE, HOLDFAST_RECEIPT, "
@@ -581,6 +587,7 @@ const struct tool_command tool_commands[] = {
      key_create_flags, tool_key_create},
     {"user revoke-token", "U NAME", 2, 2, "make a token worthless", NULL, NULL,
      tool_token_revoke},
+    GENERATED_USER_COMMANDS
     {"connection list", "[Q]", 0, 1, "print who is connected, who sends and who holds what",
      "Of every node; ends with 1 when one does not answer. With Q only those that use this "
      "queue or topic. The name of a connection is that of the consumer in 'peek --state "
@@ -590,6 +597,7 @@ const struct tool_command tool_commands[] = {
      "ID is what 'connection list' prints first. Most programs connect again at once: to "
      "keep one out, pause its queue or disable its user.",
      NULL, tool_connection_close},
+    GENERATED_CONNECTION_COMMANDS
     {"cluster status", "", 0, 0, "ask every node what it is and holds",
      "Ends with a line that says whether all nodes agree, and with one for each thing that is "
      "wrong, or under way: what it means for service, and what to do. Exit code 0 says that "
@@ -630,6 +638,7 @@ const struct tool_command tool_commands[] = {
      "and so is a directory that is not empty. Runs holdfastd --restore; talks to no "
      "cluster.",
      restore_flags, tool_cluster_restore},
+    GENERATED_CLUSTER_COMMANDS
     {"bench", "", 0, 0, "measure",
      "Makes its own queues and deletes them. Prints one JSON object: rates, latencies "
      "in "

@@ -57,7 +57,6 @@ int tool_topic_delete(struct tool *t);
 int tool_topic_list(struct tool *t);
 int tool_topic_show(struct tool *t);
 int tool_topic_subscribe(struct tool *t);
-int tool_topic_unsubscribe(struct tool *t);
 int tool_topic_label(struct tool *t);
 
 /* tool_receive.c */

@@ -71,20 +71,6 @@ int tool_topic_subscribe(struct tool *t)
     return done(t, existed ? "subscribed, its filter is replaced" : "subscribed");
 }
 
-int tool_topic_unsubscribe(struct tool *t)
-{
-    struct hf_client *client = tool_client(t);
-    struct hf_error error;
-
-    if (client == NULL) {
-        return TOOL_USAGE;
-    }
-    if (hf_topic_unsubscribe(client, t->words[0], t->words[1], &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
-    }
-    return done(t, "unsubscribed");
-}
-
 int tool_topic_label(struct tool *t)
 {
     struct hf_attribute labels[LABELS];

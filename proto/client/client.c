@@ -131,7 +131,7 @@ static void ground_call(struct hf_client *c, struct client_call *call, const cha
 {
     struct hf_error error;
 
-    if (!call->safe) {
+    if (!client_may_repeat(&call->request)) {
         (void)client_error(&error, HF_E_UNKNOWN_OUTCOME,
                            "the connection was lost before the answer came (%s)", why);
         client_end_failed(c, call, &error);
@@ -187,8 +187,8 @@ static void on_leads(void *ctx, unsigned node)
 
     for (call = c->flying.first; call != NULL; call = next) {
         next = call->next;
-        if (call->node < 0 && call->link != (int)node && call->safe &&
-            !may_be_stale(c, call)) {
+        if (call->node < 0 && call->link != (int)node &&
+            client_may_repeat(&call->request) && !may_be_stale(c, call)) {
             call->doubt = true;
             client_land(c, call);
         }

@@ -9,7 +9,7 @@
  *      +--------------------+
  *   WAITING or FLYING --time limit--> ended
  *
- * What makes a second writing safe (call->safe): reads; numbered sends; settlements,
+ * What makes a second writing safe (client_may_repeat): reads; numbered sends; settlements,
  * because a receipt ends one delivery once; receives, because the attempt id makes the
  * answer the same. A call that is not safe ends as HF_E_UNKNOWN_OUTCOME when its link
  * is lost while it flies.
@@ -81,7 +81,6 @@ struct client_call {
     uint32_t *places; /* among them, of the request's entries; NULL = one for one */
     int node;    /* index of the node to be asked, or -1: the leader */
     int link;    /* index of the node whose link it flies on, or -1 */
-    bool safe;
     bool read; /* changes nothing: an unanswered one has no unknown outcome */
     bool keep;
     bool whole; /* of a batch: its answer is for the caller, also when it refuses a part */
@@ -383,6 +382,10 @@ void client_on_socket_close(struct hf_client *c, void (*closes)(void *ctx, int f
                             void *ctx);
 
 /* ---- blocking calls and their answers (client_ending.c) ---- */
+
+/* Return whether a request that has been written may be written again after its reply was
+ * lost. The rules are the `repeatable` keys of proto/spec. */
+bool client_may_repeat(const struct op_request *r);
 
 /* Make the public form of an answer from its `reply`. HF_E_MEMORY_LOW, HF_E_PROTOCOL. */
 typedef int (*client_convert_fn)(struct client_answer *answer);

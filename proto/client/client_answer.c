@@ -132,7 +132,7 @@ static void redirect_call(struct hf_client *c, struct client_call *call, unsigne
 static void on_unknown(struct hf_client *c, struct client_call *call, unsigned node,
                        const struct op_error *error, int64_t now_ms)
 {
-    if (!call->safe) {
+    if (!client_may_repeat(&call->request)) {
         end_with(c, call, error);
         return;
     }

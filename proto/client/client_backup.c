@@ -39,7 +39,6 @@ static int ask(struct backup *b, struct client_call *call, struct client_answer 
                struct hf_error *error)
 {
     call->node = b->node;
-    call->safe = false; /* a connection that is lost takes the backup with it */
     call->read = true;
     return client_ask(b->client, call, NULL, out, error);
 }
@@ -55,7 +54,6 @@ static int confirm(struct backup *b, struct hf_error *error)
         return client_out_of_memory(error);
     }
     call->request.noop.body = slice_text("");
-    call->safe = true;
     call->read = true;
     rc = client_ask_numbers(b->client, call, &reply, error);
     b->at_least = rc == HF_OK ? reply.stamp.index : 0;

@@ -20,64 +20,11 @@ int hf_ping(struct hf_client *c, struct hf_error *error)
     if (call == NULL) {
         return client_out_of_memory(error);
     }
-    call->safe = true;
     call->read = true;
     return client_ask_numbers(c, call, NULL, error);
 }
 
-static int member_call(struct hf_client *c, enum op_code op, uint64_t node,
-                       struct hf_error *error)
-{
-    struct client_call *call = client_call_new(op);
-
-    if (call == NULL) {
-        return client_out_of_memory(error);
-    }
-    switch (op) {
-    case OP_MEMBER_ADD:
-        call->request.member_add.node = node;
-        break;
-    case OP_MEMBER_REMOVE:
-        call->request.member_remove.node = node;
-        break;
-    case OP_MEMBER_PROMOTE:
-        call->request.member_promote.node = node;
-        break;
-    case OP_TRANSFER:
-        call->request.transfer.node = node;
-        break;
-    default:
-        break;
-    }
-    return client_ask_numbers(c, call, NULL, error);
-}
-
-int hf_member_add(struct hf_client *c, uint64_t node, struct hf_error *error)
-{
-    return member_call(c, OP_MEMBER_ADD, node, error);
-}
-
-int hf_member_remove(struct hf_client *c, uint64_t node, struct hf_error *error)
-{
-    return member_call(c, OP_MEMBER_REMOVE, node, error);
-}
-
-int hf_member_promote(struct hf_client *c, uint64_t node, struct hf_error *error)
-{
-    return member_call(c, OP_MEMBER_PROMOTE, node, error);
-}
-
-int hf_transfer(struct hf_client *c, uint64_t node, struct hf_error *error)
-{
-    return member_call(c, OP_TRANSFER, node, error);
-}
-
 /* ---- status ---- */
-
-int hf_cluster_upgrade(struct hf_client *c, struct hf_error *error)
-{
-    return member_call(c, OP_CLUSTER_UPGRADE, 0, error);
-}
 
 static void copy_text(char *to, size_t size, struct slice from)
 {
@@ -155,7 +102,6 @@ static struct client_call *status_call(struct hf_client *c, int index, int diges
     node->error.status = HF_E_CLOSED; /* until it has ended */
     call->request.node_status.digest = digest != 0;
     call->node = index;
-    call->safe = true;
     call->read = true;
     call->done = on_status;
     call->ctx = node;

@@ -78,7 +78,6 @@ int hf_connection_list(struct hf_client *c, const char *address, uint64_t after,
     }
     call->request.connection_list.after = after;
     call->request.connection_list.limit = limit;
-    call->safe = true;
     call->read = true;
     rc = client_ask(c, call, convert, &answer, error);
     if (rc == HF_OK) {

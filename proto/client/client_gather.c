@@ -120,7 +120,7 @@ static struct client_call *batch_new(const struct client_call *first, uint32_t c
     batch->request.send.entries = entries;
     batch->request.send.count = count;
     batch->deadline_ms = first->deadline_ms;
-    batch->numbered = batch->safe = batch->whole = true;
+    batch->numbered = batch->whole = true;
     batch->done = on_batch;
     return batch;
 }

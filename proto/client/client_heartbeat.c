@@ -85,7 +85,6 @@ static int make(const unsigned char *session, const char *const *queues, size_t 
     op->lease = client_optional(has_lease, lease_ms);
     client_random(call->session);
     op->attempt = slice_of(call->session, sizeof call->session);
-    call->safe = true; /* the second time extends again, and tells the same losses */
     *out = call;
     return HF_OK;
 }

@@ -26,7 +26,6 @@ static int step(struct hf_client *c, const struct hf_policy *p, bool existing,
         client_call_free(call);
         return client_out_of_memory(error);
     }
-    call->safe = true;
     rc = client_ask(c, call, NULL, last, error);
     if (rc == HF_OK) {
         client_answer_free(before);
@@ -94,7 +93,6 @@ int hf_policy_list(struct hf_client *c, const char *queue, struct hf_policies **
     if (call == NULL) {
         return client_out_of_memory(error);
     }
-    call->safe = true;
     call->read = true;
     if (queue != NULL) {
         call->request.policy_list.queue = slice_text(queue);

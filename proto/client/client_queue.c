@@ -76,7 +76,6 @@ static int with_attributes(struct hf_client *c, enum op_code op, const char *que
         call->request.queue_set.attributes = packed;
         call->request.queue_set.labels = labels;
     }
-    call->safe = true; /* the second time finds it as the first left it */
     return client_ask_numbers(c, call, reply, error);
 }
 
@@ -117,24 +116,6 @@ static int counting(struct hf_client *c, struct client_call *call, uint64_t *cou
     return rc;
 }
 
-int hf_queue_delete(struct hf_client *c, const char *queue, int force, uint64_t *count,
-                    struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = client_check_name(queue, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call = client_call_new(OP_QUEUE_DELETE);
-    if (call != NULL) {
-        call->request.queue_delete.queue = slice_text(queue);
-        call->request.queue_delete.force = force != 0;
-        call->safe = true;
-    }
-    return counting(c, call, count, error);
-}
-
 int hf_queue_purge(struct hf_client *c, const char *queue, uint64_t *count,
                    struct hf_error *error)
 {
@@ -146,7 +127,6 @@ int hf_queue_purge(struct hf_client *c, const char *queue, uint64_t *count,
     }
     call = client_call_new(OP_QUEUE_PURGE);
     if (call != NULL) {
-        /* Not safe: a second one would take what was sent after the first. */
         call->request.queue_purge.queue = slice_text(queue);
     }
     return counting(c, call, count, error);
@@ -198,8 +178,6 @@ int hf_queue_purge_some(struct hf_client *c, const char *queue,
             if (last != NULL) {
                 call->request.queue_purge.cursor = last->reply.count.cursor;
             }
-            /* Repeating is safe only when what comes meanwhile is not meant. */
-            call->safe = purge->has_before || call->request.queue_purge.cursor.len > 0;
         }
         rc = step(c, call, &last, count, error);
     }
@@ -265,8 +243,6 @@ int hf_reclaim(struct hf_client *c, const char *queue, const struct hf_reclaim *
             if (last != NULL) {
                 op->cursor = last->reply.count.cursor;
             }
-            /* By id a second one may take it from whoever got it after the first. */
-            call->safe = !op->has_id;
         }
         rc = step(c, call, &last, count, error);
     }
@@ -287,7 +263,6 @@ int hf_queue_pause(struct hf_client *c, const char *queue, int mode,
     if (call == NULL) {
         return client_out_of_memory(error);
     }
-    call->safe = true;
     call->request.pause.queue = slice_text(queue);
     call->request.pause.mode = (enum pause_mode)mode;
     if (pause != NULL) {
@@ -398,7 +373,6 @@ static int listing(struct hf_client *c, struct client_call *call,
     struct client_answer *answer;
     int rc;
 
-    call->safe = true;
     call->read = true;
     rc = client_ask(c, call, convert, &answer, error);
     if (rc == HF_OK) {

@@ -174,7 +174,6 @@ static struct client_call *prepare_receive(struct hf_client *c,
     }
     client_attempt(c, call->session);
     op->attempt = slice_of(call->session, sizeof call->session);
-    call->safe = true;
     return call;
 }
 
@@ -225,7 +224,6 @@ int hf_receive(struct hf_client *c, const struct hf_receive *receive,
 static int look(struct hf_client *c, struct client_call *call, struct hf_messages **out,
                 struct hf_error *error)
 {
-    call->safe = true;
     call->read = true;
     return ask(c, call, out, error);
 }

@@ -51,7 +51,6 @@ int hf_recur_set(struct hf_client *c, const char *queue, const struct hf_recur *
         recur->overlap != 0 ? (enum recur_overlap)recur->overlap : OVERLAP_ALLOW;
     op->until = client_optional(recur->has_until, recur->until_ms);
     op->count = recur->count;
-    call->safe = true; /* the second time finds the same rule */
     rc = client_ask_numbers(c, call, &reply, error);
     if (rc == HF_OK && existed != NULL) {
         *existed = reply.recur_set.existed;
@@ -60,25 +59,6 @@ int hf_recur_set(struct hf_client *c, const char *queue, const struct hf_recur *
         *next_ms = reply.recur_set.due_ms;
     }
     return rc;
-}
-
-int hf_recur_remove(struct hf_client *c, const char *queue, const char *key,
-                    struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = client_check_name(queue, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call = client_call_new(OP_RECUR_REMOVE);
-    if (call == NULL) {
-        return client_out_of_memory(error);
-    }
-    call->request.recur_remove.queue = slice_text(queue);
-    call->request.recur_remove.key = slice_text(key);
-    call->safe = true;
-    return client_ask_numbers(c, call, NULL, error);
 }
 
 /* ---- list ---- */
@@ -144,7 +124,6 @@ int hf_recur_list(struct hf_client *c, const char *queue, const char *after,
     call->request.recur_list.queue = slice_text(queue);
     call->request.recur_list.after = text_or_none(after);
     call->request.recur_list.limit = limit;
-    call->safe = true;
     call->read = true;
     rc = client_ask(c, call, convert, &answer, error);
     if (rc == HF_OK) {

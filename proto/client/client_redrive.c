@@ -55,7 +55,6 @@ void hf_redrives_free(struct hf_redrives *redrives)
     client_answer_free((struct client_answer *)redrives);
 }
 
-/* Not safe to repeat: a second one would be another task. */
 static int begin(struct hf_client *c, const struct hf_redrive_start *start, bool whole,
                  struct hf_redrives **out, struct hf_error *error)
 {
@@ -116,7 +115,6 @@ static int control(struct hf_client *c, uint64_t number, enum redrive_control ki
     if (call == NULL) {
         return client_out_of_memory(error);
     }
-    call->safe = true; /* what is done already is done again */
     call->request.redrive_control.redrive = number;
     call->request.redrive_control.kind = kind;
     return run(c, call, out, error);
@@ -154,7 +152,6 @@ int hf_redrive_list(struct hf_client *c, uint64_t number, const char *queue,
         return client_out_of_memory(error);
     }
     call->read = true;
-    call->safe = true;
     call->request.redrive_list.redrive = number;
     if (queue != NULL) {
         call->request.redrive_list.queue = slice_text(queue);

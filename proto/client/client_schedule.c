@@ -49,7 +49,6 @@ int hf_schedule_count(struct hf_client *c, const char *queue, const struct hf_du
             client_optional(due->has_from, due->from_ms);
         call->request.schedule_count.to = client_optional(due->has_to, due->to_ms);
     }
-    call->safe = true;
     call->read = true;
     rc = client_ask(c, call, convert, &answer, error);
     if (rc == HF_OK) {
@@ -68,14 +67,6 @@ static struct hf_changed changed(const struct op_modify_reply *reply)
                                .due_ms = reply->due_ms,
                                .version = reply->version,
                                .count = reply->count};
-}
-
-/* What may be done twice: a cancel finds the message cancelled, the others find it as
- * the first try left it; but not when a version was asked for, or "now" has passed. */
-static bool is_safe(const struct hf_change *change)
-{
-    return change->kind == HF_CHANGE_CANCEL ||
-           (change->if_version == 0 && change->kind != HF_CHANGE_FIRE_NOW);
 }
 
 /* *last: the answer to the page before, NULL for the first; takes it, and gives the next. */
@@ -110,7 +101,6 @@ static int change_page(struct hf_client *c, const char *queue,
     op->include_ready = change->include_ready != 0;
     op->revoke = change->revoke != 0;
     op->if_version = change->if_version;
-    call->safe = is_safe(change);
     rc = client_ask(c, call, NULL, &next, error);
     client_answer_free(*last);
     *last = next;

@@ -152,7 +152,6 @@ int client_make_send(struct hf_client *c, enum op_code op, const char *queue,
         return client_out_of_memory(error);
     }
     call->numbered = !c->unnumbered;
-    call->safe = call->numbered;
     *out = call;
     return HF_OK;
 }

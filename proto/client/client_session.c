@@ -26,7 +26,6 @@ static void open_session(struct hf_client *c)
     c->session_state = SESSION_OPENING;
     memcpy(call->session, c->session, sizeof call->session);
     call->request.session_open.session = slice_of(call->session, sizeof call->session);
-    call->safe = true;
     call->read = true; /* nobody waits for its outcome but the sends behind it */
     call->done = on_session;
     call->ctx = c;

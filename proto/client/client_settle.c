@@ -45,7 +45,6 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
     }
     call->request.settle.entries = list;
     call->request.settle.count = (uint32_t)count;
-    call->safe = true;
     return call;
 }
 
@@ -319,7 +318,6 @@ static int make_noop(const void *body, size_t len, struct client_call **out,
     }
     call->request.noop.body =
         len > 0 ? client_keep(call, slice_of(body, len), true) : slice_of(empty, 0);
-    call->safe = true;
     call->read = true; /* done twice or not at all is all the same */
     *out = call;
     return HF_OK;

@@ -46,7 +46,6 @@ static int run(struct hf_client *c, struct client_call *call, int *existed,
     struct op_reply reply;
     int rc;
 
-    call->safe = true;
     rc = client_ask_numbers(c, call, &reply, error);
     if (rc == HF_OK && existed != NULL) {
         *existed = reply.existed.existed;
@@ -65,33 +64,6 @@ static int begin(enum op_code op, const char *topic, struct client_call **out,
     }
     *out = client_call_new(op);
     return *out != NULL ? HF_OK : client_out_of_memory(error);
-}
-
-int hf_topic_create(struct hf_client *c, const char *topic, int *existed,
-                    struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = begin(OP_TOPIC_CREATE, topic, &call, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.topic_create.topic = slice_text(topic);
-    return run(c, call, existed, error);
-}
-
-int hf_topic_delete(struct hf_client *c, const char *topic, int force,
-                    struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = begin(OP_TOPIC_DELETE, topic, &call, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.topic_delete.topic = slice_text(topic);
-    call->request.topic_delete.force = force != 0;
-    return run(c, call, NULL, error);
 }
 
 static int subscribe(struct hf_client *c, const char *topic, const char *queue,
@@ -125,23 +97,6 @@ int hf_topic_subscribe_fallback(struct hf_client *c, const char *topic, const ch
                                 const char *filter, int *existed, struct hf_error *error)
 {
     return subscribe(c, topic, queue, filter, true, existed, error);
-}
-
-int hf_topic_unsubscribe(struct hf_client *c, const char *topic, const char *queue,
-                         struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = client_check_name(queue, error);
-
-    if (rc == HF_OK) {
-        rc = begin(OP_TOPIC_UNSUBSCRIBE, topic, &call, error);
-    }
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.topic_unsubscribe.topic = slice_text(topic);
-    call->request.topic_unsubscribe.queue = slice_text(queue);
-    return run(c, call, NULL, error);
 }
 
 int hf_topic_label(struct hf_client *c, const char *topic, const char *queue,
@@ -213,7 +168,6 @@ static int listing(struct hf_client *c, struct client_call *call,
     struct client_answer *answer;
     int rc;
 
-    call->safe = true;
     call->read = true;
     rc = client_ask(c, call, convert, &answer, error);
     if (rc == HF_OK) {

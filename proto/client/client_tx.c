@@ -223,7 +223,6 @@ static int make(struct hf_client *c, const struct hf_tx_item *items, size_t coun
         return client_out_of_memory(error);
     }
     call->numbered = !c->unnumbered;
-    call->safe = call->numbered;
     call->done = on_done;
     *out = call;
     return HF_OK;

@@ -75,14 +75,12 @@ static int convert(struct client_answer *kept)
 static int run(struct hf_client *c, struct client_call *call, struct op_reply *reply,
                struct hf_error *error)
 {
-    call->safe = true;
     return client_ask_numbers(c, call, reply, error);
 }
 
 static int list(struct hf_client *c, struct client_call *call,
                 struct client_answer **answer, struct hf_error *error)
 {
-    call->safe = true;
     call->read = true;
     return client_ask(c, call, convert, answer, error);
 }
@@ -141,37 +139,11 @@ int hf_user_set(struct hf_client *c, const char *user, const char *password,
     return rc;
 }
 
-int hf_user_limit(struct hf_client *c, const char *user, unsigned connections,
-                  struct hf_error *error)
-{
-    struct client_call *call;
-    struct op_reply reply;
-    int rc = begin(OP_USER_LIMIT, user, &call, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.user_limit = (struct op_user_limit){slice_text(user), connections};
-    return run(c, call, &reply, error);
-}
-
 unsigned hf_user_limit_of(const struct hf_users *users, size_t which)
 {
     const struct client_answer *kept = (const struct client_answer *)users;
 
     return which < users->count ? kept->reply.user_list.users[which].connections_max : 0;
-}
-
-int hf_user_remove(struct hf_client *c, const char *user, struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = begin(OP_USER_REMOVE, user, &call, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.user_remove.user = slice_text(user);
-    return run(c, call, NULL, error);
 }
 
 int hf_user_list(struct hf_client *c, const char *after, unsigned limit,
@@ -248,23 +220,6 @@ int hf_token_create(struct hf_client *c, const char *user, const char *name,
         return client_error(error, HF_E_IO, "the system gives no random bytes");
     }
     return client_token_store(c, user, name, expires_ms, token, error);
-}
-
-int hf_token_revoke(struct hf_client *c, const char *user, const char *name,
-                    struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = client_check_name(name, error);
-
-    if (rc == HF_OK) {
-        rc = begin(OP_TOKEN_REVOKE, user, &call, error);
-    }
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.token_revoke.user = slice_text(user);
-    call->request.token_revoke.name = slice_text(name);
-    return run(c, call, NULL, error);
 }
 
 int hf_token_list(struct hf_client *c, const char *user, const char *after,

@@ -32,7 +32,4 @@ bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms);
 uint32_t acked_remove_purged(struct machine *m, struct queue *q, struct slice value,
                              uint64_t id);
 
-int check_replay(struct machine *m, const struct op_replay *op, struct op_error *error);
-void apply_replay(struct machine *m, const struct apply *a);
-
 #endif

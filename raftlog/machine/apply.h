@@ -3,10 +3,14 @@
  * Each checks its request again (the leader asked machine_check before), changes the
  * store and fills the reply. `reply` is zeroed; its op is set. `wanted` is false on a
  * follower: then what costs reads and changes nothing (bodies of a receive) is left
- * out. Outcomes are mixed into the machine's chain. */
+ * out. Outcomes are mixed into the machine's chain.
+ *
+ * apply.gen.h declares check_NAME and apply_NAME of every logged operation. A check
+ * returns HF_OK, or the status with `error` filled; its texts live in the machine's arena. */
 #ifndef HF_RAFTLOG_APPLY_H
 #define HF_RAFTLOG_APPLY_H
 
+#include "raftlog/machine/apply.gen.h"
 #include "raftlog/machine/state.h"
 
 struct apply {
@@ -16,21 +20,6 @@ struct apply {
     bool wanted;
 };
 
-void apply_queue_create(struct machine *m, const struct apply *a);
-void apply_policy_set(struct machine *m, const struct apply *a);
-void apply_queue_set(struct machine *m, const struct apply *a);
-void apply_queue_delete(struct machine *m, const struct apply *a);
-void apply_queue_purge(struct machine *m, const struct apply *a);
-void apply_kick(struct machine *m, const struct apply *a);
-void apply_modify(struct machine *m, const struct apply *a);
-void apply_recur_set(struct machine *m, const struct apply *a);
-void apply_recur_remove(struct machine *m, const struct apply *a);
-void apply_session_open(struct machine *m, const struct apply *a);
-void apply_send(struct machine *m, const struct apply *a);
-void apply_receive(struct machine *m, const struct apply *a);
-void apply_settle(struct machine *m, const struct apply *a);
-void apply_tx(struct machine *m, const struct apply *a);
-void apply_heartbeat(struct machine *m, const struct apply *a);
 /* Returns how many records were moved or removed. */
 uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
                     uint32_t count);
@@ -46,38 +35,12 @@ void settle_entry(struct machine *m, struct queue *q, const struct op_settle *op
                   const struct op_settle_entry *e, uint64_t random,
                   struct op_settle_result *result);
 
-/* Content alone; HF_OK or the status with `error` filled. Texts live in the machine's
- * arena. */
-int check_queue_create(struct machine *m, const struct op_queue_create *op,
-                       struct op_error *error);
-int check_policy_set(struct machine *m, const struct op_policy_set *op,
-                     struct op_error *error);
-int check_queue_set(struct machine *m, const struct op_queue_set *op,
-                    struct op_error *error);
-int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
-                       struct op_error *error);
-int check_queue_purge(struct machine *m, const struct op_queue_purge *op,
-                      struct op_error *error);
-int check_kick(struct machine *m, const struct op_kick *op, struct op_error *error);
-int check_modify(struct machine *m, const struct op_modify *op, struct op_error *error);
-int check_recur_set(struct machine *m, const struct op_recur_set *op,
-                    struct op_error *error);
-int check_recur_remove(struct machine *m, const struct op_recur_remove *op,
-                       struct op_error *error);
-int check_session_open(struct machine *m, const struct op_session_open *op,
-                       struct op_error *error);
 /* Number and size of the entries, and the numbering, of a send or publish. */
 int check_entries(struct machine *m, const struct op_send *op, struct op_error *error);
+/* The content alone. check_send also asks whether the queue takes anything now, which is
+ * for the leader, before the command. */
 int check_send_request(struct machine *m, const struct op_send *op,
                        struct op_error *error);
-/* Also whether the queue takes anything now: for the leader alone, before the command. */
-int check_send(struct machine *m, const struct op_send *op, struct op_error *error);
-int check_receive(struct machine *m, const struct op_receive *op,
-                  struct op_error *error);
-int check_settle(struct machine *m, const struct op_settle *op, struct op_error *error);
-int check_heartbeat(struct machine *m, const struct op_heartbeat *op,
-                    struct op_error *error);
-int check_tx(struct machine *m, const struct op_tx *op, struct op_error *error);
 
 /* When a message that is sent like this becomes ready, at the earliest now. Refuses what
  * is beyond the bounds of the queue. */

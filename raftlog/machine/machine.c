@@ -15,7 +15,6 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/lease/reclaim.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/machine/refuse.h"
@@ -379,8 +378,7 @@ static void apply_level_command(struct machine *m, const struct command *c)
 }
 
 /* A NOOP is only logged. */
-static int check_noop(struct machine *m, const struct op_noop *op,
-                      struct op_error *error)
+int check_noop(struct machine *m, const struct op_noop *op, struct op_error *error)
 {
     (void)m;
     (void)op;
@@ -388,7 +386,7 @@ static int check_noop(struct machine *m, const struct op_noop *op,
     return HF_OK;
 }
 
-static void apply_noop(struct machine *m, const struct apply *a)
+void apply_noop(struct machine *m, const struct apply *a)
 {
     (void)m;
     (void)a;

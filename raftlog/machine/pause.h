@@ -21,7 +21,4 @@ void pause_forget(struct machine *m, struct queue *q);
 /* Into the mirror, when the machine is opened. */
 int pause_load(struct machine *m);
 
-int check_pause(struct machine *m, const struct op_pause *op, struct op_error *error);
-void apply_pause(struct machine *m, const struct apply *a);
-
 #endif

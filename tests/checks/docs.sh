@@ -49,10 +49,10 @@ while IFS= read -r folder; do
 done < <(find proto raftlog broker -name '*.[ch]' -printf '%h\n' | sort -u)
 
 if [ -r docs/protocol.md ]; then
-    statuses=$(sed -n 's/^ *X(HF_[A-Z_]*, *-\{0,1\}\([0-9]*\), *"\([A-Za-z]*\)".*/\1|\2/p' proto/status.h)
-    operations=$(sed -n 's/^ *X(\([A-Z_]*\), \([0-9]*\), [A-Za-z]*).*/\1|\2/p' proto/op.h)
-    [ -n "$statuses" ] || refuse "proto/status.h has no row that this script can read"
-    [ -n "$operations" ] || refuse "proto/op.h has no row that this script can read"
+    statuses=$(sed -n 's/^ *X(HF_[A-Z_]*, *-\{0,1\}\([0-9]*\), *"\([A-Za-z]*\)".*/\1|\2/p' proto/status.gen.h)
+    operations=$(sed -n 's/^ *X(\([A-Z_]*\), \([0-9]*\), [A-Za-z]*).*/\1|\2/p' proto/op.gen.h)
+    [ -n "$statuses" ] || refuse "proto/status.gen.h has no row that this script can read"
+    [ -n "$operations" ] || refuse "proto/op.gen.h has no row that this script can read"
     while IFS='|' read -r number name; do
         grep -Eq "(^|[^0-9])$number([^0-9].*)?[^A-Za-z]$name([^A-Za-z]|\$)" docs/protocol.md ||
             refuse "docs/protocol.md does not name status $number $name"

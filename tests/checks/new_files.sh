@@ -2,7 +2,8 @@
 # Refuse a new source that is not laid out by .clang-format, or in which the checks of .clang-tidy find a mistake; and
 # any script with a warning of shellcheck.
 #
-# New is each .c and .h that tests/checks/older_files does not name. Where clang-tidy is wrong, a comment above the line says
+# New is each .c and .h that tests/checks/older_files does not name, but for generated ones (*.gen.*).
+# Where clang-tidy is wrong, a comment above the line says
 # so: /* NOLINTNEXTLINE(check): why */.
 #
 # clang-format 14 and 19 (Debian 12 and 13) agree but for two things: a macro that is a list in braces, and an operator
@@ -27,7 +28,7 @@ for file in $older; do
     [ -e "$file" ] || refuse "tests/checks/older_files names $file, which is gone: write its new name, or take the line out"
 done
 
-mapfile -t new < <(find proto raftlog broker tests -name '*.[ch]' | grep -vxF "$older" | sort)
+mapfile -t new < <(find proto raftlog broker tests -name '*.[ch]' ! -name '*.gen.[ch]' | grep -vxF "$older" | sort)
 for file in ${new[@]+"${new[@]}"}; do
     clang-format "$file" | cmp -s - "$file" || refuse "$file is not formatted: clang-format -i $file"
 done

@@ -23,8 +23,5 @@ free()
             }'
 }
 
-free 'operations' proto/op.h OP_MAP 127
-free 'fields, 1 byte' proto/field.h FIELD_MAP 127
-free 'fields' proto/field.h FIELD_MAP 255
-free 'statuses' proto/status.h STATUS_MAP 63
+proto/spec/generate --numbers
 free 'queue attributes' proto/queue_attributes.h QUEUE_ATTRIBUTE_MAP 99

@@ -2,6 +2,7 @@
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_simple.h"
 
 #define BODY_MAX 300000u
 
@@ -515,9 +516,6 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         draw_settle(e, q);
     } else if (dice < 893) {
         draw_modify(e, q);
-    } else if (dice < 894) {
-        q->op = OP_NOOP;
-        q->noop.body = slice_text("nothing");
     } else if (dice < 896) {
         draw_user(e, q);
     } else if (dice < 899) {
@@ -572,7 +570,7 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         model_session_id((int)below(e, MODEL_SESSIONS), id);
         q->op = OP_SESSION_OPEN;
         q->session_open.session = slice_of(id, 16);
-    } else {
+    } else if (!simple_draw(e, 999 - dice, q)) {
         draw_kick(e, q);
     }
 }

@@ -6,9 +6,9 @@
 
 #include "proto/op.h"
 
-#define DRAW_OPS      80u /* their numbers */
+#define DRAW_OPS      OP_NUMBERS /* their numbers */
 #define DRAW_KINDS    9u  /* [0]: it has none */
-#define DRAW_STATUSES 40u
+#define DRAW_STATUSES 64u
 #define DRAW_FIELDS   48u /* of a request, those of its entries included */
 
 struct draw_counts {

@@ -1,6 +1,7 @@
 /* model.c: the reference. Where it and raftlog disagree one of them is wrong;
  * semantics.md says which. */
 #include "tests/machine/model_inside.h"
+#include "tests/machine/model_simple.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -276,14 +277,11 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_TOKEN_REVOKE:
     case OP_GRANT_SET:
         return model_user(m, request, reply);
-    case OP_NOOP:
-        return model_same_status(m, reply->error.status, HF_OK);
     case OP_RECUR_REMOVE:
         return model_recur_remove(m, &request->recur_remove, reply);
     case OP_MODIFY:
         return model_modify(m, &request->modify, reply);
     default:
-        return model_differ(m, "the model does not know operation %d",
-                            (int)request->op);
+        return simple_apply(m, request, reply);
     }
 }

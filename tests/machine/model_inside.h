@@ -20,6 +20,7 @@
  *   model_tx.c      transactions
  *   model_consumer.c  consumer sessions
  *   model_retry.c   how long a failed message waits
+ *   model_simple.c  operations whose draw and model are a few lines each
  *   model_user.c    users, tokens, rights */
 #ifndef HF_TESTS_MACHINE_MODEL_INSIDE_H
 #define HF_TESTS_MACHINE_MODEL_INSIDE_H

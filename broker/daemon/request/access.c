@@ -1,7 +1,8 @@
-/* access.c: see access.h. An operation that has no row here is refused to everybody: a
- * new one is closed until somebody has thought about it. */
+/* access.c: see access.h. The rows of the table come from proto/spec, where every
+ * operation must state its permission. */
 #include "broker/daemon/request/access.h"
 
+#include "broker/daemon/request/access.gen.h"
 #include "proto/pack.h"
 
 #include <stdarg.h>
@@ -14,7 +15,6 @@ enum {
     PREFIX = ANYBODY << 2,    /* any right, but for all names that begin so */
     OR_ALL = ANYBODY << 3,    /* without a name, any right for all names */
     ADMIN = ANYBODY << 4,     /* see access_is_admin */
-    SEE = RIGHT_RECEIVE | RIGHT_SEND | RIGHT_MANAGE,
 };
 
 #define OF(member) offsetof(struct op_request, member)
@@ -23,76 +23,7 @@ static const struct {
     uint32_t needs;
     size_t name; /* where the request has what it is about; 0 = nowhere */
     size_t number; /* the same, of what has a number and no name */
-} rows[OP_NUMBERS] = {
-    [OP_HELLO] = {ANYBODY, 0},
-    [OP_PING] = {ANYBODY, 0},
-    [OP_NODE_STATUS] = {ANYBODY, 0},
-    [OP_AUTH_START] = {ANYBODY, 0},
-    [OP_AUTH_CONTINUE] = {ANYBODY, 0},
-    [OP_AUTH_TOKEN] = {ANYBODY, 0},
-    [OP_CONNECTION_LIST] = {RIGHT_CLUSTER, 0},
-    [OP_CONNECTION_CLOSE] = {RIGHT_CLUSTER | ADMIN, 0, OF(connection_close.connection)},
-    [OP_QUEUE_CREATE] = {RIGHT_MANAGE | ADMIN, OF(queue_create.queue)},
-    [OP_QUEUE_SET] = {RIGHT_MANAGE | ADMIN, OF(queue_set.queue)},
-    [OP_QUEUE_SHOW] = {SEE, OF(queue_show.queue)},
-    [OP_QUEUE_LIST] = {PREFIX, OF(queue_list.prefix)},
-    [OP_QUEUE_HISTORY] = {SEE | OR_ALL, OF(queue_history.queue)},
-    [OP_QUEUE_SEARCH] = {PREFIX, OF(queue_search.prefix)},
-    [OP_QUEUE_CONTENTS] = {SEE, OF(queue_contents.queue)},
-    [OP_QUEUE_DELETE] = {RIGHT_MANAGE | ADMIN, OF(queue_delete.queue)},
-    [OP_QUEUE_PURGE] = {RIGHT_MANAGE | ADMIN, OF(queue_purge.queue)},
-    [OP_PAUSE] = {RIGHT_MANAGE | ADMIN, OF(pause.queue)},
-    [OP_SESSION_OPEN] = {ANYBODY, 0},
-    [OP_SEND] = {RIGHT_SEND, OF(send.queue)},
-    [OP_RECEIVE] = {ANYBODY, 0},
-    [OP_SETTLE] = {RIGHT_RECEIVE, OF(settle.queue)},
-    [OP_KICK] = {RIGHT_MANAGE, OF(kick.queue)},
-    [OP_PEEK] = {RIGHT_RECEIVE, OF(peek.queue)},
-    [OP_STATS] = {SEE | OR_ALL, OF(stats.queue)},
-    [OP_MODIFY] = {RIGHT_MANAGE, OF(modify.queue)},
-    [OP_GET] = {RIGHT_RECEIVE, OF(get.queue)},
-    [OP_SCHEDULE_COUNT] = {SEE, OF(schedule_count.queue)},
-    [OP_TX] = {ANYBODY, 0},
-    [OP_HEARTBEAT] = {ANYBODY, 0},
-    [OP_REPLAY] = {RIGHT_MANAGE | ADMIN, OF(replay.queue)},
-    [OP_PUBLISH] = {RIGHT_SEND, OF(publish.topic)},
-    [OP_SUBSCRIBE] = {RIGHT_RECEIVE, OF(subscribe.queue)},
-    [OP_CREDIT] = {ANYBODY, 0},
-    [OP_UNSUBSCRIBE] = {ANYBODY, 0},
-    [OP_RECLAIM] = {RIGHT_MANAGE | ADMIN, OF(reclaim.queue)},
-    [OP_MEMBER_ADD] = {RIGHT_CLUSTER | ADMIN, 0, OF(member_add.node)},
-    [OP_MEMBER_REMOVE] = {RIGHT_CLUSTER | ADMIN, 0, OF(member_remove.node)},
-    [OP_MEMBER_PROMOTE] = {RIGHT_CLUSTER | ADMIN, 0, OF(member_promote.node)},
-    [OP_TRANSFER] = {RIGHT_CLUSTER | ADMIN, 0, OF(transfer.node)},
-    [OP_CLUSTER_UPGRADE] = {RIGHT_CLUSTER | ADMIN, 0},
-    [OP_NOOP] = {RIGHT_CLUSTER, 0},
-    [OP_BACKUP] = {RIGHT_CLUSTER | ADMIN, 0},
-    [OP_BACKUP_READ] = {RIGHT_CLUSTER, 0},
-    [OP_TOPIC_CREATE] = {RIGHT_MANAGE | ADMIN, OF(topic_create.topic)},
-    [OP_TOPIC_DELETE] = {RIGHT_MANAGE | ADMIN, OF(topic_delete.topic)},
-    [OP_TOPIC_SHOW] = {SEE, OF(topic_show.topic)},
-    [OP_TOPIC_LIST] = {PREFIX, OF(topic_list.prefix)},
-    [OP_TOPIC_SUBSCRIBE] = {RIGHT_MANAGE | ADMIN, OF(topic_subscribe.topic)},
-    [OP_TOPIC_UNSUBSCRIBE] = {RIGHT_MANAGE | ADMIN, OF(topic_unsubscribe.topic)},
-    [OP_TOPIC_LABEL] = {RIGHT_MANAGE | ADMIN, OF(topic_label.topic)},
-    [OP_REDRIVE_START] = {RIGHT_MANAGE | ADMIN, OF(redrive_start.queue)},
-    [OP_REDRIVE_CONTROL] = {ANYBODY | ADMIN, 0, OF(redrive_control.redrive)},
-    [OP_REDRIVE_LIST] = {RIGHT_RECEIVE | RIGHT_MANAGE | OR_ALL, OF(redrive_list.queue)},
-    [OP_RECUR_SET] = {RIGHT_MANAGE | ADMIN, OF(recur_set.queue)},
-    [OP_RECUR_REMOVE] = {RIGHT_MANAGE | ADMIN, OF(recur_remove.queue)},
-    [OP_RECUR_LIST] = {RIGHT_RECEIVE | RIGHT_MANAGE, OF(recur_list.queue)},
-    [OP_USER_SET] = {RIGHT_CLUSTER | SELF | ADMIN, OF(user_set.user)},
-    [OP_USER_REMOVE] = {RIGHT_CLUSTER | ADMIN, OF(user_remove.user)},
-    [OP_USER_LIST] = {RIGHT_CLUSTER, 0},
-    [OP_TOKEN_CREATE] = {RIGHT_CLUSTER | SELF | ADMIN, OF(token_create.user)},
-    [OP_TOKEN_REVOKE] = {RIGHT_CLUSTER | SELF | ADMIN, OF(token_revoke.user)},
-    [OP_TOKEN_LIST] = {RIGHT_CLUSTER | SELF, OF(token_list.user)},
-    [OP_GRANT_SET] = {RIGHT_CLUSTER | ADMIN, OF(grant_set.user)},
-    [OP_GRANT_LIST] = {RIGHT_CLUSTER | SELF, OF(grant_list.user)},
-    [OP_USER_LIMIT] = {RIGHT_CLUSTER | ADMIN, OF(user_limit.user)},
-    [OP_POLICY_SET] = {RIGHT_CLUSTER | ADMIN, OF(policy_set.pattern)},
-    [OP_POLICY_LIST] = {RIGHT_CLUSTER, 0},
-};
+} rows[OP_NUMBERS] = {ACCESS_ROWS};
 
 struct asking {
     struct auth *auth;

@@ -62,24 +62,4 @@ struct slice user_key(uint8_t key[USER_KEY_MAX], struct slice user, struct slice
 /* Is it one of the user's? Then `rest` is what follows. */
 bool user_key_of(struct slice key, struct slice user, struct slice *rest);
 
-void apply_user_set(struct machine *m, const struct apply *a);
-void apply_user_limit(struct machine *m, const struct apply *a);
-void apply_user_remove(struct machine *m, const struct apply *a);
-void apply_token_create(struct machine *m, const struct apply *a);
-void apply_token_revoke(struct machine *m, const struct apply *a);
-void apply_grant_set(struct machine *m, const struct apply *a);
-
-int check_user_set(struct machine *m, const struct op_user_set *op,
-                   struct op_error *error);
-int check_user_limit(struct machine *m, const struct op_user_limit *op,
-                     struct op_error *error);
-int check_user_remove(struct machine *m, const struct op_user_remove *op,
-                      struct op_error *error);
-int check_token_create(struct machine *m, const struct op_token_create *op,
-                       struct op_error *error);
-int check_token_revoke(struct machine *m, const struct op_token_revoke *op,
-                       struct op_error *error);
-int check_grant_set(struct machine *m, const struct op_grant_set *op,
-                    struct op_error *error);
-
 #endif

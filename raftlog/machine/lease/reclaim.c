@@ -1,9 +1,13 @@
-/* reclaim.c: one message by its id, or all that a consumer holds, in steps.
+/* reclaim.c: take messages from a consumer that hangs, without deleting them: one message
+ * by its id, or all that a consumer holds, in steps.
+ *
+ * Each is READY again at once, in its old place and with its old counts; the receipt of
+ * its holder is stale. The later messages of its run come back with it.
  *
  * The leases of a queue are in the order of their deadlines. A step looks at LIMIT_FIRE
  * of them; its cursor is the deadline i64 and the message u64 where the next one begins.
  * A lease that is extended meanwhile moves ahead of the cursor and is met later. */
-#include "raftlog/machine/lease/reclaim.h"
+#include "raftlog/machine/apply.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"

@@ -43,14 +43,6 @@
 /* A task with a rate takes a step at most so often. */
 #define REDRIVE_STEP_MS 100
 
-void apply_redrive_start(struct machine *m, const struct apply *a);
-void apply_redrive_control(struct machine *m, const struct apply *a);
-
-int check_redrive_start(struct machine *m, const struct op_redrive_start *op,
-                        struct op_error *error);
-int check_redrive_control(struct machine *m, const struct op_redrive_control *op,
-                          struct op_error *error);
-
 /* At a start: when the first task is due. */
 void redrive_load(struct machine *m);
 

@@ -52,24 +52,4 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
 /* The queue is deleted: it subscribes to nothing any more. */
 void topic_forget_queue(struct machine *m, uint32_t queue);
 
-void apply_topic_create(struct machine *m, const struct apply *a);
-void apply_topic_delete(struct machine *m, const struct apply *a);
-void apply_topic_subscribe(struct machine *m, const struct apply *a);
-void apply_topic_unsubscribe(struct machine *m, const struct apply *a);
-void apply_topic_label(struct machine *m, const struct apply *a);
-void apply_publish(struct machine *m, const struct apply *a);
-
-int check_topic_create(struct machine *m, const struct op_topic_create *op,
-                       struct op_error *error);
-int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
-                       struct op_error *error);
-int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op,
-                          struct op_error *error);
-int check_topic_unsubscribe(struct machine *m, const struct op_topic_unsubscribe *op,
-                            struct op_error *error);
-int check_topic_label(struct machine *m, const struct op_topic_label *op,
-                      struct op_error *error);
-int check_publish(struct machine *m, const struct op_publish *op,
-                  struct op_error *error);
-
 #endif

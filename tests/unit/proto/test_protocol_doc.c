@@ -118,7 +118,7 @@ static void print_row(const struct record *record, const struct field *f, FILE *
     char bounds[64];
 
     if (f->meaning == NULL) {
-        fail_msg("proto/field.c: the row of %s in %s does not say what it means",
+        fail_msg("proto/spec: the row of %s in %s does not say what it means",
                  field_name(f->number), record->name);
     }
     if ((f->flags & FIELD_REQUIRED) != 0) {
@@ -141,7 +141,7 @@ static void assert_record_documented(const struct record *record)
         print_row(record, &record->fields[i], rows.file);
     }
     snprintf(line, sizeof line, "<!-- record: %s -->", record->name);
-    rows_check(&rows, line, "proto/field.c");
+    rows_check(&rows, line, "proto/spec");
     for (uint32_t i = 0; i < record->count; i++) {
         if (record->fields[i].record != NULL) {
             assert_record_documented(record->fields[i].record);
@@ -210,7 +210,7 @@ static void every_operation_is_documented(void **state)
         if (sscanf(at, " ### %63[A-Z_] (%u)", name, &op) == 2 &&
             (record_of_request(op) == NULL || strcmp(name, op_name(op)) != 0)) {
             fail_msg(
-                "docs/protocol.md describes %s (%u), which proto/op.h does not know",
+                "docs/protocol.md describes %s (%u), which proto/spec does not know",
                 name, op);
         }
     }
@@ -227,7 +227,7 @@ static void the_field_table_is_documented(void **state)
     fprintf(rows.file, "| %u | %s | %s |\n", number, printed, type);
     FIELD_MAP(X)
 #undef X
-    rows_check(&rows, "## Every field", "proto/field.h");
+    rows_check(&rows, "## Every field", "proto/spec");
 }
 
 static const char *class_name(enum status_class class)
@@ -261,7 +261,7 @@ static void the_statuses_are_documented(void **state)
             class_name(status_class(code)), status_text(code));
     STATUS_MAP(X)
 #undef X
-    rows_check(&rows, "| number | name | class | meaning |", "proto/status.h");
+    rows_check(&rows, "| number | name | class | meaning |", "proto/spec");
 }
 
 /* The limits named in running text are those of limits.h. */

@@ -171,7 +171,6 @@ static void ask(struct survey *s, int index)
     call->request.node_status.range = s->question.range;
     call->node = index;
     call->read = true;
-    call->safe = true;
     call->deadline_ms = client_now_ms() + (s->question.digest ? DIGEST_MS : ANSWER_MS);
     call->done = on_status;
     call->ctx = s;

@@ -1,0 +1,104 @@
+"""Emits the tables that the C encoder and decoder walk."""
+
+from .c_layout import count, flag, kind
+from .c_text import c_file, fill, string
+from .model import Member, Record, Spec
+from .output import Output
+
+FULL_RANGES = {
+    "U32": ("0", "UINT32_MAX"),
+    "STATUS": ("0", "UINT32_MAX"),
+    "I64": ("INT64_MIN", "INT64_MAX"),
+    "BOUND": ("INT64_MIN", "INT64_MAX"),
+    "OPTIONAL_MS": ("INT64_MIN", "INT64_MAX"),
+    "OPTIONAL_ID": ("INT64_MIN", "INT64_MAX"),
+    "BOOL": ("0", "1"),
+    "TEXT": ("0", "LIMIT_FRAME_BYTES"),
+    "BYTES": ("0", "LIMIT_FRAME_BYTES"),
+}
+
+RECORD_MACRO = """\
+#define RECORD(s) \\
+    {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \\
+     .bytes = sizeof(struct s)}
+"""
+
+LOOKUPS = """\
+const struct record *record_of_request(unsigned op)
+{
+    return op < OP_NUMBERS && requests[op].name != NULL ? &requests[op] : NULL;
+}
+
+const struct record *record_of_reply(unsigned op)
+{
+    return op < OP_NUMBERS && replies[op].name != NULL ? &replies[op] : NULL;
+}
+
+const struct record *record_of_error(void)
+{
+    return &op_error_record;
+}
+"""
+
+
+def flags(member: Member) -> str:
+    chosen = {
+        "FIELD_REQUIRED": member.required,
+        "FIELD_ALWAYS": member.always,
+        "FIELD_QUEUE_NAME": member.is_name,
+        "FIELD_CUT": member.cut,
+        "FIELD_TOO_LARGE": member.too_large,
+        "FIELD_LOG_ONLY": member.log_only,
+        "FIELD_ANY": kind(member) == "U64" and not member.range,
+        "FIELD_SUM": member.sum,
+        "FIELD_BY_KIND": member.range_by_kind,
+        f"FIELD_FROM_LEVEL({member.level})": member.level > 1,
+    }
+    return " | ".join(name for name, is_set in chosen.items() if is_set)
+
+
+def row(record: Record, member: Member) -> str:
+    low, high = member.range or FULL_RANGES.get(kind(member), ("0", "0"))
+    more = flag(member) or count(member)
+    values = {
+        "number": f"FIELD_{member.name.upper()}",
+        "kind": f"KIND_{kind(member)}",
+        "flags": flags(member),
+        "offset": f"offsetof(struct op_{record.name}, {member.c_member})",
+        "offset_more": more and f"offsetof(struct op_{record.name}, {more})",
+        "low": low,
+        "high": high,
+        "absent": member.default,
+        "types": " | ".join(f"1u << PACK_{value.upper().replace('FLOAT', 'DOUBLE')}" for value in member.values),
+        "item_bytes_max": member.item_bytes,
+        "record": member.record and f"&op_{member.record.name}_record",
+        "words": member.words and string("|".join(member.words)),
+        "meaning": string(member.doc),
+    }
+    return fill("    {", (f".{key} = {value}" for key, value in values.items() if value and str(value) != "0"), "},")
+
+
+def table(name: str, rows: list[tuple[str, Record | None, str]]) -> str:
+    text = f"static const struct record {name}[OP_NUMBERS] = {{\n"
+    for op, record, empty in rows:
+        value = f"RECORD(op_{record.name})" if record else f'{{.name = "{empty}"}}'
+        text += f"    [OP_{op}] = {value},\n"
+    return text + "};\n"
+
+
+def emit(spec: Spec) -> list[Output]:
+    nested = {m.record.name for record in spec.records for m in record.own if m.record} | {spec.error.name}
+    parts = [
+        "".join(f'_Static_assert(sizeof(enum {e.name}) == 4, "decoded as KIND_U32");\n' for e in spec.enums),
+        RECORD_MACRO,
+    ]
+    for record in spec.records:
+        rows = "".join(row(record, member) for member in record.members)
+        parts.append(f"static const struct field op_{record.name}_fields[] = {{\n{rows}}};\n")
+        if record.name in nested:
+            parts.append(f"static const struct record op_{record.name}_record = RECORD(op_{record.name});\n")
+    parts.append(table("requests", [(op.name, op.request, op.name.lower()) for op in spec.operations]))
+    parts.append(table("replies", [(op.name, op.reply, "nothing") for op in spec.operations]))
+    includes = ['"proto/field.h"', '"proto/limits.h"', '"proto/pack.h"']
+    about = "The records: the fields of each message, with their bounds and their place in its struct."
+    return [c_file("proto/records.gen.c", about, includes, [*parts, LOOKUPS])]

@@ -1,0 +1,58 @@
+"""Emits what only a node needs: the logged commands, their functions and the permission table."""
+
+from .c_layout import count
+from .c_text import c_file, fill, macro
+from .model import Log, Member, Operation, Spec
+from .output import Output
+
+
+def command_row(op: Operation, log: Log) -> str:
+    name = op.name.lower()
+    records = str(log.records)
+    if isinstance(log.records, Member):
+        records = f"request->{name}.{count(log.records) or log.records.c_member}"
+    space = f"{log.needs_space}(&request->{name})" if isinstance(log.needs_space, str) else str(log.needs_space).lower()
+    return f"X({op.name}, {name}, {records}, {space})"
+
+
+def functions(op: Operation) -> str:
+    name = op.name.lower()
+    check = fill(
+        f"int check_{name}(", ["struct machine *m", f"const struct op_{name} *op", "struct op_error *error"], ");"
+    )
+    return check + fill(f"void apply_{name}(", ["struct machine *m", "const struct apply *a"], ");")
+
+
+def access_row(op: Operation) -> str:
+    permission = op.permission
+    needs = [{"none": "ANYBODY", "prefix": "PREFIX"}.get(name, f"RIGHT_{name.upper()}") for name in permission.needs]
+    options = {"SELF": permission.or_self, "OR_ALL": permission.or_all, "ADMIN": permission.audited}
+    needs += [name for name, is_set in options.items() if is_set]
+    row = f"[OP_{op.name}] = {{.needs = {' | '.join(needs)}"
+    if target := permission.target:
+        row += f", .{'name' if target.type == 'text' else 'number'} = OF({op.name.lower()}.{target.c_member})"
+    return row + "},"
+
+
+def emit(spec: Spec) -> list[Output]:
+    logged = [(op, op.log) for op in spec.operations if op.log]
+    level = max(member.level for record in spec.records for member in record.members)
+    commands = [
+        macro("COMMAND_MAP(X)", (command_row(op, log) for op, log in logged)),
+        f"/* The highest level that any operation or field needs. */\n#define COMMAND_LEVEL_NEEDED {level}u\n",
+    ]
+    return [
+        c_file("raftlog/command.gen.h", "The logged operations. Include raftlog/command.h.", [], commands),
+        c_file(
+            "raftlog/machine/apply.gen.h",
+            "The two functions of each logged operation. Include raftlog/machine/apply.h.",
+            ['"proto/op.h"'],
+            ["struct apply;\nstruct machine;\n", *(functions(op) for op, _ in logged)],
+        ),
+        c_file(
+            "broker/daemon/request/access.gen.h",
+            "The permission that each operation needs: the rows of the table in access.c.",
+            [],
+            [macro("ACCESS_ROWS", map(access_row, spec.operations))],
+        ),
+    ]

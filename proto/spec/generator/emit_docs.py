@@ -1,0 +1,123 @@
+"""Emits the reference sections of docs/protocol.md."""
+
+import textwrap
+from collections.abc import Iterable
+
+from .model import Condition, Member, Operation, Permission, Record, Spec
+from .output import Output
+
+PAGE = "docs/protocol.md"
+WIDTH = 120
+
+
+def table(heading: tuple[str, ...], rows: Iterable[tuple[object, ...]]) -> str:
+    lines = ["| " + " | ".join(str(cell).replace("|", "\\|") for cell in row) + " |" for row in (heading, *rows)]
+    return "\n".join([lines[0], "|---" * len(heading) + "|", *lines[1:]])
+
+
+def paragraph(text: str) -> str:
+    """Keep the author's line breaks unless a line is too long for the page."""
+    return "\n".join(
+        line if line.startswith("|") else textwrap.fill(line, WIDTH, break_on_hyphens=False, break_long_words=False)
+        for line in text.strip().split("\n")
+    )
+
+
+def bounds(member: Member) -> str:
+    fixed = {"bool": "true or false", "id": "16 bytes", "fields": "one"}
+    if member.type in fixed:
+        return fixed[member.type]
+    if member.name == "status":
+        return "a status"
+    is_string = member.type in ("text", "bytes")
+    if not member.range:
+        return "any length" if is_string else "any"
+    low, high = (number.value for number in member.range)
+    if is_string:
+        return f"{high} bytes" if low == high else f"{low} to {high} bytes"
+    if member.item_bytes:
+        return f"{low} to {high}, each 1 to {member.item_bytes.value} bytes"
+    if (low, high) == (0, 2**32 - 1):
+        return "any"
+    return f"{low} to {high}{' pairs' if member.type == 'map' else ''}"
+
+
+def member_row(member: Member) -> tuple[object, ...]:
+    needed = "needed" if member.required else f"else {member.default.value}" if member.default else "optional"
+    return member.name, member.field.number, member.type, needed, bounds(member), member.doc
+
+
+def record_blocks(record: Record, intro: str, shown: set[str]) -> list[str]:
+    """Return the table of a record, and of each nested record that the page has not shown yet."""
+    shown.add(record.name)
+    heading = ("field", "number", "type", "needed", "bounds", "meaning")
+    blocks = [paragraph(record.intro or intro), f"<!-- record: op_{record.name} -->"]
+    blocks += [table(heading, map(member_row, record.members)), paragraph(record.remarks)]
+    for member in record.own:
+        if member.record and member.record.name not in shown:
+            error = " (from `status` on: [what went wrong](#what-went-wrong) with this entry alone)"
+            lead = f"{'Each of ' if member.type == 'maps' else ''}`{member.name}`"
+            blocks += record_blocks(member.record, f"{lead}{error if member.record.inherited else ''}:", shown)
+    return blocks
+
+
+def permission_text(permission: Permission) -> str:
+    target = f"`{permission.target.name}`" if permission.target else ""
+    if permission.needs == ("none",):
+        return permission.also_needs or "none"
+    if permission.needs == ("prefix",):
+        return f"any, on all names that begin with {target}"
+    text = " or ".join(f"`{name}`" for name in permission.needs)
+    text += "" if permission.needs == ("cluster",) else f" on {target}"
+    text += f", or none if {target} is the caller" if permission.or_self else ""
+    text += f"; without {target}, any on `*`" if permission.or_all else ""
+    return text + (f"; also {permission.also_needs}" if permission.also_needs else "")
+
+
+def condition_text(test: Condition) -> str:
+    if test.values:
+        return f"`{test.member.name}` is {' or '.join(map(str, test.values))}"
+    return f"`{test.member.name}` is {'present' if test.present else 'absent'}"
+
+
+def facts(op: Operation) -> str:
+    conditions = ", or if ".join(" and ".join(map(condition_text, tests)) for tests in op.repeatable)
+    repeatable = f"if {conditions}" if conditions else "yes" if op.repeatable else "no"
+    text = f"Permission: {permission_text(op.permission)}. Safe to repeat: {repeatable}."
+    return text + (f" Needs cluster level {op.log.level}." if op.log and op.log.level > 1 else "")
+
+
+def operation_blocks(op: Operation, shown: set[str]) -> list[str]:
+    blocks = [f"### {op.name} ({op.number})", paragraph(op.doc), paragraph(facts(op))]
+    if op.request:
+        blocks += record_blocks(op.request, "Request:", shown)
+    else:
+        blocks.append(f"<!-- see: {op.name.lower()} -->\nRequest: no fields.")
+    if not op.reply:
+        return [*blocks, "<!-- see: nothing -->\nAnswer: no fields."]
+    if not op.reply.section:
+        return blocks + record_blocks(op.reply, "Answer:", shown)
+    title = op.reply.section.lower()
+    note = f", {op.reply_note}" if op.reply_note else ""
+    return [*blocks, f"<!-- see: op_{op.reply.name} -->\nAnswer: [{title}](#{title.replace(' ', '-')}){note}."]
+
+
+def region(name: str, blocks: list[str]) -> Output:
+    return Output(PAGE, "\n" + "".join(f"{block}\n\n" for block in blocks if block), region=name)
+
+
+def emit(spec: Spec) -> list[Output]:
+    shared = [record for record in spec.records if record.section]
+    # Requests and shared answers show their nested records. Other answers refer to them.
+    in_requests = {r.name for op in spec.operations if op.request for r in op.request.walk()}
+    shown = {r.name for record in shared for r in record.walk()} - in_requests
+    operations = [block for op in spec.operations for block in operation_blocks(op, shown)]
+    answers = [block for r in shared for block in (f"### {r.section}", *record_blocks(r, "", set(in_requests)))]
+    statuses = ((s.number, s.name, s.category, s.doc) for s in spec.statuses)
+    return [
+        region("statuses", [table(("number", "name", "class", "meaning"), statuses)]),
+        region("error fields", record_blocks(spec.error, "", set())),
+        region("operations", operations),
+        region("shared answers", answers),
+        region("fields", [table(("number", "field", "type"), ((f.number, f.name, f.type) for f in spec.fields))]),
+    ]

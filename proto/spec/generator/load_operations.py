@@ -1,0 +1,144 @@
+"""Loads one operation."""
+
+from dataclasses import replace
+
+from .entry import Entry
+from .load_plain import load_command, load_function
+from .load_records import Records
+from .model import Condition, Log, Member, Number, Operation, Permission, Record
+
+OPERATION_MAX = 127
+KINDS = ("logged", "read", "other")
+PERMISSIONS = ("send", "receive", "manage", "cluster", "prefix", "none")
+
+
+def members_of(record: Record | None) -> dict[str, Member]:
+    return {member.name: member for member in (record.members if record else ())}
+
+
+def load_request(entry: Entry, records: Records) -> Record | None:
+    if "request" not in entry.data:
+        return None
+    records.declare(entry.name.lower(), entry.child("request"))
+    return records.get(entry, entry.name.lower(), in_request=True)
+
+
+def load_reply(entry: Entry, records: Records) -> Record | None:
+    name = entry.raw("reply")
+    if name is None:
+        return None
+    if not isinstance(name, str):
+        name = f"{entry.name.lower()}_reply"
+        records.declare(name, entry.child("reply"))
+    reply = records.get(entry, name, in_request=False)
+    if entry.raw("reply") == name and not (name.endswith("_reply") and reply.section):
+        entry.fail(f"'{name}' is not a shared reply: the name of one ends in _reply, and it has a 'section'")
+    return reply
+
+
+def with_level(entry: Entry, request: Record, level: int) -> Record:
+    """A node learns the level of a request from its fields, so a required field must carry it."""
+    required = [member for member in request.own if member.required]
+    highest = max((member.level for member in required), default=1)
+    if highest > level:
+        entry.fail(f"'level' is {level}, but a required field needs level {highest}")
+    if highest == level:
+        return request
+    if not required:
+        entry.fail("a logged operation above level 1 needs a required field")
+    return replace(request, own=tuple(replace(m, level=level) if m is required[0] else m for m in request.own))
+
+
+def load_log(entry: Entry, records: Records, request: Record) -> Log:
+    value = entry.raw("records")
+    touched: Number | Member
+    if isinstance(value, str) and value.islower():
+        touched = entry.look_up("request field", value, members_of(request))
+        if touched.type != "maps" and touched.bits != 32:
+            entry.fail("the field in 'records' must be a list of maps or a uint of 32 bits")
+    else:
+        touched = records.limits.number(entry, 1 if value is None else value)
+    needs_space = entry.raw("needs_space")
+    return Log(
+        level=entry.integer("level", 1, 0xFFFF),
+        records=touched,
+        needs_space=needs_space if isinstance(needs_space, str) else entry.flag("needs_space"),
+    )
+
+
+def load_permission(entry: Entry, request: Record | None) -> Permission:
+    needs = tuple(entry.one_of("permission", name, PERMISSIONS) for name in entry.strings("permission"))
+    if not needs:
+        entry.fail(f"'permission' is missing: use one of {', '.join(PERMISSIONS)}")
+    if len(needs) > 1 and not set(needs) <= {"send", "receive", "manage"}:
+        entry.fail("a list in 'permission' may only combine send, receive and manage")
+    name = entry.text("target")
+    target = entry.look_up("request field", name, members_of(request)) if name else None
+    if target and target.type != "text" and (target.type, target.bits) != ("uint", 64):
+        entry.fail("'target' must be a text field or a uint of 64 bits")
+    permission = Permission(
+        needs, target, entry.flag("or_self"), entry.flag("or_all"), entry.text("also_needs"), entry.flag("audited")
+    )
+    if needs[0] not in ("cluster", "none") or permission.or_self or permission.or_all:
+        if not target or target.type != "text":
+            entry.fail("'target' must name the text field that the permission applies to")
+        if not target.required and needs != ("prefix",) and not permission.or_all:
+            entry.fail(f"the target '{target.name}' is optional, which needs or_all = true")
+    return permission
+
+
+def load_condition(entry: Entry, member: Member) -> Condition:
+    words = entry.strings(member.name)
+    if words in (("present",), ("absent",)):
+        if member.type not in ("text", "bytes", "uint", "bool") and not member.keep_zero or member.default:
+            entry.fail(f"the presence of '{member.name}' cannot be tested")
+        return Condition(member, present=words == ("present",))
+    if not words or not member.words or not member.range or member.sum:
+        entry.fail(f'\'{member.name}\' must be "present" or "absent"')
+    first = member.range[0].value
+    values = (first + member.words.index(entry.one_of("value", word, member.words)) for word in words)
+    return Condition(member, values=tuple(values))
+
+
+def load_repeatable(entry: Entry, request: Record | None) -> tuple[tuple[Condition, ...], ...]:
+    value = entry.raw("repeatable")
+    if not isinstance(value, list):
+        return ((),) if entry.get("repeatable", bool) else ()
+    alternatives = []
+    for table in value:
+        if not isinstance(table, dict) or not table:
+            entry.fail("'repeatable' must be true, false or a list of tables with conditions")
+        inner = Entry(entry.file, f"{entry.path}.repeatable", table)
+        members = [inner.look_up("request field", name, members_of(request)) for name in table]
+        alternatives.append(tuple(load_condition(inner, member) for member in members))
+    return tuple(alternatives)
+
+
+def load_operation(entry: Entry, records: Records) -> Operation:
+    entry.check_name(r"[A-Z][A-Z_]*", "QUEUE_CREATE")
+    kind = entry.one_of("kind", entry.get("kind", str), KINDS)
+    request = load_request(entry, records)
+    reply = load_reply(entry, records)
+    log = None
+    if kind == "logged":
+        if request is None:
+            entry.fail("a logged operation needs a request with at least one field")
+        log = load_log(entry, records, request)
+        request = with_level(entry, request, log.level)
+    function = load_function(entry, request, reply)
+    operation = Operation(
+        name=entry.name,
+        number=entry.integer("number", 1, OPERATION_MAX),
+        kind=kind,
+        doc=entry.get("doc", str),
+        request=request,
+        reply=reply,
+        reply_note=entry.text("reply_note"),
+        permission=load_permission(entry, request),
+        repeatable=load_repeatable(entry, request),
+        log=log,
+        function=function,
+        command=load_command(entry, function),
+    )
+    entry.finish()
+    return operation

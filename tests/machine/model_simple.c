@@ -1,0 +1,58 @@
+/* model_simple.c: see model_simple.h. */
+#include "tests/machine/model_simple.h"
+
+#include "tests/machine/episode_inside.h"
+#include "tests/machine/model_inside.h"
+
+static void draw_noop(struct episode *e, struct op_request *q)
+{
+    (void)e;
+    q->noop.body = slice_text("nothing");
+}
+
+static bool model_noop(struct model *m, const struct op_request *q,
+                       const struct op_reply *reply)
+{
+    (void)q;
+    return model_same_status(m, reply->error.status, HF_OK);
+}
+
+static const struct {
+    enum op_code op;
+    uint32_t level;
+    /* Fill in the fields of a random request. */
+    void (*draw)(struct episode *e, struct op_request *q);
+    /* Change the model as the operation should, and check the reply. */
+    bool (*apply)(struct model *m, const struct op_request *q,
+                  const struct op_reply *reply);
+} rows[] = {
+    {OP_NOOP, 1, draw_noop, model_noop},
+};
+
+#define ROWS (sizeof rows / sizeof rows[0])
+
+_Static_assert(ROWS <= 10,
+               "these rows share 28 values of the dice with KICK: see draw.c");
+
+bool simple_draw(struct episode *e, uint64_t dice, struct op_request *q)
+{
+    uint64_t row = dice / 2;
+
+    if (row >= ROWS || rows[row].level > e->model.level) {
+        return false;
+    }
+    q->op = rows[row].op;
+    rows[row].draw(e, q);
+    return true;
+}
+
+bool simple_apply(struct model *m, const struct op_request *q,
+                  const struct op_reply *reply)
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].op == q->op) {
+            return rows[i].apply(m, q, reply);
+        }
+    }
+    return model_differ(m, "the model does not know %s", op_name(q->op));
+}

@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""The generator of proto/spec, run on copies of the description to which a test adds something."""
+
+import contextlib
+import io
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "proto/spec"))
+
+from generator.main import main  # noqa: E402
+
+OPERATIONS = "proto/spec/operations/probe.toml"
+FIELDS = "proto/spec/fields.toml"
+STATUSES = "proto/spec/statuses.toml"
+
+PROBE = """
+[PROBE]
+number = 127
+kind = "logged"
+level = 99
+permission = "manage"
+target = "queue"
+repeatable = true
+command = "queue probe Q"
+summary = "try it"
+doc = "A probe."
+request.queue = { required = true }
+"""
+
+EVERY_PLAIN_TYPE = """
+request.reason = { range = [0, "LIMIT_REASON"], doc = "a \\"text\\" */" }
+request.force = { doc = "a bool" }
+request.count = { required = true, range = [1, 9], doc = "a number" }
+request.limit = { bits = 32, range = [1, 9], default = 5, doc = "a number with a default" }
+request.mode = { enum = "pause_mode", range = [1, 2], words = ["receive", "send"], doc = "a word" }
+request.until = { keep_zero = true, range = [0, "LIMIT_TIME_MAX_MS"], doc = "a time" }
+request.every = { range = [1, 1000], doc = "a duration" }
+request.rank = { keep_zero = true, range = [0, 9], doc = "a number that may be 0" }
+request.id = { keep_zero = true, doc = "an id" }
+request.probe_wide = { doc = "a field above 255" }
+reply.count = { doc = "a result with the name of a parameter" }
+reply.existed = { doc = "a bool" }
+reply.due = { doc = "a time" }
+"""
+
+# Each row replaces a part of PROBE, and names what the error must say after the file and the entry.
+WRONG_OPERATIONS = [
+    ("number = 127", "number = 1", "PROBE: number 1 is already used by HELLO in proto/spec/operations/"),
+    ("number = 127", "number = 128", "PROBE: 'number' is 128 and must be 1 to 127"),
+    ("number = 127", 'number = "127"', "PROBE: 'number' must be an integer"),
+    ("number = 127", "number = = 127", "Invalid value (at line 3"),
+    ("[PROBE]", "[PING]", "PING: the operation is already defined in"),
+    ("[PROBE]", "[probe]", "probe: the name must have the form of QUEUE_CREATE"),
+    ('"logged"', '"loged"', "PROBE: unknown kind 'loged'"),
+    ('"logged"', '"read"', "PROBE: unknown or misplaced key 'level'"),
+    ("level = 99", "", "PROBE: 'level' is missing"),
+    ('permission = "manage"', "", "PROBE: 'permission' is missing"),
+    ('"manage"', '"admin"', "PROBE: unknown permission 'admin'"),
+    ('"manage"', '["manage", "none"]', "PROBE: a list in 'permission' may only combine"),
+    ('target = "queue"', "", "PROBE: 'target' must name the text field"),
+    ('target = "queue"', 'target = "topic"', "PROBE: unknown request field 'topic'"),
+    ("repeatable = true", "", "PROBE: 'repeatable' is missing"),
+    ("repeatable = true", 'repeatable = [{ key = "present" }]', "PROBE.repeatable: unknown request field 'key'"),
+    ("repeatable = true", "repeatable = true\naudit = true", "PROBE: unknown or misplaced key 'audit' (did you mean"),
+    ("probe Q", "probe", "PROBE: 'command' must be"),
+    ("request.queue", "request.qeue", "PROBE.request.qeue: unknown field 'qeue' (did you mean 'queue'?)"),
+    ("required = true", "requierd = true", "PROBE.request.queue: unknown or misplaced key 'requierd'"),
+    ("required = true", "", "PROBE: a logged operation above level 1 needs a required field"),
+]
+
+# Each row is added to PROBE.
+WRONG_ADDITIONS = [
+    ("request.force = {}", "PROBE.request.force: 'doc' is missing"),
+    ('request.force = { range = [0, 1], doc = "x" }', "PROBE.request.force: 'range' does not apply"),
+    ('request.tag = { doc = "x" }', "PROBE.request.tag: a field of type text needs 'range'"),
+    ('request.tag = { range = [2, 1], doc = "x" }', "PROBE.request.tag: 'range' is empty"),
+    ('request.tag = { range = [0, "LIMIT_NO"], doc = "x" }', "PROBE.request.tag: unknown limit 'LIMIT_NO'"),
+    ('request.until = { range = [0, 9], doc = "x" }', "PROBE.request.until: a time in a request"),
+    ('request.count = { required = true, doc = "x" }', "PROBE.request.count: a required field that may be 0"),
+    ('request.mode = { enum = "no", doc = "x" }', "PROBE.request.mode: unknown enum 'no'"),
+    ('request.body = { range = [0, 9], doc = "x" }', "PROBE: a generated function cannot take 'body'"),
+    ('reply = "no_reply"', "PROBE: unknown record 'no_reply'"),
+    ('reply = "count_reply"', "PROBE: a generated function cannot return 'cursor'"),
+    ('[record.spare]\nforce = { doc = "x" }', "record.spare: no operation uses this record"),
+    (
+        'reply.send = { record = "loop", doc = "x" }\n[record.loop]\nsend = { record = "loop", doc = "x" }',
+        "record.loop.send: the record 'loop' contains itself",
+    ),
+]
+
+
+class Generator(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "proto/spec", self.root / "proto/spec")
+        for folder in ("docs", "proto/client", "raftlog/machine", "broker/tool", "broker/daemon/request"):
+            (self.root / folder).mkdir(parents=True)
+        for file in ("docs/protocol.md", "proto/holdfast.h", "proto/limits.h"):
+            shutil.copy(ROOT / file, self.root / file)
+
+    def append(self, file, text):
+        with open(self.root / file, "a", encoding="utf-8") as out:
+            out.write(text + "\n")
+
+    def generate(self, *options):
+        """Return the exit code and everything that was printed."""
+        said = io.StringIO()
+        with mock.patch("sys.argv", ["generate", "--root", str(self.root), *options]):
+            with contextlib.redirect_stdout(said), contextlib.redirect_stderr(said):
+                return main(), said.getvalue()
+
+    def assert_rejected(self, start):
+        code, said = self.generate()
+        self.assertEqual((code, said[: len(start)]), (2, start), said)
+        self.assertFalse((self.root / "proto/op.gen.h").exists())
+
+    def test_a_wrong_operation_is_rejected_with_file_and_entry(self):
+        cases = [(PROBE.replace(old, new), error) for old, new, error in WRONG_OPERATIONS]
+        for text, error in cases + [(PROBE + line, error) for line, error in WRONG_ADDITIONS]:
+            with self.subTest(error):
+                (self.root / OPERATIONS).write_text(text)
+                self.assert_rejected(f"{OPERATIONS}: {error}")
+
+    def test_a_field_number_is_used_once(self):
+        self.append(FIELDS, 'probe = { number = 1, type = "uint" }')
+        self.assert_rejected(f"{FIELDS}: probe: number 1 is already used by queue")
+
+    def test_a_field_number_has_16_bits(self):
+        self.append(FIELDS, 'probe = { number = 65536, type = "uint" }')
+        self.assert_rejected(f"{FIELDS}: probe: 'number' is 65536 and must be 1 to 65535")
+
+    def test_a_status_number_is_used_once(self):
+        self.append(STATUSES, 'Probe = { number = 9, class = "client", doc = "x" }')
+        self.assert_rejected(f"{STATUSES}: Probe: number 9 is already used by QueueFull")
+
+    def test_a_missing_marker_is_reported(self):
+        page = self.root / "docs/protocol.md"
+        page.write_text(page.read_text().replace("<!-- END fields -->", ""))
+        self.assert_rejected("docs/protocol.md: expected one pair of comment lines")
+
+    def test_stale_files_are_named_with_the_command_that_rewrites_them(self):
+        self.assertEqual(self.generate()[0], 0)
+        self.assertEqual(self.generate("--check"), (0, ""))
+        self.append(STATUSES, 'ProbeStatus = { number = 63, class = "client", doc = "x" }')
+        for _ in range(2):  # --check repairs nothing
+            code, said = self.generate("--check")
+            self.assertEqual(code, 1)
+            self.assertIn("proto/status.gen.h, proto/holdfast.h, docs/protocol.md\n", said)
+            self.assertIn("run: proto/spec/generate", said)
+        self.assertEqual(self.generate()[0], 0)
+        self.assertEqual(self.generate("--check"), (0, ""))
+        self.assertIn("HF_E_PROBE_STATUS = -63\n", (self.root / "proto/holdfast.h").read_text())
+
+    def test_a_plain_operation_with_every_type_compiles(self):
+        self.append(FIELDS, 'probe_wide = { number = 65535, type = "bool" }')
+        self.append(OPERATIONS, PROBE + EVERY_PLAIN_TYPE)
+        self.assertEqual(self.generate()[0], 0)
+        self.assertIn("HF_API int hf_probe(", (self.root / "proto/holdfast.h").read_text())
+        self.assertIn("### PROBE (127)", (self.root / "docs/protocol.md").read_text())
+        self.assertIn("FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(99)", (self.root / "proto/records.gen.c").read_text())
+        sources = [*self.root.rglob("*.gen.c"), ROOT / "broker/tool/tool_command.c"]
+        flags = (
+            "-fsyntax-only -std=gnu11 -D_GNU_SOURCE -Wall -Wextra -Wshadow -Wconversion -Wmissing-prototypes -Werror"
+        )
+        compiler = [os.environ.get("CC", "cc"), *flags.split(), f"-I{self.root}", f"-I{ROOT}"]
+        subprocess.run([*compiler, *sources], check=True)
+
+
+if __name__ == "__main__":
+    unittest.main()
