@@ -26,6 +26,15 @@ static bool is_before_log(int status)
     }
 }
 
+/* Time that a retry must have left for its answer. A change that is still on its way at
+ * the deadline ends as UnknownOutcome, although the last refusal was certain. */
+static int64_t answer_reserve_ms(const struct hf_client *c, const struct client_call *call)
+{
+    int64_t tenth_ms = c->timeout_ms / 10;
+
+    return call->read ? 0 : tenth_ms < 1000 ? tenth_ms : 1000;
+}
+
 /* Try again later; false: its time will be over by then. */
 static bool retry_later(struct hf_client *c, struct client_call *call,
                         const struct op_error *error, int64_t now_ms)
@@ -34,7 +43,7 @@ static bool retry_later(struct hf_client *c, struct client_call *call,
 
     client_error_from_op(&call->refusal, error);
     delay_ms = delay_ms > error->retry_after_ms ? delay_ms : error->retry_after_ms;
-    if (delay_ms >= call->deadline_ms - now_ms) {
+    if (delay_ms >= call->deadline_ms - now_ms - answer_reserve_ms(c, call)) {
         return false;
     }
     client_land(c, call);

@@ -688,6 +688,7 @@ static void refused_message_is_tried_again(void **state)
 /* The queue is full for the second and third of three messages, and for the latter once
  * more, if it ever has room. */
 static bool full_for_ever;
+static int64_t last_advice_ms; /* retry_after_ms once one message is left */
 static char asked_for[4][8]; /* the first byte of each message of a request */
 
 static enum act refuse_some(struct fake *f, const struct op_request *request,
@@ -706,6 +707,9 @@ static enum act refuse_some(struct fake *f, const struct op_request *request,
     }
     if (op->count > 1 || full_for_ever) {
         many[op->count - 1].error.status = HF_E_QUEUE_FULL;
+    }
+    if (op->count == 1 && full_for_ever) {
+        many[0].error.retry_after_ms = last_advice_ms;
     }
     if (op->count == 3) {
         many[1].error.status = HF_E_QUEUE_FULL;
@@ -751,7 +755,8 @@ static void rest_of_a_batch_is_tried_again(void **state)
     bed_close(&bed);
 }
 
-/* The time limit ends it: only who was refused is told so. */
+/* The time limit ends it, and only the refused entry reports an error. The fake advises a
+ * pause of the whole limit, so no request can be under way when the time is over. */
 static void rest_of_a_batch_ends_at_the_limit(void **state)
 {
     struct hf_send_result results[3];
@@ -759,11 +764,36 @@ static void rest_of_a_batch_ends_at_the_limit(void **state)
 
     (void)state;
     full_for_ever = true;
-    bed_open(&bed, 1500);
+    last_advice_ms = 30000;
+    bed_open(&bed, 30000);
     assert_int_equal(send_three(&bed, results), HF_OK);
     assert_int_equal(results[0].error.status, HF_OK);
     assert_int_equal(results[0].id.low, 'a');
+    assert_int_equal(results[1].error.status, HF_OK);
     assert_int_equal(results[2].error.status, HF_E_QUEUE_FULL);
+    bed_close(&bed);
+}
+
+static enum act refuse_almost_to_the_limit(struct fake *f, const struct op_request *request,
+                                           struct op_reply *reply)
+{
+    if (request->op != OP_SEND || f->step++ > 0) {
+        return answer_ok(f, request, reply);
+    }
+    reply->error.status = HF_E_QUEUE_FULL;
+    reply->error.retry_after_ms = 9100;
+    return ACT_REPLY;
+}
+
+/* A retry just before the limit would risk UnknownOutcome, so the refusal stands. */
+static void no_retry_begins_just_before_the_limit(void **state)
+{
+    struct bed bed;
+
+    (void)state;
+    bed_open(&bed, 10000);
+    fake_script(bed.a, refuse_almost_to_the_limit);
+    assert_int_equal(send_one(&bed, NULL), HF_E_QUEUE_FULL);
     bed_close(&bed);
 }
 
@@ -1620,6 +1650,7 @@ int main(void)
         cmocka_unit_test(refused_message_is_tried_again),
         cmocka_unit_test(rest_of_a_batch_is_tried_again),
         cmocka_unit_test(rest_of_a_batch_ends_at_the_limit),
+        cmocka_unit_test(no_retry_begins_just_before_the_limit),
         cmocka_unit_test(refusal_beyond_the_limit_ends_the_call),
         cmocka_unit_test(refusal_before_the_log_leaves_a_doubt),
         cmocka_unit_test(refusal_of_the_argument_ends_the_call),
