@@ -8,15 +8,39 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-/* A copy of a running node's directory, taken at one moment. */
+/* Copy a running node's directory as it is at one moment. SIGSTOP takes effect some time
+ * after it is sent, so wait until every thread has stopped writing. */
+static void copy_paused(struct cluster *c, int node, const char *to)
+{
+    siginfo_t info;
+
+    node_pause(c, node);
+    assert_int_equal(
+        waitid(P_PID, (id_t)c->node[node].pid, &info, WSTOPPED | WEXITED | WNOWAIT), 0);
+    assert_int_equal(info.si_code, CLD_STOPPED);
+    rot_copy(c->node[node].data, to);
+    node_resume(c, node);
+}
+
 static void copy_running(struct cluster *c, int node, char *to, size_t size)
 {
     snprintf(to, size, "%s/copy-%d", c->dir, node);
-    node_pause(c, node);
-    rot_copy(c->node[node].data, to);
-    node_resume(c, node);
+    copy_paused(c, node, to);
+}
+
+/* Wait until this node has written and acknowledged 50 more sends. A majority does not
+ * need it unless another node is paused, and it could lag behind all of them. */
+static void confirm_through(struct cluster *c, int node, struct load *l)
+{
+    int leader = cluster_leader(c, 15000);
+    int other = leader != node ? 6 - leader - node : node % 3 + 1;
+
+    node_pause(c, other);
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, 30000));
+    node_resume(c, other);
 }
 
 static void restore(struct cluster *c, int node, const char *copy)
@@ -43,7 +67,7 @@ static void a_restored_directory_is_noticed(void **state)
     l = load_start(c, &o);
     assert_true(load_wait_confirmed(l, 50, 15000));
     copy_running(c, node, copy, sizeof copy);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, 15000));
+    confirm_through(c, node, l);
     node_kill(c, node);
     restore(c, node, copy);
     rot_mend_under(c, node, l, &wiped);
@@ -268,6 +292,7 @@ static void a_state_unlike_the_others_is_noticed(void **state)
     struct cluster *c;
     struct caller k;
     char path[4500];
+    int64_t end;
     int node, i;
     bool wiped;
 
@@ -284,8 +309,9 @@ static void a_state_unlike_the_others_is_noticed(void **state)
     assert_true(rot_find(c->node[node].data, ROT_STATE, &seed, path, sizeof path));
     assert_true(flip_text(path, "needle-in-the-store") > 0);
     node_start(c, node);
+    end = probe_mono_ms() + 60000;
     while (!node_log_contains(c, node, "is not that of a majority")) {
-        assert_true(i < 220);
+        assert_true(probe_mono_ms() < end);
         i += queue_text(&k, "unlike", "more").status == HF_OK;
         probe_pause(50);
     }
@@ -409,7 +435,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
     cluster_caller(c, &k, "entry");
     assert_status(queue_create(&k, "entry", "lease=30000"), HF_OK);
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 50, 15000));
+    confirm_through(c, node, l); /* older entries may be in a checkpoint already */
     node_kill(c, node);
     rot_entry(c->node[node].data);
     assert_true(rot_mend_under(c, node, l, &wiped) > 0);
@@ -467,9 +493,7 @@ static void a_second_process_with_one_disk_is_sent_away(void **state)
     assert_status(queue_create(&k, "twice", ""), HF_OK);
     cluster_transfer(c, 1);
     cluster_agree(c);
-    node_pause(c, 2);
-    rot_copy(c->node[2].data, c->node[4].data);
-    node_resume(c, 2);
+    copy_paused(c, 2, c->node[4].data);
     node_start(c, 4);
     assert_int_equal(node_reap(c, 4, 20000), 1);
     assert_true(node_log_contains(c, 4, "another process uses a copy") ||

@@ -188,11 +188,12 @@ static void fourth_learns_slowly(struct cluster *c)
         assert_status(queue_text(&k, "large", body).status, HF_OK);
     }
     caller_done(&k);
-    node_start(c, 4);
-    member(c, "add", 4);
+    /* Slow the links first: over a fast link it can catch up before `add` returns. */
     for (int from = 1; from <= 3; from++) {
         link_delay(c, from, 4, 400);
     }
+    node_start(c, 4);
+    member(c, "add", 4);
 }
 
 static void fourth_is_back(struct cluster *c)
