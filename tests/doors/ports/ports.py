@@ -40,8 +40,8 @@ def control(operation, **fields):
         return client.call(operation, **fields)
 
 
-def received(queue):
-    return control("queue-show", queue=queue)["queue_infos"][0].get("received", 0)
+def count_of(queue, name):
+    return control("queue-show", queue=queue)["queue_infos"][0].get(name, 0)
 
 
 def take_all(queue):
@@ -195,7 +195,7 @@ def a_client_that_does_not_read_is_held_back_and_then_disconnected(protocol, nam
         for _ in range(count):
             client.begin_receive(name)
         first = count // 2 if protocol.concurrent else 1
-        until("responses are waiting", lambda: received(queue) >= first)
+        until("responses are waiting", lambda: count_of(queue, "received") >= first)
         gateway.ping()
         accepted = 0
         with contextlib.suppress(OSError):
@@ -249,12 +249,18 @@ def stop_under_load(gateway, name, queue, messages):
     return confirmed, delivered
 
 
+def wait_for_releases(queue, delivered):
+    """The node releases what a cancelled long poll had claimed with a log entry, which can outlast the gateway."""
+    until("no message is leased to nobody", lambda: count_of(queue, "leased") <= delivered)
+
+
 def sigterm_under_load_answers_every_request_and_strands_no_message(protocol, name):
     for attempt in range(40 if os.environ.get("HOLDFAST_LONG") else 6):
         with Gateway(protocol) as gateway:
             queue = gateway.prepare(f"{name}-{attempt}")
             confirmed, delivered = stop_under_load(gateway, f"{name}-{attempt}", queue, 30 + 7 * attempt)
         assert len(set(delivered)) == len(delivered) or protocol is Beanstalk, "a message was delivered twice"
+        wait_for_releases(queue, len(delivered))
         found = set(delivered) | set(take_all(queue))
         assert not set(confirmed) - found, f"lost, or leased to nobody: {set(confirmed) - found}"
         assert not found - set(confirmed), f"stored, but not confirmed: {found - set(confirmed)}"
