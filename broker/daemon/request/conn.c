@@ -578,6 +578,13 @@ static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         conn_mark(c); /* its turn comes */
         return;
     }
+    if (n == UV_EOF && c->state == CONN_OPEN && conn_unsent(c) > 0) {
+        /* The replies may carry leased messages, and a half-closed peer still reads. */
+        dispatch_session_close(c->set->dispatch, &c->session);
+        c->reading = false; /* libuv has stopped */
+        conn_drain(c);
+        return;
+    }
     if (n < 0) {
         conn_close(c, n == UV_ENOBUFS ? "out of memory" : NULL);
         return;

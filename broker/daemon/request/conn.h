@@ -4,7 +4,7 @@
  * than LIMIT_OUT_SOFT_BYTES of answers are not sent; it goes on when that is over.
  *
  * The connection ends when the peer closes it or it breaks: at once, and whatever waits
- * is cancelled; half-closing is closing.
+ * is cancelled. A peer that half-closes still gets the replies that were ready by then.
  *
  * It ends above LIMIT_OUT_HARD_BYTES of unsent answers, or when the peer has read
  * nothing for CONN_STALL_MS while answers wait.

@@ -619,6 +619,30 @@ static void peer_that_closes_takes_its_waiters_along(void **state)
     op_buffer_done(&b);
 }
 
+/* A stopping gateway relies on this: a reply can carry leased messages. */
+static void peer_that_half_closes_gets_the_replies_that_were_ready(void **state)
+{
+    struct op_buffer b = {0};
+    struct peer *p = greeted();
+
+    (void)state;
+    frame_send(&b, 10);
+    peer_write(p, b.data, b.len);
+    while (fake.count == 0) {
+        turn();
+    }
+    apply();
+    assert_int_equal(shutdown(p->fd, SHUT_WR), 0);
+    uv_run(&loop, UV_RUN_ONCE); /* the FIN is read before the reply is flushed */
+    peer_await_end(p);
+    assert_int_equal(p->last_id, 10);
+    while (set.count > 0) {
+        turn();
+    }
+    op_buffer_done(&b);
+    peer_close(p);
+}
+
 static void peer_that_closes_with_requests_in_the_log_harms_nobody(void **state)
 {
     struct op_buffer b = {0};
@@ -978,6 +1002,7 @@ int main(void)
         TEST(client_that_does_not_read_is_not_read_from),
         TEST(client_that_never_reads_is_closed),
         TEST(peer_that_closes_takes_its_waiters_along),
+        TEST(peer_that_half_closes_gets_the_replies_that_were_ready),
         TEST(peer_that_closes_with_requests_in_the_log_harms_nobody),
         TEST(connections_beyond_the_maximum_are_closed),
         TEST(connections_of_one_address_are_bounded),
