@@ -22,7 +22,7 @@ static void read_request(const json_t *object, enum op_code op)
     int rc;
 
     arena_init(&arena, ARENA_BYTES);
-    rc = json_read_request(object, op, &arena, &request, &error);
+    rc = api_read_request(object, op, &arena, &request, &error);
     if (rc == HF_OK) {
         CHECK(op_encode_request(&request, &b) == HF_OK);
         CHECK(op_decode_request(slice_of(b.data, b.len), &arena, &back, NULL, &error) ==

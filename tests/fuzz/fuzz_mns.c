@@ -4,13 +4,12 @@
  * Input: one byte that chooses method and place, one that chooses what the cluster answers,
  * a line with the value of every parameter, then the body. What the door stands on is played
  * here: the HTTP port and the call to the cluster. */
-#include "broker/gateway/call/forward.h"
-#include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/mns/mns.h"
 #include "broker/gateway/codec/xml.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/fake_cluster.h"
 
 #include <stdlib.h>
 
@@ -94,6 +93,19 @@ void http_query(const struct http_request *request, http_form_fn visit, void *ct
     visit(ctx, "peekonly", "true", (scene.says & 16) != 0 ? 4 : 0);
 }
 
+const bool *http_stops(const struct http_request *request)
+{
+    static const bool no = false;
+
+    (void)request;
+    return &no;
+}
+
+void http_wait(struct http_request *request)
+{
+    request->waits = true;
+}
+
 void http_add_header(struct http_request *request, const char *name, const char *value)
 {
     (void)request;
@@ -113,21 +125,8 @@ void http_answer(struct http_request *request, unsigned code, const char *type,
 
 /* ---- the cluster ---- */
 
-struct hf_client *logins_find(struct logins *l, const char *token,
-                              struct hf_error *error)
-{
-    (void)token;
-    (void)error;
-    return (struct hf_client *)l; /* only handed on */
-}
-
-struct op_error forward_error(const struct hf_error *error)
-{
-    return (struct op_error){.status = error->status};
-}
-
 /* Texts that users wrote are made of the body; names have their rules. */
-static void answer(const struct op_request *request, forward_done_fn done, void *ctx)
+static void answer(const struct op_request *request, call_done_fn done, void *ctx)
 {
     struct slice half = slice_of(scene.body.data, scene.body.len / 2);
     struct op_settle_result settled[MESSAGES] = {0};
@@ -192,16 +191,13 @@ static void answer(const struct op_request *request, forward_done_fn done, void 
     op_buffer_done(&map);
 }
 
-void forward(struct http_request *http, struct hf_client *cluster,
-             const struct op_request *request, forward_done_fn done, void *ctx)
+static void fake_cluster(const struct op_request *request, call_done_fn done, void *ctx)
 {
     static const int refusals[] = {HF_E_QUEUE_NOT_FOUND, HF_E_QUEUE_EXISTS,
                                    HF_E_NOT_FOUND, HF_E_STALE_RECEIPT};
     const struct op_error error = {.status = refusals[scene.says & 3]};
     struct op_buffer wire = {0};
 
-    (void)http;
-    (void)cluster;
     CHECK(op_encode_request(request, &wire) != HF_E_PROTOCOL);
     op_buffer_done(&wire);
     CHECK(++scene.calls < 8); /* no operation needs more */

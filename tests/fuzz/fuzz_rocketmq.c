@@ -4,14 +4,13 @@
  * Input: one byte that chooses the call, one that chooses what the cluster answers, then the
  * message. What the door stands on is played here: the gRPC port and the calls to the
  * cluster. */
-#include "broker/gateway/call/forward.h"
-#include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/rocketmq/dispatch.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/fake_cluster.h"
 
 #include <rocketmq.pb-c.h>
 #include <stdio.h>
@@ -93,23 +92,10 @@ void grpc_end(struct grpc_call *call, enum grpc_status status, const char *why)
 
 /* ---- the cluster ---- */
 
-struct hf_client *logins_find(struct logins *l, const char *token,
-                              struct hf_error *error)
-{
-    (void)token;
-    (void)error;
-    return (struct hf_client *)l; /* only handed on */
-}
-
 size_t logins_count(const struct logins *l)
 {
     (void)l;
     return 0;
-}
-
-struct op_error forward_error(const struct hf_error *error)
-{
-    return (struct op_error){.status = error->status};
 }
 
 /* What a reply to each operation may hold: attributes are a map of texts, or the bytes of
@@ -189,8 +175,7 @@ static void fill(struct op_reply *reply)
     }
 }
 
-void forward_for(const struct asker *asker, struct hf_client *cluster,
-                 const struct op_request *request, forward_done_fn done, void *ctx)
+static void fake_cluster(const struct op_request *request, call_done_fn done, void *ctx)
 {
     static const int refusals[] = {HF_E_QUEUE_NOT_FOUND, HF_E_QUEUE_EXISTS,
                                    HF_E_NOT_FOUND, HF_E_NO_LEADER};
@@ -200,8 +185,6 @@ void forward_for(const struct asker *asker, struct hf_client *cluster,
     const struct world outer =
         world; /* a reply stays whole while its callback asks more */
 
-    (void)asker;
-    (void)cluster;
     CHECK(scene.ended == 0);
     CHECK(op_encode_request(request, &wire) != HF_E_PROTOCOL);
     op_buffer_done(&wire);

@@ -4,12 +4,11 @@
  * Input: one byte that chooses operation and protocol, one that chooses what the cluster
  * answers, then the body. What the door stands on is played here: the HTTP port and the
  * call to the cluster. */
-#include "broker/gateway/call/forward.h"
-#include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/sqs/sqs.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/fake_cluster.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -110,6 +109,19 @@ bool http_form(const struct http_request *request, http_form_fn visit, void *ctx
     return true;
 }
 
+const bool *http_stops(const struct http_request *request)
+{
+    static const bool no = false;
+
+    (void)request;
+    return &no;
+}
+
+void http_wait(struct http_request *request)
+{
+    request->waits = true;
+}
+
 void http_add_header(struct http_request *request, const char *name, const char *value)
 {
     (void)request;
@@ -135,19 +147,6 @@ void http_answer(struct http_request *request, unsigned code, const char *type,
 }
 
 /* ---- the cluster ---- */
-
-struct hf_client *logins_find(struct logins *l, const char *token,
-                              struct hf_error *error)
-{
-    (void)token;
-    (void)error;
-    return (struct hf_client *)l; /* only handed on */
-}
-
-struct op_error forward_error(const struct hf_error *error)
-{
-    return (struct op_error){.status = error->status};
-}
 
 /* Attributes and labels are maps of texts here, made of the body; the message has its bytes
  * as they are. */
@@ -206,8 +205,7 @@ static void fill(struct op_reply *reply, struct op_buffer *map,
     }
 }
 
-void forward(struct http_request *http, struct hf_client *cluster,
-             const struct op_request *request, forward_done_fn done, void *ctx)
+static void fake_cluster(const struct op_request *request, call_done_fn done, void *ctx)
 {
     static const int refusals[] = {HF_E_QUEUE_NOT_FOUND, HF_E_QUEUE_EXISTS,
                                    HF_E_NO_LEADER, HF_E_STALE_RECEIPT};
@@ -221,8 +219,6 @@ void forward(struct http_request *http, struct hf_client *cluster,
     struct op_buffer map = {0};
     struct op_buffer wire = {0};
 
-    (void)http;
-    (void)cluster;
     CHECK(op_encode_request(request, &wire) != HF_E_PROTOCOL);
     op_buffer_done(&wire);
     /* Some operations ask until there is no more. */

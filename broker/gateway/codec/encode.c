@@ -95,6 +95,38 @@ void md5_write(struct slice bytes, char out[MD5_TEXT_BYTES])
     }
 }
 
+bool unsigned_read(struct slice text, uint64_t *out)
+{
+    uint64_t number = 0;
+
+    for (uint32_t i = 0; i < text.len; i++) {
+        unsigned digit = text.data[i] - (unsigned)'0';
+
+        if (digit > 9 || number > (UINT64_MAX - digit) / 10) {
+            return false;
+        }
+        number = number * 10 + digit;
+    }
+    if (text.len > 0) {
+        *out = number;
+    }
+    return text.len > 0;
+}
+
+bool signed_read(struct slice text, int64_t *out)
+{
+    bool negative = text.len > 0 && text.data[0] == '-';
+    uint64_t number;
+
+    if (!unsigned_read(negative ? slice_of(text.data + 1, text.len - 1) : text,
+                       &number) ||
+        number > (uint64_t)INT64_MAX + negative) {
+        return false;
+    }
+    *out = (int64_t)(negative ? 0 - number : number);
+    return true;
+}
+
 bool is_word(const char *text)
 {
     while (isalnum((unsigned char)*text) || *text == '-' || *text == '_') {

@@ -31,6 +31,11 @@ void hmac_sha1_write(struct slice key, struct slice text, char out[HMAC_SHA1_BYT
 /* 128 bits that name a request: no two are equal, but they can be guessed. */
 void unique_number(uint64_t out[2]);
 
+/* Parse decimal digits, with a leading minus for signed_read. Nothing else may be in the
+ * text. False: it is no such number, or does not fit; *out is then unchanged. */
+bool unsigned_read(struct slice text, uint64_t *out);
+bool signed_read(struct slice text, int64_t *out);
+
 /* Has the text only letters and digits of ASCII, - and _? */
 bool is_word(const char *text);
 

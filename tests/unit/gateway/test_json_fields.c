@@ -44,7 +44,7 @@ static int read(struct fixture *x, enum op_code op, const char *text)
     int rc;
 
     assert_non_null(object);
-    rc = json_read_request(object, op, &x->arena, &x->request, &x->error);
+    rc = api_read_request(object, op, &x->arena, &x->request, &x->error);
     json_decref(object);
     return rc;
 }
@@ -219,7 +219,7 @@ static void every_reply_becomes_json(void **state)
 
         arena_reset(&x->arena);
         op_random_reply(&dice, op_all[i], OP_FILL_ALL, false, &x->arena, &reply);
-        json = json_of_reply(&reply);
+        json = api_json_of_reply(&reply);
         assert_non_null(json);
         assert_true(json_object_size(json) <= record->count);
         assert_true(record->count == 0 || json_object_size(json) > 0);
@@ -232,7 +232,7 @@ static void a_refusal_becomes_json(void **state)
     struct op_error error = {.status = HF_E_QUEUE_NOT_FOUND,
                              .message = slice_text("there is no queue q"),
                              .element = slice_text("queue")};
-    json_t *json = json_of_error(&error);
+    json_t *json = api_json_of_error(&error);
 
     (void)state;
     assert_string_equal(json_string_value(json_object_get(json, "status")),

@@ -1,11 +1,11 @@
 /* api.c: see api.h. */
 #include "broker/gateway/doors/api/api.h"
 
+#include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/api/batch.h"
 #include "broker/gateway/doors/api/json_fields.h"
 #include "broker/gateway/doors/api/openapi.h"
 #include "broker/gateway/doors/api/subscribe.h"
-#include "broker/gateway/call/forward.h"
 #include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/codec/json_write.h"
 #include "proto/check.h"
@@ -19,45 +19,31 @@
 
 /* ---- answers ---- */
 
-static unsigned http_code(int status)
+unsigned api_http_code(int status)
 {
-    switch (status) {
-    case HF_OK:
-        return 200;
-    case HF_E_AUTH_FAILED:
-        return 401;
-    case HF_E_ACCESS_DENIED:
-        return 403;
-    case HF_E_QUEUE_NOT_FOUND:
-    case HF_E_MESSAGE_NOT_FOUND:
-    case HF_E_NOT_FOUND:
-        return 404;
-    case HF_E_TOO_LARGE:
-        return 413;
-    case HF_E_QUEUE_FULL:
-    case HF_E_RATE_LIMITED:
-    case HF_E_TOO_MANY_WAITERS:
-    case HF_E_PAUSED:
-        return 429;
-    case HF_E_UNSUPPORTED:
-        return 501;
-    case HF_E_TIMEOUT:
-    case HF_E_UNKNOWN_OUTCOME:
-        return 504;
-    case HF_E_INVALID_ARGUMENT:
-    case HF_E_RECEIPT_MALFORMED:
-        return 400;
-    default:
-        switch (status_class(status)) {
-        case STATUS_CLASS_CLIENT:
-            return 409;
-        case STATUS_CLASS_RETRIABLE:
-        case STATUS_CLASS_REDIRECT:
-            return 503;
-        default:
-            return 500;
-        }
-    }
+    static const unsigned of_kind[ERROR_KINDS] = {
+        [ERROR_NONE] = 200,
+        [ERROR_INVALID] = 400,
+        [ERROR_TOO_LARGE] = 413,
+        [ERROR_UNSUPPORTED] = 501,
+        [ERROR_UNAUTHENTICATED] = 401,
+        [ERROR_FORBIDDEN] = 403,
+        [ERROR_NO_QUEUE] = 404,
+        [ERROR_NO_MESSAGE] = 404,
+        [ERROR_NOT_FOUND] = 404,
+        [ERROR_QUEUE_EXISTS] = 409,
+        [ERROR_BAD_RECEIPT] = 400,
+        [ERROR_STALE_RECEIPT] = 409,
+        [ERROR_LEASE_LIMIT] = 409,
+        [ERROR_CONFLICT] = 409,
+        [ERROR_THROTTLED] = 429,
+        [ERROR_OVERLOADED] = 503,
+        [ERROR_UNAVAILABLE] = 503,
+        [ERROR_TIMEOUT] = 504,
+        [ERROR_INTERNAL] = 500,
+    };
+
+    return of_kind[error_kind_of(status)];
 }
 
 /* Takes json; NULL: out of memory. */
@@ -76,7 +62,7 @@ static void answer_json(struct http_request *http, unsigned code, json_t *json)
 static void answer_error(struct http_request *http, const struct op_error *error,
                          json_t *json)
 {
-    unsigned code = http_code(error->status);
+    unsigned code = api_http_code(error->status);
     int64_t wait_ms = error->retry_after_ms > 0 ? error->retry_after_ms
                       : code == 429             ? 1000
                                                 : 0;
@@ -92,7 +78,7 @@ static void answer_error(struct http_request *http, const struct op_error *error
 
 static void answer_refusal(struct http_request *http, const struct op_error *error)
 {
-    answer_error(http, error, json_of_error(error));
+    answer_error(http, error, api_json_of_error(error));
 }
 
 static void refuse(struct http_request *http, int status, const char *message)
@@ -104,23 +90,23 @@ static void refuse(struct http_request *http, int status, const char *message)
 
 void api_refuse(struct http_request *request, const struct hf_error *error)
 {
-    struct op_error refusal = forward_error(error);
+    struct op_error refusal = error_from_client(error);
 
     answer_refusal(request, &refusal);
 }
 
 json_t *api_refusal(const struct hf_error *error)
 {
-    struct op_error refusal = forward_error(error);
+    struct op_error refusal = error_from_client(error);
 
-    return json_of_error(&refusal);
+    return api_json_of_error(&refusal);
 }
 
 /* A batch in which every entry failed is an error, and keeps its `results`. */
 static void answer_reply(struct http_request *http, const struct op_reply *reply)
 {
-    struct batch_outcome outcome = batch_outcome_of(reply);
-    json_t *json = json_of_reply(reply);
+    struct batch_outcome outcome = api_batch_outcome_of(reply);
+    json_t *json = api_json_of_reply(reply);
 
     if (outcome.failed > 0 &&
         json_object_set_new(json, "failed", json_integer(outcome.failed)) != 0) {
@@ -131,7 +117,7 @@ static void answer_reply(struct http_request *http, const struct op_reply *reply
         answer_json(http, 200, json);
         return;
     }
-    if (json_object_update_new(json, json_of_error(outcome.error)) != 0) {
+    if (json_object_update_new(json, api_json_of_error(outcome.error)) != 0) {
         json_decref(json);
         json = NULL;
     }
@@ -140,14 +126,20 @@ static void answer_reply(struct http_request *http, const struct op_reply *reply
 
 /* ---- one call ---- */
 
-static void on_done(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
+static void on_error(void *ctx, const struct op_error *error)
 {
-    if (reply == NULL) {
-        answer_refusal(ctx, error);
-    } else {
-        answer_reply(ctx, reply);
-    }
+    struct call *call = ctx;
+
+    call_close(call);
+    answer_refusal(call->http, error);
+}
+
+static void on_reply(void *ctx, const struct op_reply *reply)
+{
+    struct call *call = ctx;
+
+    call_close(call);
+    answer_reply(call->http, reply);
 }
 
 /* "/v1/queue-create" is QUEUE_CREATE. 0: there is no such operation. */
@@ -186,11 +178,12 @@ bool api_has(enum op_code op)
     }
 }
 
-static void call_operation(struct hf_client *cluster, struct http_request *http,
-                           enum op_code op)
+static void run_operation(struct hf_client *cluster, struct http_request *http,
+                          enum op_code op)
 {
     struct op_request request;
     struct op_error error;
+    struct call *call;
     json_error_t where;
     json_t *object =
         http->body.len == 0
@@ -212,16 +205,15 @@ static void call_operation(struct hf_client *cluster, struct http_request *http,
         json_object_get(object, "credit") == NULL) {
         (void)json_object_set_new(object, "credit", json_integer(SUBSCRIBE_CREDIT));
     }
-    rc = json_read_request(object, op, &http->arena, &request, &error);
+    rc = api_read_request(object, op, &http->arena, &request, &error);
     json_decref(object);
-    if (rc == HF_OK && op == OP_SUBSCRIBE) {
-        api_subscribe(cluster, http, &request.subscribe);
-        return;
-    }
-    if (rc == HF_OK) {
-        forward(http, cluster, &request, on_done, http);
-    } else {
+    if (rc != HF_OK) {
         answer_refusal(http, &error);
+    } else if (op == OP_SUBSCRIBE) {
+        api_subscribe(cluster, http, &request.subscribe);
+    } else if ((call = call_open_http(http, sizeof *call, on_error)) != NULL) {
+        call->cluster = cluster;
+        call_send(call, &request, on_reply);
     }
 }
 
@@ -231,7 +223,7 @@ void api_handle(struct hf_client *cluster, struct http_request *http)
 
     CHECK(strncmp(http->path, "/v1/", PREFIX_BYTES) == 0);
     if (strcmp(http->path, "/v1/openapi.json") == 0) {
-        answer_json(http, 200, openapi_document());
+        answer_json(http, 200, api_openapi_document());
         return;
     }
     op = operation_of(http->path);
@@ -246,6 +238,6 @@ void api_handle(struct hf_client *cluster, struct http_request *http)
                     json_pack("{s:s, s:s}", "status", "Unsupported", "message",
                               "operations are called with POST"));
     } else {
-        call_operation(cluster, http, op);
+        run_operation(cluster, http, op);
     }
 }

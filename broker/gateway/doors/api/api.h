@@ -16,6 +16,9 @@ void api_handle(struct hf_client *cluster, struct http_request *request);
 /* Is it here? Not what belongs to a connection: logins, credit, backups. */
 bool api_has(enum op_code op);
 
+/* The HTTP status for a status of the cluster. */
+unsigned api_http_code(int status);
+
 /* Answer with a refusal that the client library tells of; what is in such an answer, NULL:
  * out of memory. */
 void api_refuse(struct http_request *request, const struct hf_error *error);

@@ -1,7 +1,7 @@
 /* batch.c: see batch.h. */
 #include "broker/gateway/doors/api/batch.h"
 
-bool batch_has_statuses(enum op_code op)
+bool api_batch_has_statuses(enum op_code op)
 {
     return op == OP_SEND || op == OP_PUBLISH || op == OP_SETTLE;
 }
@@ -26,7 +26,7 @@ static bool is_in_doubt(const struct op_error *error)
     return status_class(error->status) == STATUS_CLASS_UNKNOWN;
 }
 
-struct batch_outcome batch_outcome_of(const struct op_reply *reply)
+struct batch_outcome api_batch_outcome_of(const struct op_reply *reply)
 {
     const struct op_error *chosen = NULL;
     const struct op_error *error;

@@ -15,9 +15,9 @@ struct batch_outcome {
 };
 
 /* True if the reply of this operation has a status for each entry. */
-bool batch_has_statuses(enum op_code op);
+bool api_batch_has_statuses(enum op_code op);
 
 /* All zero for the reply of any other operation. */
-struct batch_outcome batch_outcome_of(const struct op_reply *reply);
+struct batch_outcome api_batch_outcome_of(const struct op_reply *reply);
 
 #endif

@@ -404,8 +404,8 @@ static int write_record(struct writer *w, const struct record *record,
     return HF_OK;
 }
 
-int json_read_request(const json_t *object, enum op_code op, struct arena *arena,
-                      struct op_request *out, struct op_error *error)
+int api_read_request(const json_t *object, enum op_code op, struct arena *arena,
+                     struct op_request *out, struct op_error *error)
 {
     struct writer w = {.arena = arena, .error = error};
     const struct record *record = record_of_request(op);
@@ -639,18 +639,18 @@ static json_t *json_of_encoded(const struct op_reply *reply,
     return json;
 }
 
-json_t *json_of_reply(const struct op_reply *reply)
+json_t *api_json_of_reply(const struct op_reply *reply)
 {
     CHECK(reply->error.status == HF_OK);
     return json_of_encoded(reply, record_of_reply(reply->op));
 }
 
-json_t *json_of_message(const struct op_message *message)
+json_t *api_json_of_message(const struct op_message *message)
 {
     struct op_message copy = *message;
     const struct op_reply reply = {.op = OP_RECEIVE,
                                    .receive = {.messages = &copy, .count = 1}};
-    json_t *whole = json_of_reply(&reply);
+    json_t *whole = api_json_of_reply(&reply);
     json_t *json = json_array_get(json_object_get(whole, "messages"), 0);
 
     json_incref(json);
@@ -658,7 +658,7 @@ json_t *json_of_message(const struct op_message *message)
     return json;
 }
 
-json_t *json_of_error(const struct op_error *error)
+json_t *api_json_of_error(const struct op_error *error)
 {
     struct op_reply reply = {.error = *error};
     json_t *json;

@@ -21,16 +21,16 @@
 /* An object becomes a request, checked as one from a socket. HF_E_INVALID_ARGUMENT,
  * HF_E_TOO_LARGE, HF_E_MEMORY_LOW: `error` names the member. Slices and texts live in the
  * arena. */
-int json_read_request(const json_t *object, enum op_code op, struct arena *arena,
-                      struct op_request *out, struct op_error *error);
+int api_read_request(const json_t *object, enum op_code op, struct arena *arena,
+                     struct op_request *out, struct op_error *error);
 
 /* The answer of an operation, without its envelope. NULL: out of memory. */
-json_t *json_of_reply(const struct op_reply *reply);
+json_t *api_json_of_reply(const struct op_reply *reply);
 
 /* One message, as in the answer of a receive. NULL: out of memory. */
-json_t *json_of_message(const struct op_message *message);
+json_t *api_json_of_message(const struct op_message *message);
 
 /* What a refusal says: status, message, element, bounds ... NULL: out of memory. */
-json_t *json_of_error(const struct op_error *error);
+json_t *api_json_of_error(const struct op_error *error);
 
 #endif

@@ -145,7 +145,7 @@ static json_t *answer(unsigned op)
 /* The error of a batch can have the fields of its reply, too. */
 static json_t *rejection(unsigned op)
 {
-    if (!batch_has_statuses((enum op_code)op)) {
+    if (!api_batch_has_statuses((enum op_code)op)) {
         return content("application/json", record_of_error());
     }
     return json_pack("{s:{s:{s:[o, o]}}}", "application/json", "schema", "allOf",
@@ -163,7 +163,7 @@ static void add_property(json_t *schemas, const struct record *record, const cha
 
 static json_t *operation(unsigned op)
 {
-    const char *done = batch_has_statuses((enum op_code)op)
+    const char *done = api_batch_has_statuses((enum op_code)op)
                            ? "at least one entry succeeded; check `failed`"
                            : "done";
 
@@ -175,7 +175,7 @@ static json_t *operation(unsigned op)
                      rejection(op));
 }
 
-json_t *openapi_document(void)
+json_t *api_openapi_document(void)
 {
     json_t *paths = json_object();
     json_t *schemas = json_object();
@@ -190,7 +190,7 @@ json_t *openapi_document(void)
         (void)json_object_set_new(paths, path, operation(op));
         add_schema(schemas, record_of_request(op), true);
         add_schema(schemas, record_of_reply(op), false);
-        if (batch_has_statuses((enum op_code)op)) {
+        if (api_batch_has_statuses((enum op_code)op)) {
             add_property(schemas, record_of_reply(op), "failed", "integer",
                          "how many entries failed; absent = none");
         }

@@ -5,6 +5,6 @@
 #include <jansson.h>
 
 /* The whole document. NULL: out of memory. */
-json_t *openapi_document(void);
+json_t *api_openapi_document(void);
 
 #endif

@@ -11,6 +11,7 @@
  * refused, and does no harm. */
 #include "broker/gateway/doors/api/subscribe.h"
 
+#include "broker/gateway/call/release.h"
 #include "broker/gateway/doors/api/api.h"
 #include "broker/gateway/doors/api/json_fields.h"
 #include "broker/gateway/codec/json_write.h"
@@ -53,67 +54,20 @@ static struct handed *handed_at(const struct stream *s, uint32_t i)
     return &s->ahead[(s->first + i) & (s->size - 1)];
 }
 
-/* ---- giving back ---- */
-
-struct release {
-    struct op_settle_entry entries[LIMIT_BATCH];
-    uint8_t receipts[LIMIT_BATCH][RECEIPT_BYTES];
-    uint32_t count;
-    char queue[LIMIT_QUEUE_NAME + 1];
-};
-
-static void on_released(struct client_call *call, const struct hf_error *error,
-                        const struct op_reply *reply, struct client_answer *kept)
-{
-    (void)error; /* if it did not happen, the leases run out */
-    (void)reply;
-    (void)kept;
-    free(call->ctx);
-}
-
-/* Take up to a batch of them out of the ring, the last first, and release them. untouched:
- * nobody has seen them. */
-static void release_some(struct stream *s, uint32_t left, bool untouched)
-{
-    struct release *r = calloc(1, sizeof *r);
-    struct op_request request = {.op = OP_SETTLE};
-
-    while (s->count > left && (r == NULL || r->count < LIMIT_BATCH)) {
-        const struct handed *h = handed_at(s, --s->count);
-
-        if (r != NULL) {
-            memcpy(r->receipts[r->count], h->receipt, RECEIPT_BYTES);
-            r->entries[r->count].receipt =
-                slice_of(r->receipts[r->count], RECEIPT_BYTES);
-            r->count++;
-        }
-    }
-    if (r == NULL) {
-        return; /* the leases run out */
-    }
-    memcpy(r->queue, s->queue, sizeof r->queue);
-    request.settle = (struct op_settle){.queue = slice_text(r->queue),
-                                        .kind = SETTLE_RELEASE,
-                                        .entries = r->entries,
-                                        .count = r->count,
-                                        .untouched = untouched};
-    if (client_forward(s->client, &request, on_released, r) != HF_OK) {
-        free(r);
-    }
-}
-
-/* What its client has not read, and all: if it will not settle the rest either. */
+/* Release the messages that the client has not read. With `all`, also those it has read. */
 static void release_rest(struct stream *s, bool all)
 {
-    while (s->unread > 0) {
-        uint32_t before = s->count;
+    struct release *r = release_open(s->client);
 
-        release_some(s, s->count - s->unread, true);
-        s->unread -= before - s->count;
+    while (s->unread > 0 || (all && s->count > 0)) {
+        bool unread = s->unread > 0;
+
+        s->unread -= unread;
+        release_add(r, slice_text(s->queue),
+                    slice_of(handed_at(s, --s->count)->receipt, RECEIPT_BYTES),
+                    unread ? RELEASE_UNSEEN : RELEASE_SEEN);
     }
-    while (all && s->count > 0) {
-        release_some(s, 0, false);
-    }
+    release_close(r, NULL, NULL);
 }
 
 /* ---- what was handed out ---- */
@@ -234,7 +188,7 @@ static void on_messages(void *ctx, struct hf_messages *messages)
     for (uint32_t i = 0; i < got->count; i++) {
         if (s->http != NULL) {
             (void)add_line(
-                s, json_of_message(&got->messages[i])); /* else it comes again */
+                s, api_json_of_message(&got->messages[i])); /* else it comes again */
         }
         remember(s, &got->messages[i]);
     }

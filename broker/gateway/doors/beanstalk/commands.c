@@ -1,9 +1,9 @@
 /* commands.c: see commands.h. */
 #include "broker/gateway/doors/beanstalk/commands.h"
 
+#include "broker/gateway/codec/encode.h"
 #include "broker/gateway/doors/beanstalk/tube.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,22 +59,6 @@ static struct slice take_word(struct slice *line)
     return word;
 }
 
-static bool read_number(struct slice word, uint64_t *out)
-{
-    char text[24];
-    char *end;
-
-    if (word.len == 0 || word.len >= sizeof text || word.data[0] < '0' ||
-        word.data[0] > '9') {
-        return false;
-    }
-    memcpy(text, word.data, word.len);
-    text[word.len] = '\0';
-    errno = 0;
-    *out = strtoull(text, &end, 10);
-    return errno == 0 && *end == '\0';
-}
-
 const struct command *beanstalk_command_read(struct slice line, struct words *words,
                                              const char **refusal)
 {
@@ -89,7 +73,7 @@ const struct command *beanstalk_command_read(struct slice line, struct words *wo
     for (const char *kind = command->words; *kind != '\0'; kind++) {
         struct slice word = take_word(&line);
 
-        if (*kind == 'n' ? !read_number(word, &words->numbers[numbers++])
+        if (*kind == 'n' ? !unsigned_read(word, &words->numbers[numbers++])
                          : !beanstalk_tube_is_name(word)) {
             return NULL;
         }

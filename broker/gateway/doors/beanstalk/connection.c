@@ -1,5 +1,6 @@
 /* connection.c: beanstalkd connections: cut their input into commands, run these in order,
  * and send the responses. See beanstalk.h and connection.h. */
+#include "broker/gateway/call/release.h"
 #include "broker/gateway/doors/beanstalk/commands.h"
 #include "broker/gateway/doors/beanstalk/gathering.h"
 #include "broker/base/log.h"
@@ -70,11 +71,11 @@ static void close_stream(struct link *l)
 
 /* A release that waited in vain, as for a majority, is tried again until the job's time is
  * over. After any other failure that time runs out by itself. */
-static void on_released(struct connection *c, const struct op_error *error,
-                        const struct op_reply *reply)
+static void on_released(void *ctx, int status)
 {
-    (void)reply;
-    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT &&
+    struct connection *c = ctx;
+
+    if (status != HF_OK && !error_is_client(error_kind_of(status)) &&
         !beanstalk_is_draining(c) &&
         clock_mono_us() - link_of(c)->since_us >= WAITED_US &&
         c->held[c->held_count].until_ms > clock_mono_ms()) {
@@ -87,35 +88,26 @@ static void on_released(struct connection *c, const struct op_error *error,
 static void leave(struct link *l)
 {
     struct connection *c = &l->connection;
-    struct op_request request = {.op = OP_SETTLE};
-    struct op_settle_entry *entry;
+    const struct held *held;
+    struct release *release;
 
     close_stream(l);
     c->gone = true;
     if (c->busy) {
         return; /* its command ends first */
     }
-    arena_reset(&c->arena);
-    entry = arena_get(&c->arena, sizeof *entry);
-    if (c->held_count == 0 || entry == NULL) {
+    if (c->held_count == 0) {
         l->over = true;
         c->port->any_over = true;
         return;
     }
-    c->held_count--;
-    entry->receipt =
-        slice_of(arena_copy(&c->arena, c->held[c->held_count].receipt, LIMIT_RECEIPT),
-                 c->held[c->held_count].receipt_len);
-    request.settle = (struct op_settle){
-        .queue = slice_of(
-            arena_copy(&c->arena, c->held[c->held_count].queue, LIMIT_QUEUE_NAME + 1),
-            strlen(c->held[c->held_count].queue)),
-        .kind = SETTLE_RELEASE,
-        .entries = entry,
-        .count = 1};
+    held = &c->held[--c->held_count];
+    release = release_open(c->call.cluster);
+    release_add(release, slice_text(held->queue),
+                slice_of(held->receipt, held->receipt_len), RELEASE_SEEN);
     c->busy = true;
     l->since_us = clock_mono_us();
-    beanstalk_ask(c, &request, on_released);
+    release_close(release, on_released, c);
 }
 
 static void reply(const struct link *l, const void *data, size_t len)
@@ -126,6 +118,12 @@ static void reply(const struct link *l, const void *data, size_t len)
 }
 
 /* ---- commands ---- */
+
+static void begin_command(struct connection *c)
+{
+    c->busy = true;
+    c->call.ended = false;
+}
 
 /* The end of a line, or of as much as a line may have. False: it has not come yet. */
 static bool find_line(struct link *l, struct slice *line, size_t *len)
@@ -162,7 +160,7 @@ static bool skip(struct link *l)
         l->in_taken += end != NULL ? (size_t)(end - from) + 1 : there;
         l->skip_line = end == NULL;
         if (end != NULL) {
-            l->connection.busy = true;
+            begin_command(&l->connection);
             beanstalk_answer(&l->connection, "BAD_FORMAT");
         }
         return end != NULL;
@@ -173,7 +171,7 @@ static bool skip(struct link *l)
         l->in_taken += n;
         l->skip -= n;
         if (l->skip == 0) {
-            l->connection.busy = true;
+            begin_command(&l->connection);
             beanstalk_answer(&l->connection, "JOB_TOO_BIG");
         }
         return l->skip == 0;
@@ -224,7 +222,7 @@ static bool take_command(struct link *l)
     l->in_taken += len;
     l->since_us = clock_mono_us();
     gathering_command(&c->port->gathering, &l->pace, l->since_us);
-    c->busy = true;
+    begin_command(c);
     c->waited = false;
     if (command == NULL) {
         beanstalk_answer(c, "%s", refusal);
@@ -277,6 +275,7 @@ static void end(struct connection *c, bool failed)
     struct link *l = link_of(c);
     const struct beanstalk_config *config = &c->port->config;
 
+    call_close(&c->call);
     c->busy = false;
     c->waiting = false;
     config->answered(config->ctx, failed ? 500 : 200, c->waited, c->gone,
@@ -325,11 +324,12 @@ void beanstalk_answer_data(struct connection *c, struct slice data, const char *
     end(c, false);
 }
 
-void beanstalk_answer_error(struct connection *c, const struct op_error *error)
+void beanstalk_answer_error(void *ctx, const struct op_error *error)
 {
+    struct connection *c = ctx;
     struct link *l = link_of(c);
     /* Programs of beanstalkd try again later when it is out of memory. */
-    bool client = status_class(error->status) == STATUS_CLASS_CLIENT;
+    bool client = error_is_client(error_kind_of(error->status));
     const char *word = client ? "INTERNAL_ERROR" : "OUT_OF_MEMORY";
 
     /* The protocol has no place for a reason. */
@@ -342,41 +342,6 @@ void beanstalk_answer_error(struct connection *c, const struct op_error *error)
     reply(l, word, strlen(word));
     reply(l, "\r\n", 2);
     end(c, true);
-}
-
-/* ---- calls to the cluster ---- */
-
-struct asked {
-    struct connection *connection;
-    asked_fn done;
-};
-
-static void on_done(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
-{
-    const struct asked *a = ctx;
-
-    a->done(a->connection, error, reply);
-}
-
-void beanstalk_ask_with(struct connection *c, const struct op_request *request,
-                        forward_done_fn done, void *ctx)
-{
-    forward_for(&c->asker, c->port->config.cluster, request, done, ctx);
-}
-
-void beanstalk_ask(struct connection *c, const struct op_request *request,
-                   asked_fn done)
-{
-    struct asked *a = arena_get(&c->arena, sizeof *a);
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-
-    if (a == NULL) {
-        done(c, &no_memory, NULL);
-        return;
-    }
-    *a = (struct asked){c, done};
-    beanstalk_ask_with(c, request, on_done, a);
 }
 
 struct statistics *beanstalk_statistics_of(const struct connection *c)
@@ -475,8 +440,12 @@ static bool on_accepted(void *ctx, int fd)
     }
     c = &l->connection;
     c->port = b;
-    c->asker = (struct asker){&c->arena, &c->gone, &b->config.listener->net->stopping,
-                              &c->visitor, false};
+    c->call = (struct call){.refuse = beanstalk_answer_error,
+                            .arena = &c->arena,
+                            .cluster = b->config.cluster,
+                            .visitor = &c->visitor,
+                            .gone = &c->gone,
+                            .stopping = &b->config.listener->net->stopping};
     visitor_init(&c->visitor, b->config.visitors, "beanstalk",
                  net_stream_client(l->stream), NULL);
     arena_init(&c->arena, ARENA_BYTES);

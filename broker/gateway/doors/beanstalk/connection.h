@@ -5,7 +5,8 @@
 
 #include "broker/gateway/doors/beanstalk/beanstalk.h"
 #include "broker/gateway/doors/beanstalk/statistics.h"
-#include "broker/gateway/call/forward.h"
+#include "broker/gateway/call/call.h"
+#include "broker/gateway/net/visitors.h"
 #include "proto/limits.h"
 
 #define TUBE_MAX    200u
@@ -30,9 +31,9 @@ struct words {
 };
 
 struct connection {
+    struct call call; /* of the command that runs */
     struct beanstalk *port;
     struct connection *prev, *next;
-    struct asker asker;
     struct visitor visitor;
     struct arena arena; /* of the command that runs */
     struct words words;
@@ -59,17 +60,9 @@ void beanstalk_answer(struct connection *c, const char *format, ...)
 /* A line, then the bytes that it tells the length of. */
 void beanstalk_answer_data(struct connection *c, struct slice data, const char *format,
                            ...) __attribute__((format(printf, 3, 4)));
-/* What the cluster said, where the command has no answer of its own for it. */
-void beanstalk_answer_error(struct connection *c, const struct op_error *error);
-
-/* Send a request to the cluster. `done` runs once, with a reply or an error. */
-typedef void (*asked_fn)(struct connection *c, const struct op_error *error,
-                         const struct op_reply *reply);
-void beanstalk_ask(struct connection *c, const struct op_request *request,
-                   asked_fn done);
-/* The same for one of several requests that are under way together. */
-void beanstalk_ask_with(struct connection *c, const struct op_request *request,
-                        forward_done_fn done, void *ctx);
+/* Respond with a cluster error for which the command has no response of its own. This is
+ * the connection's callback for call/call.h. */
+void beanstalk_answer_error(void *ctx, const struct op_error *error);
 
 struct statistics *beanstalk_statistics_of(const struct connection *c);
 bool beanstalk_is_draining(const struct connection *c);

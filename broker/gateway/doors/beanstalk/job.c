@@ -59,17 +59,13 @@ bool beanstalk_job_is_kept(const struct op_settle_result *extended)
 const struct op_message *beanstalk_job_keep(struct connection *c,
                                             const struct op_message *m)
 {
-    struct op_message *kept = arena_copy(&c->arena, m, sizeof *m);
-    struct slice *const texts[] = {&kept->queue, &kept->receipt, &kept->body,
-                                   &kept->attributes};
+    struct op_message *kept = call_alloc(&c->call, sizeof *kept);
 
-    for (size_t i = 0; kept != NULL && i < sizeof texts / sizeof texts[0]; i++) {
-        texts[i]->data = arena_copy(&c->arena, texts[i]->data, texts[i]->len);
-        if (texts[i]->data == NULL && texts[i]->len > 0) {
-            return NULL;
-        }
+    if (kept == NULL) {
+        return NULL;
     }
-    return kept;
+    *kept = *m;
+    return call_keep_message(&c->call, kept) ? kept : NULL;
 }
 
 static void finish(struct connection *c, const struct op_message *m)
@@ -80,13 +76,14 @@ static void finish(struct connection *c, const struct op_message *m)
     f->found(c, m);
 }
 
-static void on_got(struct connection *c, const struct op_error *error,
+static void on_got(void *ctx, const struct op_error *error,
                    const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     const struct op_message *m;
 
-    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
-        beanstalk_answer_error(c, error);
+    if (error != NULL && !error_is_client(error_kind_of(error->status))) {
+        call_refuse(&c->call, error);
         return;
     }
     if (reply == NULL || reply->receive.count == 0 ||
@@ -95,7 +92,9 @@ static void on_got(struct connection *c, const struct op_error *error,
         return;
     }
     m = beanstalk_job_keep(c, &reply->receive.messages[0]);
-    finish(c, m);
+    if (m != NULL) {
+        finish(c, m);
+    }
 }
 
 static void get(struct connection *c, struct slice queue)
@@ -104,28 +103,35 @@ static void get(struct connection *c, struct slice queue)
     struct op_request request = {
         .op = OP_GET, .get = {.queue = queue, .has_id = true, .id = f->id, .limit = 1}};
 
-    beanstalk_ask(c, &request, on_got);
+    call_try(&c->call, &request, on_got, c);
 }
 
-static void on_listed(struct connection *c, const struct op_error *error,
+static void on_listed(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct finding *f = c->state;
 
-    if (error != NULL && status_class(error->status) != STATUS_CLASS_CLIENT) {
-        beanstalk_answer_error(c, error);
+    if (error != NULL && !error_is_client(error_kind_of(error->status))) {
+        call_refuse(&c->call, error);
         return;
     }
     f->queue_count = 0;
     f->next = 0;
     f->more = false;
     if (reply != NULL && reply->queue_list.count > 0) {
-        f->queues = arena_get(&c->arena, reply->queue_list.count * sizeof *f->queues);
-        for (uint32_t i = 0; f->queues != NULL && i < reply->queue_list.count; i++) {
-            struct slice name = reply->queue_list.queues[i].name;
+        struct slice *queues =
+            call_alloc(&c->call, reply->queue_list.count * sizeof *queues);
 
-            f->queues[f->queue_count++] =
-                slice_of(arena_copy(&c->arena, name.data, name.len), name.len);
+        if (queues == NULL) {
+            return;
+        }
+        for (f->queues = queues; f->queue_count < reply->queue_list.count;
+             f->queue_count++) {
+            queues[f->queue_count] = reply->queue_list.queues[f->queue_count].name;
+            if (!call_keep(&c->call, &queues[f->queue_count])) {
+                return;
+            }
         }
         f->more = reply->queue_list.more;
     }
@@ -141,7 +147,7 @@ static void list(struct connection *c, struct slice after)
     struct op_request request = {.op = OP_QUEUE_LIST,
                                  .queue_list = {.after = after, .limit = PAGE}};
 
-    beanstalk_ask(c, &request, on_listed);
+    call_try(&c->call, &request, on_listed, c);
 }
 
 static void look_on(struct connection *c)
@@ -170,9 +176,12 @@ static void look_on(struct connection *c)
 
 void beanstalk_job_find(struct connection *c, uint64_t id, job_found_fn found)
 {
-    struct finding *f = arena_get(&c->arena, sizeof *f);
+    struct finding *f = call_alloc(&c->call, sizeof *f);
 
-    if (f == NULL || id == 0) {
+    if (f == NULL) {
+        return;
+    }
+    if (id == 0) {
         found(c, NULL);
         return;
     }
@@ -188,9 +197,10 @@ struct taking {
     job_found_fn taken;
 };
 
-static void on_taken(struct connection *c, const struct op_error *error,
+static void on_taken(void *ctx, const struct op_error *error,
                      const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct taking *t = c->state;
 
     if (error == NULL) {
@@ -201,7 +211,7 @@ static void on_taken(struct connection *c, const struct op_error *error,
                error->status == HF_E_VERSION_MISMATCH) {
         t->taken(c, NULL);
     } else {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
     }
 }
 
@@ -210,7 +220,7 @@ static void on_taken(struct connection *c, const struct op_error *error,
 void beanstalk_job_take(struct connection *c, const struct op_message *m,
                         job_found_fn taken)
 {
-    struct taking *t = arena_get(&c->arena, sizeof *t);
+    struct taking *t = call_alloc(&c->call, sizeof *t);
     const struct op_request request = {
         .op = OP_MODIFY,
         .modify = {.queue = m->queue,
@@ -221,10 +231,9 @@ void beanstalk_job_take(struct connection *c, const struct op_message *m,
                    .lease = {true, beanstalk_job_ttr(m) * 1000}}};
 
     if (t == NULL) {
-        beanstalk_answer_error(c, &(struct op_error){.status = HF_E_MEMORY_LOW});
         return;
     }
     *t = (struct taking){*m, taken};
     c->state = t;
-    beanstalk_ask(c, &request, on_taken);
+    call_try(&c->call, &request, on_taken, c);
 }

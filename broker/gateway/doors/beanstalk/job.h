@@ -20,7 +20,8 @@ int64_t beanstalk_job_ttr(const struct op_message *m); /* in seconds */
 /* After an extend: the job is still reserved, if only up to its queue's max_lease_total. */
 bool beanstalk_job_is_kept(const struct op_settle_result *extended);
 
-/* A copy that lives until the command ends. NULL: out of memory. */
+/* A copy that lives until the command ends. When memory is short: ends the command and
+ * returns NULL. */
 const struct op_message *beanstalk_job_keep(struct connection *c,
                                             const struct op_message *m);
 

@@ -10,19 +10,18 @@
 
 #define KICK_MAX 1000u
 
-static const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-
 /* ---- put ---- */
 
-static void on_put(struct connection *c, const struct op_error *error,
+static void on_put(void *ctx, const struct op_error *error,
                    const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     const struct op_request *request = c->state;
 
     if (error != NULL && error->status == HF_E_UNSUPPORTED &&
         request->send.entries->has_rank) {
         request->send.entries->has_rank = false; /* the cluster is below level 2 */
-        beanstalk_tube_ask(c, request, request->send.queue, on_put);
+        beanstalk_tube_try(c, request, request->send.queue, on_put);
         return;
     }
     if (error == NULL && reply->send.results[0].error.status != HF_OK) {
@@ -34,17 +33,16 @@ static void on_put(struct connection *c, const struct op_error *error,
     } else if (error->status == HF_E_TOO_LARGE) {
         beanstalk_answer(c, "JOB_TOO_BIG");
     } else {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
     }
 }
 
 void beanstalk_put(struct connection *c)
 {
     const uint64_t *n = c->words.numbers;
-    struct op_send_entry *entry = arena_get(&c->arena, sizeof *entry);
-    struct op_request *request = arena_get(&c->arena, sizeof *request);
+    struct op_send_entry *entry;
+    struct op_request *request;
     struct pairs attributes = {0};
-    bool failed = false;
 
     c->producer = true;
     if (n[0] > UINT32_MAX || n[1] > UINT32_MAX || n[2] > UINT32_MAX) {
@@ -55,13 +53,14 @@ void beanstalk_put(struct connection *c)
         beanstalk_answer(c, "DRAINING");
         return;
     }
-    pairs_number(&attributes, JOB_TTR, n[2] == 0 ? 1 : (int64_t)n[2]);
-    if (entry == NULL || request == NULL) {
-        pairs_drop(&attributes);
-        beanstalk_answer_error(c, &no_memory);
+    request = call_alloc(&c->call, sizeof *request);
+    if (request == NULL || (entry = call_alloc(&c->call, sizeof *entry)) == NULL) {
         return;
     }
-    entry->attributes = pairs_close(&attributes, &c->arena, &failed);
+    pairs_number(&attributes, JOB_TTR, n[2] == 0 ? 1 : (int64_t)n[2]);
+    if (!call_keep_pairs(&c->call, &attributes, &entry->attributes)) {
+        return;
+    }
     entry->body = c->words.body;
     entry->priority = beanstalk_job_priority(n[0]);
     entry->delay = (struct optional_ms){true, (int64_t)n[1] * 1000};
@@ -71,7 +70,7 @@ void beanstalk_put(struct connection *c)
     request->op = OP_SEND;
     request->send = (struct op_send){
         .queue = beanstalk_tube_queue(c, c->used), .entries = entry, .count = 1};
-    beanstalk_tube_ask(c, request, request->send.queue, on_put);
+    beanstalk_tube_try(c, request, request->send.queue, on_put);
 }
 
 /* ---- settle: jobs that this connection has reserved ---- */
@@ -96,16 +95,17 @@ static bool is_done(enum settle_kind kind, const struct op_settle_result *result
            (kind == SETTLE_PARK && stale && error->state == MESSAGE_PARKED);
 }
 
-static void on_settled(struct connection *c, const struct op_error *error,
+static void on_settled(void *ctx, const struct op_error *error,
                        const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct settling *s = c->state;
     struct held *held = beanstalk_held_find(c, s->held.id);
     enum settle_kind kind = s->request.settle.kind;
 
     if (error != NULL && error->status == HF_E_UNSUPPORTED && s->entry.has_rank) {
         s->entry.has_rank = false; /* the cluster is below level 2 */
-        beanstalk_ask(c, &s->request, on_settled);
+        call_try(&c->call, &s->request, on_settled, c);
         return;
     }
     if (error == NULL &&
@@ -113,7 +113,7 @@ static void on_settled(struct connection *c, const struct op_error *error,
         error = &reply->settle.results[0].error; /* the delay; the job stays reserved */
     }
     if (error != NULL) {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
         return;
     }
     if (kind != SETTLE_EXTEND && held != NULL) {
@@ -126,10 +126,9 @@ static void on_settled(struct connection *c, const struct op_error *error,
 static void settle(struct connection *c, const struct held *held, enum settle_kind kind,
                    struct op_settle_entry how, const char *words)
 {
-    struct settling *s = arena_get(&c->arena, sizeof *s);
+    struct settling *s = call_alloc(&c->call, sizeof *s);
 
     if (s == NULL) {
-        beanstalk_answer_error(c, &no_memory);
         return;
     }
     *s = (struct settling){
@@ -140,7 +139,7 @@ static void settle(struct connection *c, const struct held *held, enum settle_ki
                                            .entries = &s->entry,
                                            .count = 1};
     c->state = s;
-    beanstalk_ask(c, &s->request, on_settled);
+    call_try(&c->call, &s->request, on_settled, c);
 }
 
 void beanstalk_release(struct connection *c)
@@ -197,16 +196,18 @@ static void on_taken(struct connection *c, const struct op_message *m)
     if (m == NULL) {
         beanstalk_answer(c, "NOT_FOUND");
     } else if (!beanstalk_held_add(c, m, beanstalk_job_ttr(m) * 1000)) {
-        beanstalk_answer_error(c, &no_memory);
+        call_refuse_memory(&c->call);
     } else {
         settle(c, &c->held[c->held_count - 1], SETTLE_ACK, (struct op_settle_entry){0},
                "DELETED");
     }
 }
 
-static void on_cancelled(struct connection *c, const struct op_error *error,
+static void on_cancelled(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
+    struct connection *c = ctx;
+
     (void)reply;
     if (error == NULL ||
         error->gone == GONE_CANCELLED) { /* by the first of two tries */
@@ -218,7 +219,7 @@ static void on_cancelled(struct connection *c, const struct op_error *error,
                error->status == HF_E_MESSAGE_NOT_FOUND) {
         beanstalk_answer(c, "NOT_FOUND");
     } else {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
     }
 }
 
@@ -236,7 +237,7 @@ static void on_found(struct connection *c, const struct op_message *m)
                                         .has_id = true,
                                         .id = m->id,
                                         .include_ready = true};
-    beanstalk_ask(c, &request, on_cancelled);
+    call_try(&c->call, &request, on_cancelled, c);
 }
 
 void beanstalk_delete(struct connection *c)
@@ -269,14 +270,15 @@ static bool has_moved_on(const struct op_error *error)
            error->status == HF_E_INVALID_ARGUMENT;
 }
 
-static void on_fired(struct connection *c, const struct op_error *error,
+static void on_fired(void *ctx, const struct op_error *error,
                      const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct kicking *k = c->state;
 
     (void)reply;
     if (error != NULL && !has_moved_on(error)) {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
         return;
     }
     k->kicked += error == NULL;
@@ -296,12 +298,13 @@ static void fire_next(struct connection *c)
                                         .kind = MODIFY_FIRE_NOW,
                                         .has_id = true,
                                         .id = k->ids[k->next++]};
-    beanstalk_ask(c, &request, on_fired);
+    call_try(&c->call, &request, on_fired, c);
 }
 
-static void on_delayed(struct connection *c, const struct op_error *error,
+static void on_delayed(void *ctx, const struct op_error *error,
                        const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct kicking *k = c->state;
 
     if (error == NULL) {
@@ -315,28 +318,24 @@ static void on_delayed(struct connection *c, const struct op_error *error,
 
 static void kick_on(struct connection *c);
 
-static void on_kicked(struct connection *c, const struct op_error *error,
-                      const struct op_reply *reply)
+static void on_kicked(void *ctx, const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct kicking *k = c->state;
     struct op_request request = {.op = OP_PEEK};
 
-    if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        beanstalk_answer_error(c, error);
-        return;
-    }
     if (reply != NULL && reply->count.count > 0) {
         k->kicked += reply->count.count;
         k->left -= reply->count.count < k->left ? reply->count.count : k->left;
         kick_on(c);
-    } else if (k->kicked > 0 || error != NULL) {
+    } else if (k->kicked > 0 || reply == NULL) {
         beanstalk_answer(c, "KICKED %" PRIu64, k->kicked);
     } else {
         request.peek = (struct op_peek){.queue = k->queue,
                                         .state = MESSAGE_SCHEDULED,
                                         .limit = k->left < KICK_MAX ? (uint32_t)k->left
                                                                     : KICK_MAX};
-        beanstalk_ask(c, &request, on_delayed);
+        call_try(&c->call, &request, on_delayed, c);
     }
 }
 
@@ -351,15 +350,14 @@ static void kick_on(struct connection *c)
     }
     request.kick = (struct op_kick){
         .queue = k->queue, .count = k->left < KICK_MAX ? (uint32_t)k->left : KICK_MAX};
-    beanstalk_ask(c, &request, on_kicked);
+    call_expect(&c->call, &request, HF_E_QUEUE_NOT_FOUND, on_kicked);
 }
 
 void beanstalk_kick(struct connection *c)
 {
-    struct kicking *k = arena_get(&c->arena, sizeof *k);
+    struct kicking *k = call_alloc(&c->call, sizeof *k);
 
     if (k == NULL) {
-        beanstalk_answer_error(c, &no_memory);
         return;
     }
     *k = (struct kicking){.queue = beanstalk_tube_queue(c, c->used),
@@ -368,12 +366,14 @@ void beanstalk_kick(struct connection *c)
     kick_on(c);
 }
 
-static void on_job_kicked(struct connection *c, const struct op_error *error,
+static void on_job_kicked(void *ctx, const struct op_error *error,
                           const struct op_reply *reply)
 {
+    struct connection *c = ctx;
+
     (void)reply;
     if (error != NULL && !has_moved_on(error)) {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
     } else {
         beanstalk_answer(c, error == NULL ? "KICKED" : "NOT_FOUND");
     }
@@ -393,7 +393,7 @@ static void kick_found(struct connection *c, const struct op_message *m)
         beanstalk_answer(c, "NOT_FOUND");
         return;
     }
-    beanstalk_ask(c, &request, on_job_kicked);
+    call_try(&c->call, &request, on_job_kicked, c);
 }
 
 void beanstalk_kick_job(struct connection *c)

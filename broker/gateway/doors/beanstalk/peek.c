@@ -20,15 +20,10 @@ void beanstalk_peek(struct connection *c)
     beanstalk_job_find(c, c->words.numbers[0], show);
 }
 
-static void on_peeked(struct connection *c, const struct op_error *error,
-                      const struct op_reply *reply)
+static void on_peeked(void *ctx, const struct op_reply *reply)
 {
-    if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        beanstalk_answer_error(c, error);
-    } else {
-        show(c, reply != NULL && reply->receive.count > 0 ? &reply->receive.messages[0]
-                                                          : NULL);
-    }
+    show(ctx, reply != NULL && reply->receive.count > 0 ? &reply->receive.messages[0]
+                                                        : NULL);
 }
 
 static void peek_state(struct connection *c, enum message_state state)
@@ -38,7 +33,7 @@ static void peek_state(struct connection *c, enum message_state state)
                                           .state = state,
                                           .limit = 1}};
 
-    beanstalk_ask(c, &request, on_peeked);
+    call_expect(&c->call, &request, HF_E_QUEUE_NOT_FOUND, on_peeked);
 }
 
 void beanstalk_peek_ready(struct connection *c)

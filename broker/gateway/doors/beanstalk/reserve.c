@@ -23,7 +23,7 @@
 #define SURVEY_MS   1000 /* between two surveys, while a tube is left out */
 
 /* What a survey found of a watched tube. */
-struct sight {
+struct peek_result {
     struct connection *connection;
     struct slice queue;
     int status;
@@ -37,10 +37,10 @@ struct reserving {
     int64_t until_ms;
     int64_t lease_ms;
     unsigned unseen;         /* peeks under way */
-    unsigned making;         /* the sight whose queue is being made */
+    unsigned making;         /* the tube whose queue is being created */
     struct op_error refusal; /* of a tube that is left out */
     const struct op_message *message;
-    struct sight sights[]; /* one for each watched tube */
+    struct peek_result peeks[]; /* one for each watched tube */
 };
 
 /* Of the last job of any connection: the guess for the first job of a new one. */
@@ -53,25 +53,21 @@ static void try_again(struct connection *c);
 
 static void give(struct connection *c, const struct op_message *m, int64_t ttr_ms)
 {
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-
     if (!beanstalk_held_add(c, m, ttr_ms)) {
-        beanstalk_answer_error(c, &no_memory);
+        call_refuse_memory(&c->call);
         return;
     }
     beanstalk_answer_data(c, m->body, "RESERVED %" PRIu64 " %u", m->id.low,
                           m->body.len);
 }
 
-static void on_extended(struct connection *c, const struct op_error *error,
-                        const struct op_reply *reply)
+static void on_extended(void *ctx, const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     const struct op_message *m = ((struct reserving *)c->state)->message;
 
-    if (error != NULL) {
-        beanstalk_answer_error(c, error);
-    } else if (!beanstalk_job_is_kept(&reply->settle.results[0])) {
-        beanstalk_answer_error(c, &reply->settle.results[0].error);
+    if (!beanstalk_job_is_kept(&reply->settle.results[0])) {
+        call_refuse(&c->call, &reply->settle.results[0].error);
     } else {
         give(c, m, beanstalk_job_ttr(m) * 1000);
     }
@@ -82,6 +78,7 @@ static void on_reserved(struct connection *c, const struct op_message *m)
     struct reserving *r = c->state;
     int64_t ttr_ms = beanstalk_job_ttr(m) * 1000;
     struct op_request request = {.op = OP_SETTLE};
+    const struct op_message *kept;
     struct op_settle_entry *entry;
 
     c->last_ttr_ms = ttr_ms;
@@ -90,26 +87,25 @@ static void on_reserved(struct connection *c, const struct op_message *m)
         return;
     }
     usual_lease_ms = ttr_ms;
-    entry = arena_get(&c->arena, sizeof *entry);
-    r->message = beanstalk_job_keep(c, m);
-    if (entry == NULL || r->message == NULL) {
-        give(c, m, ttr_ms < r->lease_ms ? ttr_ms : r->lease_ms);
+    kept = beanstalk_job_keep(c, m);
+    if (kept == NULL || (entry = call_alloc(&c->call, sizeof *entry)) == NULL) {
         return;
     }
+    r->message = kept;
     entry->receipt = r->message->receipt;
     entry->delay = (struct optional_ms){true, ttr_ms};
     request.settle = (struct op_settle){.queue = r->message->queue,
                                         .kind = SETTLE_EXTEND,
                                         .entries = entry,
                                         .count = 1};
-    beanstalk_ask(c, &request, on_extended);
+    call_send(&c->call, &request, on_extended);
 }
 
 /* ---- the survey ---- */
 
 static int by_urgency(const void *one, const void *other)
 {
-    const struct sight *a = one, *b = other;
+    const struct peek_result *a = one, *b = other;
 
     if (a->rank != b->rank) {
         return a->rank < b->rank ? -1 : 1;
@@ -121,22 +117,22 @@ static void end_survey(struct connection *c)
 {
     struct reserving *r = c->state;
 
-    qsort(r->sights, c->watched_count, sizeof *r->sights, by_urgency);
+    qsort(r->peeks, c->watched_count, sizeof *r->peeks, by_urgency);
     r->count = 0;
     r->at = 0;
     for (unsigned i = 0; i < c->watched_count; i++) {
-        if (r->sights[i].status == HF_OK) {
-            r->queues[r->count++] = r->sights[i].queue;
+        if (r->peeks[i].status == HF_OK) {
+            r->queues[r->count++] = r->peeks[i].queue;
         }
     }
     if (r->count == 0) {
-        beanstalk_answer_error(c, &r->refusal);
+        call_refuse(&c->call, &r->refusal);
     } else {
         try_again(c);
     }
 }
 
-static void note_refusal(struct sight *s, const struct op_error *error)
+static void note_refusal(struct peek_result *s, const struct op_error *error)
 {
     struct reserving *r = s->connection->state;
     void *text =
@@ -149,15 +145,16 @@ static void note_refusal(struct sight *s, const struct op_error *error)
 
 static void make_missing(struct connection *c);
 
-static void on_made(struct connection *c, const struct op_error *error,
+static void on_made(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct reserving *r = c->state;
-    struct sight *s = &r->sights[r->making++];
+    struct peek_result *s = &r->peeks[r->making++];
 
     (void)reply;
     s->status = HF_OK;
-    if (error != NULL && error->status != HF_E_QUEUE_EXISTS) {
+    if (error != NULL) {
         note_refusal(s, error);
     }
     make_missing(c);
@@ -168,8 +165,8 @@ static void make_missing(struct connection *c)
     struct reserving *r = c->state;
 
     for (; r->making < c->watched_count; r->making++) {
-        if (r->sights[r->making].status == HF_E_QUEUE_NOT_FOUND) {
-            beanstalk_tube_make(c, r->sights[r->making].queue, on_made);
+        if (r->peeks[r->making].status == HF_E_QUEUE_NOT_FOUND) {
+            beanstalk_tube_make(c, r->peeks[r->making].queue, on_made, c);
             return;
         }
     }
@@ -179,7 +176,7 @@ static void make_missing(struct connection *c)
 static void on_seen(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
-    struct sight *s = ctx;
+    struct peek_result *s = ctx;
     struct reserving *r = s->connection->state;
 
     if (error != NULL) {
@@ -207,24 +204,25 @@ static void survey(struct connection *c)
                      .state = MESSAGE_READY,
                      .limit = 1}};
 
-        r->sights[i] = (struct sight){
+        r->peeks[i] = (struct peek_result){
             .connection = c, .queue = request.peek.queue, .rank = UINT64_MAX};
-        beanstalk_ask_with(c, &request, on_seen, &r->sights[i]);
+        call_try(&c->call, &request, on_seen, &r->peeks[i]);
     }
 }
 
 /* ---- the next one ---- */
 
-static void on_received(struct connection *c, const struct op_error *error,
+static void on_received(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct reserving *r = c->state;
     int64_t now_ms = clock_mono_ms();
 
     if (error != NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
         survey(c);
     } else if (error != NULL) {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
     } else if (reply->receive.count > 0) {
         on_reserved(c, &reply->receive.messages[0]);
     } else if (!c->waiting && r->at != 0) {
@@ -268,7 +266,7 @@ static void try_again(struct connection *c)
                             .wait_ms = c->waiting && left_ms > 0 ? left_ms : 0,
                             .lease = {true, r->lease_ms}};
     r->at = r->at + count < r->count ? r->at + count : 0;
-    beanstalk_ask(c, &request, on_received);
+    call_try(&c->call, &request, on_received, c);
 }
 
 /* Without waiting first: then it is known whether there is a job at all. Each further
@@ -276,13 +274,11 @@ static void try_again(struct connection *c)
 static void reserve(struct connection *c, int64_t until_ms)
 {
     struct reserving *r;
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
 
     arena_reset(&c->arena);
-    r = arena_get(&c->arena, sizeof *r + c->watched_count * sizeof *r->sights);
     c->worker = true;
+    r = call_alloc(&c->call, sizeof *r + c->watched_count * sizeof *r->peeks);
     if (r == NULL) {
-        beanstalk_answer_error(c, &no_memory);
         return;
     }
     r->until_ms = until_ms;

@@ -32,10 +32,8 @@ __attribute__((format(printf, 2, 3))) static void add(struct op_buffer *yaml,
 
 static void answer_yaml(struct connection *c, struct op_buffer *yaml)
 {
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-
     if (yaml->failed) {
-        beanstalk_answer_error(c, &no_memory);
+        call_refuse_memory(&c->call);
     } else {
         beanstalk_answer_data(c, slice_of(yaml->data, yaml->len), "OK %zu", yaml->len);
     }
@@ -110,9 +108,9 @@ static void count(void *ctx, const struct connection *other)
     p->waiting += watches && other->waiting;
 }
 
-static void on_tube(struct connection *c, const struct op_error *error,
-                    const struct op_reply *reply)
+static void on_tube(void *ctx, const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     static const struct op_queue_info none;
     const char *tube = c->words.tube;
     const struct op_queue_info *q =
@@ -122,10 +120,6 @@ static void on_tube(struct connection *c, const struct op_error *error,
     int64_t left_s = (q->paused_until - clock_wall_ms()) / 1000;
     bool paused = q->paused == PAUSE_RECEIVE && q->paused_until > clock_wall_ms();
 
-    if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        beanstalk_answer_error(c, error);
-        return;
-    }
     if (q->ready + q->leased + q->scheduled + q->parked == 0 &&
         !beanstalk_tube_is_wanted(c, tube)) {
         beanstalk_answer(c, "NOT_FOUND");
@@ -157,7 +151,7 @@ void beanstalk_stats_tube(struct connection *c)
                                  .queue_show.queue =
                                      beanstalk_tube_queue(c, c->words.tube)};
 
-    beanstalk_ask(c, &request, on_tube);
+    call_expect(&c->call, &request, HF_E_QUEUE_NOT_FOUND, on_tube);
 }
 
 /* ---- everything ---- */
@@ -225,15 +219,11 @@ static void show_all(struct connection *c)
 
 static void sum_on(struct connection *c);
 
-static void on_page(struct connection *c, const struct op_error *error,
-                    const struct op_reply *reply)
+static void on_page(void *ctx, const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct sum *s = c->state;
 
-    if (error != NULL) {
-        beanstalk_answer_error(c, error);
-        return;
-    }
     for (uint32_t i = 0; i < reply->queue_list.count; i++) {
         const struct op_queue_info *q = &reply->queue_list.queues[i];
 
@@ -244,13 +234,12 @@ static void on_page(struct connection *c, const struct op_error *error,
         s->timeouts += q->failed;
         s->sent += q->sent;
         s->tubes++;
-        s->after =
-            slice_of(arena_copy(&c->arena, q->name.data, q->name.len), q->name.len);
+        s->after = q->name;
     }
-    if (reply->queue_list.more) {
-        sum_on(c);
-    } else {
+    if (!reply->queue_list.more) {
         show_all(c);
+    } else if (call_keep(&c->call, &s->after)) {
+        sum_on(c);
     }
 }
 
@@ -260,16 +249,14 @@ static void sum_on(struct connection *c)
     struct op_request request = {.op = OP_QUEUE_LIST,
                                  .queue_list = {.after = s->after, .limit = PAGE}};
 
-    beanstalk_ask(c, &request, on_page);
+    call_send(&c->call, &request, on_page);
 }
 
 void beanstalk_stats(struct connection *c)
 {
-    struct sum *s = arena_get(&c->arena, sizeof *s);
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct sum *s = call_alloc(&c->call, sizeof *s);
 
     if (s == NULL) {
-        beanstalk_answer_error(c, &no_memory);
         return;
     }
     c->state = s;

@@ -88,73 +88,59 @@ bool beanstalk_tube_is_wanted(const struct connection *c, const char *tube)
     return w.found;
 }
 
-/* ---- made when they are needed ---- */
-
-struct making {
-    struct op_request request;
-    struct slice queue;
-    asked_fn done;
-    void *state;
-};
-
-static void on_made(struct connection *c, const struct op_error *error,
-                    const struct op_reply *reply)
-{
-    struct making *m = c->state;
-
-    (void)reply;
-    c->state = m->state;
-    if (error != NULL && error->status != HF_E_QUEUE_EXISTS) {
-        m->done(c, error, NULL);
-    } else {
-        beanstalk_ask(c, &m->request, m->done);
-    }
-}
+/* ---- queues are created when they are needed ---- */
 
 /* Jobs stay until somebody deletes them, however often they fail. */
-void beanstalk_tube_make(struct connection *c, struct slice queue, asked_fn done)
+void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn done,
+                         void *ctx)
 {
-    struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = queue};
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     struct pairs attributes = {0};
-    bool failed = false;
 
     pairs_number(&attributes, "retention", 0);
     pairs_number(&attributes, "max_failures", 0);
     pairs_number(&attributes, "max_message_bytes",
                  BEANSTALK_JOB_BYTES + ATTRIBUTES_BYTES);
-    create.queue_create.attributes = pairs_close(&attributes, &c->arena, &failed);
-    if (failed) {
-        done(c, &no_memory, NULL);
+    call_ensure_queue(&c->call, queue, &attributes, NULL, done, ctx);
+}
+
+struct retry {
+    struct connection *connection;
+    struct op_request request;
+    struct slice queue;
+    call_done_fn done;
+};
+
+static void on_created(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    const struct retry *r = ctx;
+
+    if (reply == NULL) {
+        r->done(r->connection, error, NULL);
     } else {
-        beanstalk_ask(c, &create, done);
+        call_try(&r->connection->call, &r->request, r->done, r->connection);
     }
 }
 
-static void on_asked(struct connection *c, const struct op_error *error,
-                     const struct op_reply *reply)
+static void on_first_try(void *ctx, const struct op_error *error,
+                         const struct op_reply *reply)
 {
-    struct making *m = c->state;
+    struct retry *r = ctx;
 
     if (error != NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
-        beanstalk_tube_make(c, m->queue, on_made);
-        return;
+        beanstalk_tube_make(r->connection, r->queue, on_created, r);
+    } else {
+        r->done(r->connection, error, reply);
     }
-    c->state = m->state;
-    m->done(c, error, reply);
 }
 
-void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
-                        struct slice queue, asked_fn done)
+void beanstalk_tube_try(struct connection *c, const struct op_request *request,
+                        struct slice queue, call_done_fn done)
 {
-    struct making *m = arena_get(&c->arena, sizeof *m);
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct retry *r = call_alloc(&c->call, sizeof *r);
 
-    if (m == NULL) {
-        done(c, &no_memory, NULL);
-        return;
+    if (r != NULL) {
+        *r = (struct retry){c, *request, queue, done};
+        call_try(&c->call, request, on_first_try, r);
     }
-    *m = (struct making){*request, queue, done, c->state};
-    c->state = m;
-    beanstalk_ask(c, request, on_asked);
 }

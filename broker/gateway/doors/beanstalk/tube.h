@@ -17,11 +17,12 @@ void beanstalk_tube_of_queue(struct slice queue, char out[LIMIT_QUEUE_NAME + 1])
 /* Is it used or watched by somebody? */
 bool beanstalk_tube_is_wanted(const struct connection *c, const char *tube);
 
-/* Make the queue of a tube; it may be there. */
-void beanstalk_tube_make(struct connection *c, struct slice queue, asked_fn done);
-/* The same as ask, for a request that needs the queue: it is made, and the request repeated,
- * if it is not there. */
-void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
-                        struct slice queue, asked_fn done);
+/* Create the queue of a tube if it is missing; see call_ensure_queue. */
+void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn done,
+                         void *ctx);
+/* Like call_try with `c` as the context. If the queue is missing, create it and send the
+ * request again. */
+void beanstalk_tube_try(struct connection *c, const struct op_request *request,
+                        struct slice queue, call_done_fn done);
 
 #endif

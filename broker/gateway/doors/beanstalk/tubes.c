@@ -26,7 +26,6 @@ static unsigned watched_at(const struct connection *c, const char *tube)
 
 void beanstalk_watch(struct connection *c)
 {
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     void *grown;
 
     if (watched_at(c, c->words.tube) == c->watched_count) {
@@ -34,7 +33,7 @@ void beanstalk_watch(struct connection *c)
                     ? realloc(c->watched, (c->watched_count + 1) * sizeof *c->watched)
                     : NULL;
         if (grown == NULL) {
-            beanstalk_answer_error(c, &no_memory);
+            call_refuse_memory(&c->call);
             return;
         }
         c->watched = grown;
@@ -76,10 +75,8 @@ static void add_tube(struct op_buffer *list, const char *tube)
 /* Takes the list. By value: an answer begins the next command, which takes over the arena. */
 static void answer_list(struct connection *c, struct op_buffer list)
 {
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-
     if (list.failed) {
-        beanstalk_answer_error(c, &no_memory);
+        call_refuse_memory(&c->call);
     } else {
         beanstalk_answer_data(c, slice_of(list.data, list.len), "OK %zu", list.len);
     }
@@ -140,14 +137,16 @@ static void name_wanted(void *ctx, const struct connection *other)
 
 static void list_on(struct connection *c);
 
-static void on_listed(struct connection *c, const struct op_error *error,
+static void on_listed(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
 {
+    struct connection *c = ctx;
     struct listing *l = c->state;
+    struct op_buffer list;
 
     if (error != NULL) {
         op_buffer_done(&l->list);
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
         return;
     }
     for (uint32_t i = 0; i < reply->queue_list.count; i++) {
@@ -159,13 +158,15 @@ static void on_listed(struct connection *c, const struct op_error *error,
             !beanstalk_tube_is_wanted(c, tube)) {
             add_tube(&l->list, tube);
         }
-        l->after = slice_of(arena_copy(&c->arena, queue->name.data, queue->name.len),
-                            queue->name.len);
+        l->after = queue->name;
     }
-    if (reply->queue_list.more) {
+    list = l->list; /* a refusal frees `l` */
+    if (!reply->queue_list.more) {
+        answer_list(c, list);
+    } else if (call_keep(&c->call, &l->after)) {
         list_on(c);
     } else {
-        answer_list(c, l->list);
+        op_buffer_done(&list);
     }
 }
 
@@ -175,17 +176,15 @@ static void list_on(struct connection *c)
     struct op_request request = {.op = OP_QUEUE_LIST,
                                  .queue_list = {.after = l->after, .limit = PAGE}};
 
-    beanstalk_ask(c, &request, on_listed);
+    call_try(&c->call, &request, on_listed, c);
 }
 
 void beanstalk_list_tubes(struct connection *c)
 {
-    struct listing *l = arena_get(&c->arena, sizeof *l);
-    const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
+    struct listing *l = call_alloc(&c->call, sizeof *l);
     struct naming naming = {0};
 
     if (l == NULL) {
-        beanstalk_answer_error(c, &no_memory);
         return;
     }
     op_buffer_append(&l->list, "---\n", 4);
@@ -199,12 +198,14 @@ void beanstalk_list_tubes(struct connection *c)
 
 /* ---- pause ---- */
 
-static void on_paused(struct connection *c, const struct op_error *error,
+static void on_paused(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
 {
+    struct connection *c = ctx;
+
     (void)reply;
     if (error != NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        beanstalk_answer_error(c, error);
+        call_refuse(&c->call, error);
     } else {
         beanstalk_answer(c, error == NULL ? "PAUSED" : "NOT_FOUND");
     }
@@ -223,8 +224,8 @@ void beanstalk_pause_tube(struct connection *c)
     if (seconds > UINT32_MAX) {
         beanstalk_answer(c, "BAD_FORMAT");
     } else if (beanstalk_tube_is_wanted(c, c->words.tube)) {
-        beanstalk_tube_ask(c, &request, request.pause.queue, on_paused);
+        beanstalk_tube_try(c, &request, request.pause.queue, on_paused);
     } else {
-        beanstalk_ask(c, &request, on_paused);
+        call_try(&c->call, &request, on_paused, c);
     }
 }

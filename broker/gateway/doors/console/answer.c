@@ -1,36 +1,44 @@
 /* answer.c: see answer.h. */
 #include "broker/gateway/doors/console/answer.h"
 
+#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/codec/json_write.h"
 #include "proto/status.h"
 
-static int append(const char *data, size_t len, void *ctx)
-{
-    op_buffer_append(ctx, data, len);
-    return 0;
-}
-
-void console_answer(struct http_request *http, unsigned code, json_t *json)
+void console_answer(struct call *call, unsigned code, json_t *json)
 {
     struct op_buffer body = {0};
 
-    if (json == NULL || json_dump_callback(json, append, &body, JSON_COMPACT) != 0) {
-        op_buffer_done(&body);
-        body.failed = true;
-    }
+    call_close(call);
+    json_write(&body, json);
     json_decref(json);
-    http_answer(http, code, "application/json", &body);
+    http_answer(call->http, code, "application/json", &body);
 }
 
-void console_refuse(struct http_request *http, int status, struct slice message)
+void console_refuse(struct call *call, int status, struct slice message)
 {
-    unsigned code = status == HF_E_AUTH_FAILED                    ? 401
-                    : status == HF_E_ACCESS_DENIED                ? 403
-                    : status_class(status) == STATUS_CLASS_CLIENT ? 400
-                                                                  : 503;
+    enum error_kind kind = error_kind_of(status);
+    unsigned code = kind == ERROR_UNAUTHENTICATED ? 401
+                    : kind == ERROR_FORBIDDEN     ? 403
+                    : error_is_client(kind)       ? 400
+                                                  : 503;
 
-    console_answer(http, code,
+    console_answer(call, code,
                    json_pack("{s:s, s:o*}", "status", status_name(status), "message",
                              console_text(message)));
+}
+
+void console_refuse_error(void *ctx, const struct op_error *error)
+{
+    console_refuse(ctx, error->status, error->message);
+}
+
+uint64_t console_number(const char *parameter)
+{
+    uint64_t number;
+
+    return parameter != NULL && unsigned_read(slice_text(parameter), &number) ? number
+                                                                              : 0;
 }
 
 json_t *console_text(struct slice text)

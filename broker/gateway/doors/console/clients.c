@@ -2,15 +2,12 @@
 #include "broker/gateway/doors/console/clients.h"
 
 #include "broker/gateway/doors/console/answer.h"
-#include "broker/gateway/call/forward.h"
 #include "broker/base/log.h"
-
-#include <stdlib.h>
 
 #define PAGE_ROWS 128u
 
 struct listing {
-    struct http_request *http;
+    struct call *call;
     const struct visitors *visitors;
     uint64_t after;
     uint64_t close; /* 0: none */
@@ -69,7 +66,7 @@ static void disconnect(const struct listing *l)
                  "client disconnected by=%s door=%s host=%s connections=%u", l->user,
                  v->who.door, v->who.host, count);
     }
-    console_answer(l->http, 200, json_pack("{sI}", "count", (json_int_t)count));
+    console_answer(l->call, 200, json_pack("{sI}", "count", (json_int_t)count));
 }
 
 static void on_allowed(void *ctx, const struct op_error *error,
@@ -80,7 +77,7 @@ static void on_allowed(void *ctx, const struct op_error *error,
     json_t *list;
 
     if (reply == NULL) {
-        console_refuse(l->http, error->status, error->message);
+        call_refuse(l->call, error);
         return;
     }
     if (l->close != 0) {
@@ -94,25 +91,21 @@ static void on_allowed(void *ctx, const struct op_error *error,
             list = append(list, describe(v));
         }
     }
-    console_answer(l->http, 200,
+    console_answer(l->call, 200,
                    json_pack("{so sb}", "connections", list, "more", v != NULL));
 }
 
-void console_clients_list(struct hf_client *cluster, const struct visitors *visitors,
-                          struct http_request *http)
+void console_clients_list(struct call *call, const struct visitors *visitors)
 {
     const struct op_request proof = {.op = OP_CONNECTION_LIST,
                                      .connection_list.limit = 1};
-    const char *after = http_parameter(http, "connection");
-    const char *close = http_parameter(http, "close");
-    struct listing *l = arena_get(&http->arena, sizeof *l);
+    struct listing *l = call_alloc(call, sizeof *l);
 
-    if (l == NULL) {
-        console_refuse(http, HF_E_UNAVAILABLE, slice_text("out of memory"));
-        return;
+    if (l != NULL) {
+        *l = (struct listing){call, visitors,
+                              console_number(http_parameter(call->http, "connection")),
+                              console_number(http_parameter(call->http, "close")),
+                              visitor_user(call->cluster)};
+        call_try(call, &proof, on_allowed, l);
     }
-    *l = (struct listing){http, visitors, after != NULL ? strtoull(after, NULL, 10) : 0,
-                          close != NULL ? strtoull(close, NULL, 10) : 0,
-                          visitor_user(cluster)};
-    forward(http, cluster, &proof, on_allowed, l);
 }

@@ -17,7 +17,6 @@
 #include "broker/gateway/doors/console/keys.h"
 #include "broker/gateway/doors/console/nodes.h"
 #include "broker/gateway/doors/console/sessions.h"
-#include "broker/gateway/call/forward.h"
 #include "broker/gateway/call/logins.h"
 #include "proto/client/client.h"
 #include "proto/queue_attributes.h"
@@ -100,7 +99,7 @@ static void answer_file(struct http_request *http, const char *name)
     http_answer(http, 200, type_of(name), &body);
 }
 
-static void answer_settings(struct http_request *http)
+static void answer_settings(struct call *call)
 {
     static const struct {
         const char *name, *type, *choices, *help;
@@ -123,7 +122,7 @@ static void answer_settings(struct http_request *http)
             list = NULL;
         }
     }
-    console_answer(http, 200, list);
+    console_answer(call, 200, list);
 }
 
 static void on_nodes(void *ctx, int status, const char *why, json_t *nodes)
@@ -184,29 +183,27 @@ static void on_open(void *ctx, const struct op_error *error,
                              reply != NULL || error->status != HF_E_AUTH_FAILED));
 }
 
-static void answer_session(struct console *c, struct http_request *http)
+static void answer_session(struct console *c, struct call *call)
 {
     const struct op_request status = {.op = OP_NODE_STATUS};
-    const struct session *session = session_of(c, http);
-    struct hf_client *client;
+    const struct session *session = session_of(c, call->http);
     struct hf_error error;
 
     if (session != NULL) {
-        console_answer(http, 200, describe(session));
+        console_answer(call, 200, describe(session));
         return;
     }
-    client = logins_find(c->logins, NULL, &error);
-    if (client == NULL) {
-        console_answer(http, 200, json_pack("{s:b, s:b}", "signed_in", 0, "open", 0));
+    call->cluster = logins_find(c->logins, NULL, &error);
+    if (call->cluster == NULL) {
+        console_answer(call, 200, json_pack("{s:b, s:b}", "signed_in", 0, "open", 0));
     } else {
-        forward(http, client, &status, on_open, http);
+        call_try(call, &status, on_open, call);
     }
 }
 
 struct signing {
     struct console *console;
-    struct hf_client *client;
-    struct http_request *http;
+    struct call *call;
     char user[sizeof((struct session *)0)->user];
     char login[sizeof((struct session *)0)->login];
 };
@@ -217,20 +214,21 @@ static void end_signing(struct signing *s, int status, struct slice why)
         status == HF_OK ? console_session_begin(&s->console->sessions) : NULL;
 
     if (status != HF_OK) {
-        console_refuse(s->http, status, why);
+        console_refuse(s->call, status, why);
     } else if (session == NULL) {
-        console_refuse(s->http, HF_E_IO, slice_text("the system has no random bytes"));
+        console_refuse(s->call, HF_E_IO, slice_text("the system has no random bytes"));
     } else {
         (void)snprintf(session->user, sizeof session->user, "%s",
-                       s->user[0] != '\0' ? s->user : s->client->login.token_user);
+                       s->user[0] != '\0' ? s->user
+                                          : s->call->cluster->login.token_user);
         memcpy(session->login, s->login, sizeof session->login);
         http_add_header(
-            s->http, "Set-Cookie",
-            arena_print(&s->http->arena,
+            s->call->http, "Set-Cookie",
+            arena_print(s->call->arena,
                         COOKIE "%s; Path=/; HttpOnly; SameSite=Strict%s", session->id,
-                        strncmp(http_base(s->http), "https", 5) == 0 ? "; Secure"
-                                                                     : ""));
-        console_answer(s->http, 200, describe(session));
+                        strncmp(http_base(s->call->http), "https", 5) == 0 ? "; Secure"
+                                                                           : ""));
+        console_answer(s->call, 200, describe(session));
     }
     secret_wipe(s->login, sizeof s->login);
 }
@@ -250,8 +248,8 @@ static void on_signed_in(void *ctx, const struct op_error *error,
     if (reply != NULL) {
         end_signing(s, HF_OK, slice_text(""));
     } else if (error->status == HF_E_NO_LEADER || error->status == HF_E_TIMEOUT) {
-        console_nodes_ask(s->client, &s->http->arena, (struct console_question){0},
-                          on_signed_in_anywhere, s);
+        console_nodes_ask(s->call->cluster, s->call->arena,
+                          (struct console_question){0}, on_signed_in_anywhere, s);
     } else {
         end_signing(s, error->status, error->message);
     }
@@ -287,33 +285,33 @@ static bool is_json(const struct http_request *http)
     return type != NULL && strncasecmp(type, "application/json", 16) == 0;
 }
 
-static void sign_in(struct console *c, struct http_request *http)
+static void sign_in(struct console *c, struct call *call)
 {
     const struct op_request status = {.op = OP_NODE_STATUS};
-    struct signing *s = arena_get(&http->arena, sizeof *s);
-    json_t *given = json_read(http->body, 0, NULL);
-    struct hf_client *client;
+    struct signing *s = call_alloc(call, sizeof *s);
     struct hf_error error;
+    json_t *given;
 
-    if (s == NULL || !is_json(http) || !read_login(given, s)) {
-        console_refuse(http, HF_E_INVALID_ARGUMENT,
-                       slice_text("give a user with a password, or a token"));
+    if (s == NULL) {
+        return;
+    }
+    s->console = c;
+    s->call = call;
+    given = json_read(call->http->body, 0, NULL);
+    if (!is_json(call->http) || !read_login(given, s)) {
+        end_signing(s, HF_E_INVALID_ARGUMENT,
+                    slice_text("give a user with a password, or a token"));
+    } else if ((call->cluster = logins_find(c->logins, s->login, &error)) == NULL) {
+        end_signing(s, HF_E_AUTH_FAILED, slice_text(error.sentence));
     } else {
-        s->console = c;
-        s->http = http;
-        client = logins_find(c->logins, s->login, &error);
-        if (client == NULL) {
-            end_signing(s, HF_E_AUTH_FAILED, slice_text(error.sentence));
-        } else {
-            s->client = client;
-            forward(http, client, &status, on_signed_in, s);
-        }
+        call_try(call, &status, on_signed_in, s);
     }
     json_decref(given);
 }
 
-static void sign_out(struct console *c, struct http_request *http)
+static void sign_out(struct console *c, struct call *call)
 {
+    struct http_request *http = call->http;
     struct session *session = session_of(c, http);
 
     if (session != NULL && has_code(session, http)) {
@@ -321,7 +319,7 @@ static void sign_out(struct console *c, struct http_request *http)
     }
     http_add_header(http, "Set-Cookie",
                     COOKIE "; Path=/; HttpOnly; SameSite=Strict; Max-Age=0");
-    console_answer(http, 200, json_pack("{s:b}", "signed_in", 0));
+    console_answer(call, 200, json_pack("{s:b}", "signed_in", 0));
 }
 
 /* ---- which request ---- */
@@ -344,27 +342,27 @@ static struct console_question question_of(const struct http_request *http)
 
     if (node != NULL) {
         question.range = day != NULL ? HISTORY_DAY : HISTORY_HOUR;
-        question.node = strtoull(node, NULL, 10);
+        question.node = console_number(node);
     }
     return question;
 }
 
 /* The requests that act with the rights of the session. */
-static void ask_cluster(struct console *c, struct http_request *http)
+static void ask_cluster(struct console *c, struct call *call)
 {
-    struct hf_error error;
-    struct hf_client *client = logins_find(c->logins, console_login(c, http), &error);
+    const struct http_request *http = call->http;
 
     if (strcmp(http->method, "POST") != 0 || !is_json(http)) {
-        console_refuse(http, HF_E_INVALID_ARGUMENT, slice_text("POST a JSON object"));
-    } else if (client == NULL) {
-        console_refuse(http, error.status, slice_text(error.sentence));
+        console_refuse(call, HF_E_INVALID_ARGUMENT, slice_text("POST a JSON object"));
+    } else if (!call_sign_in(call, c->logins, "", console_login(c, http))) {
+        return;
     } else if (strcmp(http->path, FOLDER "key") == 0) {
-        console_key_make(client, c->key_secret, http);
+        console_key_make(call, c->key_secret);
     } else if (strcmp(http->path, FOLDER "clients") == 0) {
-        console_clients_list(client, c->visitors, http);
+        console_clients_list(call, c->visitors);
     } else {
-        console_nodes_ask(client, &http->arena, question_of(http), on_nodes, http);
+        console_nodes_ask(call->cluster, call->arena, question_of(http), on_nodes,
+                          call);
     }
 }
 
@@ -377,20 +375,26 @@ bool console_claims(const struct http_request *http)
 
 void console_handle(struct console *c, struct http_request *http)
 {
+    struct call *call = call_open_http(http, sizeof *call, console_refuse_error);
+
+    if (call == NULL) {
+        return;
+    }
+
     if (strcmp(http->path, FOLDER "nodes") == 0 ||
         strcmp(http->path, FOLDER "clients") == 0 ||
         strcmp(http->path, FOLDER "key") == 0) {
-        ask_cluster(c, http);
+        ask_cluster(c, call);
     } else if (strcmp(http->path, FOLDER "settings") == 0) {
-        answer_settings(http);
+        answer_settings(call);
     } else if (strcmp(http->path, SESSION) != 0) {
         answer_file(http, strcmp(http->path, "/") == 0 ? "index.html"
                                                        : http->path + strlen(FOLDER));
     } else if (strcmp(http->method, "POST") == 0) {
-        sign_in(c, http);
+        sign_in(c, call);
     } else if (strcmp(http->method, "DELETE") == 0) {
-        sign_out(c, http);
+        sign_out(c, call);
     } else {
-        answer_session(c, http);
+        answer_session(c, call);
     }
 }

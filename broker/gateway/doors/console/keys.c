@@ -2,8 +2,8 @@
 #include "broker/gateway/doors/console/keys.h"
 
 #include "broker/base/units.h"
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/console/answer.h"
-#include "broker/gateway/call/forward.h"
 #include "proto/access_key.h"
 #include "proto/secret.h"
 
@@ -11,7 +11,7 @@
 #include <string.h>
 
 struct new_key {
-    struct http_request *http;
+    struct call *call;
     char user[LIMIT_USER + 1];
     char name[LIMIT_USER + 1];
     struct access_key created;
@@ -24,9 +24,9 @@ static void on_stored(void *ctx, const struct op_error *error,
     struct new_key *key = ctx;
 
     if (reply == NULL) {
-        console_refuse(key->http, error->status, error->message);
+        call_refuse(key->call, error);
     } else {
-        console_answer(key->http, 200,
+        console_answer(key->call, 200,
                        json_pack("{s:s, s:s}", "id", key->created.id, "secret",
                                  key->created.secret));
     }
@@ -42,7 +42,7 @@ static bool is_name(const char *text)
 static bool read_key(struct slice body, struct new_key *key,
                      struct op_token_create *token)
 {
-    json_t *given = json_loadb((const char *)body.data, body.len, 0, NULL);
+    json_t *given = json_read(body, 0, NULL);
     const char *user = "";
     const char *name = "";
     json_int_t expires_at = 0;
@@ -63,41 +63,41 @@ static bool read_key(struct slice body, struct new_key *key,
     return valid;
 }
 
-static void refuse_seconds(struct http_request *http, int64_t seconds)
+static void refuse_seconds(struct call *call, int64_t seconds)
 {
     char text[160];
 
     (void)snprintf(text, sizeof text, "expires_at " UNIT_SECONDS_FORMAT, seconds,
                    seconds);
-    console_refuse(http, HF_E_INVALID_ARGUMENT, slice_text(text));
+    console_refuse(call, HF_E_INVALID_ARGUMENT, slice_text(text));
 }
 
-void console_key_make(struct hf_client *cluster, const char *key_secret,
-                      struct http_request *http)
+void console_key_make(struct call *call, const char *key_secret)
 {
     struct op_request request = {.op = OP_TOKEN_CREATE};
     struct op_token_create *token = &request.token_create;
-    struct new_key *key = arena_get(&http->arena, sizeof *key);
+    struct new_key *key = call_alloc(call, sizeof *key);
 
     if (key == NULL) {
-        console_refuse(http, HF_E_MEMORY_LOW, slice_text("out of memory"));
-    } else if (key_secret[0] == '\0') {
-        console_refuse(http, HF_E_UNSUPPORTED,
+        return;
+    }
+    if (key_secret[0] == '\0') {
+        console_refuse(call, HF_E_UNSUPPORTED,
                        slice_text("this gateway cannot make keys: start it with "
                                   "--key-secret-file"));
-    } else if (!read_key(http->body, key, token)) {
+    } else if (!read_key(call->http->body, key, token)) {
         console_refuse(
-            http, HF_E_INVALID_ARGUMENT,
+            call, HF_E_INVALID_ARGUMENT,
             slice_text("give a user and a name: each 1 to 64 letters, digits "
                        "and _ . - : /"));
     } else if (unit_is_seconds(token->expires_at.value)) {
-        refuse_seconds(http, token->expires_at.value);
+        refuse_seconds(call, token->expires_at.value);
     } else if (!access_key_create(key_secret, token->user, token->name,
                                   &key->created)) {
-        console_refuse(http, HF_E_IO, slice_text("the system gives no random bytes"));
+        console_refuse(call, HF_E_IO, slice_text("the system gives no random bytes"));
     } else {
-        key->http = http;
+        key->call = call;
         secret_hash(slice_text(key->created.secret), key->hash);
-        forward(http, cluster, &request, on_stored, key);
+        call_try(call, &request, on_stored, key);
     }
 }

@@ -5,10 +5,9 @@
 #include "proto/limits.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -18,31 +17,40 @@
 
 /* ---- answers ---- */
 
-static void add_headers(const struct mns_call *c, char id[MNS_ID_BYTES])
+static void end(struct mns_call *c, unsigned code, const char *id,
+                struct op_buffer *body)
+{
+    call_close(&c->call);
+    http_add_header(c->call.http, "x-mns-request-id", id);
+    http_add_header(c->call.http, "x-mns-version", VERSION);
+    http_answer(c->call.http, code, "text/xml", body);
+}
+
+static void request_id(char id[MNS_ID_BYTES])
 {
     uint64_t number[2];
 
     unique_number(number);
     mns_id((struct message_id){.high = number[0], .low = number[1]}, id);
-    http_add_header(c->http, "x-mns-request-id", id);
-    http_add_header(c->http, "x-mns-version", VERSION);
 }
 
 void mns_done(struct mns_call *c, unsigned code)
 {
-    struct op_buffer nothing = {0};
-    char id[MNS_ID_BYTES];
+    mns_answer(c, code, &(struct op_buffer){0});
+}
 
-    add_headers(c, id);
-    http_answer(c->http, code, "text/xml", &nothing);
+void mns_answer_empty(void *ctx, const struct op_reply *reply)
+{
+    (void)reply;
+    mns_done(ctx, 204);
 }
 
 void mns_answer(struct mns_call *c, unsigned code, struct op_buffer *body)
 {
     char id[MNS_ID_BYTES];
 
-    add_headers(c, id);
-    http_answer(c->http, code, "text/xml", body);
+    request_id(id);
+    end(c, code, id, body);
 }
 
 void mns_open(struct op_buffer *body, const char *name)
@@ -57,74 +65,45 @@ void mns_refuse(struct mns_call *c, const struct mns_refusal *r)
     struct op_buffer body = {0};
     char id[MNS_ID_BYTES];
 
-    add_headers(c, id);
+    request_id(id);
     mns_open(&body, "Error");
     xml_text(&body, "Code", slice_text(mns_fault_code(r->fault)));
     xml_text(&body, "Message", slice_text(r->message));
     xml_text(&body, "RequestId", slice_text(id));
-    xml_text(&body, "HostId", slice_text(http_base(c->http)));
+    xml_text(&body, "HostId", slice_text(http_base(c->call.http)));
     xml_close(&body, "Error");
-    http_answer(c->http, mns_fault_http(r->fault), "text/xml", &body);
+    end(c, mns_fault_http(r->fault), id, &body);
 }
 
-void mns_refuse_error(struct mns_call *c, const struct op_error *error)
+void mns_refuse_with(struct mns_call *c, enum mns_fault fault, const char *format, ...)
 {
-    struct mns_refusal refusal;
+    struct mns_refusal refusal = {.fault = fault};
+    va_list args;
 
-    (void)mns_fault_from(&refusal, error);
+    va_start(args, format);
+    (void)vsnprintf(refusal.message, sizeof refusal.message, format, args);
+    va_end(args);
+    xml_mend(refusal.message);
     mns_refuse(c, &refusal);
 }
 
-void mns_refuse_memory(struct mns_call *c)
+void mns_refuse_error(void *ctx, const struct op_error *error)
 {
-    const struct op_error error = {.status = HF_E_MEMORY_LOW};
+    struct mns_call *c = ctx;
+    struct mns_refusal refusal;
 
-    mns_refuse_error(c, &error);
-}
-
-/* ---- calls to the cluster ---- */
-
-struct mns_step {
-    struct mns_call *call;
-    void (*done)(struct mns_call *c, const struct op_reply *reply);
-};
-
-static void on_done(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
-{
-    const struct mns_step *step = ctx;
-
-    if (reply == NULL) {
-        mns_refuse_error(step->call, error);
+    if (slice_equal(error->element, slice_text(CALL_NO_CREDENTIALS)) &&
+        c->call.cluster == NULL) {
+        (void)mns_fault_set(
+            &refusal,
+            http_header(c->call.http, "Authorization") == NULL
+                ? MNS_FAULT_NO_AUTHORIZATION
+                : MNS_FAULT_AUTHORIZATION,
+            "this gateway wants requests that are signed with an access key");
     } else {
-        step->done(step->call, reply);
+        (void)mns_fault_from(&refusal, error);
     }
-}
-
-void mns_forward(struct mns_call *c, const struct op_request *request,
-                 void (*done)(struct mns_call *c, const struct op_reply *reply))
-{
-    struct mns_step *step = mns_memory(c, sizeof *step);
-
-    if (step != NULL) {
-        *step = (struct mns_step){c, done};
-        forward(c->http, c->cluster, request, on_done, step);
-    }
-}
-
-void *mns_memory(struct mns_call *c, size_t bytes)
-{
-    void *memory = arena_get(&c->http->arena, bytes);
-
-    if (memory == NULL) {
-        mns_refuse_memory(c);
-    }
-    return memory;
-}
-
-struct slice mns_keep(struct mns_call *c, struct slice s)
-{
-    return slice_of(arena_copy(&c->http->arena, s.data, s.len), s.len);
+    mns_refuse(c, &refusal);
 }
 
 /* ---- parameters and numbers ---- */
@@ -140,7 +119,7 @@ static void look(void *ctx, const char *name, const char *text, size_t len)
     struct wanted *w = ctx;
 
     if (w->found.data == NULL && strcasecmp(name, w->name) == 0) {
-        w->found = mns_keep(w->call, slice_of(text, len));
+        w->found = slice_of(arena_copy(w->call->call.arena, text, len), len);
     }
 }
 
@@ -148,16 +127,14 @@ struct slice mns_parameter(struct mns_call *c, const char *name)
 {
     struct wanted w = {.call = c, .name = name};
 
-    http_query(c->http, look, &w);
+    http_query(c->call.http, look, &w);
     return w.found;
 }
 
 bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
                 int64_t *out, struct mns_refusal *refusal)
 {
-    char digits[24];
-    char *end = digits;
-    int64_t number = 0;
+    int64_t number;
 
     while (text.len > 0 && isspace(text.data[0]) != 0) {
         text = slice_of(text.data + 1, text.len - 1);
@@ -168,13 +145,10 @@ bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
     if (text.len == 0) {
         return true;
     }
-    if (text.len < sizeof digits) {
-        memcpy(digits, text.data, text.len);
-        digits[text.len] = '\0';
-        errno = 0;
-        number = strtoll(digits, &end, 10);
+    if (text.len > 1 && text.data[0] == '+' && text.data[1] != '-') {
+        text = slice_of(text.data + 1, text.len - 1);
     }
-    if (end == digits || *end != '\0' || errno != 0 || number < low || number > high) {
+    if (!signed_read(text, &number) || number < low || number > high) {
         return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
                              "%s must be a whole number from %" PRId64 " to %" PRId64,
                              name, low, high);
@@ -198,12 +172,12 @@ const char *mns_url(struct mns_call *c, const char *kind, struct slice name)
             *end++ = (char)name.data[i];
         }
     }
-    return arena_print(&c->http->arena, "%s/%s/%s", http_base(c->http), kind, part);
+    return arena_print(c->call.arena, "%s/%s/%s", http_base(c->call.http), kind, part);
 }
 
 const char *mns_subscription_url(struct mns_call *c, struct slice name)
 {
-    return arena_print(&c->http->arena, "%s/subscriptions/%.*s",
+    return arena_print(c->call.arena, "%s/subscriptions/%.*s",
                        mns_url(c, "topics", c->name), (int)name.len,
                        (const char *)name.data);
 }

@@ -5,13 +5,13 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_MNS_CALL_H
 #define HF_BROKER_GATEWAY_DOORS_MNS_CALL_H
 
-#include "broker/gateway/call/forward.h"
+#include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/mns/fault.h"
 #include "broker/gateway/codec/xml.h"
+#include "broker/gateway/net/http.h"
 
 struct mns_call {
-    struct http_request *http;
-    struct hf_client *cluster;
+    struct call call;
     const struct xml *input;   /* the root of the body; NULL: there is none */
     struct slice name;         /* of the queue or topic; no data: all of them */
     struct slice subscription; /* no data: all of them */
@@ -23,20 +23,14 @@ void mns_done(struct mns_call *c, unsigned code);
 /* With an XML document; takes what is in `body`. */
 void mns_answer(struct mns_call *c, unsigned code, struct op_buffer *body);
 void mns_refuse(struct mns_call *c, const struct mns_refusal *refusal);
-/* The same, with what the cluster said. */
-void mns_refuse_error(struct mns_call *c, const struct op_error *error);
-void mns_refuse_memory(struct mns_call *c);
+void mns_refuse_with(struct mns_call *c, enum mns_fault fault, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Callbacks for call/call.h: respond with a cluster error, or with 204. */
+void mns_refuse_error(void *ctx, const struct op_error *error);
+void mns_answer_empty(void *ctx, const struct op_reply *reply);
 
 /* Begin a document: `name` is its root, with the namespace that clients look for. */
 void mns_open(struct op_buffer *body, const char *name);
-
-/* Send a request to the cluster. A refusal ends the call; `done` runs for a reply only. */
-void mns_forward(struct mns_call *c, const struct op_request *request,
-                 void (*done)(struct mns_call *c, const struct op_reply *reply));
-
-/* Memory until the answer; zeroed. NULL: the call was refused for want of it. */
-void *mns_memory(struct mns_call *c, size_t bytes);
-struct slice mns_keep(struct mns_call *c, struct slice s);
 
 /* A parameter of the query, whatever the case of its name; no data: it is missing. */
 struct slice mns_parameter(struct mns_call *c, const char *name);

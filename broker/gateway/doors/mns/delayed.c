@@ -22,7 +22,7 @@ bool mns_delayed_read(struct mns_call *c, struct slice text, struct message_id *
 
     if (text.len != TEXT_BYTES || memcmp(text.data, PREFIX, PREFIX_BYTES) != 0 ||
         !hex_read(slice_of(text.data + PREFIX_BYTES, text.len - PREFIX_BYTES),
-                  &c->http->arena, &id)) {
+                  c->call.arena, &id)) {
         return false;
     }
     *out = (struct message_id){.high = bytes_get_u64(id.data),

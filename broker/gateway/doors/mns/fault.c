@@ -1,6 +1,7 @@
 /* fault.c: see fault.h. */
 #include "broker/gateway/doors/mns/fault.h"
 
+#include "broker/gateway/call/error.h"
 #include "broker/gateway/codec/xml.h"
 
 #include <stdarg.h>
@@ -38,51 +39,33 @@ bool mns_fault_set(struct mns_refusal *refusal, enum mns_fault fault,
     return false;
 }
 
-static enum mns_fault fault_of(const struct op_error *error)
-{
-    switch (error->status) {
-    case HF_E_QUEUE_NOT_FOUND:
-        return MNS_FAULT_QUEUE_MISSING;
-    case HF_E_NOT_FOUND:
-        return slice_equal(error->element, slice_text("topic"))
-                   ? MNS_FAULT_TOPIC_MISSING
-                   : MNS_FAULT_SUBSCRIPTION_MISSING;
-    case HF_E_QUEUE_EXISTS:
-        return MNS_FAULT_QUEUE_EXISTS;
-    case HF_E_RECEIPT_MALFORMED:
-        return MNS_FAULT_RECEIPT;
-    case HF_E_STALE_RECEIPT:
-    case HF_E_MESSAGE_NOT_FOUND:
-        return MNS_FAULT_MESSAGE_MISSING;
-    case HF_E_QUEUE_FULL:
-    case HF_E_TOO_MANY_WAITERS:
-    case HF_E_RATE_LIMITED:
-    case HF_E_PAUSED:
-        return MNS_FAULT_THROTTLED;
-    case HF_E_AUTH_FAILED:
-        return MNS_FAULT_KEY;
-    case HF_E_ACCESS_DENIED:
-        return MNS_FAULT_ACCESS;
-    default:
-        switch (status_class(error->status)) {
-        case STATUS_CLASS_CLIENT:
-            return MNS_FAULT_ARGUMENT;
-        case STATUS_CLASS_FATAL:
-            return error->status == HF_E_CLOSED ? MNS_FAULT_UNAVAILABLE
-                                                : MNS_FAULT_INTERNAL;
-        default:
-            return MNS_FAULT_UNAVAILABLE;
-        }
-    }
-}
-
 bool mns_fault_from(struct mns_refusal *refusal, const struct op_error *error)
 {
-    struct slice message = error->message;
+    static const enum mns_fault of_kind[ERROR_KINDS] = {
+        [ERROR_INVALID] = MNS_FAULT_ARGUMENT,
+        [ERROR_TOO_LARGE] = MNS_FAULT_ARGUMENT,
+        [ERROR_UNSUPPORTED] = MNS_FAULT_ARGUMENT,
+        [ERROR_UNAUTHENTICATED] = MNS_FAULT_KEY,
+        [ERROR_FORBIDDEN] = MNS_FAULT_ACCESS,
+        [ERROR_NO_QUEUE] = MNS_FAULT_QUEUE_MISSING,
+        [ERROR_NO_MESSAGE] = MNS_FAULT_MESSAGE_MISSING,
+        [ERROR_NOT_FOUND] = MNS_FAULT_SUBSCRIPTION_MISSING,
+        [ERROR_QUEUE_EXISTS] = MNS_FAULT_QUEUE_EXISTS,
+        [ERROR_BAD_RECEIPT] = MNS_FAULT_RECEIPT,
+        [ERROR_STALE_RECEIPT] = MNS_FAULT_MESSAGE_MISSING,
+        [ERROR_LEASE_LIMIT] = MNS_FAULT_ARGUMENT,
+        [ERROR_CONFLICT] = MNS_FAULT_ARGUMENT,
+        [ERROR_THROTTLED] = MNS_FAULT_THROTTLED,
+        [ERROR_OVERLOADED] = MNS_FAULT_UNAVAILABLE,
+        [ERROR_UNAVAILABLE] = MNS_FAULT_UNAVAILABLE,
+        [ERROR_TIMEOUT] = MNS_FAULT_UNAVAILABLE,
+        [ERROR_INTERNAL] = MNS_FAULT_INTERNAL,
+    };
+    enum error_kind kind = error_kind_of(error->status);
+    bool topic =
+        kind == ERROR_NOT_FOUND && slice_equal(error->element, slice_text("topic"));
+    struct slice message = error_message(error);
 
-    if (message.len == 0) {
-        message = slice_text(status_text(error->status));
-    }
-    return mns_fault_set(refusal, fault_of(error), "%.*s", (int)message.len,
-                         (const char *)message.data);
+    return mns_fault_set(refusal, topic ? MNS_FAULT_TOPIC_MISSING : of_kind[kind],
+                         "%.*s", (int)message.len, (const char *)message.data);
 }

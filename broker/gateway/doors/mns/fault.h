@@ -57,7 +57,7 @@ unsigned mns_fault_http(enum mns_fault fault);
 /* Gives false, so that a check can end with it. */
 bool mns_fault_set(struct mns_refusal *refusal, enum mns_fault fault,
                    const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* What the cluster said. */
+/* Map a cluster error to an MNS error. Returns false. */
 bool mns_fault_from(struct mns_refusal *refusal, const struct op_error *error);
 
 #endif

@@ -7,14 +7,14 @@
 
 static struct slice header(const struct mns_call *c, const char *name)
 {
-    const char *text = http_header(c->http, name);
+    const char *text = http_header(c->call.http, name);
 
     return text != NULL ? slice_text(text) : (struct slice){0};
 }
 
 bool mns_listing_read(struct mns_call *c, struct listing *out)
 {
-    const char *whole = http_header(c->http, "x-mns-with-meta");
+    const char *whole = http_header(c->call.http, "x-mns-with-meta");
     struct mns_refusal refusal;
 
     *out = (struct listing){.prefix = header(c, "x-mns-prefix"),

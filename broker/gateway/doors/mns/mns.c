@@ -5,7 +5,6 @@
 #include "broker/gateway/doors/mns/mns.h"
 
 #include "broker/gateway/codec/encode.h"
-#include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/doors/mns/signature.h"
 #include "proto/limits.h"
@@ -125,7 +124,7 @@ static const char *below_endpoint(const char *path)
 
 static enum place place_of(struct mns_call *c)
 {
-    const char *path = below_endpoint(c->http->path);
+    const char *path = below_endpoint(c->call.http->path);
     bool topic = path != NULL && strncmp(path, "/topics", 7) == 0;
 
     if (path == NULL) {
@@ -163,7 +162,7 @@ static bool check_name(const struct mns_call *c, enum place place,
 /* Some programs send the digest itself, others its text; both in base64. */
 static bool check_digest(const struct mns_call *c, struct mns_refusal *refusal)
 {
-    const char *given = http_header(c->http, "Content-MD5");
+    const char *given = http_header(c->call.http, "Content-MD5");
     char text[MD5_TEXT_BYTES];
     char encoded[BASE64_BYTES(MD5_TEXT_BYTES)];
     struct slice bytes;
@@ -171,12 +170,12 @@ static bool check_digest(const struct mns_call *c, struct mns_refusal *refusal)
     if (given == NULL || *given == '\0') {
         return true;
     }
-    md5_write(c->http->body, text);
+    md5_write(c->call.http->body, text);
     (void)base64_write(slice_text(text), encoded);
     if (strcmp(given, encoded) == 0) {
         return true;
     }
-    if (hex_read(slice_text(text), &c->http->arena, &bytes)) {
+    if (hex_read(slice_text(text), c->call.arena, &bytes)) {
         (void)base64_write(bytes, encoded);
     }
     return strcmp(given, encoded) == 0 ||
@@ -229,12 +228,12 @@ static const struct route *read_request(struct mns_call *c, struct mns_refusal *
     enum place place = place_of(c);
     struct query_check query = {.sound = true, .refusal = refusal};
 
-    http_query(c->http, check_parameter, &query);
+    http_query(c->call.http, check_parameter, &query);
     if (!query.sound || !check_name(c, place, refusal) || !check_digest(c, refusal)) {
         return NULL;
     }
-    if (c->http->body.len > 0) {
-        c->input = xml_read(c->http->body, &c->http->arena);
+    if (c->call.http->body.len > 0) {
+        c->input = xml_read(c->call.http->body, c->call.arena);
         if (c->input == NULL) {
             (void)mns_fault_set(refusal, MNS_FAULT_XML, "the body is no sound XML");
             return NULL;
@@ -242,12 +241,12 @@ static const struct route *read_request(struct mns_call *c, struct mns_refusal *
     }
     for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
         if (routes[i].place == place &&
-            strcmp(routes[i].method, c->http->method) == 0) {
+            strcmp(routes[i].method, c->call.http->method) == 0) {
             return &routes[i];
         }
     }
     (void)mns_fault_set(refusal, MNS_FAULT_URL,
-                        "there is nothing to %s at this address", c->http->method);
+                        "there is nothing to %s at this address", c->call.http->method);
     return NULL;
 }
 
@@ -258,48 +257,25 @@ bool mns_claims(const struct http_request *http)
            http_header(http, "x-mns-version") != NULL;
 }
 
-static bool sign_in(struct mns_call *c, struct logins *logins, const char *key_secret,
-                    const char *token, struct mns_refusal *refusal)
-{
-    char secret[ACCESS_KEY_SECRET_BYTES] = "";
-    struct hf_error error;
-    struct op_error refused;
-
-    if (*key_secret != '\0' && !mns_signature_check(c, key_secret, secret, refusal)) {
-        return false;
-    }
-    c->cluster = logins_find(logins, secret[0] != '\0' ? secret : token, &error);
-    if (c->cluster == NULL && secret[0] == '\0' && token == NULL) {
-        return mns_fault_set(
-            refusal,
-            http_header(c->http, "Authorization") == NULL ? MNS_FAULT_NO_AUTHORIZATION
-                                                          : MNS_FAULT_AUTHORIZATION,
-            "this gateway wants requests that are signed with an access key");
-    }
-    if (c->cluster == NULL) {
-        refused = forward_error(&error);
-        return mns_fault_from(refusal, &refused);
-    }
-    return true;
-}
-
 void mns_handle(struct logins *logins, const char *key_secret, const char *token,
                 struct http_request *http)
 {
-    struct mns_call none = {.http = http};
-    struct mns_call *c = arena_get(&http->arena, sizeof *c);
+    struct mns_call *c = call_open_http(http, sizeof *c, mns_refuse_error);
+    char key[ACCESS_KEY_SECRET_BYTES] = "";
     const struct route *route;
     struct mns_refusal refusal;
     struct slice override;
 
     if (c == NULL) {
-        mns_refuse_memory(&none);
         return;
     }
-    c->http = http;
     route = read_request(c, &refusal);
-    if (route == NULL || !sign_in(c, logins, key_secret, token, &refusal)) {
+    if (route == NULL ||
+        (*key_secret != '\0' && !mns_signature_check(c, key_secret, key, &refusal))) {
         mns_refuse(c, &refusal);
+        return;
+    }
+    if (!call_sign_in(&c->call, logins, key, token)) {
         return;
     }
     override = mns_parameter(c, "metaoverride");

@@ -35,12 +35,12 @@ void mns_notice_find(const struct op_topic_info *topic, struct slice queue,
     }
 }
 
-static struct slice write_xml(struct mns_call *c, const struct notice *n,
-                              const struct op_message *m, struct slice text,
-                              const char *id, const char *md5)
+static bool write_xml(struct mns_call *c, const struct notice *n,
+                      const struct op_message *m, struct slice *text, const char *id,
+                      const char *md5)
 {
     struct op_buffer b = {0};
-    struct slice kept;
+    bool kept;
 
     mns_open(&b, "Notification");
     xml_text(&b, "TopicOwner", slice_text(OWNER));
@@ -49,28 +49,32 @@ static struct slice write_xml(struct mns_call *c, const struct notice *n,
     xml_text(&b, "SubscriptionName", n->subscription);
     xml_text(&b, "MessageId", slice_text(id));
     xml_text(&b, "MessageMD5", slice_text(md5));
-    xml_text(&b, "Message", text);
+    xml_text(&b, "Message", *text);
     if (m->tag.len > 0) {
         xml_text(&b, "MessageTag", m->tag);
     }
     xml_number(&b, "PublishTime", m->sent_at);
     xml_close(&b, "Notification");
-    kept = b.failed ? (struct slice){0} : mns_keep(c, slice_of(b.data, b.len));
+    *text = slice_of(b.data, b.len);
+    if (b.failed) {
+        call_refuse_memory(&c->call);
+    }
+    kept = !b.failed && call_keep(&c->call, text);
     op_buffer_done(&b);
     return kept;
 }
 
-static struct slice write_json(struct mns_call *c, const struct notice *n,
-                               const struct op_message *m, struct slice text,
-                               const char *id, const char *md5)
+static bool write_json(struct mns_call *c, const struct notice *n,
+                       const struct op_message *m, struct slice *text, const char *id,
+                       const char *md5)
 {
     json_t *json =
         json_pack("{s:s, s:s%, s:s, s:s%, s:s, s:s, s:s%, s:I}", "TopicOwner", OWNER,
                   "TopicName", n->topic.data, (size_t)n->topic.len, "Subscriber", OWNER,
                   "SubscriptionName", n->subscription.data, (size_t)n->subscription.len,
-                  "MessageId", id, "MessageMD5", md5, "Message", text.data,
-                  (size_t)text.len, "PublishTime", (json_int_t)m->sent_at);
-    struct slice kept = {0};
+                  "MessageId", id, "MessageMD5", md5, "Message", text->data,
+                  (size_t)text->len, "PublishTime", (json_int_t)m->sent_at);
+    bool kept = true;
     char *written;
 
     if (m->tag.len > 0) {
@@ -79,23 +83,24 @@ static struct slice write_json(struct mns_call *c, const struct notice *n,
     }
     written = json != NULL ? json_dumps(json, JSON_COMPACT) : NULL;
     if (written != NULL) {
-        kept = mns_keep(c, slice_text(written));
+        *text = slice_text(written);
+        kept = call_keep(&c->call, text);
     }
     free(written);
     json_decref(json);
     return kept;
 }
 
-struct slice mns_notice_write(struct mns_call *c, const struct notice *n,
-                              const struct op_message *m, struct slice text)
+bool mns_notice_write(struct mns_call *c, const struct notice *n,
+                      const struct op_message *m, struct slice *text)
 {
     char id[MNS_ID_BYTES], md5[MNS_ID_BYTES];
 
     if (n->format == NOTICE_SIMPLIFIED) {
-        return text;
+        return true;
     }
     mns_id(m->topic_message_id, id);
-    mns_md5(text, md5);
+    mns_md5(*text, md5);
     return n->format == NOTICE_XML ? write_xml(c, n, m, text, id, md5)
                                    : write_json(c, n, m, text, id, md5);
 }

@@ -25,8 +25,9 @@ struct notice {
 /* What the subscription of this queue says. */
 void mns_notice_find(const struct op_topic_info *topic, struct slice queue,
                      struct notice *out);
-/* The text that the queue gets. No data: out of memory. */
-struct slice mns_notice_write(struct mns_call *c, const struct notice *notice,
-                              const struct op_message *message, struct slice text);
+/* Replace *text by the notice that the queue gets. When memory is short: refuses the call
+ * and returns false. */
+bool mns_notice_write(struct mns_call *c, const struct notice *notice,
+                      const struct op_message *message, struct slice *text);
 
 #endif

@@ -19,16 +19,13 @@
 /* Written back it is the same text. */
 static bool is_plain_number(struct slice text, int64_t *out)
 {
-    char digits[24], again[24];
+    char again[24];
 
-    if (text.len == 0 || text.len >= sizeof digits) {
+    if (!signed_read(text, out)) {
         return false;
     }
-    memcpy(digits, text.data, text.len);
-    digits[text.len] = '\0';
-    *out = strtoll(digits, NULL, 10);
     (void)snprintf(again, sizeof again, "%" PRId64, *out);
-    return strcmp(digits, again) == 0;
+    return slice_equal(text, slice_text(again));
 }
 
 static void add_type(struct op_buffer *types, struct slice name, struct slice type)
@@ -49,7 +46,7 @@ static bool add_value(struct mns_call *c, struct slice name, struct slice value,
     if (slice_equal(type, slice_text("BINARY"))) {
         struct slice bytes;
 
-        if (!base64_read(value, &c->http->arena, &bytes)) {
+        if (!base64_read(value, c->call.arena, &bytes)) {
             return false;
         }
         pack_bytes(&map->bytes, bytes);
@@ -77,7 +74,7 @@ static bool read_one(struct mns_call *c, const struct xml *property, const char 
     struct slice given = xml_find_text(property, "Name");
     struct slice type = xml_find_text(property, "Type");
     struct slice name = slice_text(arena_print(
-        &c->http->arena, "%s%.*s", prefix, (int)given.len, (const char *)given.data));
+        c->call.arena, "%s%.*s", prefix, (int)given.len, (const char *)given.data));
     bool sound = type.len == 0;
 
     if (given.len == 0 || name.len > LIMIT_ATTRIBUTE_NAME ||
@@ -145,7 +142,7 @@ bool mns_properties_read(struct mns_call *c, const struct xml *message,
     }
     failed = types.failed;
     op_buffer_done(&types);
-    *out = pairs_close(&map, &c->http->arena, &failed);
+    *out = pairs_close(&map, c->call.arena, &failed);
     return !failed || mns_fault_set(refusal, MNS_FAULT_UNAVAILABLE, "out of memory");
 }
 

@@ -55,12 +55,13 @@ static int64_t value_of(const struct setting *s, const struct op_queue_info *que
 
 static void created(struct mns_call *c, unsigned code)
 {
-    http_add_header(c->http, "Location", mns_url(c, "queues", c->name));
+    http_add_header(c->call.http, "Location", mns_url(c, "queues", c->name));
     mns_done(c, code);
 }
 
-static void compare(struct mns_call *c, const struct op_reply *reply)
+static void compare(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_queue_info *queue = &reply->queue_list.queues[0];
     struct mns_refusal refusal;
 
@@ -72,28 +73,23 @@ static void compare(struct mns_call *c, const struct op_reply *reply)
         if (!mns_number(xml_find_text(c->input, s->name), s->name, s->low, s->high,
                         &wanted, &refusal) ||
             wanted != there) {
-            (void)mns_fault_set(&refusal, MNS_FAULT_QUEUE_EXISTS,
-                                "there is a queue of this name with another %s",
-                                s->name);
-            mns_refuse(c, &refusal);
+            mns_refuse_with(c, MNS_FAULT_QUEUE_EXISTS,
+                            "there is a queue of this name with another %s", s->name);
             return;
         }
     }
     created(c, 204);
 }
 
-static void on_created(void *ctx, const struct op_error *error,
-                       const struct op_reply *reply)
+static void on_created(void *ctx, const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->name};
 
     if (reply != NULL) {
         created(c, reply->queue_create.existed ? 204 : 201);
-    } else if (error->status == HF_E_QUEUE_EXISTS) {
-        mns_forward(c, &show, compare);
     } else {
-        mns_refuse_error(c, error);
+        call_send(&c->call, &show, compare);
     }
 }
 
@@ -103,16 +99,13 @@ static struct slice read_settings(struct mns_call *c, bool create)
     struct pairs attributes = {0};
     struct mns_refusal refusal;
     struct slice map;
-    bool failed = false;
 
     if (!write_settings(c, create, &attributes, &refusal)) {
         pairs_drop(&attributes);
         mns_refuse(c, &refusal);
         return (struct slice){0};
     }
-    map = pairs_close(&attributes, &c->http->arena, &failed);
-    if (failed) {
-        mns_refuse_memory(c);
+    if (!call_keep_pairs(&c->call, &attributes, &map)) {
         return (struct slice){0};
     }
     return map.len > 0 ? map : PAIRS_NONE;
@@ -125,14 +118,8 @@ void mns_queue_create(struct mns_call *c)
         .queue_create = {.queue = c->name, .attributes = read_settings(c, true)}};
 
     if (request.queue_create.attributes.data != NULL) {
-        forward(c->http, c->cluster, &request, on_created, c);
+        call_expect(&c->call, &request, HF_E_QUEUE_EXISTS, on_created);
     }
-}
-
-static void done(struct mns_call *c, const struct op_reply *reply)
-{
-    (void)reply;
-    mns_done(c, 204);
 }
 
 void mns_queue_change(struct mns_call *c)
@@ -142,19 +129,7 @@ void mns_queue_change(struct mns_call *c)
         .queue_set = {.queue = c->name, .attributes = read_settings(c, false)}};
 
     if (request.queue_set.attributes.data != NULL) {
-        mns_forward(c, &request, done);
-    }
-}
-
-static void on_deleted(void *ctx, const struct op_error *error,
-                       const struct op_reply *reply)
-{
-    struct mns_call *c = ctx;
-
-    if (reply != NULL || error->status == HF_E_QUEUE_NOT_FOUND) {
-        mns_done(c, 204);
-    } else {
-        mns_refuse_error(c, error);
+        call_send(&c->call, &request, mns_answer_empty);
     }
 }
 
@@ -163,7 +138,7 @@ void mns_queue_delete(struct mns_call *c)
     struct op_request request = {.op = OP_QUEUE_DELETE,
                                  .queue_delete = {.queue = c->name, .force = true}};
 
-    forward(c->http, c->cluster, &request, on_deleted, c);
+    call_expect(&c->call, &request, HF_E_QUEUE_NOT_FOUND, mns_answer_empty);
 }
 
 /* ---- show and list ---- */
@@ -182,8 +157,9 @@ static void write_queue(const struct op_queue_info *queue, struct op_buffer *bod
     xml_text(body, "LoggingEnabled", slice_text("False"));
 }
 
-static void shown(struct mns_call *c, const struct op_reply *reply)
+static void shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     struct op_buffer body = {0};
 
     mns_open(&body, "Queue");
@@ -196,11 +172,12 @@ void mns_queue_show(struct mns_call *c)
 {
     struct op_request request = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->name};
 
-    mns_forward(c, &request, shown);
+    call_send(&c->call, &request, shown);
 }
 
-static void listed(struct mns_call *c, const struct op_reply *reply)
+static void listed(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_queue_list_reply *list = &reply->queue_list;
     const struct listing *l = c->state;
     struct op_buffer body = {0};
@@ -225,7 +202,7 @@ static void listed(struct mns_call *c, const struct op_reply *reply)
 void mns_queue_list(struct mns_call *c)
 {
     struct op_request request = {.op = OP_QUEUE_LIST};
-    struct listing *l = mns_memory(c, sizeof *l);
+    struct listing *l = call_alloc(&c->call, sizeof *l);
 
     if (l == NULL || !mns_listing_read(c, l)) {
         return;
@@ -233,5 +210,5 @@ void mns_queue_list(struct mns_call *c)
     c->state = l;
     request.queue_list = (struct op_queue_list){
         .prefix = l->prefix, .after = l->after, .limit = (uint32_t)l->limit};
-    mns_forward(c, &request, listed);
+    call_send(&c->call, &request, listed);
 }

@@ -94,10 +94,9 @@ static void on_topic(void *ctx, const struct op_error *error,
     }
     for (uint32_t i = r->at; i < r->count; i++) {
         if (slice_equal(mns_properties_topic(&r->messages[i]), topic)) {
-            struct slice text =
-                mns_notice_write(c, &notice, &r->messages[i], r->texts[i]);
-
-            r->texts[i] = text.data != NULL ? text : r->texts[i];
+            if (!mns_notice_write(c, &notice, &r->messages[i], &r->texts[i])) {
+                return;
+            }
             r->messages[i].topic_message_id = (struct message_id){0}; /* done */
         }
     }
@@ -114,7 +113,7 @@ static void write_notices(struct mns_call *c)
 
         show.topic_show.topic = mns_properties_topic(m);
         if (m->topic_message_id.low != 0 && show.topic_show.topic.data != NULL) {
-            forward(c->http, c->cluster, &show, on_topic, c);
+            call_try(&c->call, &show, on_topic, c);
             return;
         }
     }
@@ -131,7 +130,7 @@ static struct slice text_of(struct mns_call *c, struct slice body)
     if (xml_takes(body)) {
         return body;
     }
-    text = arena_get(&c->http->arena, BASE64_BYTES(body.len));
+    text = arena_get(c->call.arena, BASE64_BYTES(body.len));
     return text != NULL ? slice_of(text, base64_write(body, text)) : slice_text("");
 }
 
@@ -141,9 +140,10 @@ static bool keep_messages(struct mns_call *c, const struct op_receive_reply *rep
     struct receiving *r = c->state;
 
     r->count = reply->count;
-    r->messages = mns_memory(c, reply->count * sizeof *r->messages);
-    r->texts =
-        r->messages != NULL ? mns_memory(c, reply->count * sizeof *r->texts) : NULL;
+    r->messages = call_alloc(&c->call, reply->count * sizeof *r->messages);
+    r->texts = r->messages != NULL
+                   ? call_alloc(&c->call, reply->count * sizeof *r->texts)
+                   : NULL;
     if (r->texts == NULL) {
         return false;
     }
@@ -151,24 +151,20 @@ static bool keep_messages(struct mns_call *c, const struct op_receive_reply *rep
         struct op_message *m = &r->messages[i];
 
         *m = reply->messages[i];
-        m->body = mns_keep(c, m->body);
-        m->receipt = mns_keep(c, m->receipt);
-        m->attributes = mns_keep(c, m->attributes);
-        m->group = mns_keep(c, m->group);
-        m->tag = mns_keep(c, m->tag);
+        if (!call_keep_message(&c->call, m)) {
+            return false;
+        }
         r->texts[i] = text_of(c, m->body);
     }
     return true;
 }
 
-static void on_received(struct mns_call *c, const struct op_reply *reply)
+static void on_received(void *ctx, const struct op_reply *reply)
 {
-    struct mns_refusal refusal;
+    struct mns_call *c = ctx;
 
     if (reply->receive.count == 0) {
-        (void)mns_fault_set(&refusal, MNS_FAULT_MESSAGE_MISSING,
-                            "there is no message to receive");
-        mns_refuse(c, &refusal);
+        mns_refuse_with(c, MNS_FAULT_MESSAGE_MISSING, "there is no message to receive");
     } else if (keep_messages(c, &reply->receive)) {
         write_notices(c);
     }
@@ -178,7 +174,7 @@ void mns_receive(struct mns_call *c)
 {
     struct slice peek = mns_parameter(c, "peekonly");
     struct slice several = mns_parameter(c, "numOfMessages");
-    struct receiving *r = mns_memory(c, sizeof *r);
+    struct receiving *r = call_alloc(&c->call, sizeof *r);
     struct op_request request = {.op = OP_RECEIVE};
     struct mns_refusal refusal;
     int64_t max = 1, wait = -1;
@@ -206,5 +202,5 @@ void mns_receive(struct mns_call *c)
                                 .max = (uint32_t)max,
                                 .wait_ms = wait < 0 ? OP_WAIT_QUEUE : wait * 1000};
     }
-    mns_forward(c, &request, on_received);
+    call_send(&c->call, &request, on_received);
 }

@@ -72,7 +72,7 @@ static void one_sent(struct mns_call *c, const struct op_send_result *r)
     struct op_buffer body = {0};
 
     if (r->error.status != HF_OK) {
-        mns_refuse_error(c, &r->error);
+        call_refuse(&c->call, &r->error);
         return;
     }
     mns_open(&body, "Message");
@@ -81,8 +81,9 @@ static void one_sent(struct mns_call *c, const struct op_send_result *r)
     mns_answer(c, 201, &body);
 }
 
-static void on_sent(struct mns_call *c, const struct op_reply *reply)
+static void on_sent(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct sending *s = c->state;
     struct op_buffer body = {0};
     struct mns_refusal refusal;
@@ -138,7 +139,7 @@ static bool read_messages(struct mns_call *c, struct sending *s,
 
 void mns_send(struct mns_call *c)
 {
-    struct sending *s = mns_memory(c, sizeof *s);
+    struct sending *s = call_alloc(&c->call, sizeof *s);
     struct op_request request = {.op = OP_SEND};
     struct mns_refusal refusal;
 
@@ -152,19 +153,20 @@ void mns_send(struct mns_call *c)
     c->state = s;
     request.send =
         (struct op_send){.queue = c->name, .entries = s->entries, .count = s->count};
-    mns_forward(c, &request, on_sent);
+    call_send(&c->call, &request, on_sent);
 }
 
 /* ---- to a topic ---- */
 
-static void on_published(struct mns_call *c, const struct op_reply *reply)
+static void on_published(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_publish_result *r = &reply->publish.results[0];
     const struct op_send_entry *entry = c->state;
     struct op_buffer body = {0};
 
     if (r->error.status != HF_OK) {
-        mns_refuse_error(c, &r->error);
+        call_refuse(&c->call, &r->error);
         return;
     }
     mns_open(&body, "Message");
@@ -175,7 +177,7 @@ static void on_published(struct mns_call *c, const struct op_reply *reply)
 
 void mns_publish(struct mns_call *c)
 {
-    struct op_send_entry *entry = mns_memory(c, sizeof *entry);
+    struct op_send_entry *entry = call_alloc(&c->call, sizeof *entry);
     struct op_request request = {.op = OP_PUBLISH};
     struct mns_refusal refusal;
 
@@ -189,5 +191,5 @@ void mns_publish(struct mns_call *c)
     c->state = entry;
     request.publish =
         (struct op_publish){.topic = c->name, .entries = entry, .count = 1};
-    mns_forward(c, &request, on_published);
+    call_send(&c->call, &request, on_published);
 }

@@ -40,7 +40,7 @@ static bool read_receipt(struct mns_call *c, struct slice text, struct settling 
     if (text.len == 0) {
         return mns_fault_set(refusal, MNS_FAULT_NO_RECEIPT, "ReceiptHandle is needed");
     }
-    if (!hex_read(text, &c->http->arena, out) || out->len == 0 ||
+    if (!hex_read(text, c->call.arena, out) || out->len == 0 ||
         out->len > LIMIT_RECEIPT) {
         return mns_fault_set(
             refusal, MNS_FAULT_RECEIPT, "%.*s is no receipt of a message",
@@ -62,8 +62,9 @@ static bool judge(const struct op_settle_result *r, struct mns_refusal *refusal)
 
 /* ---- delete ---- */
 
-static void one_deleted(struct mns_call *c, const struct op_reply *reply)
+static void one_deleted(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     struct mns_refusal refusal;
 
     if (judge(&reply->settle.results[0], &refusal)) {
@@ -83,8 +84,9 @@ static void write_error(struct op_buffer *body, const struct mns_refusal *refusa
     xml_close(body, "Error");
 }
 
-static void several_deleted(struct mns_call *c, const struct op_reply *reply)
+static void several_deleted(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct settling *s = c->state;
     struct op_buffer body = {0};
     struct mns_refusal refusal;
@@ -146,7 +148,7 @@ static void on_cancelled(void *ctx, const struct op_error *error,
     struct other *one = &s->others[s->others_done++];
 
     if (reply == NULL) {
-        one->refusal = mns_memory(c, sizeof *one->refusal);
+        one->refusal = call_alloc(&c->call, sizeof *one->refusal);
         if (one->refusal == NULL) {
             return;
         }
@@ -175,7 +177,7 @@ static void delete_next(struct mns_call *c)
                                             .kind = MODIFY_CANCEL,
                                             .has_id = true,
                                             .id = s->others[s->others_done].id};
-        forward(c->http, c->cluster, &request, on_cancelled, c);
+        call_try(&c->call, &request, on_cancelled, c);
     } else if (s->count == 0) {
         several_deleted(c, &(struct op_reply){.settle.count = 0});
     } else {
@@ -183,13 +185,13 @@ static void delete_next(struct mns_call *c)
                                             .kind = SETTLE_ACK,
                                             .entries = s->entries,
                                             .count = s->count};
-        mns_forward(c, &request, c->input == NULL ? one_deleted : several_deleted);
+        call_send(&c->call, &request, c->input == NULL ? one_deleted : several_deleted);
     }
 }
 
 void mns_delete(struct mns_call *c)
 {
-    struct settling *s = mns_memory(c, sizeof *s);
+    struct settling *s = call_alloc(&c->call, sizeof *s);
     struct mns_refusal refusal;
 
     if (s == NULL) {
@@ -231,13 +233,14 @@ static void on_rescheduled(void *ctx, const struct op_error *error,
     }
 }
 
-static void extended(struct mns_call *c, const struct op_reply *reply)
+static void extended(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_settle_result *r = &reply->settle.results[0];
     const struct settling *s = c->state;
 
     if (r->error.status != HF_OK) {
-        mns_refuse_error(c, &r->error);
+        call_refuse(&c->call, &r->error);
         return;
     }
     answer_visibility(c, s->texts[0], r->next_visible_at);
@@ -245,7 +248,7 @@ static void extended(struct mns_call *c, const struct op_reply *reply)
 
 void mns_change_visibility(struct mns_call *c)
 {
-    struct settling *s = mns_memory(c, sizeof *s);
+    struct settling *s = call_alloc(&c->call, sizeof *s);
     struct op_request request = {.op = OP_SETTLE};
     struct mns_refusal refusal;
     int64_t seconds = -1;
@@ -260,9 +263,7 @@ void mns_change_visibility(struct mns_call *c)
         return;
     }
     if (seconds < 0) {
-        (void)mns_fault_set(&refusal, MNS_FAULT_NO_VISIBILITY,
-                            "VisibilityTimeout is needed");
-        mns_refuse(c, &refusal);
+        mns_refuse_with(c, MNS_FAULT_NO_VISIBILITY, "VisibilityTimeout is needed");
         return;
     }
     c->state = s;
@@ -273,11 +274,11 @@ void mns_change_visibility(struct mns_call *c)
                                             .has_id = true,
                                             .id = s->others[0].id,
                                             .delay = {true, seconds * 1000}};
-        forward(c->http, c->cluster, &request, on_rescheduled, c);
+        call_try(&c->call, &request, on_rescheduled, c);
         return;
     }
     s->entries[0].delay = (struct optional_ms){true, seconds * 1000};
     request.settle = (struct op_settle){
         .queue = c->name, .kind = SETTLE_EXTEND, .entries = s->entries, .count = 1};
-    mns_forward(c, &request, extended);
+    call_send(&c->call, &request, extended);
 }

@@ -60,7 +60,7 @@ static void take_header(void *ctx, const char *name, const char *value)
          !(h->content && content))) {
         return;
     }
-    lower = arena_copy(&h->call->http->arena, name, strlen(name) + 1);
+    lower = arena_copy(h->call->call.arena, name, strlen(name) + 1);
     if (lower == NULL) {
         return;
     }
@@ -79,7 +79,7 @@ static void write_headers(struct mns_call *c, bool content, struct op_buffer *ou
 {
     struct headers h = {.call = c, .content = content};
 
-    http_headers(c->http, take_header, &h);
+    http_headers(c->call.http, take_header, &h);
     qsort(h.list, h.count, sizeof *h.list, by_name);
     for (unsigned i = 0; i < h.count; i++) {
         op_buffer_append(out, h.list[i].name, strlen(h.list[i].name));
@@ -91,7 +91,7 @@ static void write_headers(struct mns_call *c, bool content, struct op_buffer *ou
 static void write_header(const struct mns_call *c, const char *name,
                          struct op_buffer *out)
 {
-    const char *value = http_header(c->http, name);
+    const char *value = http_header(c->call.http, name);
 
     write_line(out, value != NULL ? value : "");
 }
@@ -101,7 +101,7 @@ static void write_header(const struct mns_call *c, const char *name,
 static bool read_date(const struct mns_call *c, struct tm *out,
                       struct mns_refusal *refusal)
 {
-    const char *text = http_header(c->http, "Date");
+    const char *text = http_header(c->call.http, "Date");
     const char *end;
     time_t now = time(NULL);
     time_t then;
@@ -131,12 +131,12 @@ static bool is_signed_1(struct mns_call *c, const char *secret, struct slice giv
     struct op_buffer text = {0};
     char expected[HMAC_SHA1_BYTES];
 
-    write_line(&text, c->http->method);
+    write_line(&text, c->call.http->method);
     write_header(c, "Content-MD5", &text);
     write_header(c, "Content-Type", &text);
     write_header(c, "Date", &text);
     write_headers(c, false, &text);
-    op_buffer_append(&text, c->http->target, strlen(c->http->target));
+    op_buffer_append(&text, c->call.http->target, strlen(c->call.http->target));
     hmac_sha1_write(slice_text(secret), slice_of(text.data, text.failed ? 0 : text.len),
                     expected);
     op_buffer_done(&text);
@@ -158,10 +158,10 @@ static bool is_signed_2(struct mns_call *c, const char *secret, const char *scop
     write_line(&text, "MNS4-HMAC-SHA256");
     write_line(&text, time_text);
     write_line(&text, scope);
-    write_line(&text, c->http->method);
-    http_sign_path(c->http, &text);
+    write_line(&text, c->call.http->method);
+    http_sign_path(c->call.http, &text);
     op_buffer_append(&text, "\n", 1);
-    http_sign_query(c->http, NULL, true, &text);
+    http_sign_query(c->call.http, NULL, true, &text);
     op_buffer_append(&text, "\n", 1);
     write_headers(c, true, &text);
     op_buffer_append(&text, "\n", 1);
@@ -198,8 +198,8 @@ static bool check_2(struct mns_call *c, const char *header, const struct tm *dat
 
     if (credential != NULL && signature != NULL) {
         credential += strlen("Credential=");
-        credential = arena_print(&c->http->arena, "%.*s",
-                                 (int)strcspn(credential, ", "), credential);
+        credential = arena_print(c->call.arena, "%.*s", (int)strcspn(credential, ", "),
+                                 credential);
         scope = scope_of(credential);
     }
     if (scope == NULL) {
@@ -230,7 +230,7 @@ bool mns_signature_check(struct mns_call *c, const char *key_secret,
                          char token[ACCESS_KEY_SECRET_BYTES],
                          struct mns_refusal *refusal)
 {
-    const char *header = http_header(c->http, "Authorization");
+    const char *header = http_header(c->call.http, "Authorization");
     bool second = header != NULL && strncmp(header, FORM_2, strlen(FORM_2)) == 0;
     struct tm date;
 

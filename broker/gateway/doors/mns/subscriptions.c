@@ -68,21 +68,17 @@ static const struct op_subscription *find(const struct op_topic_info *topic,
     return NULL;
 }
 
-static void show_topic(struct mns_call *c,
-                       void (*done)(struct mns_call *c, const struct op_reply *reply))
+static void show_topic(struct mns_call *c, call_reply_fn done)
 {
     struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
 
-    mns_forward(c, &show, done);
+    call_send(&c->call, &show, done);
 }
 
 static void refuse_missing(struct mns_call *c)
 {
-    struct mns_refusal refusal;
-
-    (void)mns_fault_set(&refusal, MNS_FAULT_SUBSCRIPTION_MISSING,
-                        "the topic has no subscription of this name");
-    mns_refuse(c, &refusal);
+    mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_MISSING,
+                    "the topic has no subscription of this name");
 }
 
 /* ---- what is asked for ---- */
@@ -159,80 +155,71 @@ static bool is_same(const struct subscription *a, const struct subscription *b)
 
 /* ---- store ---- */
 
-static void subscribed(struct mns_call *c, const struct op_reply *reply)
+static void subscribed(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
+
     (void)reply;
-    http_add_header(c->http, "Location", mns_subscription_url(c, c->subscription));
+    http_add_header(c->call.http, "Location", mns_subscription_url(c, c->subscription));
     mns_done(c, 201);
 }
 
-static void changed(struct mns_call *c, const struct op_reply *reply)
-{
-    (void)reply;
-    mns_done(c, 204);
-}
-
-static void store_labels(struct mns_call *c,
-                         void (*done)(struct mns_call *c, const struct op_reply *reply))
+static void store_labels(struct mns_call *c, call_reply_fn done)
 {
     const struct subscription *s = c->state;
     struct op_request request = {.op = OP_TOPIC_LABEL,
                                  .topic_label = {.topic = c->name, .queue = s->queue}};
     struct pairs labels = {0};
-    bool failed = false;
 
     pairs_text(&labels, NOTICE_NAME, c->subscription);
     pairs_text(&labels, NOTICE_FORMAT, s->format);
     pairs_text(&labels, NOTICE_STRATEGY, s->strategy);
     pairs_text(&labels, ENDPOINT_LABEL, s->endpoint);
     pairs_text(&labels, NOTICE_SINCE,
-               slice_text(arena_print(&c->http->arena, "%" PRId64, s->since_ms)));
-    request.topic_label.labels = pairs_close(&labels, &c->http->arena, &failed);
-    if (failed) {
-        mns_refuse_memory(c);
-    } else {
-        mns_forward(c, &request, done);
+               slice_text(arena_print(c->call.arena, "%" PRId64, s->since_ms)));
+    if (call_keep_pairs(&c->call, &labels, &request.topic_label.labels)) {
+        call_send(&c->call, &request, done);
     }
 }
 
-static void new_stored(struct mns_call *c, const struct op_reply *reply)
+static void new_stored(void *ctx, const struct op_reply *reply)
 {
     (void)reply;
-    store_labels(c, subscribed);
+    store_labels(ctx, subscribed);
 }
 
-static void change_stored(struct mns_call *c, const struct op_reply *reply)
+static void change_stored(void *ctx, const struct op_reply *reply)
 {
     (void)reply;
-    store_labels(c, changed);
+    store_labels(ctx, mns_answer_empty);
 }
 
 /* The slices of `s` must outlive the reply that they may be from. */
-static void store(struct mns_call *c, const struct subscription *s,
-                  void (*done)(struct mns_call *c, const struct op_reply *reply))
+static void store(struct mns_call *c, const struct subscription *s, call_reply_fn done)
 {
-    struct subscription *kept = mns_memory(c, sizeof *kept);
+    struct subscription *kept = call_alloc(&c->call, sizeof *kept);
     struct op_request request = {.op = OP_TOPIC_SUBSCRIBE};
 
     if (kept == NULL) {
         return;
     }
     *kept = *s;
-    kept->queue = mns_keep(c, s->queue);
-    kept->filter = mns_keep(c, s->filter);
-    kept->format = mns_keep(c, s->format);
-    kept->strategy = mns_keep(c, s->strategy);
-    kept->endpoint = mns_keep(c, s->endpoint);
+    if (!call_keep(&c->call, &kept->queue) || !call_keep(&c->call, &kept->filter) ||
+        !call_keep(&c->call, &kept->format) || !call_keep(&c->call, &kept->strategy) ||
+        !call_keep(&c->call, &kept->endpoint)) {
+        return;
+    }
     c->state = kept;
     request.topic_subscribe = (struct op_topic_subscribe){
         .topic = c->name, .queue = kept->queue, .filter = kept->filter};
-    mns_forward(c, &request, done);
+    call_send(&c->call, &request, done);
 }
 
 /* ---- subscribe ---- */
 
-static void topic_shown(struct mns_call *c, const struct op_reply *reply)
+static void topic_shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_topic_info *topic = &reply->topic_list.topics[0];
     const struct op_subscription *there = find(topic, c->subscription);
     struct subscription wanted = {.queue =
@@ -254,11 +241,9 @@ static void topic_shown(struct mns_call *c, const struct op_reply *reply)
 
         if (slice_equal(s->queue, wanted.queue) &&
             label_of(s, NOTICE_NAME, (struct slice){0}).len > 0) {
-            (void)mns_fault_set(
-                &refusal, MNS_FAULT_SUBSCRIPTION_EXISTS,
-                "the queue subscribes to this topic already, by another "
-                "name: it can do so once");
-            mns_refuse(c, &refusal);
+            mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
+                            "the queue subscribes to this topic already, by another "
+                            "name: it can do so once");
             return;
         }
     }
@@ -266,31 +251,29 @@ static void topic_shown(struct mns_call *c, const struct op_reply *reply)
     if (there == NULL || label_of(there, NOTICE_NAME, (struct slice){0}).len == 0) {
         store(c, &wanted, new_stored);
     } else if (is_same(&stored, &wanted)) {
-        http_add_header(c->http, "Location", mns_subscription_url(c, c->subscription));
+        http_add_header(c->call.http, "Location",
+                        mns_subscription_url(c, c->subscription));
         mns_done(c, 204);
     } else {
-        (void)mns_fault_set(&refusal, MNS_FAULT_SUBSCRIPTION_EXISTS,
-                            "there is a subscription of this name with other fields");
-        mns_refuse(c, &refusal);
+        mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
+                        "there is a subscription of this name with other fields");
     }
 }
 
 void mns_subscribe(struct mns_call *c)
 {
-    struct mns_refusal refusal;
-
     if (!op_queue_name_valid(queue_of(xml_find_text(c->input, "Endpoint")))) {
-        (void)mns_fault_set(&refusal, MNS_FAULT_ENDPOINT,
-                            "the Endpoint must be a queue: "
-                            "acs:mns:REGION:ACCOUNT:queues/NAME");
-        mns_refuse(c, &refusal);
+        mns_refuse_with(c, MNS_FAULT_ENDPOINT,
+                        "the Endpoint must be a queue: "
+                        "acs:mns:REGION:ACCOUNT:queues/NAME");
         return;
     }
     show_topic(c, topic_shown);
 }
 
-static void change_shown(struct mns_call *c, const struct op_reply *reply)
+static void change_shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_subscription *there =
         find(&reply->topic_list.topics[0], c->subscription);
     struct mns_refusal refusal;
@@ -315,8 +298,9 @@ void mns_subscription_change(struct mns_call *c)
 
 /* ---- unsubscribe ---- */
 
-static void ending_shown(struct mns_call *c, const struct op_reply *reply)
+static void ending_shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_subscription *there =
         find(&reply->topic_list.topics[0], c->subscription);
     struct op_request request = {.op = OP_TOPIC_UNSUBSCRIBE,
@@ -326,8 +310,10 @@ static void ending_shown(struct mns_call *c, const struct op_reply *reply)
         mns_done(c, 204);
         return;
     }
-    request.topic_unsubscribe.queue = mns_keep(c, there->queue);
-    mns_forward(c, &request, changed);
+    request.topic_unsubscribe.queue = there->queue;
+    if (call_keep(&c->call, &request.topic_unsubscribe.queue)) {
+        call_send(&c->call, &request, mns_answer_empty);
+    }
 }
 
 void mns_unsubscribe(struct mns_call *c)
@@ -347,7 +333,7 @@ static void write_subscription(struct mns_call *c, const struct op_subscription 
     xml_text(body, "TopicOwner", slice_text("holdfast"));
     if (s.endpoint.len == 0) {
         s.endpoint =
-            slice_text(arena_print(&c->http->arena, "acs:mns:0:0" QUEUES "%.*s",
+            slice_text(arena_print(c->call.arena, "acs:mns:0:0" QUEUES "%.*s",
                                    (int)s.queue.len, (const char *)s.queue.data));
     }
     xml_text(body, "Endpoint", s.endpoint);
@@ -360,8 +346,9 @@ static void write_subscription(struct mns_call *c, const struct op_subscription 
     xml_number(body, "LastModifyTime", s.since_ms / 1000);
 }
 
-static void one_shown(struct mns_call *c, const struct op_reply *reply)
+static void one_shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_subscription *there =
         find(&reply->topic_list.topics[0], c->subscription);
     struct op_buffer body = {0};
@@ -400,8 +387,9 @@ static bool is_behind(struct slice name, struct slice after)
     return order > 0 || (order == 0 && name.len > after.len);
 }
 
-static void all_shown(struct mns_call *c, const struct op_reply *reply)
+static void all_shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_topic_info *topic = &reply->topic_list.topics[0];
     const struct listing *l = c->state;
     struct op_buffer body = {0};
@@ -438,7 +426,7 @@ static void all_shown(struct mns_call *c, const struct op_reply *reply)
 
 void mns_subscription_list(struct mns_call *c)
 {
-    struct listing *l = mns_memory(c, sizeof *l);
+    struct listing *l = call_alloc(&c->call, sizeof *l);
 
     if (l != NULL && mns_listing_read(c, l)) {
         c->state = l;

@@ -36,43 +36,33 @@ static int64_t size_of(const struct op_topic_info *topic)
 
 static void topic_created(struct mns_call *c, unsigned code)
 {
-    http_add_header(c->http, "Location", mns_url(c, "topics", c->name));
+    http_add_header(c->call.http, "Location", mns_url(c, "topics", c->name));
     mns_done(c, code);
 }
 
-static void label_set(struct mns_call *c, const struct op_reply *reply)
+static void label_set(void *ctx, const struct op_reply *reply)
 {
     (void)reply;
-    topic_created(c, 201);
+    topic_created(ctx, 201);
 }
 
-static void changed(struct mns_call *c, const struct op_reply *reply)
-{
-    (void)reply;
-    mns_done(c, 204);
-}
-
-static void set_size(struct mns_call *c, int64_t size,
-                     void (*done)(struct mns_call *c, const struct op_reply *reply))
+static void set_size(struct mns_call *c, int64_t size, call_reply_fn done)
 {
     struct op_request request = {.op = OP_TOPIC_LABEL, .topic_label.topic = c->name};
     struct pairs labels = {0};
-    bool failed = false;
 
     pairs_text(&labels, SIZE_LABEL,
-               slice_text(arena_print(&c->http->arena, "%lld", (long long)size)));
-    request.topic_label.labels = pairs_close(&labels, &c->http->arena, &failed);
-    if (failed) {
-        mns_refuse_memory(c);
-    } else {
-        mns_forward(c, &request, done);
+               slice_text(arena_print(c->call.arena, "%lld", (long long)size)));
+    if (call_keep_pairs(&c->call, &labels, &request.topic_label.labels)) {
+        call_send(&c->call, &request, done);
     }
 }
 
 /* ---- create ---- */
 
-static void existing_shown(struct mns_call *c, const struct op_reply *reply)
+static void existing_shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     int64_t there = size_of(&reply->topic_list.topics[0]);
     struct mns_refusal refusal;
     int64_t size;
@@ -81,20 +71,20 @@ static void existing_shown(struct mns_call *c, const struct op_reply *reply)
         topic_created(c, 204);
         return;
     }
-    (void)mns_fault_set(&refusal, MNS_FAULT_TOPIC_EXISTS,
-                        "there is a topic of this name with another " SIZE_NAME);
-    mns_refuse(c, &refusal);
+    mns_refuse_with(c, MNS_FAULT_TOPIC_EXISTS,
+                    "there is a topic of this name with another " SIZE_NAME);
 }
 
-static void on_created(struct mns_call *c, const struct op_reply *reply)
+static void on_created(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
     struct mns_refusal ignored;
     int64_t size;
 
     (void)read_size(c, SIZE, &size, &ignored); /* it was sound before */
     if (reply->existed.existed) {
-        mns_forward(c, &show, existing_shown);
+        call_send(&c->call, &show, existing_shown);
     } else if (size == SIZE) {
         topic_created(c, 201);
     } else {
@@ -111,7 +101,7 @@ void mns_topic_create(struct mns_call *c)
     if (!read_size(c, SIZE, &size, &refusal)) {
         mns_refuse(c, &refusal);
     } else {
-        mns_forward(c, &request, on_created);
+        call_send(&c->call, &request, on_created);
     }
 }
 
@@ -124,32 +114,21 @@ void mns_topic_change(struct mns_call *c)
     if (!read_size(c, 0, &size, &refusal)) {
         mns_refuse(c, &refusal);
     } else if (size == 0) {
-        mns_forward(c, &show, changed); /* nothing changes, but it must be there */
+        call_send(&c->call, &show,
+                  mns_answer_empty); /* nothing changes, but it must be there */
     } else {
-        set_size(c, size, changed);
+        set_size(c, size, mns_answer_empty);
     }
 }
 
 /* ---- delete, show, list ---- */
-
-static void on_deleted(void *ctx, const struct op_error *error,
-                       const struct op_reply *reply)
-{
-    struct mns_call *c = ctx;
-
-    if (reply != NULL || error->status == HF_E_NOT_FOUND) {
-        mns_done(c, 204);
-    } else {
-        mns_refuse_error(c, error);
-    }
-}
 
 void mns_topic_delete(struct mns_call *c)
 {
     struct op_request request = {.op = OP_TOPIC_DELETE,
                                  .topic_delete = {.topic = c->name, .force = true}};
 
-    forward(c->http, c->cluster, &request, on_deleted, c);
+    call_expect(&c->call, &request, HF_E_NOT_FOUND, mns_answer_empty);
 }
 
 static void write_topic(const struct op_topic_info *topic, struct op_buffer *body)
@@ -163,8 +142,9 @@ static void write_topic(const struct op_topic_info *topic, struct op_buffer *bod
     xml_text(body, "LoggingEnabled", slice_text("False"));
 }
 
-static void shown(struct mns_call *c, const struct op_reply *reply)
+static void shown(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     struct op_buffer body = {0};
 
     mns_open(&body, "Topic");
@@ -177,11 +157,12 @@ void mns_topic_show(struct mns_call *c)
 {
     struct op_request request = {.op = OP_TOPIC_SHOW, .topic_show.topic = c->name};
 
-    mns_forward(c, &request, shown);
+    call_send(&c->call, &request, shown);
 }
 
-static void listed(struct mns_call *c, const struct op_reply *reply)
+static void listed(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
     const struct op_topic_list_reply *list = &reply->topic_list;
     const struct listing *l = c->state;
     struct op_buffer body = {0};
@@ -206,7 +187,7 @@ static void listed(struct mns_call *c, const struct op_reply *reply)
 void mns_topic_list(struct mns_call *c)
 {
     struct op_request request = {.op = OP_TOPIC_LIST};
-    struct listing *l = mns_memory(c, sizeof *l);
+    struct listing *l = call_alloc(&c->call, sizeof *l);
 
     if (l == NULL || !mns_listing_read(c, l)) {
         return;
@@ -214,5 +195,5 @@ void mns_topic_list(struct mns_call *c)
     c->state = l;
     request.topic_list = (struct op_topic_list){
         .prefix = l->prefix, .after = l->after, .limit = (uint32_t)l->limit};
-    mns_forward(c, &request, listed);
+    call_send(&c->call, &request, listed);
 }

@@ -5,7 +5,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 
 #define SECOND_MAX 253402300799ll /* the end of the year 9999 */
 
@@ -24,6 +23,7 @@ void rocketmq_end(struct rocketmq_call *c)
 {
     struct grpc_call *grpc = c->grpc;
 
+    call_close(&c->call);
     rocketmq_answered(c);
     if (c->stream) {
         grpc_next(grpc);
@@ -67,15 +67,9 @@ void rocketmq_refuse(struct rocketmq_call *c, enum code code, const char *format
     refuse(c, code, message);
 }
 
-static struct slice message_of(const struct op_error *error)
+void rocketmq_refuse_error(void *ctx, const struct op_error *error)
 {
-    return error->message.len > 0 ? error->message
-                                  : slice_text(status_text(error->status));
-}
-
-void rocketmq_refuse_error(struct rocketmq_call *c, const struct op_error *error)
-{
-    refuse(c, rocketmq_code_of(error), rocketmq_text(c, message_of(error)));
+    refuse(ctx, rocketmq_code_of(error), rocketmq_text(ctx, error_message(error)));
 }
 
 Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
@@ -84,7 +78,7 @@ Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
     static Rmq__Status no_memory = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor),
                                     CODE_TOO_MANY_REQUESTS,
                                     (char *)protobuf_c_empty_string};
-    Rmq__Status *status = arena_get(c->asker.arena, sizeof *status);
+    Rmq__Status *status = arena_get(c->call.arena, sizeof *status);
 
     if (status == NULL) {
         return &no_memory;
@@ -103,70 +97,28 @@ Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *
 
     return error->status == HF_OK
                ? &ok
-               : rocketmq_status(c, rocketmq_code_of(error), message_of(error));
+               : rocketmq_status(c, rocketmq_code_of(error), error_message(error));
 }
 
 /* ---- calls to the cluster ---- */
 
-struct step {
-    struct rocketmq_call *call;
-    rocketmq_done_fn done;
-};
-
-static void on_done(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
-{
-    struct step *step = ctx;
-
-    if (reply == NULL) {
-        rocketmq_refuse_error(step->call, error);
-    } else {
-        step->done(step->call, reply);
-    }
-}
-
-void rocketmq_forward(struct rocketmq_call *c, const struct op_request *request,
-                      rocketmq_done_fn done)
-{
-    struct step *step = rocketmq_memory(c, sizeof *step);
-
-    if (step != NULL) {
-        *step = (struct step){c, done};
-        forward_for(&c->asker, c->cluster, request, on_done, step);
-    }
-}
-
 void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
-                         struct pairs *labels, forward_done_fn done, void *ctx)
+                         struct pairs *labels, call_done_fn done, void *ctx)
 {
     struct op_request request = {
         .op = OP_QUEUE_SET, .queue_set = {.queue = queue, .attributes = PAIRS_NONE}};
-    bool failed = false;
 
-    request.queue_set.labels = pairs_close(labels, c->asker.arena, &failed);
-    if (failed) {
-        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
-    } else {
-        forward_for(&c->asker, c->cluster, &request, done, ctx);
+    if (call_keep_pairs(&c->call, labels, &request.queue_set.labels)) {
+        call_try(&c->call, &request, done, ctx);
     }
 }
 
 /* ---- memory ---- */
 
-void *rocketmq_memory(struct rocketmq_call *c, size_t bytes)
-{
-    void *memory = arena_get(c->asker.arena, bytes);
-
-    if (memory == NULL) {
-        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
-    }
-    return memory;
-}
-
 char *rocketmq_text(struct rocketmq_call *c, struct slice s)
 {
     static char none[1];
-    char *text = arena_get(c->asker.arena, (size_t)s.len + 1);
+    char *text = arena_get(c->call.arena, (size_t)s.len + 1);
 
     if (text == NULL) {
         return none;
@@ -194,7 +146,7 @@ int64_t rocketmq_ms(const Rmq__Time *time)
 
 Rmq__Time *rocketmq_time(struct rocketmq_call *c, int64_t ms)
 {
-    Rmq__Time *time = arena_get(c->asker.arena, sizeof *time);
+    Rmq__Time *time = arena_get(c->call.arena, sizeof *time);
 
     if (time != NULL) {
         rmq__time__init(time);
@@ -202,12 +154,4 @@ Rmq__Time *rocketmq_time(struct rocketmq_call *c, int64_t ms)
         time->nanos = (int32_t)(ms % 1000 * 1000000);
     }
     return time;
-}
-
-int64_t rocketmq_now_ms(void)
-{
-    struct timespec t = {0};
-
-    (void)clock_gettime(CLOCK_REALTIME, &t); /* it is always there */
-    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }

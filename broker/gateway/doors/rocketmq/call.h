@@ -5,8 +5,7 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CALL_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CALL_H
 
-#include "broker/gateway/call/forward.h"
-#include "broker/gateway/codec/pairs.h"
+#include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/rocketmq/code.h"
 #include "broker/gateway/net/grpc.h"
 
@@ -15,14 +14,13 @@
 struct rocketmq_config;
 
 struct rocketmq_call {
+    struct call call;
     struct grpc_call *grpc;
     const struct rocketmq_config *door;
-    struct hf_client *cluster;
-    struct asker asker;
     struct visitor visitor;
     bool stream;    /* the client may send further messages */
     bool waits;     /* for messages */
-    enum code code; /* what was answered, for whoever counts */
+    enum code code; /* what was answered, for the metrics */
     int64_t begun_us;
     ProtobufCMessage *input;
     void *state; /* of the operation */
@@ -33,12 +31,13 @@ struct rocketmq_call {
 void rocketmq_answer(struct rocketmq_call *c, const ProtobufCMessage *answer);
 void rocketmq_refuse(struct rocketmq_call *c, enum code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void rocketmq_refuse_error(struct rocketmq_call *c, const struct op_error *error);
+/* The callback for call/call.h that responds with a cluster error. */
+void rocketmq_refuse_error(void *ctx, const struct op_error *error);
 /* One message of an answer that has several; then end the call. */
 void rocketmq_add(struct rocketmq_call *c, const ProtobufCMessage *message);
 void rocketmq_end(struct rocketmq_call *c);
 
-/* For rocketmq_end: whoever counts is told. */
+/* Record the response in the metrics; called by rocketmq_end. */
 void rocketmq_answered(const struct rocketmq_call *c);
 
 /* A status, which lives until the answer. */
@@ -46,17 +45,10 @@ Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
                              struct slice message);
 Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *error);
 
-/* Send a request to the cluster. A refusal ends the call; `done` runs for a reply only. */
-typedef void (*rocketmq_done_fn)(struct rocketmq_call *c, const struct op_reply *reply);
-void rocketmq_forward(struct rocketmq_call *c, const struct op_request *request,
-                      rocketmq_done_fn done);
-
 /* Change labels of a queue; ends `labels`. Without memory the call is refused instead. */
 void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
-                         struct pairs *labels, forward_done_fn done, void *ctx);
+                         struct pairs *labels, call_done_fn done, void *ctx);
 
-/* Memory until the answer; zeroed. NULL: the call was refused for want of it. */
-void *rocketmq_memory(struct rocketmq_call *c, size_t bytes);
 /* A text that ends with a zero; "" when there is no memory. */
 char *rocketmq_text(struct rocketmq_call *c, struct slice s);
 
@@ -65,6 +57,5 @@ char *rocketmq_text(struct rocketmq_call *c, struct slice s);
 /* In ms; what is less than one counts as one, so that nothing comes early. */
 int64_t rocketmq_ms(const Rmq__Time *time);
 Rmq__Time *rocketmq_time(struct rocketmq_call *c, int64_t ms);
-int64_t rocketmq_now_ms(void); /* since 1970 */
 
 #endif

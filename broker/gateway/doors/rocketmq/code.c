@@ -1,7 +1,7 @@
 /* code.c: see code.h. */
 #include "broker/gateway/doors/rocketmq/code.h"
 
-#include "proto/op.h"
+#include "broker/gateway/call/error.h"
 
 static enum code code_of_argument(struct slice element)
 {
@@ -31,45 +31,30 @@ static enum code code_of_argument(struct slice element)
 
 enum code rocketmq_code_of(const struct op_error *error)
 {
-    switch (error->status) {
-    case HF_OK:
-        return CODE_OK;
-    case HF_E_NOT_FOUND:
-        return CODE_TOPIC_NOT_FOUND;
-    case HF_E_QUEUE_NOT_FOUND:
-        return CODE_GROUP_NOT_FOUND;
-    case HF_E_MESSAGE_NOT_FOUND:
-    case HF_E_STALE_RECEIPT:
-    case HF_E_RECEIPT_MALFORMED:
-        return CODE_INVALID_RECEIPT;
-    case HF_E_LEASE_CAP_REACHED:
-        return CODE_ILLEGAL_INVISIBLE_TIME;
-    case HF_E_TOO_LARGE:
-        return CODE_BODY_TOO_LARGE;
-    case HF_E_QUEUE_FULL:
-    case HF_E_RATE_LIMITED:
-    case HF_E_TOO_MANY_WAITERS:
-    case HF_E_PAUSED:
-    case HF_E_DISK_LOW:
-    case HF_E_MEMORY_LOW:
-        return CODE_TOO_MANY_REQUESTS;
-    case HF_E_AUTH_FAILED:
-        return CODE_UNAUTHORIZED;
-    case HF_E_ACCESS_DENIED:
-        return CODE_FORBIDDEN;
-    case HF_E_UNSUPPORTED:
-        return CODE_NOT_IMPLEMENTED;
-    default:
-        break;
-    }
-    switch (status_class(error->status)) {
-    case STATUS_CLASS_CLIENT:
-        return code_of_argument(error->element);
-    case STATUS_CLASS_FATAL:
-        return error->status == HF_E_CLOSED ? CODE_TIMEOUT : CODE_SERVER_ERROR;
-    default:
-        return CODE_TIMEOUT; /* no leader was found in time */
-    }
+    static const enum code of_kind[ERROR_KINDS] = {
+        [ERROR_NONE] = CODE_OK,
+        [ERROR_INVALID] = CODE_BAD_REQUEST,
+        [ERROR_TOO_LARGE] = CODE_BODY_TOO_LARGE,
+        [ERROR_UNSUPPORTED] = CODE_NOT_IMPLEMENTED,
+        [ERROR_UNAUTHENTICATED] = CODE_UNAUTHORIZED,
+        [ERROR_FORBIDDEN] = CODE_FORBIDDEN,
+        [ERROR_NO_QUEUE] = CODE_GROUP_NOT_FOUND,
+        [ERROR_NO_MESSAGE] = CODE_INVALID_RECEIPT,
+        [ERROR_NOT_FOUND] = CODE_TOPIC_NOT_FOUND,
+        [ERROR_QUEUE_EXISTS] = CODE_BAD_REQUEST,
+        [ERROR_BAD_RECEIPT] = CODE_INVALID_RECEIPT,
+        [ERROR_STALE_RECEIPT] = CODE_INVALID_RECEIPT,
+        [ERROR_LEASE_LIMIT] = CODE_ILLEGAL_INVISIBLE_TIME,
+        [ERROR_CONFLICT] = CODE_BAD_REQUEST,
+        [ERROR_THROTTLED] = CODE_TOO_MANY_REQUESTS,
+        [ERROR_OVERLOADED] = CODE_TOO_MANY_REQUESTS,
+        [ERROR_UNAVAILABLE] = CODE_TIMEOUT,
+        [ERROR_TIMEOUT] = CODE_TIMEOUT,
+        [ERROR_INTERNAL] = CODE_SERVER_ERROR,
+    };
+    enum code code = of_kind[error_kind_of(error->status)];
+
+    return code == CODE_BAD_REQUEST ? code_of_argument(error->element) : code;
 }
 
 unsigned rocketmq_code_http(enum code code)

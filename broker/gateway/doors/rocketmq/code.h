@@ -33,9 +33,9 @@ enum code {
     CODE_TIMEOUT = 50400
 };
 
-/* Of a refusal of the cluster. */
+/* Map a cluster error to a RocketMQ code. */
 enum code rocketmq_code_of(const struct op_error *error);
-/* The HTTP code that says the same, for whoever counts. */
+/* The equivalent HTTP status, for the metrics. */
 unsigned rocketmq_code_http(enum code code);
 
 #endif

@@ -75,8 +75,6 @@ static bool sign_in(struct rocketmq_call *c)
 {
     const struct rocketmq_config *config = c->door;
     char token[ACCESS_KEY_SECRET_BYTES] = "";
-    struct hf_error error;
-    struct op_error refused;
 
     if (config->key_secret[0] != '\0' &&
         !rocketmq_signature_check(c->grpc, config->key_secret, token)) {
@@ -89,12 +87,7 @@ static bool sign_in(struct rocketmq_call *c)
     if (logins_count(config->logins) >= LOGINS_MAX) {
         rocketmq_send_gathered(); /* the client they wait for could have to go */
     }
-    c->cluster = logins_find(config->logins, token[0] != '\0' ? token : NULL, &error);
-    if (c->cluster == NULL) {
-        refused = forward_error(&error);
-        rocketmq_refuse_error(c, &refused);
-    }
-    return c->cluster != NULL;
+    return call_sign_in(&c->call, config->logins, token, NULL);
 }
 
 void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
@@ -120,9 +113,13 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         return;
     }
     *c = (struct rocketmq_call){
+        .call = {.refuse = rocketmq_refuse_error,
+                 .arena = &grpc->arena,
+                 .visitor = &c->visitor,
+                 .gone = &grpc->gone,
+                 .stopping = grpc->stopping},
         .grpc = grpc,
         .door = ctx,
-        .asker = {&grpc->arena, &grpc->gone, grpc->stopping, &c->visitor, false},
         .stream = operations[i].stream,
         .code = CODE_OK,
         .begun_us = now_us(),

@@ -13,6 +13,7 @@
 
 #include "broker/gateway/codec/pairs.h"
 #include "broker/gateway/doors/rocketmq/move.h"
+#include "proto/clock.h"
 #include "proto/limits.h"
 
 #include <stdio.h>
@@ -59,7 +60,7 @@ static void remember(const struct group *group)
                    (const char *)group->names.queue.data);
     k->fifo = group->fifo;
     k->held = group->held;
-    k->until_ms = rocketmq_now_ms() + KNOWN_MS;
+    k->until_ms = clock_wall_ms() + KNOWN_MS;
 }
 
 void rocketmq_group_forget(const struct names *names)
@@ -73,7 +74,7 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
     const struct known *k = place_of(names);
     struct group group = {.names = *names, .fifo = k->fifo, .held = k->held};
 
-    if (k->until_ms > rocketmq_now_ms() &&
+    if (k->until_ms > clock_wall_ms() &&
         slice_equal(slice_text(k->queue), names->queue)) {
         done(c, &group);
     } else {
@@ -101,20 +102,19 @@ static void on_moved(struct rocketmq_call *c, bool moving)
     finish(c);
 }
 
-static void look_again(struct rocketmq_call *c, const struct op_reply *reply)
+static void look_again(void *ctx, const struct op_reply *reply)
 {
     (void)reply;
-    look(c);
+    look(ctx);
 }
 
-/* Others may be faster: then it is there, too. */
 static void on_made(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
 
-    if (reply == NULL && error->status != HF_E_QUEUE_EXISTS) {
-        rocketmq_refuse_error(c, error);
+    if (reply == NULL) {
+        call_refuse(&c->call, error);
     } else {
         look(c);
     }
@@ -137,20 +137,11 @@ static void add_retries(struct pairs *attributes, struct slice dead)
 }
 
 static void make(struct rocketmq_call *c, struct slice queue, struct pairs *attributes,
-                 struct pairs *labels, forward_done_fn done)
+                 struct pairs *labels, call_done_fn done)
 {
-    struct op_request request = {.op = OP_QUEUE_CREATE, .queue_create.queue = queue};
-    bool failed = false;
-
     pairs_number(attributes, "max_message_bytes", LIMIT_MESSAGE_BYTES);
     add_text(attributes, "on_delay_overflow", "deliver_now");
-    request.queue_create.attributes = pairs_close(attributes, c->asker.arena, &failed);
-    request.queue_create.labels = pairs_close(labels, c->asker.arena, &failed);
-    if (failed) {
-        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
-    } else {
-        forward_for(&c->asker, c->cluster, &request, done, c);
-    }
+    call_ensure_queue(&c->call, queue, attributes, labels, done, c);
 }
 
 static void on_dead_made(void *ctx, const struct op_error *error,
@@ -160,8 +151,8 @@ static void on_dead_made(void *ctx, const struct op_error *error,
     const struct finding *f = c->group;
     struct pairs attributes = {0}, labels = {0};
 
-    if (reply == NULL && error->status != HF_E_QUEUE_EXISTS) {
-        rocketmq_refuse_error(c, error);
+    if (reply == NULL) {
+        call_refuse(&c->call, error);
         return;
     }
     add_retries(&attributes, f->group.names.dead);
@@ -173,30 +164,25 @@ static void subscribe(struct rocketmq_call *c, struct slice topic, struct slice 
     const struct op_request request = {
         .op = OP_TOPIC_SUBSCRIBE, .topic_subscribe = {.topic = topic, .queue = queue}};
 
-    rocketmq_forward(c, &request, look_again);
+    call_send(&c->call, &request, look_again);
 }
 
 /* ---- the queue that held messages before ---- */
 
 /* Another client of the group may have been faster. */
-static void on_let_go(void *ctx, const struct op_error *error,
-                      const struct op_reply *reply)
+static void on_let_go(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
     struct finding *f = c->group;
 
-    if (reply == NULL && error->status != HF_E_NOT_FOUND) {
-        rocketmq_refuse_error(c, error);
-    } else {
-        f->group.held = true;
-        rocketmq_move_go_on(c, &f->group.names, slice_text(MOVE_WANTED), f->until_ms,
-                            on_moved);
-    }
+    (void)reply;
+    f->group.held = true;
+    rocketmq_move_go_on(c, &f->group.names, slice_text(MOVE_WANTED), f->until_ms,
+                        on_moved);
 }
 
 /* Where a policy overrides an attribute, the queue keeps those that it has. */
-static void let_go(void *ctx, const struct op_error *error,
-                   const struct op_reply *reply)
+static void let_go(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
     const struct finding *f = c->group;
@@ -204,11 +190,8 @@ static void let_go(void *ctx, const struct op_error *error,
         .op = OP_TOPIC_UNSUBSCRIBE,
         .topic_unsubscribe = {f->group.names.topic, f->group.names.held}};
 
-    if (reply == NULL && error->status != HF_E_INVALID_ARGUMENT) {
-        rocketmq_refuse_error(c, error);
-        return;
-    }
-    forward_for(&c->asker, c->cluster, &request, on_let_go, c);
+    (void)reply;
+    call_expect(&c->call, &request, HF_E_NOT_FOUND, on_let_go);
 }
 
 /* What fails there is treated as in the group's own queue. Who may not manage queues comes
@@ -223,11 +206,11 @@ static void on_noted(void *ctx, const struct op_error *error,
         .queue_set = {.queue = f->group.names.held, .attributes = f->group.attributes}};
 
     if (reply != NULL) {
-        forward_for(&c->asker, c->cluster, &request, let_go, c);
+        call_expect(&c->call, &request, HF_E_INVALID_ARGUMENT, let_go);
     } else if (error->status == HF_E_ACCESS_DENIED) {
         finish(c);
     } else {
-        rocketmq_refuse_error(c, error);
+        call_refuse(&c->call, error);
     }
 }
 
@@ -245,17 +228,14 @@ static void take_over(struct rocketmq_call *c)
 
 /* ---- one round ---- */
 
-static void on_queue(void *ctx, const struct op_error *error,
-                     const struct op_reply *reply)
+static void on_queue(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
     struct finding *f = c->group;
     struct pairs attributes = {0}, labels = {0};
     struct pack_scalar value;
 
-    if (reply == NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        rocketmq_refuse_error(c, error);
-    } else if (reply == NULL && f->group.names.topic.data == NULL) {
+    if (reply == NULL && f->group.names.topic.data == NULL) {
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "there are no dead letters of it");
     } else if (reply == NULL) {
         make(c, f->group.names.dead, &attributes, &labels, on_dead_made);
@@ -263,10 +243,11 @@ static void on_queue(void *ctx, const struct op_error *error,
         subscribe(c, f->group.names.topic, f->group.names.queue);
     } else {
         const struct op_queue_info *queue = &reply->queue_list.queues[0];
-        void *kept =
-            arena_copy(c->asker.arena, queue->attributes.data, queue->attributes.len);
 
-        f->group.attributes = slice_of(kept, kept != NULL ? queue->attributes.len : 0);
+        f->group.attributes = queue->attributes;
+        if (!call_keep(&c->call, &f->group.attributes)) {
+            return;
+        }
         f->group.held = pairs_find(queue->labels, GROUP_LABEL_HELD, &value);
         f->group.fifo = pairs_find(queue->labels, GROUP_LABEL_FIFO, &value) &&
                         slice_equal(value.bytes, slice_text("yes"));
@@ -288,7 +269,7 @@ static void look_at_queue(struct rocketmq_call *c)
     const struct op_request request = {.op = OP_QUEUE_SHOW,
                                        .queue_show.queue = f->group.names.queue};
 
-    forward_for(&c->asker, c->cluster, &request, on_queue, c);
+    call_expect(&c->call, &request, HF_E_QUEUE_NOT_FOUND, on_queue);
 }
 
 static bool subscribes(const struct op_topic_info *topic, struct slice queue)
@@ -301,8 +282,9 @@ static bool subscribes(const struct op_topic_info *topic, struct slice queue)
     return false;
 }
 
-static void on_topic(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_topic(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     struct finding *f = c->group;
 
     f->subscribed = subscribes(&reply->topic_list.topics[0], f->group.names.queue);
@@ -321,14 +303,14 @@ static void look(struct rocketmq_call *c)
     } else if (f->group.names.topic.data == NULL) {
         look_at_queue(c);
     } else {
-        rocketmq_forward(c, &request, on_topic);
+        call_send(&c->call, &request, on_topic);
     }
 }
 
 void rocketmq_group_find(struct rocketmq_call *c, const struct names *names,
                          int64_t until_ms, group_fn done)
 {
-    struct finding *f = rocketmq_memory(c, sizeof *f);
+    struct finding *f = call_alloc(&c->call, sizeof *f);
 
     if (f != NULL) {
         f->group.names = *names;
@@ -352,23 +334,19 @@ struct holding {
 
 static void hold_look(struct rocketmq_call *c);
 
-static void on_held(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
+static void on_held(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
     const struct holding *h = c->group;
 
-    if (reply == NULL && error->status != HF_E_NOT_FOUND) {
-        rocketmq_refuse_error(c, error);
-    } else {
-        h->done(c);
-    }
+    (void)reply;
+    h->done(c);
 }
 
-static void hold_look_again(struct rocketmq_call *c, const struct op_reply *reply)
+static void hold_look_again(void *ctx, const struct op_reply *reply)
 {
     (void)reply;
-    hold_look(c);
+    hold_look(ctx);
 }
 
 static void on_hold_made(void *ctx, const struct op_error *error,
@@ -380,16 +358,17 @@ static void on_hold_made(void *ctx, const struct op_error *error,
         .op = OP_TOPIC_SUBSCRIBE,
         .topic_subscribe = {h->names.topic, h->names.held, {0}}};
 
-    if (reply == NULL && error->status != HF_E_QUEUE_EXISTS) {
-        rocketmq_refuse_error(c, error);
+    if (reply == NULL) {
+        call_refuse(&c->call, error);
         return;
     }
     h->made = true;
-    rocketmq_forward(c, &request, hold_look_again);
+    call_send(&c->call, &request, hold_look_again);
 }
 
-static void on_hold_topic(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_hold_topic(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const struct holding *h = c->group;
     const struct op_topic_info *topic = &reply->topic_list.topics[0];
     const struct op_request request = {
@@ -403,7 +382,7 @@ static void on_hold_topic(struct rocketmq_call *c, const struct op_reply *reply)
         make(c, h->names.held, &attributes, &labels, on_hold_made);
     } else if (topic->subscription_count > 1 && h->made &&
                subscribes(topic, h->names.held)) {
-        forward_for(&c->asker, c->cluster, &request, on_held, c);
+        call_expect(&c->call, &request, HF_E_NOT_FOUND, on_held);
     } else {
         h->done(c);
     }
@@ -415,13 +394,13 @@ static void hold_look(struct rocketmq_call *c)
     const struct op_request request = {.op = OP_TOPIC_SHOW,
                                        .topic_show.topic = h->names.topic};
 
-    rocketmq_forward(c, &request, on_hold_topic);
+    call_send(&c->call, &request, on_hold_topic);
 }
 
 void rocketmq_group_hold(struct rocketmq_call *c, const struct names *names,
                          void (*done)(struct rocketmq_call *c))
 {
-    struct holding *h = rocketmq_memory(c, sizeof *h);
+    struct holding *h = call_alloc(&c->call, sizeof *h);
 
     if (h != NULL) {
         *h = (struct holding){.names = *names, .done = done};

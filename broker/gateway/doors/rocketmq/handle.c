@@ -21,6 +21,6 @@ bool rocketmq_handle_read(struct rocketmq_call *c, const char *text, struct hand
     }
     out->renewed = text[0] == 'p';
     out->held = text[1] == 'h';
-    return hex_read(slice_text(text + 2), c->asker.arena, &out->receipt) &&
+    return hex_read(slice_text(text + 2), c->call.arena, &out->receipt) &&
            out->receipt.len > 0 && out->receipt.len <= LIMIT_RECEIPT;
 }

@@ -82,7 +82,7 @@ static struct slice read_keys(struct rocketmq_call *c, const Rmq__Properties *p)
         for (uint32_t i = 0; i < count; i++) {
             pack_text(&b, keys[i]);
         }
-        packed = slice_of(arena_copy(c->asker.arena, b.data, b.len), b.len);
+        packed = slice_of(arena_copy(c->call.arena, b.data, b.len), b.len);
     }
     op_buffer_done(&b);
     return packed;
@@ -102,7 +102,7 @@ static struct slice read_system(struct rocketmq_call *c, const Rmq__Properties *
     kept.store_host = NULL;
     kept.invisible = NULL;
     kept.dead_letter = NULL;
-    room = arena_get(c->asker.arena, protobuf_c_message_get_packed_size(&kept.base));
+    room = arena_get(c->call.arena, protobuf_c_message_get_packed_size(&kept.base));
     return slice_of(room, room != NULL ? protobuf_c_message_pack(&kept.base, room) : 0);
 }
 
@@ -121,7 +121,7 @@ static struct slice read_attributes(struct rocketmq_call *c, const Rmq__Message 
     pack_text(&b, slice_text(MESSAGE_SYSTEM));
     pack_bytes(&b, system);
     if (system.data != NULL && !b.failed) {
-        packed = slice_of(arena_copy(c->asker.arena, b.data, b.len), b.len);
+        packed = slice_of(arena_copy(c->call.arena, b.data, b.len), b.len);
     }
     op_buffer_done(&b);
     return packed;
@@ -232,7 +232,7 @@ static bool show_attributes(struct rocketmq_call *c, struct slice attributes,
     if (attributes.len == 0 || pack_read_map(&r, &count) != HF_OK || count == 0) {
         return true;
     }
-    out->user = arena_get(c->asker.arena, count * sizeof *out->user);
+    out->user = arena_get(c->call.arena, count * sizeof *out->user);
     if (out->user == NULL) {
         return false;
     }
@@ -249,7 +249,7 @@ static bool show_attributes(struct rocketmq_call *c, struct slice attributes,
             *system = value.bytes;
             continue;
         }
-        entry = arena_get(c->asker.arena, sizeof *entry);
+        entry = arena_get(c->call.arena, sizeof *entry);
         if (entry == NULL) {
             return false;
         }
@@ -270,7 +270,7 @@ static void make_up(struct rocketmq_call *c, const struct op_message *m,
 
     pack_reader_init(&r, m->keys);
     if (m->keys.len > 0 && pack_read_array(&r, &count) == HF_OK && count > 0) {
-        p->keys = arena_get(c->asker.arena, count * sizeof *p->keys);
+        p->keys = arena_get(c->call.arena, count * sizeof *p->keys);
     }
     for (uint32_t i = 0; p->keys != NULL && i < count; i++) {
         struct slice key;
@@ -296,7 +296,7 @@ static void arena_free(void *arena, void *memory)
 
 static Rmq__Digest *digest_of(struct rocketmq_call *c, struct slice body)
 {
-    Rmq__Digest *digest = arena_get(c->asker.arena, sizeof *digest);
+    Rmq__Digest *digest = arena_get(c->call.arena, sizeof *digest);
     char text[MD5_TEXT_BYTES];
 
     md5_write(body, text);
@@ -316,7 +316,7 @@ static Rmq__Digest *digest_of(struct rocketmq_call *c, struct slice body)
 static Rmq__DeadLetter *origin_of(struct rocketmq_call *c, const struct op_message *m,
                                   char *message_id)
 {
-    Rmq__DeadLetter *origin = arena_get(c->asker.arena, sizeof *origin);
+    Rmq__DeadLetter *origin = arena_get(c->call.arena, sizeof *origin);
     char *topic = sound_text(c, m->dead_letters[m->dead_letter_count - 1].queue);
     char *slash;
 
@@ -334,8 +334,8 @@ static Rmq__DeadLetter *origin_of(struct rocketmq_call *c, const struct op_messa
 Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_message *m,
                                     Rmq__Resource *topic)
 {
-    ProtobufCAllocator allocator = {arena_alloc, arena_free, c->asker.arena};
-    Rmq__Message *out = arena_get(c->asker.arena, sizeof *out);
+    ProtobufCAllocator allocator = {arena_alloc, arena_free, c->call.arena};
+    Rmq__Message *out = arena_get(c->call.arena, sizeof *out);
     struct slice system = {0};
     Rmq__Properties *p = NULL;
 
@@ -350,7 +350,7 @@ Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_mes
         p = rmq__properties__unpack(&allocator, system.len, system.data);
     }
     if (p == NULL) {
-        p = arena_get(c->asker.arena, sizeof *p);
+        p = arena_get(c->call.arena, sizeof *p);
         if (p == NULL) {
             return NULL;
         }

@@ -2,10 +2,10 @@
  * nothing is left to move. */
 #include "broker/gateway/doors/rocketmq/move.h"
 
+#include "broker/gateway/codec/encode.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 /* Each look takes memory of the call. Beyond this the client is made to ask anew. */
 #define LOOKS_BYTES (1u << 20)
@@ -21,22 +21,22 @@ struct move {
 /* True: the cluster did not decide, and the call was refused. */
 static bool has_failed(const struct move *m, const struct op_error *error)
 {
-    if (error == NULL || status_class(error->status) == STATUS_CLASS_CLIENT) {
+    if (error == NULL || error_is_client(error_kind_of(error->status))) {
         return false;
     }
-    rocketmq_refuse_error(m->call, error);
+    call_refuse(&m->call->call, error);
     return true;
 }
 
 /* Write the number of the redrive into the label; 0 removes the label. */
-static void note(struct move *m, uint64_t redrive, forward_done_fn done)
+static void note(struct move *m, uint64_t redrive, call_done_fn done)
 {
     struct rocketmq_call *c = m->call;
     struct pairs labels = {0};
 
     if (redrive != 0) {
         pairs_text(&labels, MOVE_LABEL,
-                   slice_text(arena_print(c->asker.arena, "%" PRIu64, redrive)));
+                   slice_text(arena_print(c->call.arena, "%" PRIu64, redrive)));
     } else {
         pairs_nil(&labels, MOVE_LABEL);
     }
@@ -62,7 +62,7 @@ static void on_seen(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
     struct move *m = ctx;
-    const struct asker *asker = &m->call->asker;
+    const struct call *call = &m->call->call;
 
     if (has_failed(m, error)) {
         return;
@@ -70,8 +70,8 @@ static void on_seen(void *ctx, const struct op_error *error,
     if (reply == NULL || reply->redrive_list.count == 0 ||
         reply->redrive_list.redrives[0].state != REDRIVE_RUNNING) {
         note(m, 0, on_ended);
-    } else if (clock_mono_ms() < m->until_ms && !*asker->gone && !*asker->stopping &&
-               asker->arena->used_bytes < LOOKS_BYTES) {
+    } else if (clock_mono_ms() < m->until_ms && !*call->gone && !*call->stopping &&
+               call->arena->used_bytes < LOOKS_BYTES) {
         look(m);
     } else {
         m->done(m->call, true);
@@ -84,7 +84,7 @@ static void look(struct move *m)
         .op = OP_REDRIVE_LIST,
         .redrive_list = {.redrive = m->redrive, .queue = m->names->held}};
 
-    forward_for(&m->call->asker, m->call->cluster, &request, on_seen, m);
+    call_try(&m->call->call, &request, on_seen, m);
 }
 
 static void on_noted(void *ctx, const struct op_error *error,
@@ -118,16 +118,15 @@ void rocketmq_move_go_on(struct rocketmq_call *c, const struct names *names,
     const struct op_request request = {
         .op = OP_REDRIVE_START,
         .redrive_start = {.queue = names->held, .target = names->queue, .whole = true}};
-    struct move *m = rocketmq_memory(c, sizeof *m);
+    struct move *m = call_alloc(&c->call, sizeof *m);
 
     if (m == NULL) {
         return;
     }
-    *m = (struct move){c, names, strtoull(rocketmq_text(c, label), NULL, 10), until_ms,
-                       done};
-    if (m->redrive != 0) {
+    *m = (struct move){c, names, 0, until_ms, done};
+    if (unsigned_read(label, &m->redrive) && m->redrive != 0) {
         look(m);
     } else {
-        forward_for(&c->asker, c->cluster, &request, on_started, m);
+        call_try(&c->call, &request, on_started, m);
     }
 }

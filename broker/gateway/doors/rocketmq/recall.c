@@ -26,7 +26,7 @@ static void on_cancelled(void *ctx, const struct op_error *error,
 
     if (reply == NULL && (status_class(error->status) != STATUS_CLASS_CLIENT ||
                           error->status == HF_E_ACCESS_DENIED)) {
-        rocketmq_refuse_error(c, error);
+        call_refuse(&c->call, error);
         return;
     }
     /* A cancel that was repeated at a new leader finds its own work. Other refusals mean
@@ -50,7 +50,7 @@ static void on_found(void *ctx, const struct op_error *error,
 
     if (reply == NULL && error->status != HF_E_QUEUE_NOT_FOUND &&
         error->status != HF_E_MESSAGE_NOT_FOUND) {
-        rocketmq_refuse_error(c, error);
+        call_refuse(&c->call, error);
         return;
     }
     for (uint32_t i = 0; reply != NULL && i < reply->receive.count; i++) {
@@ -61,7 +61,7 @@ static void on_found(void *ctx, const struct op_error *error,
                                                 .kind = MODIFY_CANCEL,
                                                 .has_id = true,
                                                 .id = m->id};
-            forward_for(&c->asker, c->cluster, &request, on_cancelled, c);
+            call_try(&c->call, &request, on_cancelled, c);
             return;
         }
     }
@@ -77,7 +77,7 @@ static void find(struct rocketmq_call *c)
                                                .key = slice_text(in->recall),
                                                .limit = LIMIT_LIST_DEFAULT}};
 
-    forward_for(&c->asker, c->cluster, &request, on_found, c);
+    call_try(&c->call, &request, on_found, c);
 }
 
 static void next_queue(struct rocketmq_call *c)
@@ -101,8 +101,9 @@ static void next_queue(struct rocketmq_call *c)
     }
 }
 
-static void on_topic(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_topic(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const struct op_topic_info *topic = &reply->topic_list.topics[0];
     struct recalling *r = c->state;
 
@@ -111,7 +112,10 @@ static void on_topic(struct rocketmq_call *c, const struct op_reply *reply)
         struct slice queue = topic->subscriptions[i].queue;
 
         if (!slice_equal(queue, r->queues[0])) {
-            r->queues[r->count++] = slice_text(rocketmq_text(c, queue));
+            if (!call_keep(&c->call, &queue)) {
+                return;
+            }
+            r->queues[r->count++] = queue;
         }
     }
     next_queue(c);
@@ -128,7 +132,7 @@ void rocketmq_recall_message(struct rocketmq_call *c)
         rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND, "this is no recall handle");
         return;
     }
-    r = rocketmq_memory(c, sizeof *r);
+    r = call_alloc(&c->call, sizeof *r);
     if (r == NULL || !rocketmq_names_read(c, in->topic, NULL, &names)) {
         return;
     }
@@ -136,11 +140,11 @@ void rocketmq_recall_message(struct rocketmq_call *c)
         rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "nothing is scheduled there");
         return;
     }
-    r->queues = rocketmq_memory(c, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);
+    r->queues = call_alloc(&c->call, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);
     if (r->queues != NULL) {
         r->queues[r->count++] = names.held;
         c->state = r;
         request.topic_show.topic = names.topic;
-        rocketmq_forward(c, &request, on_topic);
+        call_send(&c->call, &request, on_topic);
     }
 }

@@ -2,16 +2,18 @@
  *
  * The cluster filters messages without a message group. A message group comes whole, because
  * it would wait for ever behind a message that the filter does not take: that one is acked. */
+#include "broker/gateway/call/release.h"
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/doors/rocketmq/group.h"
 #include "broker/gateway/doors/rocketmq/handle.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
-#include "broker/gateway/doors/rocketmq/release.h"
 #include "broker/gateway/doors/rocketmq/session.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 #include "proto/tag_filter.h"
+
+#include <stdlib.h>
 
 #define WAIT_MS 20000 /* of a request that does not say */
 /* An answer has to be there before the client gives up. */
@@ -24,6 +26,13 @@
 #define ATTEMPT_BYTES 16u
 
 enum { TAG = 1 };
+
+/* What happens to a received message. */
+enum outcome {
+    OUTCOME_SENT,
+    OUTCOME_RELEASED,   /* a later receive gets it */
+    OUTCOME_PASSED_OVER /* the filter rejects it, so it is acked */
+};
 
 struct receiving {
     struct group group;
@@ -70,7 +79,7 @@ static void add_time(struct rocketmq_call *c)
     Rmq__ReceiveAnswer answer = RMQ__RECEIVE_ANSWER__INIT;
 
     answer.content_case = RMQ__RECEIVE_ANSWER__CONTENT_AT;
-    answer.at = rocketmq_time(c, rocketmq_now_ms());
+    answer.at = rocketmq_time(c, clock_wall_ms());
     rocketmq_add(c, &answer.base);
     rocketmq_end(c);
 }
@@ -78,7 +87,7 @@ static void add_time(struct rocketmq_call *c)
 /* Clients of a group that is not in order work on all messages of an answer at once: of a
  * message group they get one, and the others go back. Returns how many are sent. */
 static uint32_t choose(const struct rocketmq_call *c,
-                       const struct op_receive_reply *received, enum fate *fates)
+                       const struct op_receive_reply *received, enum outcome *outcomes)
 {
     const struct receiving *r = c->state;
     bool run_has_one = false;
@@ -89,16 +98,56 @@ static uint32_t choose(const struct rocketmq_call *c,
 
         run_has_one = run_has_one && m->follows;
         if (m->group.len > 0 && !filter_takes(r->receive.filter, m->tag)) {
-            fates[i] = FATE_PASSED_OVER;
+            outcomes[i] = OUTCOME_PASSED_OVER;
         } else if (c->grpc->gone || (run_has_one && !r->group.fifo)) {
-            fates[i] = FATE_RELEASED;
+            outcomes[i] = OUTCOME_RELEASED;
         } else {
-            fates[i] = FATE_SENT;
+            outcomes[i] = OUTCOME_SENT;
             run_has_one = true;
             sent++;
         }
     }
     return sent;
+}
+
+/* If a lease could not be ended, stop renewing the session, so that the lease expires. */
+static void on_settled(void *session, int status)
+{
+    if (status != HF_OK) {
+        rocketmq_session_abandon(slice_of(session, GRPC_NOTE_BYTES));
+    }
+    free(session);
+}
+
+/* No unsent message may stay leased: the heartbeats of a push consumer would keep it for
+ * hours, and its message group would wait. A release is forced only while the client is
+ * there, because a client that left may hold the messages through its own retry. */
+static void settle_unsent(struct rocketmq_call *c,
+                          const struct op_receive_reply *received,
+                          const enum outcome *outcomes, struct slice session)
+{
+    const struct op_message *m = received->messages;
+    struct release *r = release_open(c->call.cluster);
+    void *copy = session.data != NULL ? malloc(GRPC_NOTE_BYTES) : NULL;
+
+    /* Acks go first: a release takes the later messages of its group with it. */
+    for (uint32_t i = 0; i < received->count; i++) {
+        if (outcomes[i] == OUTCOME_PASSED_OVER) {
+            release_add(r, m[i].queue, m[i].receipt, RELEASE_ACK);
+        }
+    }
+    for (uint32_t i = 0; i < received->count; i++) {
+        if (outcomes[i] == OUTCOME_RELEASED) {
+            release_add(r, m[i].queue, m[i].receipt,
+                        c->grpc->gone ? RELEASE_UNSEEN : RELEASE_FORCED);
+        }
+    }
+    if (copy != NULL) {
+        release_close(r, on_settled, memcpy(copy, session.data, GRPC_NOTE_BYTES));
+    } else {
+        rocketmq_session_abandon(session);
+        release_close(r, NULL, NULL);
+    }
 }
 
 /* All that came was passed over. False: the time is up. */
@@ -118,11 +167,11 @@ static bool ask_for_more(struct rocketmq_call *c)
 static void answer(struct rocketmq_call *c, const struct op_receive_reply *received)
 {
     const struct receiving *r = c->state;
-    enum fate fates[LIMIT_BATCH];
-    uint32_t sent = choose(c, received, fates);
+    enum outcome outcomes[LIMIT_BATCH];
+    uint32_t sent = choose(c, received, outcomes);
 
     if (sent < received->count) {
-        rocketmq_release_unsent(c, received, fates, r->receive.session);
+        settle_unsent(c, received, outcomes, r->receive.session);
         if (sent == 0 && ask_for_more(c)) {
             return;
         }
@@ -137,7 +186,7 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
                    r->receive.session.data); /* heartbeats keep only what arrived */
     }
     for (uint32_t i = 0; i < received->count; i++) {
-        if (fates[i] == FATE_SENT) {
+        if (outcomes[i] == OUTCOME_SENT) {
             add_message(c, &received->messages[i]);
         }
     }
@@ -181,7 +230,7 @@ static void on_received(void *ctx, const struct op_error *error,
         if (error->status == HF_E_UNKNOWN_OUTCOME) {
             rocketmq_session_abandon(r->receive.session);
         }
-        rocketmq_refuse_error(c, error);
+        call_refuse(&c->call, error);
         return;
     }
     answer(c, &reply->receive);
@@ -192,7 +241,6 @@ static void on_received(void *ctx, const struct op_error *error,
 static void ask(struct rocketmq_call *c, const struct group *group)
 {
     struct receiving *r = c->state;
-    struct asker asker = c->asker;
     struct op_request request = {.op = OP_RECEIVE};
     uint32_t count = 0;
 
@@ -213,8 +261,8 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     r->receive.queues = r->queues;
     r->receive.queue_count = count;
     request.receive = r->receive;
-    asker.gives_back = true; /* choose sees to a client that has left */
-    forward_for(&asker, c->cluster, &request, on_received, c);
+    c->call.door_releases = true; /* see choose */
+    call_try(&c->call, &request, on_received, c);
 }
 
 /* A UUID. Other texts stand for themselves. */
@@ -231,7 +279,7 @@ static struct slice read_attempt(struct rocketmq_call *c, const char *text)
     }
     digits[len] = '\0';
     if (len < 2 * (size_t)ATTEMPT_BYTES ||
-        !hex_read(slice_of(digits, len), c->asker.arena, &attempt)) {
+        !hex_read(slice_of(digits, len), c->call.arena, &attempt)) {
         return (struct slice){0};
     }
     return attempt;
@@ -284,7 +332,7 @@ static bool read_request(struct rocketmq_call *c, struct op_receive *out)
 void rocketmq_receive_message(struct rocketmq_call *c)
 {
     const Rmq__ReceiveRequest *in = (const Rmq__ReceiveRequest *)c->input;
-    struct receiving *r = rocketmq_memory(c, sizeof *r);
+    struct receiving *r = call_alloc(&c->call, sizeof *r);
     struct names names;
 
     if (r == NULL) {

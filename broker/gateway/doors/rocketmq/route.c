@@ -47,7 +47,7 @@ static Rmq__Endpoints *own_endpoints(const struct rocketmq_call *c, struct route
 static struct route *make_route(struct rocketmq_call *c, Rmq__Resource *topic,
                                 Rmq__Endpoints *endpoints)
 {
-    struct route *r = rocketmq_memory(c, sizeof *r);
+    struct route *r = call_alloc(&c->call, sizeof *r);
 
     if (r == NULL) {
         return NULL;
@@ -75,7 +75,7 @@ static struct route *make_route(struct rocketmq_call *c, Rmq__Resource *topic,
 
 struct looking {
     struct rocketmq_call *call;
-    rocketmq_done_fn found;
+    call_reply_fn found;
     struct slice topic;
 };
 
@@ -95,16 +95,16 @@ static void on_looked(void *ctx, const struct op_error *error,
             "there is no such topic: make it with 'holdfast topic create %.*s'",
             (int)l->topic.len, (const char *)l->topic.data);
     } else {
-        rocketmq_refuse_error(l->call, error);
+        call_refuse(&l->call->call, error);
     }
 }
 
 /* Is there such a topic? Then `found` runs. */
 static void look(struct rocketmq_call *c, const Rmq__Resource *topic,
-                 rocketmq_done_fn found)
+                 call_reply_fn found)
 {
     struct op_request request = {.op = OP_TOPIC_SHOW};
-    struct looking *l = rocketmq_memory(c, sizeof *l);
+    struct looking *l = call_alloc(&c->call, sizeof *l);
     struct names names;
 
     if (l == NULL || !rocketmq_names_read(c, topic, NULL, &names)) {
@@ -116,11 +116,12 @@ static void look(struct rocketmq_call *c, const Rmq__Resource *topic,
         request.op = OP_QUEUE_SHOW;
         request.queue_show.queue = names.queue;
     }
-    forward_for(&c->asker, c->cluster, &request, on_looked, l);
+    call_try(&c->call, &request, on_looked, l);
 }
 
-static void answer_route(struct rocketmq_call *c, const struct op_reply *reply)
+static void answer_route(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const Rmq__RouteRequest *in = (const Rmq__RouteRequest *)c->input;
     struct route *r = make_route(c, in->topic, in->endpoints);
     Rmq__RouteAnswer answer = RMQ__ROUTE_ANSWER__INIT;
@@ -139,8 +140,9 @@ void rocketmq_query_route(struct rocketmq_call *c)
     look(c, ((const Rmq__RouteRequest *)c->input)->topic, answer_route);
 }
 
-static void answer_assignment(struct rocketmq_call *c, const struct op_reply *reply)
+static void answer_assignment(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const Rmq__AssignmentRequest *in = (const Rmq__AssignmentRequest *)c->input;
     struct route *r = make_route(c, in->topic, in->endpoints);
     Rmq__AssignmentAnswer answer = RMQ__ASSIGNMENT_ANSWER__INIT;

@@ -19,7 +19,7 @@ static void publish(struct rocketmq_call *c);
 static Rmq__Sent *show(struct rocketmq_call *c, const Rmq__Message *m,
                        const struct op_publish_result *r)
 {
-    Rmq__Sent *sent = arena_get(c->asker.arena, sizeof *sent);
+    Rmq__Sent *sent = arena_get(c->call.arena, sizeof *sent);
     const Rmq__Properties *p = m->properties;
 
     if (sent == NULL) {
@@ -50,7 +50,7 @@ static void answer(struct rocketmq_call *c, const struct op_publish_result *resu
         rocketmq_group_hold(c, &s->names, publish);
         return;
     }
-    out.entries = rocketmq_memory(c, in->n_messages * sizeof *out.entries);
+    out.entries = call_alloc(&c->call, in->n_messages * sizeof *out.entries);
     if (out.entries == NULL) {
         return;
     }
@@ -60,8 +60,7 @@ static void answer(struct rocketmq_call *c, const struct op_publish_result *resu
 
         out.entries[i] = show(c, in->messages[i], r);
         if (out.entries[i] == NULL) {
-            rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS,
-                            "the gateway is short of memory");
+            call_refuse_memory(&c->call);
             return;
         }
         if (r->error.status != first->error.status) {
@@ -73,9 +72,9 @@ static void answer(struct rocketmq_call *c, const struct op_publish_result *resu
     rocketmq_answer(c, &out.base);
 }
 
-static void on_published(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_published(void *ctx, const struct op_reply *reply)
 {
-    answer(c, reply->publish.results);
+    answer(ctx, reply->publish.results);
 }
 
 static void publish(struct rocketmq_call *c)
@@ -87,7 +86,7 @@ static void publish(struct rocketmq_call *c)
                                                    .entries = s->entries,
                                                    .count = (uint32_t)in->n_messages}};
 
-    rocketmq_forward(c, &request, on_published);
+    call_send(&c->call, &request, on_published);
 }
 
 /* ---- together ----
@@ -124,8 +123,8 @@ static void count_visit(const struct rocketmq_call *c)
     const struct op_request own = {.op = OP_PUBLISH,
                                    .publish = {.topic = topic_of(c), .count = 1}};
 
-    if (c->visitor.all != NULL && !*c->asker.gone) {
-        visitor_note(&c->visitor, visitor_user(c->cluster), &own, NULL);
+    if (c->visitor.all != NULL && !c->grpc->gone) {
+        visitor_note(&c->visitor, visitor_user(c->call.cluster), &own, NULL);
     }
 }
 
@@ -149,7 +148,7 @@ static void end_together(struct rocketmq_call *const *of, uint32_t count,
         } else if (apart) {
             publish(calls[i]);
         } else {
-            rocketmq_refuse_error(calls[i], error);
+            call_refuse(&calls[i]->call, error);
         }
     }
 }
@@ -159,26 +158,26 @@ static void on_together(void *ctx, const struct op_error *error,
 {
     const struct together *t = ctx;
 
+    t->calls[0]->call.visitor = &t->calls[0]->visitor;
     end_together(t->calls, t->count, error, reply);
 }
 
 void rocketmq_send_gathered(void)
 {
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-    const struct rocketmq_call *first = gathering.calls[0];
+    struct rocketmq_call *first = gathering.calls[0];
     uint32_t count = gathering.count;
     struct op_request request;
     struct op_send_entry *entries;
     struct together *t;
-    struct asker asker;
 
     if (count == 0) {
         return;
     }
     gathering.count = 0;
     gathering.bytes = 0;
-    t = arena_get(first->asker.arena, sizeof *t + count * sizeof t->calls[0]);
-    entries = arena_get(first->asker.arena, count * sizeof *entries);
+    t = arena_get(first->call.arena, sizeof *t + count * sizeof t->calls[0]);
+    entries = arena_get(first->call.arena, count * sizeof *entries);
     if (t == NULL || entries == NULL) {
         end_together(gathering.calls, count, &no_memory, NULL);
         return;
@@ -191,9 +190,8 @@ void rocketmq_send_gathered(void)
     request = (struct op_request){
         .op = OP_PUBLISH,
         .publish = {.topic = topic_of(first), .entries = entries, .count = count}};
-    asker = first->asker;
-    asker.visitor = NULL; /* each call is counted for its own */
-    forward_for(&asker, first->cluster, &request, on_together, t);
+    first->call.visitor = NULL; /* end_together counts each send for its own client */
+    call_try(&first->call, &request, on_together, t);
 }
 
 static void gather(struct rocketmq_call *c)
@@ -202,7 +200,7 @@ static void gather(struct rocketmq_call *c)
 
     if (gathering.count > 0 &&
         (gathering.count == LIMIT_BATCH || gathering.bytes + bytes > TOGETHER_BYTES ||
-         gathering.calls[0]->cluster != c->cluster ||
+         gathering.calls[0]->call.cluster != c->call.cluster ||
          !slice_equal(topic_of(gathering.calls[0]), topic_of(c)))) {
         rocketmq_send_gathered();
     }
@@ -227,7 +225,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
                         LIMIT_BATCH);
         return;
     }
-    s = rocketmq_memory(c, sizeof *s);
+    s = call_alloc(&c->call, sizeof *s);
     if (s == NULL || !rocketmq_names_read(c, in->messages[0]->topic, NULL, &s->names)) {
         return;
     }
@@ -235,7 +233,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
         rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "nobody sends to the dead letters");
         return;
     }
-    s->entries = rocketmq_memory(c, in->n_messages * sizeof *s->entries);
+    s->entries = call_alloc(&c->call, in->n_messages * sizeof *s->entries);
     if (s->entries == NULL) {
         return;
     }

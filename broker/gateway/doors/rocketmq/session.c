@@ -46,7 +46,7 @@ struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *g
         *salt = number[0] ^ number[1];
     }
     bytes_put_u64(hash + 8, *salt);
-    return slice_of(arena_copy(c->asker.arena, hash, SESSION_BYTES), SESSION_BYTES);
+    return slice_of(arena_copy(c->call.arena, hash, SESSION_BYTES), SESSION_BYTES);
 }
 
 void rocketmq_session_abandon(struct slice session)
@@ -65,10 +65,12 @@ static void answer_ok(struct rocketmq_call *c)
     rocketmq_answer(c, &answer.base);
 }
 
-static void on_extended(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_extended(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
+
     if (reply->heartbeat.more) {
-        rocketmq_forward(c, c->state, on_extended);
+        call_send(&c->call, c->state, on_extended);
     } else {
         answer_ok(c);
     }
@@ -87,14 +89,14 @@ void rocketmq_heartbeat(struct rocketmq_call *c)
         answer_ok(c);
         return;
     }
-    request = rocketmq_memory(c, sizeof *request);
+    request = call_alloc(&c->call, sizeof *request);
     if (request != NULL) {
         *request = (struct op_request){
             .op = OP_HEARTBEAT,
             .heartbeat = {.session = rocketmq_session_of(c, in->group),
                           .lease = {true, SESSION_LEASE_MS}}};
         c->state = request;
-        rocketmq_forward(c, request, on_extended);
+        call_send(&c->call, request, on_extended);
     }
 }
 

@@ -35,7 +35,7 @@ static Rmq__Retry *exponential(struct rocketmq_call *c, int32_t attempts,
     struct {
         Rmq__Retry retry;
         Rmq__Exponential steps;
-    } *made = arena_get(c->asker.arena, sizeof *made);
+    } *made = arena_get(c->call.arena, sizeof *made);
 
     if (made == NULL) {
         return NULL;
@@ -58,7 +58,7 @@ static Rmq__Retry *steps(struct rocketmq_call *c, int32_t attempts, struct slice
         Rmq__Retry retry;
         Rmq__Steps steps;
         Rmq__Time *next[LIMIT_RETRY_STEPS];
-    } *made = arena_get(c->asker.arena, sizeof *made);
+    } *made = arena_get(c->call.arena, sizeof *made);
     const char *at = rocketmq_text(c, list);
 
     if (made == NULL) {
@@ -150,7 +150,7 @@ static void subscribe_next(struct rocketmq_call *c)
 static void set_up_consumer(struct rocketmq_call *c, Rmq__Settings *settings)
 {
     Rmq__Subscription *subscription = settings->subscription;
-    struct subscribing *s = rocketmq_memory(c, sizeof *s);
+    struct subscribing *s = call_alloc(&c->call, sizeof *s);
 
     if (s == NULL) {
         return;

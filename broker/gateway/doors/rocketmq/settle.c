@@ -47,8 +47,9 @@ static void note(struct acking *a, size_t place, Rmq__Status *status)
     }
 }
 
-static void on_acked(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_acked(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     struct acking *a = c->state;
 
     for (uint32_t i = 0; i < a->count; i++) {
@@ -77,7 +78,7 @@ static void ack_next(struct rocketmq_call *c)
                            .entries = a->entries,
                            .count = a->count};
     if (a->count > 0) {
-        rocketmq_forward(c, &request, on_acked);
+        call_send(&c->call, &request, on_acked);
     } else if (!a->held) {
         a->held = true;
         ack_next(c);
@@ -91,7 +92,7 @@ static bool prepare(struct rocketmq_call *c, struct acking *a)
     const Rmq__AckRequest *in = (const Rmq__AckRequest *)c->input;
 
     for (size_t i = 0; i < in->n_entries; i++) {
-        a->acked[i] = rocketmq_memory(c, sizeof *a->acked[i]);
+        a->acked[i] = call_alloc(&c->call, sizeof *a->acked[i]);
         if (a->acked[i] == NULL) {
             return false;
         }
@@ -118,8 +119,8 @@ void rocketmq_ack_message(struct rocketmq_call *c)
                         LIMIT_BATCH);
         return;
     }
-    a = rocketmq_memory(c, sizeof *a + n * (sizeof *a->acked + sizeof *a->handles +
-                                            sizeof *a->entries + sizeof *a->places));
+    a = call_alloc(&c->call, sizeof *a + n * (sizeof *a->acked + sizeof *a->handles +
+                                              sizeof *a->entries + sizeof *a->places));
     if (a == NULL) {
         return;
     }
@@ -138,7 +139,7 @@ void rocketmq_ack_message(struct rocketmq_call *c)
 static void settle_one(struct rocketmq_call *c, const Rmq__Resource *topic,
                        const Rmq__Resource *group, const char *receipt,
                        struct op_settle_entry *entry, enum settle_kind kind,
-                       rocketmq_done_fn done)
+                       call_reply_fn done)
 {
     struct op_request request = {.op = OP_SETTLE};
     struct handle handle = {0};
@@ -156,17 +157,18 @@ static void settle_one(struct rocketmq_call *c, const Rmq__Resource *topic,
                                         .kind = kind,
                                         .entries = entry,
                                         .count = 1};
-    rocketmq_forward(c, &request, done);
+    call_send(&c->call, &request, done);
 }
 
-static void on_changed(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_changed(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const Rmq__InvisibleRequest *in = (const Rmq__InvisibleRequest *)c->input;
     const struct op_settle_result *r = &reply->settle.results[0];
     Rmq__InvisibleAnswer answer = RMQ__INVISIBLE_ANSWER__INIT;
 
     if (r->error.status != HF_OK) {
-        rocketmq_refuse_error(c, &r->error);
+        call_refuse(&c->call, &r->error);
         return;
     }
     answer.status = rocketmq_status_of(c, &r->error);
@@ -179,7 +181,7 @@ static void on_changed(struct rocketmq_call *c, const struct op_reply *reply)
 void rocketmq_change_invisible_duration(struct rocketmq_call *c)
 {
     const Rmq__InvisibleRequest *in = (const Rmq__InvisibleRequest *)c->input;
-    struct op_settle_entry *entry = rocketmq_memory(c, sizeof *entry);
+    struct op_settle_entry *entry = call_alloc(&c->call, sizeof *entry);
     int64_t ms = rocketmq_ms(in->invisible);
     bool failed = in->receipt[0] == 'p';
 
@@ -196,13 +198,14 @@ void rocketmq_change_invisible_duration(struct rocketmq_call *c)
                failed ? SETTLE_FAIL : SETTLE_EXTEND, on_changed);
 }
 
-static void on_moved(struct rocketmq_call *c, const struct op_reply *reply)
+static void on_moved(void *ctx, const struct op_reply *reply)
 {
+    struct rocketmq_call *c = ctx;
     const struct op_settle_result *r = &reply->settle.results[0];
     Rmq__Answer answer = RMQ__ANSWER__INIT;
 
     if (r->error.status != HF_OK) {
-        rocketmq_refuse_error(c, &r->error);
+        call_refuse(&c->call, &r->error);
         return;
     }
     answer.status = rocketmq_status_of(c, &r->error);
@@ -212,7 +215,7 @@ static void on_moved(struct rocketmq_call *c, const struct op_reply *reply)
 void rocketmq_forward_to_dead_letters(struct rocketmq_call *c)
 {
     const Rmq__DeadLetterRequest *in = (const Rmq__DeadLetterRequest *)c->input;
-    struct op_settle_entry *entry = rocketmq_memory(c, sizeof *entry);
+    struct op_settle_entry *entry = call_alloc(&c->call, sizeof *entry);
 
     if (entry != NULL) {
         settle_one(c, in->topic, in->group, in->receipt, entry, SETTLE_REJECT,

@@ -74,7 +74,7 @@ static bool read_entries(const struct sqs_call *c, struct batch *b, const char *
 
 struct batch *sqs_batch_open(struct sqs_call *c, bool single, const char *needed)
 {
-    struct batch *b = sqs_memory(c, sizeof *b);
+    struct batch *b = call_alloc(&c->call, sizeof *b);
     struct sqs_refusal refusal;
     bool sound;
 

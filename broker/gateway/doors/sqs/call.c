@@ -9,10 +9,9 @@
 #include "proto/limits.h"
 
 #include <endian.h>
-#include <errno.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define NAMESPACE "http://queue.amazonaws.com/doc/2012-11-05/"
@@ -29,9 +28,10 @@ static void request_id(char out[UUID_BYTES])
 
 static void end(struct sqs_call *c, unsigned code, struct op_buffer *body)
 {
+    call_close(&c->call);
     json_decref(c->input);
     c->input = NULL;
-    http_answer(c->http, code, c->form ? "text/xml" : "application/x-amz-json-1.0",
+    http_answer(c->call.http, code, c->form ? "text/xml" : "application/x-amz-json-1.0",
                 body);
 }
 
@@ -65,7 +65,7 @@ void sqs_answer(struct sqs_call *c, json_t *output)
     char id[UUID_BYTES];
 
     request_id(id);
-    http_add_header(c->http, "x-amzn-RequestId", id);
+    http_add_header(c->call.http, "x-amzn-RequestId", id);
     if (output == NULL) {
         body.failed = true;
     } else if (c->form) {
@@ -85,7 +85,7 @@ void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
     char id[UUID_BYTES];
 
     request_id(id);
-    http_add_header(c->http, "x-amzn-RequestId", id);
+    http_add_header(c->call.http, "x-amzn-RequestId", id);
     if (c->form) {
         xml_raw(&body, "<?xml version=\"1.0\"?>\n<ErrorResponse xmlns=\"" NAMESPACE
                        "\"><Error>");
@@ -99,7 +99,7 @@ void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
         json_t *output;
 
         (void)snprintf(text, sizeof text, "%s;%s", sqs_fault_code(r->fault), side);
-        http_add_header(c->http, "x-amzn-query-error", text);
+        http_add_header(c->call.http, "x-amzn-query-error", text);
         (void)snprintf(text, sizeof text, "com.amazonaws.sqs#%s",
                        sqs_fault_type(r->fault));
         output = json_pack("{s:s, s:s}", "__type", text, "message", r->message);
@@ -109,59 +109,38 @@ void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *r)
     end(c, sqs_fault_http(r->fault), &body);
 }
 
-void sqs_refuse_error(struct sqs_call *c, const struct op_error *error)
+void sqs_refuse_with(struct sqs_call *c, enum sqs_fault fault, const char *format, ...)
+{
+    struct sqs_refusal refusal = {.fault = fault};
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(refusal.message, sizeof refusal.message, format, args);
+    va_end(args);
+    xml_mend(refusal.message);
+    sqs_refuse(c, &refusal);
+}
+
+void sqs_refuse_missing(struct sqs_call *c, const char *member)
+{
+    struct sqs_refusal refusal;
+
+    (void)sqs_fault_missing(&refusal, member);
+    sqs_refuse(c, &refusal);
+}
+
+void sqs_refuse_error(void *ctx, const struct op_error *error)
 {
     struct sqs_refusal refusal;
 
     (void)sqs_fault_from(&refusal, error);
-    sqs_refuse(c, &refusal);
+    sqs_refuse(ctx, &refusal);
 }
 
-/* ---- calls to the cluster ---- */
-
-struct sqs_step {
-    struct sqs_call *call;
-    void (*done)(struct sqs_call *c, const struct op_reply *reply);
-};
-
-static void on_done(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
+void sqs_answer_empty(void *ctx, const struct op_reply *reply)
 {
-    const struct sqs_step *step = ctx;
-
-    if (reply == NULL) {
-        sqs_refuse_error(step->call, error);
-    } else {
-        step->done(step->call, reply);
-    }
-}
-
-void sqs_forward(struct sqs_call *c, const struct op_request *request,
-                 void (*done)(struct sqs_call *c, const struct op_reply *reply))
-{
-    struct sqs_step *step = sqs_memory(c, sizeof *step);
-
-    if (step != NULL) {
-        *step = (struct sqs_step){c, done};
-        forward(c->http, c->cluster, request, on_done, step);
-    }
-}
-
-void *sqs_memory(struct sqs_call *c, size_t bytes)
-{
-    void *memory = arena_get(&c->http->arena, bytes);
-
-    if (memory == NULL) {
-        struct op_error error = {.status = HF_E_MEMORY_LOW};
-
-        sqs_refuse_error(c, &error);
-    }
-    return memory;
-}
-
-struct slice sqs_keep(struct sqs_call *c, struct slice s)
-{
-    return slice_of(arena_copy(&c->http->arena, s.data, s.len), s.len);
+    (void)reply;
+    sqs_answer(ctx, json_object());
 }
 
 /* ---- members ---- */
@@ -191,19 +170,11 @@ struct slice sqs_text(const json_t *object, const char *name)
 
 bool sqs_whole(const json_t *value, int64_t *out)
 {
-    const char *text = json_string_value(value);
-    char *end;
-
     if (json_is_integer(value)) {
         *out = json_integer_value(value);
         return true;
     }
-    if (text == NULL || *text == '\0' || strchr("-0123456789", *text) == NULL) {
-        return false;
-    }
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    return errno == 0 && *end == '\0' && end != text;
+    return signed_read(sqs_slice(value), out);
 }
 
 bool sqs_number(const json_t *object, const char *name, int64_t low, int64_t high,
@@ -250,8 +221,8 @@ json_t *sqs_with_ascii(json_t *object, const char *name, const char *text)
 
 json_t *sqs_url(const struct sqs_call *c, struct slice queue)
 {
-    return json_sprintf("%s/" SQS_ACCOUNT "/%.*s", http_base(c->http), (int)queue.len,
-                        (const char *)queue.data);
+    return json_sprintf("%s/" SQS_ACCOUNT "/%.*s", http_base(c->call.http),
+                        (int)queue.len, (const char *)queue.data);
 }
 
 json_t *sqs_arn(const struct sqs_call *c, struct slice queue)

@@ -6,8 +6,9 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_SQS_CALL_H
 #define HF_BROKER_GATEWAY_DOORS_SQS_CALL_H
 
-#include "broker/gateway/call/forward.h"
+#include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/sqs/fault.h"
+#include "broker/gateway/net/http.h"
 
 #include <jansson.h>
 
@@ -17,8 +18,7 @@
 struct sqs_operation;
 
 struct sqs_call {
-    struct http_request *http;
-    struct hf_client *cluster;
+    struct call call;
     const struct sqs_operation *operation;
     json_t *input;      /* lives until the answer, and so do slices of its texts */
     struct slice queue; /* the queue's name, of operations that have one */
@@ -28,19 +28,15 @@ struct sqs_call {
     void *state;        /* of the operation */
 };
 
-/* Answer with these members. Takes `output`; NULL: out of memory. Ends the call. */
+/* Each of these ends the call. sqs_answer takes `output`; NULL means out of memory. */
 void sqs_answer(struct sqs_call *c, json_t *output);
 void sqs_refuse(struct sqs_call *c, const struct sqs_refusal *refusal);
-/* The same, with what the cluster said. */
-void sqs_refuse_error(struct sqs_call *c, const struct op_error *error);
-
-/* Send a request to the cluster. A refusal ends the call; `done` runs for a reply only. */
-void sqs_forward(struct sqs_call *c, const struct op_request *request,
-                 void (*done)(struct sqs_call *c, const struct op_reply *reply));
-
-/* Memory until the answer; zeroed. NULL: the call was refused for want of it. */
-void *sqs_memory(struct sqs_call *c, size_t bytes);
-struct slice sqs_keep(struct sqs_call *c, struct slice s);
+void sqs_refuse_with(struct sqs_call *c, enum sqs_fault fault, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+void sqs_refuse_missing(struct sqs_call *c, const char *member);
+/* Callbacks for call/call.h: respond with a cluster error, or with an empty object. */
+void sqs_refuse_error(void *ctx, const struct op_error *error);
+void sqs_answer_empty(void *ctx, const struct op_reply *reply);
 
 /* ---- members ---- */
 

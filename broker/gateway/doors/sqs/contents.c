@@ -166,7 +166,7 @@ static bool read_item(struct sqs_call *c, const char *name, const json_t *value,
             name);
     }
     item->value = sqs_text(value, item->binary ? "BinaryValue" : "StringValue");
-    if (item->binary && !base64_read(item->value, &c->http->arena, &item->value)) {
+    if (item->binary && !base64_read(item->value, c->call.arena, &item->value)) {
         return wrong(refusal, name, "has a BinaryValue that is not base64");
     }
     if (item->value.len == 0) {
@@ -266,7 +266,7 @@ bool sqs_contents_write(struct sqs_call *c, const json_t *entry, struct slice de
 {
     const json_t *given = sqs_member(entry, "MessageAttributes");
     const json_t *given_system = sqs_member(entry, "MessageSystemAttributes");
-    const char *trace = http_header(c->http, "X-Amzn-Trace-Id");
+    const char *trace = http_header(c->call.http, "X-Amzn-Trace-Id");
     struct item items[ATTRIBUTES], system[ATTRIBUTES];
     uint32_t count = 0, system_count = 0;
     struct pairs map = {0};
@@ -303,7 +303,7 @@ bool sqs_contents_write(struct sqs_call *c, const json_t *entry, struct slice de
     op_buffer_done(&types);
     digest_of(items, count, out->digest);
     digest_of(system, system_count, out->system_digest);
-    out->attributes = pairs_close(&map, &c->http->arena, &failed);
+    out->attributes = pairs_close(&map, c->call.arena, &failed);
     return !failed || sqs_fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
 }
 

@@ -1,6 +1,7 @@
 /* fault.c: see fault.h. */
 #include "broker/gateway/doors/sqs/fault.h"
 
+#include "broker/gateway/call/error.h"
 #include "broker/gateway/codec/xml.h"
 
 #include <stdarg.h>
@@ -65,46 +66,33 @@ bool sqs_fault_missing(struct sqs_refusal *refusal, const char *name)
                          "The request must contain the parameter %.96s.", name);
 }
 
-static enum sqs_fault fault_of_status(int status)
-{
-    switch (status) {
-    case HF_E_QUEUE_NOT_FOUND:
-        return FAULT_QUEUE_MISSING;
-    case HF_E_QUEUE_EXISTS:
-        return FAULT_QUEUE_EXISTS;
-    case HF_E_RECEIPT_MALFORMED:
-        return FAULT_RECEIPT;
-    case HF_E_QUEUE_FULL:
-    case HF_E_TOO_MANY_WAITERS:
-    case HF_E_RATE_LIMITED:
-    case HF_E_PAUSED:
-        return FAULT_THROTTLED;
-    case HF_E_AUTH_FAILED:
-        return FAULT_TOKEN;
-    case HF_E_ACCESS_DENIED:
-        return FAULT_ACCESS;
-    default:
-        switch (status_class(status)) {
-        case STATUS_CLASS_CLIENT:
-            return FAULT_VALUE;
-        case STATUS_CLASS_FATAL:
-            return status == HF_E_CLOSED ? FAULT_UNAVAILABLE : FAULT_INTERNAL;
-        default:
-            return FAULT_UNAVAILABLE;
-        }
-    }
-}
-
 bool sqs_fault_from(struct sqs_refusal *refusal, const struct op_error *error)
 {
-    struct slice message = error->message;
+    static const enum sqs_fault of_kind[ERROR_KINDS] = {
+        [ERROR_INVALID] = FAULT_VALUE,
+        [ERROR_TOO_LARGE] = FAULT_VALUE,
+        [ERROR_UNSUPPORTED] = FAULT_VALUE,
+        [ERROR_UNAUTHENTICATED] = FAULT_TOKEN,
+        [ERROR_FORBIDDEN] = FAULT_ACCESS,
+        [ERROR_NO_QUEUE] = FAULT_QUEUE_MISSING,
+        [ERROR_NO_MESSAGE] = FAULT_VALUE,
+        [ERROR_NOT_FOUND] = FAULT_VALUE,
+        [ERROR_QUEUE_EXISTS] = FAULT_QUEUE_EXISTS,
+        [ERROR_BAD_RECEIPT] = FAULT_RECEIPT,
+        [ERROR_STALE_RECEIPT] = FAULT_VALUE,
+        [ERROR_LEASE_LIMIT] = FAULT_VALUE,
+        [ERROR_CONFLICT] = FAULT_VALUE,
+        [ERROR_THROTTLED] = FAULT_THROTTLED,
+        [ERROR_OVERLOADED] = FAULT_UNAVAILABLE,
+        [ERROR_UNAVAILABLE] = FAULT_UNAVAILABLE,
+        [ERROR_TIMEOUT] = FAULT_UNAVAILABLE,
+        [ERROR_INTERNAL] = FAULT_INTERNAL,
+    };
+    enum error_kind kind = error_kind_of(error->status);
+    struct slice message = kind == ERROR_NO_QUEUE
+                               ? slice_text("The specified queue does not exist.")
+                               : error_message(error);
 
-    if (error->status == HF_E_QUEUE_NOT_FOUND) {
-        message = slice_text("The specified queue does not exist.");
-    }
-    if (message.len == 0) {
-        message = slice_text(status_text(error->status));
-    }
-    return sqs_fault_set(refusal, fault_of_status(error->status), "%.*s",
-                         (int)message.len, (const char *)message.data);
+    return sqs_fault_set(refusal, of_kind[kind], "%.*s", (int)message.len,
+                         (const char *)message.data);
 }

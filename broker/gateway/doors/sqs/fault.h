@@ -64,7 +64,7 @@ bool sqs_fault_set(struct sqs_refusal *refusal, enum sqs_fault fault,
 bool sqs_fault_value(struct sqs_refusal *refusal, struct slice value, const char *name,
                      const char *reason);
 bool sqs_fault_missing(struct sqs_refusal *refusal, const char *name);
-/* The same, from a refusal by the cluster. */
+/* Map a cluster error to an SQS error. Returns false. */
 bool sqs_fault_from(struct sqs_refusal *refusal, const struct op_error *error);
 
 #endif

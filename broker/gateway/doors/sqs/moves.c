@@ -54,37 +54,34 @@ static json_t *handle_of(const struct sqs_call *c, const struct op_redrive_info 
     return handle;
 }
 
+/* On error: refuses the call and returns false. */
 static bool read_handle(struct sqs_call *c, struct slice handle, struct move *m)
 {
     char ours[UUID_BYTES];
     struct slice text, id;
-    json_t *inner;
+    json_t *inner =
+        base64_read(handle, c->call.arena, &text) ? json_read(text, 0, NULL) : NULL;
+    bool kept;
 
-    if (!base64_read(handle, &c->http->arena, &text)) {
+    id = sqs_text(inner, "taskId");
+    if (id.len == 0) {
+        json_decref(inner);
+        sqs_refuse_with(c, FAULT_VALUE, "Value for parameter TaskHandle is invalid.");
         return false;
     }
-    inner = json_read(text, 0, NULL);
-    id = sqs_text(inner, "taskId");
-    m->source = sqs_keep(c, sqs_queue_of_arn(sqs_text(inner, "sourceArn")));
     if (id.len == UUID_BYTES - 1) {
         uint64_t number = strtoull((const char *)id.data + id.len - 12, NULL, 16);
 
         sqs_uuid(0, number, ours);
         m->redrive = slice_equal(id, slice_text(ours)) ? number : 0;
     }
+    m->source = sqs_queue_of_arn(sqs_text(inner, "sourceArn"));
+    kept = call_keep(&c->call, &m->source);
     json_decref(inner);
-    return id.len > 0;
+    return kept;
 }
 
 /* ---- start ---- */
-
-static void refuse(struct sqs_call *c, enum sqs_fault fault, const char *message)
-{
-    struct sqs_refusal refusal;
-
-    (void)sqs_fault_set(&refusal, fault, "%s", message);
-    sqs_refuse(c, &refusal);
-}
 
 /* A queue that is missing is a resource here. */
 static bool is_missing(struct sqs_call *c, const struct op_error *error,
@@ -94,9 +91,9 @@ static bool is_missing(struct sqs_call *c, const struct op_error *error,
         return false;
     }
     if (error->status == HF_E_QUEUE_NOT_FOUND || error->status == HF_E_NOT_FOUND) {
-        refuse(c, FAULT_RESOURCE_MISSING, message);
+        sqs_refuse_with(c, FAULT_RESOURCE_MISSING, "%s", message);
     } else {
-        sqs_refuse_error(c, error);
+        call_refuse(&c->call, error);
     }
     return true;
 }
@@ -117,8 +114,9 @@ static bool is_running(const struct op_redrive_info *r)
     return r->state == REDRIVE_RUNNING || r->state == REDRIVE_PAUSED;
 }
 
-static void on_tasks(struct sqs_call *c, const struct op_reply *reply)
+static void on_tasks(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     const struct move *m = c->state;
     struct op_request start = {.op = OP_REDRIVE_START,
                                .redrive_start = {.queue = m->source,
@@ -127,19 +125,21 @@ static void on_tasks(struct sqs_call *c, const struct op_reply *reply)
 
     for (uint32_t i = 0; i < reply->redrive_list.count; i++) {
         if (is_running(&reply->redrive_list.redrives[i])) {
-            refuse(c, FAULT_VALUE,
-                   "There is already a task running. Only one active task is allowed "
-                   "for a source queue arn at a given time.");
+            sqs_refuse_with(
+                c, FAULT_VALUE,
+                "There is already a task running. Only one active task is allowed "
+                "for a source queue arn at a given time.");
             return;
         }
     }
-    forward(c->http, c->cluster, &start, on_started, c);
+    call_try(&c->call, &start, on_started, c);
 }
 
 static void ask_sources(struct sqs_call *c);
 
-static void on_sources(struct sqs_call *c, const struct op_reply *reply)
+static void on_sources(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     struct move *m = c->state;
     struct op_request list = {.op = OP_REDRIVE_LIST, .redrive_list.queue = m->source};
 
@@ -149,17 +149,16 @@ static void on_sources(struct sqs_call *c, const struct op_reply *reply)
 
         if (pairs_find(queue->attributes, "dead_letter", &target) &&
             slice_equal(target.bytes, m->source)) {
-            sqs_forward(c, &list, on_tasks);
+            call_send(&c->call, &list, on_tasks);
             return;
         }
         m->after = queue->name;
     }
-    if (reply->queue_list.more) {
-        m->after = sqs_keep(c, m->after);
+    if (!reply->queue_list.more) {
+        sqs_refuse_with(c, FAULT_VALUE,
+                        "Source queue must be configured as a Dead Letter Queue.");
+    } else if (call_keep(&c->call, &m->after)) {
         ask_sources(c);
-    } else {
-        refuse(c, FAULT_VALUE,
-               "Source queue must be configured as a Dead Letter Queue.");
     }
 }
 
@@ -169,7 +168,7 @@ static void ask_sources(struct sqs_call *c)
     struct op_request list = {.op = OP_QUEUE_LIST,
                               .queue_list = {.after = m->after, .limit = LIMIT_LIST}};
 
-    sqs_forward(c, &list, on_sources);
+    call_send(&c->call, &list, on_sources);
 }
 
 static void on_target(void *ctx, const struct op_error *error,
@@ -193,14 +192,14 @@ static void on_source(void *ctx, const struct op_error *error,
         return;
     }
     if (m->target.data != NULL) {
-        forward(c->http, c->cluster, &show, on_target, c);
+        call_try(&c->call, &show, on_target, c);
     } else {
         ask_sources(c);
     }
 }
 
 /* Read SourceArn, and ask for the queue. */
-static void begin(struct sqs_call *c, struct move *m, forward_done_fn done)
+static void begin(struct sqs_call *c, struct move *m, call_done_fn done)
 {
     struct slice arn = sqs_text(c->input, "SourceArn");
     struct op_request show = {.op = OP_QUEUE_SHOW};
@@ -209,18 +208,18 @@ static void begin(struct sqs_call *c, struct move *m, forward_done_fn done)
     c->state = m;
     show.queue_show.queue = m->source;
     if (arn.len == 0) {
-        refuse(c, FAULT_MISSING, "The request must contain the parameter SourceArn.");
+        sqs_refuse_missing(c, "SourceArn");
     } else if (!op_queue_name_valid(m->source)) {
-        refuse(c, FAULT_VALUE, "SourceArn must be the ARN of a queue");
+        sqs_refuse_with(c, FAULT_VALUE, "SourceArn must be the ARN of a queue");
     } else {
-        forward(c->http, c->cluster, &show, done, c);
+        call_try(&c->call, &show, done, c);
     }
 }
 
 void sqs_start_message_move_task(struct sqs_call *c)
 {
     struct slice target = sqs_text(c->input, "DestinationArn");
-    struct move *m = sqs_memory(c, sizeof *m);
+    struct move *m = call_alloc(&c->call, sizeof *m);
     struct sqs_refusal refusal;
 
     if (m == NULL) {
@@ -234,7 +233,8 @@ void sqs_start_message_move_task(struct sqs_call *c)
     if (target.len > 0) {
         m->target = sqs_queue_of_arn(target);
         if (!op_queue_name_valid(m->target)) {
-            refuse(c, FAULT_VALUE, "DestinationArn must be the ARN of a queue");
+            sqs_refuse_with(c, FAULT_VALUE,
+                            "DestinationArn must be the ARN of a queue");
             return;
         }
     }
@@ -287,8 +287,9 @@ static json_t *show_task(const struct sqs_call *c, const struct op_redrive_info 
     return task;
 }
 
-static void on_listed(struct sqs_call *c, const struct op_reply *reply)
+static void on_listed(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     const struct move *m = c->state;
     json_t *results = json_array();
 
@@ -309,13 +310,13 @@ static void on_list_source(void *ctx, const struct op_error *error,
 
     if (!is_missing(c, error, NO_SOURCE)) {
         m->ready = reply->queue_list.queues[0].ready;
-        sqs_forward(c, &list, on_listed);
+        call_send(&c->call, &list, on_listed);
     }
 }
 
 void sqs_list_message_move_tasks(struct sqs_call *c)
 {
-    struct move *m = sqs_memory(c, sizeof *m);
+    struct move *m = call_alloc(&c->call, sizeof *m);
     struct sqs_refusal refusal;
 
     if (m == NULL) {
@@ -356,9 +357,9 @@ static void on_cancel_source(void *ctx, const struct op_error *error,
         return;
     }
     if (m->redrive == 0) {
-        refuse(c, FAULT_RESOURCE_MISSING, NO_TASK);
+        sqs_refuse_with(c, FAULT_RESOURCE_MISSING, NO_TASK);
     } else {
-        forward(c->http, c->cluster, &cancel, on_cancelled, c);
+        call_try(&c->call, &cancel, on_cancelled, c);
     }
 }
 
@@ -366,20 +367,20 @@ void sqs_cancel_message_move_task(struct sqs_call *c)
 {
     struct slice handle = sqs_text(c->input, "TaskHandle");
     struct op_request show = {.op = OP_QUEUE_SHOW};
-    struct move *m = sqs_memory(c, sizeof *m);
+    struct move *m = call_alloc(&c->call, sizeof *m);
 
     if (m == NULL) {
         return;
     }
     c->state = m;
     if (handle.len == 0) {
-        refuse(c, FAULT_MISSING, "The request must contain the parameter TaskHandle.");
+        sqs_refuse_missing(c, "TaskHandle");
     } else if (!read_handle(c, handle, m)) {
-        refuse(c, FAULT_VALUE, "Value for parameter TaskHandle is invalid.");
-    } else if (m->source.data == NULL || !op_queue_name_valid(m->source)) {
-        refuse(c, FAULT_RESOURCE_MISSING, NO_SOURCE);
+        return;
+    } else if (!op_queue_name_valid(m->source)) {
+        sqs_refuse_with(c, FAULT_RESOURCE_MISSING, NO_SOURCE);
     } else {
         show.queue_show.queue = m->source;
-        forward(c->http, c->cluster, &show, on_cancel_source, c);
+        call_try(&c->call, &show, on_cancel_source, c);
     }
 }

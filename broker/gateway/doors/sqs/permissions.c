@@ -13,35 +13,27 @@
 #define LABEL_CHARACTERS                                                               \
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
-static void on_set(struct sqs_call *c, const struct op_reply *reply)
-{
-    (void)reply;
-    sqs_answer(c, json_object());
-}
-
 /* Store the policy, or remove it when no statement is left. */
 static void store(struct sqs_call *c, const json_t *policy)
 {
     struct op_request set = {
         .op = OP_QUEUE_SET, .queue_set = {.queue = c->queue, .attributes = PAIRS_NONE}};
-    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     struct pairs labels = {0};
-    bool failed = false;
-    char *text = NULL;
 
     if (json_array_size(json_object_get(policy, "Statement")) == 0) {
         pairs_nil(&labels, SETTINGS_LABEL "Policy");
     } else {
-        text = json_dumps(policy, JSON_COMPACT);
-        failed = text == NULL;
-        pairs_text(&labels, SETTINGS_LABEL "Policy", slice_text(failed ? "" : text));
+        char *text = json_dumps(policy, JSON_COMPACT);
+
+        if (text == NULL) {
+            call_refuse_memory(&c->call);
+            return;
+        }
+        pairs_text(&labels, SETTINGS_LABEL "Policy", slice_text(text));
+        free(text);
     }
-    set.queue_set.labels = pairs_close(&labels, &c->http->arena, &failed);
-    free(text);
-    if (failed) {
-        sqs_refuse_error(c, &no_memory);
-    } else {
-        sqs_forward(c, &set, on_set);
+    if (call_keep_pairs(&c->call, &labels, &set.queue_set.labels)) {
+        call_send(&c->call, &set, sqs_answer_empty);
     }
 }
 
@@ -136,23 +128,21 @@ static void change(struct sqs_call *c, const struct op_reply *reply, bool add)
         sqs_refuse(c, &refusal);
     } else if (add ? json_array_append_new(statements, statement_of(c, label)) != 0
                    : json_array_remove(statements, at) != 0) {
-        (void)sqs_fault_set(&refusal, FAULT_VALUE,
-                            "the policy has no list of statements");
-        sqs_refuse(c, &refusal);
+        sqs_refuse_with(c, FAULT_VALUE, "the policy has no list of statements");
     } else {
         store(c, policy);
     }
     json_decref(policy);
 }
 
-static void on_add(struct sqs_call *c, const struct op_reply *reply)
+static void on_add(void *ctx, const struct op_reply *reply)
 {
-    change(c, reply, true);
+    change(ctx, reply, true);
 }
 
-static void on_remove(struct sqs_call *c, const struct op_reply *reply)
+static void on_remove(void *ctx, const struct op_reply *reply)
 {
-    change(c, reply, false);
+    change(ctx, reply, false);
 }
 
 static bool is_one_of(const char *text, const char *const *list)
@@ -225,21 +215,18 @@ static bool check_label(struct slice label, struct sqs_refusal *refusal)
     return true;
 }
 
-static void begin(struct sqs_call *c, const char *const *members,
-                  void (*done)(struct sqs_call *c, const struct op_reply *reply))
+static void begin(struct sqs_call *c, const char *const *members, call_reply_fn done)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
     struct sqs_refusal refusal;
 
     if (sqs_text(c->input, "Label").len == 0) {
-        (void)sqs_fault_missing(&refusal, "Label");
-        sqs_refuse(c, &refusal);
+        sqs_refuse_missing(c, "Label");
         return;
     }
     for (; *members != NULL; members++) {
         if (!json_is_array(sqs_member(c->input, *members))) {
-            (void)sqs_fault_missing(&refusal, *members);
-            sqs_refuse(c, &refusal);
+            sqs_refuse_missing(c, *members);
             return;
         }
     }
@@ -249,7 +236,7 @@ static void begin(struct sqs_call *c, const char *const *members,
         sqs_refuse(c, &refusal);
         return;
     }
-    sqs_forward(c, &show, done);
+    call_send(&c->call, &show, done);
 }
 
 void sqs_add_permission(struct sqs_call *c)

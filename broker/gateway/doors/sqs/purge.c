@@ -34,7 +34,7 @@ static void purge_leased(struct sqs_call *c)
 
     if (p->count > 0) {
         cancel.modify.id = p->ids[--p->count];
-        forward(c->http, c->cluster, &cancel, on_cancelled, c);
+        call_try(&c->call, &cancel, on_cancelled, c);
     } else if (p->cursor.len > 0) {
         look(c);
     } else {
@@ -42,15 +42,18 @@ static void purge_leased(struct sqs_call *c)
     }
 }
 
-static void on_looked(struct sqs_call *c, const struct op_reply *reply)
+static void on_looked(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     struct purge *p = c->state;
 
     for (p->count = 0; p->count < reply->receive.count; p->count++) {
         p->ids[p->count] = reply->receive.messages[p->count].id;
     }
-    p->cursor = sqs_keep(c, reply->receive.cursor);
-    purge_leased(c);
+    p->cursor = reply->receive.cursor;
+    if (call_keep(&c->call, &p->cursor)) {
+        purge_leased(c);
+    }
 }
 
 static void look(struct sqs_call *c)
@@ -62,17 +65,20 @@ static void look(struct sqs_call *c)
                                        .cursor = p->cursor,
                                        .limit = LIMIT_BATCH}};
 
-    sqs_forward(c, &peek, on_looked);
+    call_send(&c->call, &peek, on_looked);
 }
 
 static void purge_step(struct sqs_call *c, struct slice cursor);
 
-static void on_purged(struct sqs_call *c, const struct op_reply *reply)
+static void on_purged(void *ctx, const struct op_reply *reply)
 {
-    if (reply->count.more) {
-        purge_step(c, sqs_keep(c, reply->count.cursor));
-    } else {
+    struct sqs_call *c = ctx;
+    struct slice cursor = reply->count.cursor;
+
+    if (!reply->count.more) {
         look(c);
+    } else if (call_keep(&c->call, &cursor)) {
+        purge_step(c, cursor);
     }
 }
 
@@ -81,12 +87,12 @@ static void purge_step(struct sqs_call *c, struct slice cursor)
     struct op_request purge = {.op = OP_QUEUE_PURGE,
                                .queue_purge = {.queue = c->queue, .cursor = cursor}};
 
-    sqs_forward(c, &purge, on_purged);
+    call_send(&c->call, &purge, on_purged);
 }
 
 void sqs_purge_queue(struct sqs_call *c)
 {
-    c->state = sqs_memory(c, sizeof(struct purge));
+    c->state = call_alloc(&c->call, sizeof(struct purge));
     if (c->state != NULL) {
         purge_step(c, (struct slice){0});
     }

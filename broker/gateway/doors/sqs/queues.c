@@ -15,94 +15,79 @@
 #define LIST_MAX   1000
 #define TOKEN      "after:"
 
-static void answer_nothing(struct sqs_call *c, const struct op_reply *reply)
+static void answer_url(void *ctx, const struct op_reply *reply)
 {
-    (void)reply;
-    sqs_answer(c, json_object());
-}
+    struct sqs_call *c = ctx;
 
-static void answer_url(struct sqs_call *c, const struct op_reply *reply)
-{
     (void)reply;
     sqs_answer(c, json_pack("{s:o}", "QueueUrl", sqs_url(c, c->queue)));
 }
 
-static void refuse_missing(struct sqs_call *c, const char *member)
-{
-    struct sqs_refusal refusal;
-
-    (void)sqs_fault_missing(&refusal, member);
-    sqs_refuse(c, &refusal);
-}
-
-static void show_queue(struct sqs_call *c,
-                       void (*done)(struct sqs_call *c, const struct op_reply *reply))
+static void show_queue(struct sqs_call *c, call_reply_fn done)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
 
-    sqs_forward(c, &show, done);
+    call_send(&c->call, &show, done);
 }
 
 /* ---- dead letters ----
  *
  * A queue that is to take dead letters must be there, and allow it. */
 
-struct change {
-    struct op_request request; /* make or change the queue */
-    forward_done_fn done;
-};
+/* Create or change the queue. */
+static void send_change(struct sqs_call *c);
 
-static void on_target(void *ctx, const struct op_error *error,
-                      const struct op_reply *reply)
+static void on_target(void *ctx, const struct op_reply *reply)
 {
     struct sqs_call *c = ctx;
-    const struct change *change = c->state;
     const json_t *given = json_object_get(c->input, "Attributes");
-    struct sqs_refusal refusal = {0};
+    struct sqs_refusal refusal;
     struct pack_scalar policy;
 
-    if (reply == NULL && error->status != HF_E_QUEUE_NOT_FOUND) {
-        sqs_refuse_error(c, error);
+    if (reply != NULL && (!pairs_find(reply->queue_list.queues[0].labels,
+                                      SETTINGS_LABEL "RedriveAllowPolicy", &policy) ||
+                          sqs_redrive_allows(policy.bytes, c->queue))) {
+        send_change(c);
         return;
     }
-    if (reply == NULL) {
-        (void)sqs_fault_value(&refusal, sqs_text(given, "RedrivePolicy"),
-                              "RedrivePolicy", "Dead letter target does not exist.");
-    } else if (pairs_find(reply->queue_list.queues[0].labels,
-                          SETTINGS_LABEL "RedriveAllowPolicy", &policy) &&
-               !sqs_redrive_allows(policy.bytes, c->queue)) {
-        (void)sqs_fault_value(
-            &refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
-            "The RedriveAllowPolicy of the dead letter target does not "
-            "allow this queue.");
-    }
-    if (refusal.fault != FAULT_NONE) {
-        sqs_refuse(c, &refusal);
-    } else {
-        forward(c->http, c->cluster, &change->request, change->done, c);
-    }
+    (void)sqs_fault_value(&refusal, sqs_text(given, "RedrivePolicy"), "RedrivePolicy",
+                          reply == NULL ? "Dead letter target does not exist."
+                                        : "The RedriveAllowPolicy of the dead letter "
+                                          "target does not allow this queue.");
+    sqs_refuse(c, &refusal);
 }
 
-static void change_queue(struct sqs_call *c, const struct op_request *request,
-                         forward_done_fn done)
+/* Takes both maps. Checks the dead-letter target, if there is one, before the change. */
+static void change_queue(struct sqs_call *c, enum op_code op, struct pairs *attributes,
+                         struct pairs *labels)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW};
-    struct change *change = sqs_memory(c, sizeof *change);
+    struct op_request *change = call_alloc(&c->call, sizeof *change);
+    struct slice attribute_map, label_map;
     struct pack_scalar target;
 
-    if (change == NULL) {
+    if (change == NULL || !call_keep_pairs(&c->call, attributes, &attribute_map) ||
+        !call_keep_pairs(&c->call, labels, &label_map)) {
+        pairs_drop(attributes);
+        pairs_drop(labels);
         return;
     }
-    *change = (struct change){*request, done};
     c->state = change;
-    if (pairs_find(request->op == OP_QUEUE_CREATE ? request->queue_create.attributes
-                                                  : request->queue_set.attributes,
-                   "dead_letter", &target) &&
-        target.type == PACK_TEXT) {
-        show.queue_show.queue = target.bytes;
-        forward(c->http, c->cluster, &show, on_target, c);
+    change->op = op;
+    if (op == OP_QUEUE_CREATE) {
+        change->queue_create = (struct op_queue_create){
+            .queue = c->queue, .attributes = attribute_map, .labels = label_map};
     } else {
-        forward(c->http, c->cluster, request, done, c);
+        change->queue_set = (struct op_queue_set){
+            .queue = c->queue,
+            .attributes = attribute_map.len > 0 ? attribute_map : PAIRS_NONE,
+            .labels = label_map};
+    }
+    if (pairs_find(attribute_map, "dead_letter", &target) && target.type == PACK_TEXT) {
+        show.queue_show.queue = target.bytes;
+        call_expect(&c->call, &show, HF_E_QUEUE_NOT_FOUND, on_target);
+    } else {
+        send_change(c);
     }
 }
 
@@ -113,17 +98,23 @@ static void change_queue(struct sqs_call *c, const struct op_request *request,
 
 static void create_show(struct sqs_call *c);
 
-static void on_created(void *ctx, const struct op_error *error,
-                       const struct op_reply *reply)
+static void on_created(void *ctx, const struct op_reply *reply)
 {
-    struct sqs_call *c = ctx;
-
     if (reply != NULL) {
-        answer_url(c, reply);
-    } else if (error->status == HF_E_QUEUE_EXISTS) {
-        create_show(c);
+        answer_url(ctx, reply);
     } else {
-        sqs_refuse_error(c, error);
+        create_show(ctx);
+    }
+}
+
+static void send_change(struct sqs_call *c)
+{
+    const struct op_request *change = c->state;
+
+    if (change->op == OP_QUEUE_CREATE) {
+        call_expect(&c->call, change, HF_E_QUEUE_EXISTS, on_created);
+    } else {
+        call_send(&c->call, change, sqs_answer_empty);
     }
 }
 
@@ -131,11 +122,8 @@ static void create(struct sqs_call *c)
 {
     const json_t *given = sqs_member(c->input, "Attributes");
     const json_t *tags = sqs_member(c->input, "tags");
-    struct op_request new = {.op = OP_QUEUE_CREATE, .queue_create.queue = c->queue};
-    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     struct pairs attributes = {0}, labels = {0};
     struct sqs_refusal refusal;
-    bool failed = false;
 
     sqs_settings_write_defaults(c, given, &attributes);
     if (!sqs_settings_write(c, given, &attributes, &labels, &refusal) ||
@@ -146,29 +134,17 @@ static void create(struct sqs_call *c)
         sqs_refuse(c, &refusal);
         return;
     }
-    new.queue_create.attributes = pairs_close(&attributes, &c->http->arena, &failed);
-    new.queue_create.labels = pairs_close(&labels, &c->http->arena, &failed);
-    if (failed) {
-        sqs_refuse_error(c, &no_memory);
-    } else {
-        change_queue(c, &new, on_created);
-    }
+    change_queue(c, OP_QUEUE_CREATE, &attributes, &labels);
 }
 
-static void on_shown(void *ctx, const struct op_error *error,
-                     const struct op_reply *reply)
+static void on_shown(void *ctx, const struct op_reply *reply)
 {
     struct sqs_call *c = ctx;
-    struct sqs_refusal refusal;
     const char *other;
     json_t *shown;
 
     if (reply == NULL) {
-        if (error->status == HF_E_QUEUE_NOT_FOUND) {
-            create(c);
-        } else {
-            sqs_refuse_error(c, error);
-        }
+        create(c);
         return;
     }
     shown = sqs_settings_show(c, &reply->queue_list.queues[0]);
@@ -176,11 +152,10 @@ static void on_shown(void *ctx, const struct op_error *error,
     if (other == NULL) {
         answer_url(c, reply);
     } else {
-        (void)sqs_fault_set(&refusal, FAULT_QUEUE_EXISTS,
-                            "A queue already exists with the same name and a different "
-                            "value for attribute %.64s",
-                            other);
-        sqs_refuse(c, &refusal);
+        sqs_refuse_with(c, FAULT_QUEUE_EXISTS,
+                        "A queue already exists with the same name and a different "
+                        "value for attribute %.64s",
+                        other);
     }
     json_decref(shown);
 }
@@ -189,7 +164,7 @@ static void create_show(struct sqs_call *c)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
 
-    forward(c->http, c->cluster, &show, on_shown, c);
+    call_expect(&c->call, &show, HF_E_QUEUE_NOT_FOUND, on_shown);
 }
 
 static bool refuse_name(bool fifo, struct sqs_refusal *refusal)
@@ -239,7 +214,7 @@ void sqs_create_queue(struct sqs_call *c)
 
     c->queue = sqs_text(c->input, "QueueName");
     if (c->queue.len == 0) {
-        refuse_missing(c, "QueueName");
+        sqs_refuse_missing(c, "QueueName");
         return;
     }
     c->fifo = sqs_is_fifo(c->queue);
@@ -254,15 +229,11 @@ void sqs_create_queue(struct sqs_call *c)
 
 void sqs_get_queue_url(struct sqs_call *c)
 {
-    struct sqs_refusal refusal;
-
     c->queue = sqs_text(c->input, "QueueName");
     if (c->queue.len == 0) {
-        refuse_missing(c, "QueueName");
+        sqs_refuse_missing(c, "QueueName");
     } else if (!op_queue_name_valid(c->queue)) {
-        (void)sqs_fault_set(&refusal, FAULT_QUEUE_MISSING,
-                            "The specified queue does not exist.");
-        sqs_refuse(c, &refusal);
+        sqs_refuse_with(c, FAULT_QUEUE_MISSING, "The specified queue does not exist.");
     } else {
         show_queue(c, answer_url);
     }
@@ -300,7 +271,7 @@ static bool read_token(struct sqs_call *c, struct slice *after,
     if (token.len == 0) {
         return true;
     }
-    if (!base64_read(token, &c->http->arena, &text) || text.len <= begin ||
+    if (!base64_read(token, c->call.arena, &text) || text.len <= begin ||
         memcmp(text.data, TOKEN, begin) != 0) {
         return sqs_fault_set(refusal, FAULT_VALUE, "Invalid or expired next token.");
     }
@@ -327,10 +298,11 @@ static void on_listed(void *ctx, const struct op_error *error,
 {
     struct sqs_call *c = ctx;
     struct listing *l = c->state;
+    json_t *urls = l->urls; /* a refusal frees `l` */
 
     if (reply == NULL) {
-        json_decref(l->urls);
-        sqs_refuse_error(c, error);
+        json_decref(urls);
+        call_refuse(&c->call, error);
         return;
     }
     for (uint32_t i = 0; i < reply->queue_list.count; i++) {
@@ -347,7 +319,11 @@ static void on_listed(void *ctx, const struct op_error *error,
         if (listed) {
             (void)json_array_append_new(l->urls, sqs_url(c, queue->name));
         }
-        l->after = sqs_keep(c, queue->name);
+        l->after = queue->name;
+    }
+    if (!call_keep(&c->call, &l->after)) {
+        json_decref(urls);
+        return;
     }
     /* A full page may be the last one of the sources: that is seen at the next of them. */
     if (reply->queue_list.more &&
@@ -368,12 +344,12 @@ static void list_on(struct sqs_call *c)
     if (l->sources.data == NULL) {
         list.queue_list.limit = (uint32_t)(l->max - json_array_size(l->urls));
     }
-    forward(c->http, c->cluster, &list, on_listed, c);
+    call_try(&c->call, &list, on_listed, c);
 }
 
 static void list_begin(struct sqs_call *c, const char *member, struct slice sources)
 {
-    struct listing *l = sqs_memory(c, sizeof *l);
+    struct listing *l = call_alloc(&c->call, sizeof *l);
     struct sqs_refusal refusal;
     struct slice after = {0};
     int64_t max = LIST_MAX;
@@ -402,8 +378,10 @@ void sqs_list_queues(struct sqs_call *c)
     list_begin(c, "QueueUrls", (struct slice){0});
 }
 
-static void sources_shown(struct sqs_call *c, const struct op_reply *reply)
+static void sources_shown(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
+
     (void)reply; /* it is there */
     list_begin(c, "queueUrls", c->queue);
 }
@@ -418,13 +396,14 @@ void sqs_delete_queue(struct sqs_call *c)
     struct op_request delete = {.op = OP_QUEUE_DELETE,
                                 .queue_delete = {.queue = c->queue, .force = true}};
 
-    sqs_forward(c, &delete, answer_nothing);
+    call_send(&c->call, &delete, sqs_answer_empty);
 }
 
 /* ---- attributes ---- */
 
-static void attributes_shown(struct sqs_call *c, const struct op_reply *reply)
+static void attributes_shown(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     const json_t *names = sqs_member(c->input, "AttributeNames");
     json_t *shown = sqs_settings_show(c, &reply->queue_list.queues[0]);
     json_t *asked = json_object();
@@ -452,7 +431,6 @@ static void attributes_shown(struct sqs_call *c, const struct op_reply *reply)
 void sqs_get_queue_attributes(struct sqs_call *c)
 {
     const json_t *names = sqs_member(c->input, "AttributeNames");
-    struct sqs_refusal refusal;
     const json_t *name;
     size_t i;
 
@@ -461,56 +439,31 @@ void sqs_get_queue_attributes(struct sqs_call *c)
         const char *text = json_string_value(name);
 
         if (text == NULL || (strcmp(text, "All") != 0 && !sqs_settings_known(text))) {
-            (void)sqs_fault_set(&refusal, FAULT_ATTRIBUTE_NAME,
-                                "Unknown Attribute %.64s.", text != NULL ? text : "");
-            sqs_refuse(c, &refusal);
+            sqs_refuse_with(c, FAULT_ATTRIBUTE_NAME, "Unknown Attribute %.64s.",
+                            text != NULL ? text : "");
             return;
         }
     }
     show_queue(c, attributes_shown);
 }
 
-static void on_changed(void *ctx, const struct op_error *error,
-                       const struct op_reply *reply)
-{
-    struct sqs_call *c = ctx;
-
-    if (reply == NULL) {
-        sqs_refuse_error(c, error);
-    } else {
-        answer_nothing(c, reply);
-    }
-}
-
 void sqs_set_queue_attributes(struct sqs_call *c)
 {
     const json_t *given = sqs_member(c->input, "Attributes");
-    struct op_request set = {.op = OP_QUEUE_SET, .queue_set.queue = c->queue};
-    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
     struct pairs attributes = {0}, labels = {0};
     struct sqs_refusal refusal;
-    bool failed = false;
 
     if (given == NULL) {
-        refuse_missing(c, "Attributes");
+        sqs_refuse_missing(c, "Attributes");
         return;
     }
     if (!sqs_settings_write(c, given, &attributes, &labels, &refusal)) {
         pairs_drop(&attributes);
         pairs_drop(&labels);
         sqs_refuse(c, &refusal);
-        return;
-    }
-    set.queue_set.attributes = pairs_close(&attributes, &c->http->arena, &failed);
-    set.queue_set.labels = pairs_close(&labels, &c->http->arena, &failed);
-    if (failed) {
-        sqs_refuse_error(c, &no_memory);
-    } else if (set.queue_set.attributes.len == 0 && set.queue_set.labels.len == 0) {
-        show_queue(c, answer_nothing); /* what was given changes nothing */
+    } else if (attributes.count == 0 && labels.count == 0) {
+        show_queue(c, sqs_answer_empty); /* nothing changes, but the queue must exist */
     } else {
-        if (set.queue_set.attributes.len == 0) {
-            set.queue_set.attributes = PAIRS_NONE;
-        }
-        change_queue(c, &set, on_changed);
+        change_queue(c, OP_QUEUE_SET, &attributes, &labels);
     }
 }

@@ -178,7 +178,7 @@ static void on_queue_shown(void *ctx, const struct op_error *error,
     const struct giving_back *g = c->state;
 
     if (error == NULL && sqs_settings_has_no_lease(&reply->queue_list.queues[0])) {
-        forward(c->http, c->cluster, &g->settle, on_given_back, c);
+        call_try(&c->call, &g->settle, on_given_back, c);
     } else {
         sqs_answer(c, g->output);
     }
@@ -189,7 +189,7 @@ static void give_back(struct sqs_call *c, const struct op_receive_reply *receive
 {
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
     struct giving_back *g =
-        sqs_memory(c, sizeof *g + received->count * sizeof *g->entries);
+        call_alloc(&c->call, sizeof *g + received->count * sizeof *g->entries);
 
     if (g == NULL) {
         json_decref(output);
@@ -197,7 +197,11 @@ static void give_back(struct sqs_call *c, const struct op_receive_reply *receive
     }
     for (uint32_t i = 0; i < received->count; i++) {
         g->entries[i] = (struct op_settle_entry){
-            .receipt = sqs_keep(c, received->messages[i].receipt), .delay.set = true};
+            .receipt = received->messages[i].receipt, .delay.set = true};
+        if (!call_keep(&c->call, &g->entries[i].receipt)) {
+            json_decref(output);
+            return;
+        }
     }
     g->settle = (struct op_request){.op = OP_SETTLE,
                                     .settle = {.queue = c->queue,
@@ -207,9 +211,9 @@ static void give_back(struct sqs_call *c, const struct op_receive_reply *receive
     g->output = output;
     c->state = g;
     if (sqs_member(c->input, "VisibilityTimeout") == NULL) {
-        forward(c->http, c->cluster, &show, on_queue_shown, c);
+        call_try(&c->call, &show, on_queue_shown, c);
     } else {
-        forward(c->http, c->cluster, &g->settle, on_given_back, c);
+        call_try(&c->call, &g->settle, on_given_back, c);
     }
 }
 
@@ -226,8 +230,9 @@ static bool may_have_no_lease(const struct sqs_call *c, const struct op_reply *r
 
 /* ---- the call ---- */
 
-static void on_received(struct sqs_call *c, const struct op_reply *reply)
+static void on_received(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     const json_t *attribute_names = sqs_member(c->input, "MessageAttributeNames");
     struct asked asked = {sqs_member(c->input, "AttributeNames"),
                           sqs_member(c->input, "MessageSystemAttributeNames")};
@@ -253,11 +258,10 @@ static void on_received(struct sqs_call *c, const struct op_reply *reply)
 }
 
 /* Of a FIFO queue: the same attempt gets the same messages again. */
-static bool read_attempt(struct sqs_call *c, struct op_receive *receive,
-                         struct sqs_refusal *refusal)
+static bool read_attempt(struct sqs_call *c, uint8_t hash[SECRET_HASH_BYTES],
+                         struct op_receive *receive, struct sqs_refusal *refusal)
 {
     struct slice id = sqs_text(c->input, "ReceiveRequestAttemptId");
-    uint8_t hash[SECRET_HASH_BYTES];
 
     if (id.len > 128) {
         return sqs_fault_value(refusal, id, "ReceiveRequestAttemptId",
@@ -265,7 +269,7 @@ static bool read_attempt(struct sqs_call *c, struct op_receive *receive,
     }
     if (id.len > 0 && c->fifo) {
         secret_hmac(c->queue, id, hash);
-        receive->attempt = sqs_keep(c, slice_of(hash, ATTEMPT_BYTES));
+        receive->attempt = slice_of(hash, ATTEMPT_BYTES);
     }
     return true;
 }
@@ -276,11 +280,12 @@ void sqs_receive_message(struct sqs_call *c)
     struct op_receive *receive = &request.receive;
     struct sqs_refusal refusal;
     int64_t max = 1, wait = -1, lease = -1;
+    uint8_t hash[SECRET_HASH_BYTES];
 
     if (!sqs_number(c->input, "MaxNumberOfMessages", 1, MESSAGES_MAX, &max, &refusal) ||
         !sqs_number(c->input, "WaitTimeSeconds", 0, WAIT_MAX, &wait, &refusal) ||
         !sqs_number(c->input, "VisibilityTimeout", 0, LEASE_MAX, &lease, &refusal) ||
-        !read_attempt(c, receive, &refusal)) {
+        !read_attempt(c, hash, receive, &refusal)) {
         sqs_refuse(c, &refusal);
         return;
     }
@@ -289,5 +294,7 @@ void sqs_receive_message(struct sqs_call *c)
     receive->max = (uint32_t)max;
     receive->wait_ms = wait < 0 ? OP_WAIT_QUEUE : wait * 1000;
     receive->lease = (struct optional_ms){lease >= 0, lease * 1000};
-    sqs_forward(c, &request, on_received);
+    if (receive->attempt.data == NULL || call_keep(&c->call, &receive->attempt)) {
+        call_send(&c->call, &request, on_received);
+    }
 }

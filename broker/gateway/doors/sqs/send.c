@@ -146,8 +146,9 @@ static json_t *output_of(const struct sqs_call *c, const struct batch_entry *e,
     return output;
 }
 
-static void on_sent(struct sqs_call *c, const struct op_reply *reply)
+static void on_sent(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     struct sending *s = c->state;
 
     for (uint32_t i = 0; i < s->batch->count; i++) {
@@ -179,7 +180,7 @@ static void send_now(struct sqs_call *c)
     if (s->count == 0) {
         sqs_batch_answer(c, s->batch);
     } else {
-        sqs_forward(c, &send, on_sent);
+        call_send(&c->call, &send, on_sent);
     }
 }
 
@@ -196,29 +197,31 @@ static bool lacks_dedup_id(const struct sending *s)
 }
 
 /* The SHA-256 of the body, in hexadecimal. It is shown on receives, so it is kept with the
- * message like one that was given. */
+ * message like one that was given. On error: refuses the call and returns false. */
 static bool make_dedup_id(struct sqs_call *c, const struct batch_entry *e,
-                          struct op_send_entry *entry, struct contents *contents,
-                          struct sqs_refusal *refusal)
+                          struct op_send_entry *entry, struct contents *contents)
 {
     uint8_t hash[SECRET_HASH_BYTES];
     char text[HEX_BYTES(SECRET_HASH_BYTES)];
-    size_t len;
+    struct sqs_refusal refusal;
 
     secret_hash(entry->body, hash);
-    len = hex_write(slice_of(hash, sizeof hash), text);
-    entry->dedup_id = sqs_keep(c, slice_of(text, len));
-    if (entry->dedup_id.data == NULL ||
-        !sqs_contents_write(c, e->input, entry->dedup_id, (struct slice){0}, contents,
-                            refusal)) {
-        return sqs_fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
+    entry->dedup_id = slice_of(text, hex_write(slice_of(hash, sizeof hash), text));
+    if (!call_keep(&c->call, &entry->dedup_id)) {
+        return false;
+    }
+    if (!sqs_contents_write(c, e->input, entry->dedup_id, (struct slice){0}, contents,
+                            &refusal)) {
+        call_refuse_memory(&c->call); /* the entry was valid before */
+        return false;
     }
     entry->attributes = contents->attributes;
     return true;
 }
 
-static void on_fifo_shown(struct sqs_call *c, const struct op_reply *reply)
+static void on_fifo_shown(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     struct sending *s = c->state;
     struct sqs_refusal refusal;
     struct pack_scalar by_content;
@@ -237,8 +240,7 @@ static void on_fifo_shown(struct sqs_call *c, const struct op_reply *reply)
         const struct batch_entry *e = &s->batch->entries[i];
 
         if (e->sent && s->entries[e->place].dedup_id.len == 0 &&
-            !make_dedup_id(c, e, &s->entries[e->place], &s->contents[i], &refusal)) {
-            sqs_batch_refuse(c, s->batch, &refusal);
+            !make_dedup_id(c, e, &s->entries[e->place], &s->contents[i])) {
             return;
         }
     }
@@ -268,7 +270,7 @@ static void send_begin(struct sqs_call *c, bool single)
     struct sending *s;
     size_t bytes = 0;
 
-    if (b == NULL || (s = sqs_memory(c, sizeof *s)) == NULL) {
+    if (b == NULL || (s = call_alloc(&c->call, sizeof *s)) == NULL) {
         return;
     }
     c->state = s;
@@ -296,7 +298,7 @@ static void send_begin(struct sqs_call *c, bool single)
     } else if (!check_groups(c, b, &refusal)) {
         sqs_batch_refuse(c, b, &refusal);
     } else if (c->fifo && lacks_dedup_id(s)) {
-        sqs_forward(c, &show, on_fifo_shown);
+        call_send(&c->call, &show, on_fifo_shown);
     } else {
         send_now(c);
     }

@@ -41,7 +41,7 @@ static bool read_entry(struct sqs_call *c, const json_t *input, enum settle_kind
         }
         out->delay = (struct optional_ms){true, seconds * 1000};
     }
-    return (hex_read(receipt, &c->http->arena, &out->receipt) && out->receipt.len > 0 &&
+    return (hex_read(receipt, c->call.arena, &out->receipt) && out->receipt.len > 0 &&
             out->receipt.len <= LIMIT_RECEIPT) ||
            refuse_receipt(receipt, refusal);
 }
@@ -83,8 +83,9 @@ static void judge(const struct sqs_call *c, enum settle_kind kind,
     }
 }
 
-static void on_settled(struct sqs_call *c, const struct op_reply *reply)
+static void on_settled(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     struct settling *s = c->state;
 
     for (uint32_t i = 0; i < s->batch->count; i++) {
@@ -103,7 +104,7 @@ static void settle(struct sqs_call *c, enum settle_kind kind, bool single)
     struct op_request request = {.op = OP_SETTLE};
     struct settling *s;
 
-    if (b == NULL || (s = sqs_memory(c, sizeof *s)) == NULL) {
+    if (b == NULL || (s = call_alloc(&c->call, sizeof *s)) == NULL) {
         return;
     }
     c->state = s;
@@ -121,7 +122,7 @@ static void settle(struct sqs_call *c, enum settle_kind kind, bool single)
     if (s->count == 0) {
         sqs_batch_answer(c, b);
     } else {
-        sqs_forward(c, &request, on_settled);
+        call_send(&c->call, &request, on_settled);
     }
 }
 

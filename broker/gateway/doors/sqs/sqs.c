@@ -5,7 +5,6 @@
 #include "broker/gateway/doors/sqs/sqs.h"
 
 #include "broker/gateway/codec/json_read.h"
-#include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/sqs/operations.h"
 #include "broker/gateway/doors/sqs/shape.h"
 #include "broker/gateway/doors/sqs/signature.h"
@@ -85,7 +84,7 @@ bool sqs_claims(const struct http_request *http)
  * region that the program believes in. */
 static void read_region(struct sqs_call *c)
 {
-    const char *header = http_header(c->http, "Authorization");
+    const char *header = http_header(c->call.http, "Authorization");
     const char *at = header != NULL ? strstr(header, "Credential=") : NULL;
     size_t len = 0;
 
@@ -109,11 +108,11 @@ static bool read_input(struct sqs_call *c, const char **name,
 {
     json_error_t where;
 
-    *name = target_of(c->http);
+    *name = target_of(c->call.http);
     if (*name != NULL) {
-        c->input = c->http->body.len == 0
+        c->input = c->call.http->body.len == 0
                        ? json_object()
-                       : json_read(c->http->body, JSON_ALLOW_NUL, &where);
+                       : json_read(c->call.http->body, JSON_ALLOW_NUL, &where);
         if (!json_is_object(c->input)) {
             return sqs_fault_set(
                 refusal, FAULT_UNREADABLE, "the body is no JSON object%s%s",
@@ -122,7 +121,7 @@ static bool read_input(struct sqs_call *c, const char **name,
         return true;
     }
     c->form = true;
-    c->input = sqs_shape_read(c->http);
+    c->input = sqs_shape_read(c->call.http);
     if (c->input == NULL) {
         return sqs_fault_set(
             refusal, FAULT_UNREADABLE,
@@ -139,7 +138,7 @@ static bool read_input(struct sqs_call *c, const char **name,
 static bool find_queue(struct sqs_call *c, struct sqs_refusal *refusal)
 {
     struct slice url = sqs_text(c->input, "QueueUrl");
-    bool by_path = is_queue_path(c->http->path);
+    bool by_path = is_queue_path(c->call.http->path);
 
     if (!c->operation->of_queue) {
         return !by_path ||
@@ -150,7 +149,7 @@ static bool find_queue(struct sqs_call *c, struct sqs_refusal *refusal)
     if (url.len == 0 && !by_path) {
         return sqs_fault_missing(refusal, "QueueUrl");
     }
-    c->queue = sqs_queue_of_url(url.len > 0 ? url : slice_text(c->http->path));
+    c->queue = sqs_queue_of_url(url.len > 0 ? url : slice_text(c->call.http->path));
     c->fifo = sqs_is_fifo(c->queue);
     return op_queue_name_valid(c->queue) ||
            sqs_fault_set(refusal, FAULT_QUEUE_MISSING,
@@ -166,43 +165,22 @@ static void answer_unknown(struct http_request *http)
     http_answer(http, 404, "text/xml", &body);
 }
 
-static bool sign_in(struct sqs_call *c, struct logins *logins, const char *key_secret,
-                    const char *token, struct sqs_refusal *refusal)
-{
-    char secret[ACCESS_KEY_SECRET_BYTES] = "";
-    struct hf_error error;
-    struct op_error refused;
-
-    if (*key_secret != '\0' &&
-        !sqs_signature_check(c->http, key_secret, secret, refusal)) {
-        return false;
-    }
-    c->cluster = logins_find(logins, secret[0] != '\0' ? secret : token, &error);
-    if (c->cluster == NULL) {
-        refused = forward_error(&error);
-        return sqs_fault_from(refusal, &refused);
-    }
-    return true;
-}
-
 void sqs_handle(struct logins *logins, const char *key_secret, const char *token,
                 struct http_request *http)
 {
-    struct sqs_call *c = arena_get(&http->arena, sizeof *c);
-    struct sqs_call none = {.http = http};
+    char key[ACCESS_KEY_SECRET_BYTES] = "";
     struct sqs_refusal refusal;
+    struct sqs_call *c;
     const char *name;
 
     if (strcmp(http->method, "GET") == 0 && http_parameter(http, "Action") == NULL) {
         answer_unknown(http);
         return;
     }
+    c = call_open_http(http, sizeof *c, sqs_refuse_error);
     if (c == NULL) {
-        (void)sqs_fault_set(&refusal, FAULT_UNAVAILABLE, "out of memory");
-        sqs_refuse(&none, &refusal);
         return;
     }
-    c->http = http;
     read_region(c);
     if (!read_input(c, &name, &refusal)) {
         sqs_refuse(c, &refusal);
@@ -210,13 +188,13 @@ void sqs_handle(struct logins *logins, const char *key_secret, const char *token
     }
     c->operation = operation_named(name);
     if (c->operation == NULL) {
-        (void)sqs_fault_set(&refusal, FAULT_ACTION,
-                            "The action %.64s is not valid for this endpoint.", name);
-        sqs_refuse(c, &refusal);
+        sqs_refuse_with(c, FAULT_ACTION,
+                        "The action %.64s is not valid for this endpoint.", name);
     } else if (!find_queue(c, &refusal) ||
-               !sign_in(c, logins, key_secret, token, &refusal)) {
+               (*key_secret != '\0' &&
+                !sqs_signature_check(http, key_secret, key, &refusal))) {
         sqs_refuse(c, &refusal);
-    } else {
+    } else if (call_sign_in(&c->call, logins, key, token)) {
         c->operation->run(c);
     }
 }

@@ -71,29 +71,19 @@ json_t *sqs_tags_show(const struct op_queue_info *queue)
 
 /* ---- operations ---- */
 
-static void on_set(struct sqs_call *c, const struct op_reply *reply)
-{
-    (void)reply;
-    sqs_answer(c, json_object());
-}
-
 static void set_labels(struct sqs_call *c, struct pairs *labels)
 {
     struct op_request set = {
         .op = OP_QUEUE_SET, .queue_set = {.queue = c->queue, .attributes = PAIRS_NONE}};
-    struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-    bool failed = false;
 
-    set.queue_set.labels = pairs_close(labels, &c->http->arena, &failed);
-    if (failed) {
-        sqs_refuse_error(c, &no_memory);
-    } else {
-        sqs_forward(c, &set, on_set);
+    if (call_keep_pairs(&c->call, labels, &set.queue_set.labels)) {
+        call_send(&c->call, &set, sqs_answer_empty);
     }
 }
 
-static void tag_shown(struct sqs_call *c, const struct op_reply *reply)
+static void tag_shown(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     const json_t *tags = sqs_member(c->input, "Tags");
     json_t *present = sqs_tags_show(&reply->queue_list.queues[0]);
     struct pairs labels = {0};
@@ -101,8 +91,7 @@ static void tag_shown(struct sqs_call *c, const struct op_reply *reply)
 
     (void)json_object_update(present, (json_t *)(uintptr_t)tags);
     if (json_object_size(present) > TAGS) {
-        (void)sqs_fault_set(&refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
-        sqs_refuse(c, &refusal);
+        sqs_refuse_with(c, FAULT_VALUE, "a queue has %u tags at most", TAGS);
     } else if (!sqs_tags_write(tags, &labels, &refusal)) {
         pairs_drop(&labels);
         sqs_refuse(c, &refusal);
@@ -115,13 +104,11 @@ static void tag_shown(struct sqs_call *c, const struct op_reply *reply)
 void sqs_tag_queue(struct sqs_call *c)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
-    struct sqs_refusal refusal;
 
     if (sqs_member(c->input, "Tags") == NULL) {
-        (void)sqs_fault_missing(&refusal, "Tags");
-        sqs_refuse(c, &refusal);
+        sqs_refuse_missing(c, "Tags");
     } else {
-        sqs_forward(c, &show, tag_shown);
+        call_send(&c->call, &show, tag_shown);
     }
 }
 
@@ -129,7 +116,6 @@ void sqs_untag_queue(struct sqs_call *c)
 {
     const json_t *keys = sqs_member(c->input, "TagKeys");
     struct pairs labels = {0};
-    struct sqs_refusal refusal;
     const json_t *key;
     size_t i;
 
@@ -139,23 +125,21 @@ void sqs_untag_queue(struct sqs_call *c)
 
         if (name == NULL || is_setting(slice_text(name)) || i >= TAGS) {
             pairs_drop(&labels);
-            (void)sqs_fault_set(&refusal, FAULT_VALUE,
-                                "TagKeys must be the keys of tags");
-            sqs_refuse(c, &refusal);
+            sqs_refuse_with(c, FAULT_VALUE, "TagKeys must be the keys of tags");
             return;
         }
         pairs_nil(&labels, name);
     }
     if (keys == NULL) {
-        (void)sqs_fault_missing(&refusal, "TagKeys");
-        sqs_refuse(c, &refusal);
+        sqs_refuse_missing(c, "TagKeys");
         return;
     }
     set_labels(c, &labels);
 }
 
-static void tags_shown(struct sqs_call *c, const struct op_reply *reply)
+static void tags_shown(void *ctx, const struct op_reply *reply)
 {
+    struct sqs_call *c = ctx;
     json_t *tags = sqs_tags_show(&reply->queue_list.queues[0]);
 
     if (json_object_size(tags) > 0) {
@@ -170,5 +154,5 @@ void sqs_list_queue_tags(struct sqs_call *c)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
 
-    sqs_forward(c, &show, tags_shown);
+    call_send(&c->call, &show, tags_shown);
 }

@@ -1,0 +1,285 @@
+/* call.c: see call.h. */
+#include "broker/gateway/call/call.h"
+
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/call/release.h"
+#include "broker/gateway/net/http.h"
+#include "proto/check.h"
+#include "proto/client/client.h"
+
+/* One request to the cluster. It has either `done` or `on_reply`. */
+struct step {
+    struct call *call;
+    call_done_fn done;
+    void *ctx;
+    call_reply_fn on_reply;
+    int expected;     /* a status that is no error for the door; HF_OK: none */
+    bool waits;       /* a receive that waits for messages */
+    const char *user; /* in the cluster client, which fills it in at login */
+};
+
+static const char no_memory_text[] = "the gateway is out of memory";
+static const struct op_error no_memory = {
+    .status = HF_E_MEMORY_LOW,
+    .message = {(const uint8_t *)no_memory_text, sizeof no_memory_text - 1}};
+
+void *call_open_http(struct http_request *http, size_t bytes, call_refuse_fn refuse)
+{
+    struct call *call = arena_get(&http->arena, bytes);
+
+    CHECK(bytes >= sizeof *call);
+    if (call == NULL) {
+        http_answer(http, 503, "text/plain", &(struct op_buffer){.failed = true});
+        return NULL;
+    }
+    *call = (struct call){.refuse = refuse,
+                          .arena = &http->arena,
+                          .http = http,
+                          .visitor = &http->visitor,
+                          .gone = &http->gone,
+                          .stopping = http_stops(http)};
+    return call;
+}
+
+void call_close(struct call *call)
+{
+    CHECK(!call->ended);
+    CHECK(call->pending == 0);
+    call->ended = true;
+}
+
+void call_refuse(struct call *call, const struct op_error *error)
+{
+    CHECK(!call->ended);
+    CHECK(error->status != HF_OK);
+    call->refuse(call, error);
+}
+
+void call_refuse_memory(struct call *call)
+{
+    call_refuse(call, &no_memory);
+}
+
+bool call_sign_in(struct call *call, struct logins *logins, const char *key,
+                  const char *token)
+{
+    const char *login = key[0] != '\0' ? key : token;
+    struct hf_error failure;
+    struct op_error error;
+
+    call->cluster = logins_find(logins, login, &failure);
+    if (call->cluster != NULL) {
+        return true;
+    }
+    error = error_from_client(&failure);
+    if (login == NULL) {
+        error.element = slice_text(CALL_NO_CREDENTIALS);
+    }
+    call_refuse(call, &error);
+    return false;
+}
+
+/* ---- requests to the cluster ---- */
+
+/* Hand the outcome to the door, which may free both the step and the call. */
+static void finish(const struct step *step, const struct op_error *error,
+                   const struct op_reply *reply)
+{
+    struct call *call = step->call;
+
+    CHECK(!call->ended);
+    CHECK(call->pending > 0);
+    call->pending--;
+    if (step->done != NULL && reply == NULL && error->status == step->expected) {
+        step->done(step->ctx, NULL, &(struct op_reply){0});
+    } else if (step->done != NULL) {
+        step->done(step->ctx, error, reply);
+    } else if (reply != NULL || error->status == step->expected) {
+        step->on_reply(call, reply);
+    } else {
+        call_refuse(call, error);
+    }
+}
+
+static void on_released(void *ctx, int status)
+{
+    const struct op_error error = {.status = HF_E_CLOSED,
+                                   .message = slice_text(status_text(HF_E_CLOSED))};
+
+    (void)status; /* after a failure the leases expire */
+    finish(ctx, &error, NULL);
+}
+
+/* The call ends only after the release, so a gateway that stops waits for it. */
+static void release_received(struct step *step, const struct op_receive_reply *received)
+{
+    struct release *r = release_open(step->call->cluster);
+
+    for (uint32_t i = 0; i < received->count; i++) {
+        release_add(r, received->messages[i].queue, received->messages[i].receipt,
+                    RELEASE_UNSEEN);
+    }
+    release_close(r, on_released, step);
+}
+
+static void on_error(const struct step *step, const struct client_call *sent,
+                     const struct hf_error *failure)
+{
+    struct op_error error = error_from_client(failure);
+
+    /* A shutdown ends waiting receives. They return no messages, and the client asks
+     * another gateway next. */
+    if (step->waits && *step->call->stopping &&
+        (error.status == HF_E_CLOSED || error.status == HF_E_UNKNOWN_OUTCOME)) {
+        finish(step, NULL, &(struct op_reply){.op = OP_RECEIVE});
+    } else {
+        error.moved_to = sent->moved_to;
+        finish(step, &error, NULL);
+    }
+}
+
+static void on_done(struct client_call *sent, const struct hf_error *error,
+                    const struct op_reply *reply, struct client_answer *kept)
+{
+    struct step *step = sent->ctx;
+    const struct call *call = step->call;
+    const struct op_receive_reply *received;
+
+    (void)kept;
+    if (reply == NULL) {
+        on_error(step, sent, error);
+        return;
+    }
+    received = reply->op == OP_RECEIVE ? &reply->receive : NULL;
+    if (!*call->gone) {
+        visitor_note(call->visitor, step->user, &sent->request, received);
+    } else if (received != NULL && received->count > 0 && !call->door_releases) {
+        release_received(step, received);
+        return;
+    }
+    /* An ack that was retried after a lost answer finds its own first attempt. */
+    if (reply->op == OP_SETTLE && sent->doubt) {
+        for (uint32_t i = 0; i < reply->settle.count; i++) {
+            reply->settle.results[i].already = false;
+        }
+    }
+    finish(step, NULL, reply);
+}
+
+static void begin_wait(struct step *step)
+{
+    const struct call *call = step->call;
+
+    /* A token that only ever waits logs in on its long-poll connections alone. */
+    if (call->cluster->login.token != NULL && *step->user == '\0') {
+        step->user = visitor_user(client_lane(call->cluster));
+    }
+    if (call->http != NULL) {
+        http_wait(call->http);
+    }
+    if (!*call->gone) {
+        visitor_waits(call->visitor, step->user);
+    }
+}
+
+static void begin(struct step wanted, const struct op_request *request)
+{
+    struct call *call = wanted.call;
+    struct step *step;
+
+    CHECK(!call->ended);
+    CHECK(call->cluster != NULL);
+    call->pending++;
+    step = arena_copy(call->arena, &wanted, sizeof wanted);
+    if (step == NULL) {
+        finish(&wanted, &no_memory, NULL);
+        return;
+    }
+    step->user = visitor_user(call->cluster);
+    step->waits = request->op == OP_RECEIVE && request->receive.wait_ms != 0;
+    if (step->waits) {
+        begin_wait(step);
+    }
+    if (client_forward(call->cluster, request, on_done, step) != HF_OK) {
+        finish(step, &no_memory, NULL);
+    }
+}
+
+void call_send(struct call *call, const struct op_request *request,
+               call_reply_fn on_reply)
+{
+    call_expect(call, request, HF_OK, on_reply);
+}
+
+void call_expect(struct call *call, const struct op_request *request, int expected,
+                 call_reply_fn on_reply)
+{
+    begin((struct step){.call = call, .on_reply = on_reply, .expected = expected},
+          request);
+}
+
+void call_try(struct call *call, const struct op_request *request, call_done_fn done,
+              void *ctx)
+{
+    begin((struct step){.call = call, .done = done, .ctx = ctx}, request);
+}
+
+void call_ensure_queue(struct call *call, struct slice queue, struct pairs *attributes,
+                       struct pairs *labels, call_done_fn done, void *ctx)
+{
+    struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = queue};
+    bool failed = false;
+
+    create.queue_create.attributes = pairs_close(attributes, call->arena, &failed);
+    if (labels != NULL) {
+        create.queue_create.labels = pairs_close(labels, call->arena, &failed);
+    }
+    if (failed) {
+        done(ctx, &no_memory, NULL);
+    } else {
+        begin((struct step){call, done, ctx, .expected = HF_E_QUEUE_EXISTS}, &create);
+    }
+}
+
+/* ---- memory ---- */
+
+static bool enough_memory(struct call *call, bool allocated)
+{
+    CHECK(!call->ended);
+    if (!allocated) {
+        call_refuse_memory(call);
+    }
+    return allocated;
+}
+
+void *call_alloc(struct call *call, size_t bytes)
+{
+    void *memory = arena_get(call->arena, bytes);
+
+    return enough_memory(call, memory != NULL) ? memory : NULL;
+}
+
+bool call_keep(struct call *call, struct slice *s)
+{
+    const uint8_t *copy = arena_copy(call->arena, s->data, s->len);
+
+    if (copy != NULL) {
+        s->data = copy;
+    }
+    return enough_memory(call, copy != NULL);
+}
+
+bool call_keep_message(struct call *call, struct op_message *m)
+{
+    return call_keep(call, &m->queue) && call_keep(call, &m->receipt) &&
+           call_keep(call, &m->body) && call_keep(call, &m->attributes) &&
+           call_keep(call, &m->group) && call_keep(call, &m->tag);
+}
+
+bool call_keep_pairs(struct call *call, struct pairs *pairs, struct slice *out)
+{
+    bool failed = false;
+
+    *out = pairs_close(pairs, call->arena, &failed);
+    return enough_memory(call, !failed);
+}
