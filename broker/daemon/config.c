@@ -1,4 +1,4 @@
-/* config.c: parse values by their kind, and say precisely what is wrong with them. */
+/* config.c: collect the options of holdfastd, and check that they fit together. */
 #include "broker/daemon/config.h"
 #include "broker/base/address.h"
 #include "broker/daemon/config_inside.h"
@@ -21,24 +21,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static const struct config_option options[] = {
-#define X(field, name, kind, initial, low, high, reload, help)                         \
-    {name,   CONFIG_##kind, offsetof(struct config, field), initial, low, high,        \
-     reload, help},
-    CONFIG_OPTIONS(X)
-#undef X
-};
-
-#define OPTION_COUNT (sizeof options / sizeof options[0])
-
-_Static_assert(OPTION_COUNT <= 64, "config.given has a bit for each option");
-
-const struct config_option *config_options(size_t *count)
-{
-    *count = OPTION_COUNT;
-    return options;
-}
-
 static void say(char *out, size_t size, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -53,293 +35,31 @@ static void say(char *out, size_t size, const char *format, ...)
 
 #define SAY(field, ...) say((field), sizeof(field), __VA_ARGS__)
 
-static const struct config_option *option_find(const char *name)
+static uint64_t bit_of(const struct option_row *row)
 {
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (strcmp(options[i].name, name) == 0) {
-            return &options[i];
-        }
-    }
-    return NULL;
+    return 1ull << (row - config_table.rows);
 }
 
 static bool option_given(const struct config *c, const char *name)
 {
-    const struct config_option *option = option_find(name);
+    const struct option_row *row = NULL;
+    struct config_error error;
 
-    CHECK(option != NULL);
-    return (c->given >> (option - options) & 1) != 0;
-}
-
-static size_t text_capacity(enum config_kind kind)
-{
-    switch (kind) {
-    case CONFIG_PATH:
-        return CONFIG_PATH_BYTES;
-    case CONFIG_ADDRESS:
-        return LIMIT_ADDRESS + 1;
-    case CONFIG_PEERS:
-        return CONFIG_LIST_BYTES;
-    default:
-        return CONFIG_TEXT_BYTES;
-    }
-}
-
-/* ---- values ---- */
-
-/* Digits, or a number with a unit of that kind. */
-static bool parse_number(const char *text, enum config_kind kind, int64_t *value)
-{
-    const struct unit *units = kind == CONFIG_MS ? unit_durations : unit_sizes;
-
-    return unit_read_number(text, 0, INT64_MAX, value) ||
-           (kind != CONFIG_NUMBER && unit_read(text, units, INT64_MAX, value));
-}
-
-static bool parse_flag(const char *text, bool *value)
-{
-    static const char *const words[2][3] = {{"no", "false", "off"},
-                                            {"yes", "true", "on"}};
-
-    for (int v = 0; v < 2; v++) {
-        for (int i = 0; i < 3; i++) {
-            if (strcmp(text, words[v][i]) == 0) {
-                *value = v == 1;
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-static const char *kind_words(enum config_kind kind)
-{
-    switch (kind) {
-    case CONFIG_NUMBER:
-        return "a number";
-    case CONFIG_MS:
-        return "a time like 300ms, 5s or 2m";
-    case CONFIG_BYTES:
-        return "a size like 65536, 64MiB or 1GiB";
-    case CONFIG_FLAG:
-        return "yes or no";
-    case CONFIG_ADDRESS:
-        return "an address HOST:PORT with a port in 1..65535";
-    case CONFIG_PEERS:
-        return "a list ID@HOST:PORT,ID@HOST:PORT,...";
-    default:
-        return "a text";
-    }
-}
-
-/* A number of bytes or ms as people write it. */
-static void format_value(const struct config_option *o, int64_t value, char *out,
-                         size_t size)
-{
-    if (o->kind == CONFIG_BYTES) {
-        static const struct unit steps[] = {{"TiB", CONFIG_TIB},
-                                            {"GiB", CONFIG_GIB},
-                                            {"MiB", CONFIG_MIB},
-                                            {"KiB", CONFIG_KIB}};
-
-        for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-            if (value >= steps[i].factor && value % steps[i].factor == 0) {
-                say(out, size, "%" PRId64 "%s", value / steps[i].factor, steps[i].name);
-                return;
-            }
-        }
-    }
-    say(out, size, "%" PRId64 "%s", value, o->kind == CONFIG_MS ? "ms" : "");
-}
-
-/* Of a CHOICE, ended by NULL. */
-static const char *const *choice_words(const struct config_option *o)
-{
-    static const char *const profiles[] = {"default", "calm", NULL};
-    static const char *const levels[] = {"debug", "info", "warn", "error", NULL};
-    static const char *const demands[] = {"none", "request", "require", NULL};
-
-    return strcmp(o->name, "profile") == 0     ? profiles
-           : strcmp(o->name, "log-level") == 0 ? levels
-                                               : demands;
-}
-
-static void format_words(const char *const *words, char *out, size_t size)
-{
-    size_t len = 0;
-
-    for (size_t i = 0; words[i] != NULL && len < size; i++) {
-        say(out + len, size - len, "%s%s", i > 0 ? ", " : "", words[i]);
-        len = strlen(out);
-    }
-}
-
-static void format_bounds(const struct config_option *o, char *out, size_t size)
-{
-    char low[32];
-    char high[32];
-
-    switch (o->kind) {
-    case CONFIG_NUMBER:
-    case CONFIG_MS:
-    case CONFIG_BYTES:
-        format_value(o, o->low, low, sizeof low);
-        format_value(o, o->high, high, sizeof high);
-        say(out, size, "%s..%s", low, high);
-        break;
-    case CONFIG_TEXT:
-    case CONFIG_PATH:
-        say(out, size, "%" PRId64 "..%" PRId64 " bytes of text", o->low, o->high);
-        break;
-    case CONFIG_CHOICE:
-        format_words(choice_words(o), out, size);
-        break;
-    default:
-        say(out, size, "%s", kind_words(o->kind));
-        break;
-    }
-}
-
-static bool choice_known(const struct config_option *o, const char *value)
-{
-    const char *const *words = choice_words(o);
-
-    for (; *words != NULL; words++) {
-        if (strcmp(*words, value) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static int refuse_value(const struct config_option *o, const char *value,
-                        const char *origin, const char *why, struct config_error *error)
-{
-    char bounds[128];
-
-    format_bounds(o, bounds, sizeof bounds);
-    SAY(error->what, "%s: option %s = '%.100s'", origin, o->name, value);
-    SAY(error->why, "%s", why);
-    SAY(error->remedy, "give %s (%s)%s%s; docs/options/%s.md explains it",
-        kind_words(o->kind), bounds,
-        o->initial[0] != '\0' ? ", or leave it out for the default " : "", o->initial,
-        o->name);
-    return HF_E_INVALID_ARGUMENT;
-}
-
-static int set_number(struct config *c, const struct config_option *o,
-                      const char *value, const char *origin, struct config_error *error)
-{
-    char bounds[128];
-    char why[192];
-    int64_t number;
-
-    if (!parse_number(value, o->kind, &number)) {
-        SAY(why, "it is not %s", kind_words(o->kind));
-        return refuse_value(o, value, origin, why, error);
-    }
-    if (number < o->low || number > o->high) {
-        format_bounds(o, bounds, sizeof bounds);
-        SAY(why, "it is not within %s", bounds);
-        return refuse_value(o, value, origin, why, error);
-    }
-    *(int64_t *)((char *)c + o->offset) = number;
-    return HF_OK;
-}
-
-static int set_text(struct config *c, const struct config_option *o, const char *value,
-                    const char *origin, struct config_error *error)
-{
-    char *field = (char *)c + o->offset;
-    size_t len = strlen(value);
-    char host[LIMIT_ADDRESS + 1];
-    uint16_t port;
-
-    if (len >= text_capacity(o->kind) || (o->high > 0 && len > (size_t)o->high)) {
-        return refuse_value(o, value, origin, "it is too long", error);
-    }
-    if (len < (size_t)o->low) {
-        return refuse_value(o, value, origin, "it is too short", error);
-    }
-    if (o->kind == CONFIG_CHOICE && !choice_known(o, value)) {
-        return refuse_value(o, value, origin, "it is none of the words", error);
-    }
-    if (o->kind == CONFIG_ADDRESS) {
-        bool off = strcmp(value, "off") == 0 && (strcmp(o->name, "http-listen") == 0 ||
-                                                 strcmp(o->name, "gateway-listen") == 0);
-
-        if (!off && !host_port_split(value, 0, host, sizeof host, &port)) {
-            return refuse_value(o, value, origin, "it is not an address", error);
-        }
-    }
-    memcpy(field, value, len + 1);
-    return HF_OK;
-}
-
-/* The option that is meant by log_level, LogLevel or "log level"; NULL: none. */
-static const char *option_near(const char *name)
-{
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const char *a = options[i].name;
-        const char *b = name;
-
-        while (*a != '\0' || *b != '\0') {
-            a += *a == '-';
-            b += *b == '-' || *b == '_' || *b == ' ';
-            if (tolower((unsigned char)*a) != tolower((unsigned char)*b)) {
-                break;
-            }
-            a += *a != '\0';
-            b += *b != '\0';
-        }
-        if (*a == '\0' && *b == '\0') {
-            return options[i].name;
-        }
-    }
-    return NULL;
-}
-
-static int config_unknown(const char *name, const char *origin,
-                          struct config_error *error)
-{
-    const char *near = option_near(name);
-
-    SAY(error->what, "%s: option %.100s", origin, name);
-    SAY(error->why, "there is no such option");
-    if (near != NULL) {
-        SAY(error->remedy, "write %s", near);
-    } else {
-        SAY(error->remedy, "see holdfastd --help for all of them");
-    }
-    return HF_E_INVALID_ARGUMENT;
+    CHECK(option_find(&config_table, name, "", &row, &error) == HF_OK);
+    return (c->given & bit_of(row)) != 0;
 }
 
 int config_set(struct config *c, const char *name, const char *value,
                const char *origin, struct config_error *error)
 {
-    const struct config_option *o = option_find(name);
-    int rc;
+    const struct option_row *row = NULL;
+    int rc = option_find(&config_table, name, origin, &row, error);
 
-    if (o == NULL) {
-        return config_unknown(name, origin, error);
-    }
-    switch (o->kind) {
-    case CONFIG_NUMBER:
-    case CONFIG_MS:
-    case CONFIG_BYTES:
-        rc = set_number(c, o, value, origin, error);
-        break;
-    case CONFIG_FLAG:
-        rc = parse_flag(value, (bool *)((char *)c + o->offset))
-                 ? HF_OK
-                 : refuse_value(o, value, origin, "it is neither yes nor no", error);
-        break;
-    default:
-        rc = set_text(c, o, value, origin, error);
-        break;
+    if (rc == HF_OK) {
+        rc = option_set(&config_table, row, c, value, origin, error);
     }
     if (rc == HF_OK) {
-        c->given |= 1ull << (o - options);
+        c->given |= bit_of(row);
         if (strcmp(name, "cluster") == 0 || strcmp(name, "secret") == 0) {
             config_doubt(c, name)->what[0] = '\0'; /* it was about the former value */
         }
@@ -349,16 +69,8 @@ int config_set(struct config *c, const char *name, const char *value,
 
 void config_init(struct config *c)
 {
-    struct config_error error;
-
     memset(c, 0, sizeof *c);
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (options[i].initial[0] != '\0') {
-            CHECK(config_set(c, options[i].name, options[i].initial, "default",
-                             &error) == HF_OK);
-        }
-    }
-    c->given = 0;
+    option_set_defaults(&config_table, c);
 }
 
 /* ---- what may be meant otherwise ---- */
@@ -386,105 +98,30 @@ struct config_error *config_doubt(struct config *c, const char *name)
 
 /* ---- command line ---- */
 
-static int refuse_args(struct config_error *error, const char *arg, const char *why)
+/* Act on a flag that is not a setting. */
+static int take_command(struct config *c, const struct option_arg *arg,
+                        enum config_action *action, struct config_error *error)
 {
-    SAY(error->what, "argument %.100s", arg);
-    SAY(error->why, "%s", why);
-    SAY(error->remedy, "see holdfastd --help");
-    return HF_E_INVALID_ARGUMENT;
-}
+    int id = arg->command->id;
 
-/* Options that are no settings. True when `name` was one. */
-static bool config_verb(struct config *c, const char *name, enum config_action *action)
-{
-    if (strcmp(name, "help") == 0) {
-        *action = CONFIG_HELP;
-    } else if (strcmp(name, "man") == 0) {
-        *action = CONFIG_MAN;
-    } else if (strcmp(name, "man-config") == 0) {
-        *action = CONFIG_MAN_FILE;
-    } else if (strcmp(name, "version") == 0) {
-        *action = CONFIG_VERSION;
-    } else if (strcmp(name, "check-config") == 0) {
-        *action = CONFIG_CHECK;
-    } else if (strcmp(name, "dev") == 0) {
-        c->dev = true;
-    } else if (strcmp(name, "rescue") == 0) {
-        *action = CONFIG_RESCUE;
-    } else if (strcmp(name, "confirm") == 0) {
-        c->confirm = true;
-    } else if (strcmp(name, "without-log") == 0) {
-        c->without_log = true;
-    } else if (strcmp(name, "json") == 0) {
-        c->json = true;
-    } else {
-        return false;
-    }
-    return true;
-}
-
-/* Where the value of an option that is no setting goes; NULL: `name` is none. */
-static char *config_path(struct config *c, const char *name, enum config_action *action)
-{
-    if (strcmp(name, "config") == 0) {
-        return c->file;
-    }
-    if (strcmp(name, "restore") == 0) {
-        *action = CONFIG_RESTORE;
-        return c->restore;
-    }
-    if (strcmp(name, "check-backup") == 0) {
-        *action = CONFIG_CHECK_BACKUP;
-        return c->restore;
-    }
-    return NULL;
-}
-
-/* One flag. *used: how many of the arguments after it belong to it. */
-static int config_flag(struct config *c, const char *arg, const char *next,
-                       bool file_pass, enum config_action *action, int *used,
-                       struct config_error *error)
-{
-    char name[64];
-    const char *equals = strchr(arg, '=');
-    size_t len = equals != NULL ? (size_t)(equals - arg) : strlen(arg);
-    const char *value = equals != NULL ? equals + 1 : NULL;
-    const struct config_option *o;
-    char *path;
-    bool flag;
-
-    *used = 0;
-    if (len < 3 || strncmp(arg, "--", 2) != 0 || len - 2 >= sizeof name) {
-        return refuse_args(error, arg, "it is not an option");
-    }
-    memcpy(name, arg + 2, len - 2);
-    name[len - 2] = '\0';
-    if (value == NULL && config_verb(c, name, action)) {
-        return HF_OK;
-    }
-    o = option_find(name);
-    path = config_path(c, name, action);
-    if (o == NULL && path == NULL) {
-        return config_unknown(name, "the command line", error);
-    }
-    if (value == NULL && o != NULL && o->kind == CONFIG_FLAG) {
-        *used = next != NULL && parse_flag(next, &flag) ? 1 : 0;
-        value = *used == 1 ? next : "yes";
-    } else if (value == NULL) {
-        if (next == NULL) {
-            return refuse_args(error, arg, "it needs a value");
+    if (arg->value != NULL) {
+        if (arg->value[0] == '\0' || strlen(arg->value) >= CONFIG_PATH_BYTES) {
+            SAY(error->what, "argument --%s", arg->command->name);
+            SAY(error->why, "the path is empty or too long");
+            SAY(error->remedy, "see holdfastd --help");
+            return HF_E_INVALID_ARGUMENT;
         }
-        *used = 1;
-        value = next;
+        memcpy(id == CONFIG_COMMAND_FILE ? c->file : c->restore, arg->value,
+               strlen(arg->value) + 1);
     }
-    if (o == NULL) {
-        if (value[0] == '\0' || strlen(value) >= CONFIG_PATH_BYTES) {
-            return refuse_args(error, arg, "the path is empty or too long");
-        }
-        memcpy(path, value, strlen(value) + 1);
-        return HF_OK;
+    if (id < CONFIG_COMMAND_FILE) {
+        *action = (enum config_action)id;
     }
-    return file_pass ? HF_OK : config_set(c, name, value, "the command line", error);
+    c->dev |= id == CONFIG_COMMAND_DEV;
+    c->confirm |= id == CONFIG_COMMAND_CONFIRM;
+    c->without_log |= id == CONFIG_COMMAND_WITHOUT_LOG;
+    c->json |= id == CONFIG_COMMAND_JSON;
+    return HF_OK;
 }
 
 int config_args(struct config *c, int argc, char **argv, enum config_action *action,
@@ -494,15 +131,18 @@ int config_args(struct config *c, int argc, char **argv, enum config_action *act
     /* First look only for --config, because flags win over the file wherever they
      * stand. */
     for (int pass = 0; pass < 2; pass++) {
-        for (int i = 1; i < argc; i++) {
-            int used;
-            int rc = config_flag(c, argv[i], i + 1 < argc ? argv[i + 1] : NULL,
-                                 pass == 0, action, &used, error);
+        for (int at = 1; at < argc;) {
+            struct option_arg arg;
+            int rc = option_read_arg(&config_table, argc, argv, &at, &arg, error);
 
+            if (rc == HF_OK && arg.command != NULL) {
+                rc = take_command(c, &arg, action, error);
+            } else if (rc == HF_OK && pass == 1) {
+                rc = config_set(c, arg.row->name, arg.value, "the command line", error);
+            }
             if (rc != HF_OK) {
                 return rc;
             }
-            i += used;
         }
         if (*action == CONFIG_HELP || *action == CONFIG_VERSION) {
             return HF_OK;
@@ -717,8 +357,7 @@ static int finish_peers(struct config *c, struct config_error *error)
                                 "an element has no @ between its node id and address");
         }
         *at = '\0';
-        if (!parse_number(item, CONFIG_NUMBER, &node) || node < 1 ||
-            node > CONFIG_NODE_MAX) {
+        if (!unit_read_number(item, 1, CONFIG_NODE_MAX, &node)) {
             return refuse_peers(c, error, "a node id is not a number in 1..65535");
         }
         if (strlen(at + 1) > LIMIT_ADDRESS ||
@@ -891,35 +530,21 @@ int config_finish(struct config *c, struct config_error *error)
 
 /* ---- reload ---- */
 
-static bool option_equal(const struct config_option *o, const struct config *a,
+static bool option_equal(const struct option_row *o, const struct config *a,
                          const struct config *b)
 {
     const char *x = (const char *)a + o->offset;
     const char *y = (const char *)b + o->offset;
 
     switch (o->kind) {
-    case CONFIG_NUMBER:
-    case CONFIG_MS:
-    case CONFIG_BYTES:
+    case OPTION_NUMBER:
+    case OPTION_MS:
+    case OPTION_BYTES:
         return *(const int64_t *)(const void *)x == *(const int64_t *)(const void *)y;
-    case CONFIG_FLAG:
+    case OPTION_FLAG:
         return *(const bool *)x == *(const bool *)y;
     default:
         return strcmp(x, y) == 0;
-    }
-}
-
-static size_t option_bytes(const struct config_option *o)
-{
-    switch (o->kind) {
-    case CONFIG_NUMBER:
-    case CONFIG_MS:
-    case CONFIG_BYTES:
-        return sizeof(int64_t);
-    case CONFIG_FLAG:
-        return sizeof(bool);
-    default:
-        return text_capacity(o->kind);
     }
 }
 
@@ -930,15 +555,15 @@ unsigned config_reload(struct config *c, const struct config *fresh, char *waiti
     size_t len = 0;
 
     waiting[0] = '\0';
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const struct config_option *o = &options[i];
+    for (size_t i = 0; i < config_table.count; i++) {
+        const struct option_row *o = &config_table.rows[i];
 
         if (option_equal(o, c, fresh)) {
             continue;
         }
         if (o->reloadable) {
             memcpy((char *)c + o->offset, (const char *)fresh + o->offset,
-                   option_bytes(o));
+                   o->size);
             continue;
         }
         count++;
@@ -972,62 +597,11 @@ void config_tell(const struct config *c, FILE *out)
     }
 }
 
-void config_help(FILE *out)
-{
-    fputs("usage: holdfastd --config FILE [--name value]...\n"
-          "       holdfastd --node-id N --data DIR --peers ID@HOST:PORT,... [--name "
-          "value]...\n"
-          "       holdfastd --dev [--data DIR]\n"
-          "       holdfastd --restore FILE --data DIR [--json]\n"
-          "       holdfastd --check-backup FILE [--json]\n"
-          "       holdfastd --rescue --data DIR [--confirm] [--without-log] [--json]\n"
-          "\n"
-          "A node of the Holdfast message broker. SIGTERM ends it in order, SIGHUP "
-          "reads the\n"
-          "configuration file again.\n"
-          "\n"
-          "  --config FILE       read `name = value` lines; flags win over them\n"
-          "  --dev               one node and a gateway, ready at once; without --data its "
-          "data is\n"
-          "                      temporary\n"
-          "  --check-config      check file and flags, and end\n"
-          "  --restore FILE      make the data directory from a backup, and end\n"
-          "  --check-backup FILE read a backup to its end, say whether it can be restored, "
-          "and end\n"
-          "  --rescue            a majority is gone for good: make the data directory of "
-          "the last\n"
-          "                      survivor that of a new cluster, and end; shows first "
-          "what may be lost\n"
-          "  --confirm           with --rescue: do it\n"
-          "  --without-log       with --rescue: of the state alone, because the log is "
-          "damaged\n"
-          "  --json              print what these three did as one JSON object\n"
-          "  --help, --version\n"
-          "\n"
-          "Options, as flags or in the file (docs/options/NAME.md has a page for "
-          "each):\n",
-          out);
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        fprintf(out, "  --%s %s\n", options[i].name,
-                options[i].kind == CONFIG_FLAG ? "[yes|no]" : "VALUE");
-        fprintf(out, "        %s", options[i].help);
-        if (options[i].initial[0] != '\0') {
-            fprintf(out, " (default %s)", options[i].initial);
-        }
-        fputc('\n', out);
-    }
-    fputs("\nEach option is also a variable, as HOLDFASTD_NODE_ID: it wins over the file, "
-          "a flag\nwins over it.\n",
-          out);
-    fputs("\nExit codes: 0 ended in order, 1 the node cannot go on, 2 wrong usage.\n",
-          out);
-}
-
-void config_page(const struct config_option *o, char *page, size_t size)
+void config_page(const struct option_row *o, char *page, size_t size)
 {
     char bounds[128];
 
-    format_bounds(o, bounds, sizeof bounds);
+    option_bounds(o, bounds, sizeof bounds);
     say(page, size,
         "# %s\n\n%c%s.\n\n| | |\n|---|---|\n| default | %s%s%s |\n| bounds | %s |\n"
         "| change | %s |\n",

@@ -5,16 +5,12 @@
  * value`, see config_file.c), the variable (HOLDFASTD_NAME, see config_environment.c),
  * the flag (`--name value` or `--name=value`; `--name`
  * alone switches a yes/no option on). Every option has its page docs/options/<name>.md;
- * a test compares the pages with the table.
- *
- * Kinds: NUMBER, MS (`300`, `300ms`, `5s`, `2m`), BYTES (`65536`, `64KiB`, `1GiB`),
- * FLAG (yes/no), TEXT (bounds are its length), PATH, ADDRESS (HOST:PORT), CHOICE (one
- * of the words in the help), PEERS (ID@HOST:PORT,...). */
+ * a test compares the pages with the table. broker/base/option.h describes the kinds. */
 #ifndef HF_BROKER_DAEMON_CONFIG_H
 #define HF_BROKER_DAEMON_CONFIG_H
 
 #include "broker/base/certificates.h"
-#include "broker/base/config_error.h"
+#include "broker/base/option.h"
 #include "proto/limits.h"
 
 #include <stdbool.h>
@@ -33,8 +29,8 @@
 #define CONFIG_GIB (1024ll * 1024 * 1024)
 #define CONFIG_TIB (1024ll * 1024 * 1024 * 1024)
 
-/* X(field, name, kind, default, low, high, reloadable, help). An empty default means:
- * none. */
+/* X(field, name, kind, default, low, high, reloadable, help, further members of struct
+ * option_row). An empty default means: none. */
 #define CONFIG_OPTIONS(X)                                                              \
     X(node_id, "node-id", NUMBER, "", 1, CONFIG_NODE_MAX, false,                       \
       "number of this node, unique in its cluster and never used again")               \
@@ -45,9 +41,11 @@
     X(peer_listen, "peer-listen", ADDRESS, "127.0.0.1:7401", 0, 0, false,              \
       "where the other nodes connect to")                                              \
     X(http_listen, "http-listen", ADDRESS, "127.0.0.1:7402", 0, 0, false,              \
-      "health, metrics and console; `off` for none")                                   \
+      "health, metrics and console; `off` for none",                                   \
+      .may_be_off = true)                                                              \
     X(gateway_listen, "gateway-listen", ADDRESS, "127.0.0.1:7480", 0, 0, false,        \
-      "where the gateway listens that --dev starts too; `off` for none")               \
+      "where the gateway listens that --dev starts too; `off` for none",               \
+      .may_be_off = true)                                                              \
     X(advertise, "advertise", ADDRESS, "", 0, 0, false,                                \
       "client address told to others; none = the value of listen")                     \
     X(peers, "peers", PEERS, "", 0, CONFIG_LIST_BYTES - 1, false,                      \
@@ -74,7 +72,8 @@
     X(tls_ca, "tls-ca", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,                     \
       "authorities of clients' certificates, in PEM")                                  \
     X(tls_client_auth, "tls-client-auth", CHOICE, "none", 0, 0, false,                 \
-      "none, request or require: whether clients must show a certificate of tls-ca")   \
+      "none, request or require: whether clients must show a certificate of tls-ca",   \
+      .words = "none, request, require")                                               \
     X(peer_tls_cert, "peer-tls-cert", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,       \
       "certificate for other nodes, in PEM; switches TLS on between nodes")            \
     X(peer_tls_key, "peer-tls-key", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,         \
@@ -84,7 +83,8 @@
     X(allow_insecure, "allow-insecure", FLAG, "no", 0, 1, false,                       \
       "listen beyond loopback without a secret or logins all the same")                \
     X(profile, "profile", CHOICE, "default", 0, 0, false,                              \
-      "default or calm: timing for a local network, or for a slow or busy one")        \
+      "default or calm: timing for a local network, or for a slow or busy one",        \
+      .words = "default, calm")                                                        \
     X(election_ms, "election-ms", MS, "", 100, 60000, false,                           \
       "silence of the leader after which another is elected; none = by profile, 300 "  \
       "or 1000")                                                                       \
@@ -119,7 +119,8 @@
       true, "answers that clients have not taken yet, of all connections")             \
     X(auto_rejoin, "auto-rejoin", FLAG, "yes", 0, 1, false,                            \
       "as leader, replace a member that comes back with an empty disk")                \
-    X(log_level, "log-level", CHOICE, "info", 0, 0, true, "debug, info, warn or error")
+    X(log_level, "log-level", CHOICE, "info", 0, 0, true, "debug, info, warn or error", \
+      .words = "debug, info, warn, error")
 
 /* Storage of a kind. */
 #define CONFIG_TYPE_NUMBER(field)  int64_t field
@@ -132,25 +133,13 @@
 #define CONFIG_TYPE_ADDRESS(field) char field[LIMIT_ADDRESS + 1]
 #define CONFIG_TYPE_PEERS(field)   char field[CONFIG_LIST_BYTES]
 
-enum config_kind {
-    CONFIG_NUMBER,
-    CONFIG_MS,
-    CONFIG_BYTES,
-    CONFIG_FLAG,
-    CONFIG_TEXT,
-    CONFIG_CHOICE,
-    CONFIG_PATH,
-    CONFIG_ADDRESS,
-    CONFIG_PEERS
-};
-
 struct config_peer {
     uint64_t node;
     char address[LIMIT_ADDRESS + 1];
 };
 
 struct config {
-#define X(field, name, kind, initial, low, high, reload, help)                         \
+#define X(field, name, kind, initial, low, high, reload, help, ...)                    \
     CONFIG_TYPE_##kind(field);
     CONFIG_OPTIONS(X)
 #undef X
@@ -169,17 +158,6 @@ struct config {
     char notes[4096]; /* what was taken and may be meant otherwise, a line each */
 };
 
-struct config_option {
-    const char *name;
-    enum config_kind kind;
-    size_t offset;
-    const char *initial;
-    int64_t low;
-    int64_t high;
-    bool reloadable;
-    const char *help;
-};
-
 enum config_action {
     CONFIG_RUN,
     CONFIG_CHECK,   /* --check-config */
@@ -196,7 +174,7 @@ enum config_action {
 struct certificate_paths config_certificates(const struct config *config);
 
 /* The table; *count entries. */
-const struct config_option *config_options(size_t *count);
+const struct option_row *config_options(size_t *count);
 
 /* All defaults. */
 void config_init(struct config *c);
@@ -237,6 +215,6 @@ void config_man_file(FILE *out);
 
 /* What the page of an option must begin with: title, help, default, bounds, whether it
  * can be reloaded. */
-void config_page(const struct config_option *option, char *page, size_t size);
+void config_page(const struct option_row *option, char *page, size_t size);
 
 #endif

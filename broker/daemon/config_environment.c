@@ -28,7 +28,7 @@ static int take_variable(struct config *c, const char *pair, struct config_error
 {
     const char *equals = strchr(pair, '=');
     size_t count;
-    const struct config_option *options = config_options(&count);
+    const struct option_row *options = config_options(&count);
     char origin[96];
 
     if (equals == NULL || equals[1] == '\0') {

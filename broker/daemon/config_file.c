@@ -225,7 +225,7 @@ static int read_line(struct line *l, char *text, char *before,
 static void note_again(const struct line *l, unsigned number, unsigned *lines)
 {
     size_t count;
-    const struct config_option *options = config_options(&count);
+    const struct option_row *options = config_options(&count);
 
     for (size_t i = 0; l->name != NULL && i < count; i++) {
         if (strcmp(options[i].name, l->name) == 0) {

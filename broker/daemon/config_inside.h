@@ -4,6 +4,17 @@
 
 #include "broker/daemon/config.h"
 
+/* The flags that are not settings. Those that choose an action have its number. */
+enum config_command {
+    CONFIG_COMMAND_FILE = 100,
+    CONFIG_COMMAND_DEV,
+    CONFIG_COMMAND_CONFIRM,
+    CONFIG_COMMAND_WITHOUT_LOG,
+    CONFIG_COMMAND_JSON
+};
+
+extern const struct option_table config_table;
+
 /* Add a line to c->notes; when they are full it is left out. */
 void config_note(struct config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -3,99 +3,75 @@
 
 #include "broker/base/address.h"
 #include "broker/base/log.h"
-#include "broker/base/roff.h"
+#include "broker/base/option.h"
 #include "broker/base/text_input.h"
-#include "broker/base/units.h"
-#include "proto/host_port.h"
-#include "proto/limits.h"
+#include "proto/status.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Without a value it is a flag. */
-static const struct {
-    const char *name, *value, *fallback, *help;
-    size_t offset;
-} table[] = {
-#define VALUE(member, name, value, fallback, help)                                     \
-    {name, value, fallback, help, offsetof(struct gateway_options, member)},
-#define FLAG(member, name, help)                                                       \
-    {name, NULL, NULL, help, offsetof(struct gateway_options, member)},
-    GATEWAY_OPTIONS(VALUE, FLAG)
-#undef VALUE
-#undef FLAG
+static const struct option_row rows[] = {
+#define X(type, member, name, kind, text, ...)                                         \
+    {name, OPTION_##kind, offsetof(struct gateway_options, member), .help = (text),    \
+     __VA_ARGS__},
+    GATEWAY_OPTIONS(X)
+#undef X
 };
 
-#define OPTIONS ((int)(sizeof table / sizeof table[0]))
+enum { COMMAND_HELP, COMMAND_MAN, COMMAND_VERSION };
 
-/* What is no option but something to do. */
-enum { DO_HELP = 1000, DO_MAN, DO_VERSION };
+static const struct option_command commands[] = {
+    {"help", COMMAND_HELP, NULL, "print this help, and exit"},
+    {"version", COMMAND_VERSION, NULL, "print the version, and exit"},
+    {"man", COMMAND_MAN, NULL, NULL},
+    {0},
+};
 
-static const char about[] =
-    "An HTTP port in front of a Holdfast cluster. Every operation of the cluster is "
-    "POST /v1/OPERATION with a JSON object; GET /v1/openapi.json describes them. The "
-    "gateway holds no state: run one beside each node, or any number elsewhere.";
+static const char *const usages[] = {
+    "holdfast-gateway --cluster HOST:PORT,... [--name value]...", NULL};
 
-static void show_help(void)
-{
-    printf("usage: holdfast-gateway [--OPTION VALUE]...\n\n%s\n\n", about);
-    for (int i = 0; i < OPTIONS; i++) {
-        char flag[48];
+static const struct option_item signals[] = {
+    {"SIGTERM", "finish pending requests, and exit"},
+    {"SIGHUP", "read tls-cert and tls-key again"},
+    {0},
+};
 
-        (void)snprintf(flag, sizeof flag, "--%s %s", table[i].name,
-                       table[i].value != NULL ? table[i].value : "");
-        printf("  %-28s %s", flag, table[i].help);
-        printf(table[i].fallback != NULL ? " (default %s)\n" : "\n", table[i].fallback);
-    }
-    printf("  --help, --man, --version\n\nSIGHUP reads tls-cert and tls-key again, "
-           "SIGTERM ends it in order.\n");
-}
+static const struct option_item exit_codes[] = {
+    {"0", "clean shutdown"},
+    {"1", "the gateway cannot listen; the last line of its log says why"},
+    {"2", "wrong usage"},
+    {0},
+};
 
-static void show_man(void)
-{
-    roff_title(stdout, "holdfast-gateway", "1", HOLDFAST_VERSION);
-    roff_section(stdout, "NAME");
-    roff_text(stdout, "holdfast-gateway - Holdfast for programs that speak HTTP");
-    roff_section(stdout, "SYNOPSIS");
-    roff_example(stdout, "holdfast-gateway --cluster HOST:PORT,... [--name value]...");
-    roff_section(stdout, "DESCRIPTION");
-    roff_text(stdout, about);
-    roff_section(stdout, "OPTIONS");
-    for (int i = 0; i < OPTIONS; i++) {
-        char flag[48];
-        char text[512];
-
-        (void)snprintf(flag, sizeof flag, "--%s", table[i].name);
-        (void)snprintf(text, sizeof text, "%s%s%s%s", table[i].help,
-                       table[i].fallback != NULL ? " (default " : "",
-                       table[i].fallback != NULL ? table[i].fallback : "",
-                       table[i].fallback != NULL ? ")" : "");
-        roff_item(stdout, flag, table[i].value, text);
-    }
-    roff_item(stdout, "--help, --version", NULL, "explain, and end");
-    roff_section(stdout, "SIGNALS");
-    roff_item(stdout, "SIGTERM", NULL, "give the answers that are owed, and end");
-    roff_item(stdout, "SIGHUP", NULL, "read tls-cert and tls-key again");
-    roff_section(stdout, "EXIT STATUS");
-    roff_item(stdout, "0", NULL, "ended in order");
-    roff_item(stdout, "1", NULL, "it cannot listen; the last line of its log says why");
-    roff_item(stdout, "2", NULL, "wrong usage");
-    roff_section(stdout, "SEE ALSO");
-    roff_text(stdout, "holdfastd(1), holdfast(1)");
-}
+static const struct option_table table = {
+    .program = "holdfast-gateway",
+    .rows = rows,
+    .count = sizeof rows / sizeof rows[0],
+    .commands = commands,
+    .abbreviations = true, /* release 0.2.0 accepts them */
+    .summary = "Holdfast for programs that speak HTTP",
+    .usages = usages,
+    .description =
+        "An HTTP port in front of a Holdfast cluster. Every operation of the cluster "
+        "is "
+        "POST /v1/OPERATION with a JSON object; GET /v1/openapi.json describes them. "
+        "The "
+        "gateway holds no state: run one beside each node, or any number elsewhere.",
+    .signals = signals,
+    .exit_codes = exit_codes,
+    .see_also = "holdfastd(1), holdfast(1)",
+};
 
 void options_rows(FILE *out)
 {
-    for (int i = 0; i < OPTIONS; i++) {
-        (void)fprintf(out, "| `%s` | %s%s%s | %s |\n", table[i].name,
-                      table[i].fallback != NULL ? "`" : "",
-                      table[i].fallback != NULL ? table[i].fallback
-                      : table[i].value != NULL  ? "none"
-                                                : "no",
-                      table[i].fallback != NULL ? "`" : "", table[i].help);
+    for (size_t i = 0; i < table.count; i++) {
+        const struct option_row *row = &rows[i];
+        const char *quote = row->kind != OPTION_FLAG && row->initial != NULL ? "`" : "";
+
+        (void)fprintf(out, "| `%s` | %s%s%s | %s |\n", row->name, quote,
+                      row->initial != NULL ? row->initial : "none", quote, row->help);
     }
 }
 
@@ -130,19 +106,6 @@ static bool read_secret(const char *option, const char *path,
     return true;
 }
 
-static bool is_address(const char *option, const char *text)
-{
-    char host[LIMIT_ADDRESS + 1];
-    uint16_t port;
-
-    if (host_port_split(text, 0, host, sizeof host, &port)) {
-        return true;
-    }
-    log_fatal(option, "it is no address HOST:PORT",
-              "give one like 127.0.0.1:7480 or [::1]:7480");
-    return false;
-}
-
 /* As holdfastd, which listens beyond loopback only for clients that log in. Here their
  * tokens are in each request, so that nobody may listen either. */
 static bool is_safe(const struct gateway_options *o, const char *listen)
@@ -163,35 +126,43 @@ static bool is_safe(const struct gateway_options *o, const char *listen)
     return false;
 }
 
-static bool take(struct gateway_options *o, int option, const char *value)
+static void show(int command)
 {
-    char *member = (char *)o + table[option].offset;
-
-    if (table[option].value == NULL) {
-        *(bool *)member = true;
-    } else if (value[0] == '\0') {
-        log_fatal(table[option].name, "its value is empty",
-                  "leave it out, or name one");
-        return false;
+    if (command == COMMAND_HELP) {
+        option_help(&table, stdout);
+    } else if (command == COMMAND_MAN) {
+        option_man(&table, stdout);
     } else {
-        *(const char **)(void *)member = value;
+        printf("holdfast-gateway %s\n", HOLDFAST_VERSION);
     }
-    return true;
 }
 
-static void set_defaults(struct gateway_options *o)
+/* Store the defaults, then the environment, then the flags. */
+static enum options_result read_flags(struct gateway_options *o, int argc, char **argv)
 {
     const char *cluster = getenv("HOLDFAST_CLUSTER");
+    struct config_error error;
+    struct option_arg arg;
 
     *o = (struct gateway_options){0};
-    for (int i = 0; i < OPTIONS; i++) {
-        if (table[i].fallback != NULL) {
-            (void)take(o, i, table[i].fallback);
-        }
-    }
+    option_set_defaults(&table, o);
     if (cluster != NULL && cluster[0] != '\0') {
         o->cluster = cluster;
     }
+    for (int at = 1; at < argc;) {
+        int rc = option_read_arg(&table, argc, argv, &at, &arg, &error);
+
+        if (rc == HF_OK && arg.command != NULL) {
+            show(arg.command->id);
+            return OPTIONS_SHOWN;
+        }
+        if (rc != HF_OK || option_set(&table, arg.row, o, arg.value, "the command line",
+                                      &error) != HF_OK) {
+            log_fatal(error.what, error.why, error.remedy);
+            return OPTIONS_WRONG;
+        }
+    }
+    return OPTIONS_RUN;
 }
 
 /* Neither TLS nor logins are in that protocol. */
@@ -199,9 +170,6 @@ static bool is_beanstalk_safe(const struct gateway_options *o)
 {
     if (strcmp(o->beanstalk_listen, "off") == 0) {
         return true;
-    }
-    if (!is_address("option beanstalk-listen", o->beanstalk_listen)) {
-        return false;
     }
     if (address_is_loopback(o->beanstalk_listen) || o->allow_insecure) {
         return true;
@@ -213,62 +181,22 @@ static bool is_beanstalk_safe(const struct gateway_options *o)
     return false;
 }
 
-static bool read_client_timeout(struct gateway_options *o)
-{
-    if (unit_read_duration(o->client_timeout, &o->client_timeout_ms) &&
-        o->client_timeout_ms >= 5000 && o->client_timeout_ms <= 3600000) {
-        return true;
-    }
-    log_fatal("option client-timeout", "it is not a duration from 5s to 1h",
-              "give one like 60s or 5m");
-    return false;
-}
-
 enum options_result options_read(struct gateway_options *o, int argc, char **argv)
 {
-    struct option flags[OPTIONS + 4] = {0};
-    int option;
+    enum options_result result = read_flags(o, argc, argv);
 
-    set_defaults(o);
-    for (int i = 0; i < OPTIONS; i++) {
-        flags[i] = (struct option){table[i].name, table[i].value != NULL, NULL, i + 1};
-    }
-    flags[OPTIONS] = (struct option){"help", 0, NULL, DO_HELP};
-    flags[OPTIONS + 1] = (struct option){"man", 0, NULL, DO_MAN};
-    flags[OPTIONS + 2] = (struct option){"version", 0, NULL, DO_VERSION};
-    while ((option = getopt_long(argc, argv, "", flags, NULL)) != -1) {
-        switch (option) {
-        case DO_HELP:
-            show_help();
-            return OPTIONS_SHOWN;
-        case DO_MAN:
-            show_man();
-            return OPTIONS_SHOWN;
-        case DO_VERSION:
-            printf("holdfast-gateway %s\n", HOLDFAST_VERSION);
-            return OPTIONS_SHOWN;
-        default:
-            if (option == '?' || !take(o, option - 1, optarg)) {
-                return OPTIONS_WRONG; /* getopt has named it */
-            }
-        }
-    }
-    if (optind < argc) {
-        log_fatal("unknown argument", argv[optind], "see --help");
-        return OPTIONS_WRONG;
+    if (result != OPTIONS_RUN) {
+        return result;
     }
     if ((o->tls_cert == NULL) != (o->tls_key == NULL)) {
         log_fatal("options tls-cert and tls-key", "one of them is missing",
                   "a certificate needs its key, and the other way");
         return OPTIONS_WRONG;
     }
-    return is_address("option http-listen", o->http_listen) &&
-                   (strcmp(o->grpc_listen, "off") == 0 ||
-                    is_address("option grpc-listen", o->grpc_listen)) &&
-                   read_secret("token-file", o->token_file, o->token) &&
+    return read_secret("token-file", o->token_file, o->token) &&
                    read_secret("key-secret-file", o->key_secret_file, o->key_secret) &&
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
-                   is_beanstalk_safe(o) && read_client_timeout(o)
+                   is_beanstalk_safe(o)
                ? OPTIONS_RUN
                : OPTIONS_WRONG;
 }

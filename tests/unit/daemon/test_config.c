@@ -418,7 +418,7 @@ static void pages_agree_with_the_table(void **state)
 {
     static const char folder[] = HOLDFAST_SOURCE "/docs/options";
     size_t count;
-    const struct config_option *options = config_options(&count);
+    const struct option_row *options = config_options(&count);
     struct dirent *entry;
     DIR *d;
 

@@ -4,7 +4,6 @@
 #include "tests/lib/folder.h"
 #include "tests/lib/page.h"
 
-#include <getopt.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +31,6 @@ static enum options_result read(const char *line)
         assert_true(argc < ARGS_MAX - 1);
         argv[argc++] = w;
     }
-    optind = 0; /* from the beginning */
     return options_read(&options, argc, argv);
 }
 
@@ -80,6 +78,21 @@ static void what_cannot_work_is_refused(void **state)
             fail_msg("'%s' is taken", wrong[i]);
         }
     }
+}
+
+static void a_flag_has_several_forms(void **state)
+{
+    (void)state;
+    assert_int_equal(read("--cluster=a:1 --auth --hints no --cluster-tls"),
+                     OPTIONS_RUN);
+    assert_string_equal(options.cluster, "a:1");
+    assert_true(options.auth && !options.hints && options.cluster_tls);
+    assert_int_equal(read("--grpc off"), OPTIONS_RUN);
+    assert_string_equal(options.grpc_listen, "off");
+    assert_int_equal(read("--clus a:1"), OPTIONS_WRONG); /* ambiguous */
+    assert_int_equal(read("--cluster="), OPTIONS_WRONG);
+    assert_int_equal(read("--auth=perhaps"), OPTIONS_WRONG);
+    assert_int_equal(read("--help=1"), OPTIONS_WRONG);
 }
 
 /* The first line of the file `name` of a new folder, as a token. */
@@ -137,6 +150,7 @@ int main(void)
         cmocka_unit_test(what_is_not_given_has_its_default),
         cmocka_unit_test(beyond_loopback_it_wants_tls_and_logins),
         cmocka_unit_test(what_cannot_work_is_refused),
+        cmocka_unit_test(a_flag_has_several_forms),
         cmocka_unit_test(secrets_are_read_as_everywhere),
         cmocka_unit_test(the_page_has_each_option),
     };
