@@ -4,10 +4,10 @@
 #ifndef HF_RAFTLOG_MACHINE_APPLY_GEN_H
 #define HF_RAFTLOG_MACHINE_APPLY_GEN_H
 
-#include "proto/op.h"
+#include "raftlog/machine/refuse.h"
+#include "raftlog/machine/state.h"
 
 struct apply;
-struct machine;
 
 int check_queue_create(struct machine *m, const struct op_queue_create *op,
                        struct op_error *error);
@@ -25,7 +25,14 @@ int check_queue_purge(struct machine *m, const struct op_queue_purge *op,
                       struct op_error *error);
 void apply_queue_purge(struct machine *m, const struct apply *a);
 
-int check_pause(struct machine *m, const struct op_pause *op, struct op_error *error);
+static inline int check_pause(struct machine *m, const struct op_pause *op,
+                              struct op_error *error)
+{
+    if (queue_find(&m->queues, op->queue) == NULL) {
+        return refuse_queue(&m->arena, error, op->queue);
+    }
+    return HF_OK;
+}
 void apply_pause(struct machine *m, const struct apply *a);
 
 int check_session_open(struct machine *m, const struct op_session_open *op,

@@ -88,14 +88,6 @@ int pause_load(struct machine *m)
     return rc;
 }
 
-int check_pause(struct machine *m, const struct op_pause *op, struct op_error *error)
-{
-    if (queue_find(&m->queues, op->queue) == NULL) {
-        return refuse_queue(&m->arena, error, op->queue);
-    }
-    return HF_OK;
-}
-
 void apply_pause(struct machine *m, const struct apply *a)
 {
     const struct op_pause *op = &a->request->pause;

@@ -43,7 +43,7 @@ if [ ${#new[@]} -gt 0 ] && can_use_tool python-linters; then
     # One folder at a time: scripts in different folders may have the same module name.
     for folder in $(printf '%s\n' "${typed[@]}" | xargs -r dirname | sort -u); do
         mapfile -t files < <(printf '%s\n' "${typed[@]}" | grep -x "$folder/[^/]*")
-        "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary \
+        MYPYPATH=$folder "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary \
             --cache-dir "$tools/python-linters/cache" "${files[@]}" || refuse 'mypy found the mistakes above'
     done
 fi

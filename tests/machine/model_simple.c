@@ -1,6 +1,7 @@
 /* model_simple.c: see model_simple.h. */
 #include "tests/machine/model_simple.h"
 
+#include "proto/field.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_inside.h"
 
@@ -20,7 +21,7 @@ static bool model_noop(struct model *m, const struct op_request *q,
 static const struct {
     enum op_code op;
     uint32_t level;
-    /* Fill in the fields of a random request. */
+    /* Fill in the fields of a random request other than `queue`. NULL if it has none. */
     void (*draw)(struct episode *e, struct op_request *q);
     /* Change the model as the operation should, and check the reply. */
     bool (*apply)(struct model *m, const struct op_request *q,
@@ -34,6 +35,19 @@ static const struct {
 _Static_assert(ROWS <= 10,
                "these rows share 28 values of the dice with KICK: see draw.c");
 
+static void draw_queue_field(struct episode *e, struct op_request *q)
+{
+    const struct record *record = record_of_request(q->op);
+
+    for (uint32_t i = 0; i < record->count; i++) {
+        if (record->fields[i].number == FIELD_QUEUE) {
+            struct slice name = draw_queue_name(e);
+
+            memcpy((uint8_t *)&q->hello + record->fields[i].offset, &name, sizeof name);
+        }
+    }
+}
+
 bool simple_draw(struct episode *e, uint64_t dice, struct op_request *q)
 {
     uint64_t row = dice / 2;
@@ -42,7 +56,10 @@ bool simple_draw(struct episode *e, uint64_t dice, struct op_request *q)
         return false;
     }
     q->op = rows[row].op;
-    rows[row].draw(e, q);
+    draw_queue_field(e, q);
+    if (rows[row].draw != NULL) {
+        rows[row].draw(e, q);
+    }
     return true;
 }
 

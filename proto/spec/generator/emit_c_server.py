@@ -5,6 +5,15 @@ from .c_text import c_file, fill, macro
 from .model import Log, Member, Operation, Spec
 from .output import Output
 
+QUEUE_CHECK = """\
+{
+    if (queue_find(&m->queues, op->queue) == NULL) {
+        return refuse_queue(&m->arena, error, op->queue);
+    }
+    return HF_OK;
+}
+"""
+
 
 def command_row(op: Operation, log: Log) -> str:
     name = op.name.lower()
@@ -15,11 +24,14 @@ def command_row(op: Operation, log: Log) -> str:
     return f"X({op.name}, {name}, {records}, {space})"
 
 
-def functions(op: Operation) -> str:
+def functions(op: Operation, log: Log) -> str:
     name = op.name.lower()
-    check = fill(
-        f"int check_{name}(", ["struct machine *m", f"const struct op_{name} *op", "struct op_error *error"], ");"
-    )
+    parameters = ["struct machine *m", f"const struct op_{name} *op", "struct op_error *error"]
+    if log.checks_queue:
+        check = fill(f"static inline int check_{name}(", parameters, ")")
+        check += QUEUE_CHECK
+    else:
+        check = fill(f"int check_{name}(", parameters, ");")
     return check + fill(f"void apply_{name}(", ["struct machine *m", "const struct apply *a"], ");")
 
 
@@ -46,8 +58,8 @@ def emit(spec: Spec) -> list[Output]:
         c_file(
             "raftlog/machine/apply.gen.h",
             "The two functions of each logged operation. Include raftlog/machine/apply.h.",
-            ['"proto/op.h"'],
-            ["struct apply;\nstruct machine;\n", *(functions(op) for op, _ in logged)],
+            ['"raftlog/machine/refuse.h"', '"raftlog/machine/state.h"'],
+            ["struct apply;\n", *(functions(op, log) for op, log in logged)],
         ),
         c_file(
             "broker/daemon/request/access.gen.h",

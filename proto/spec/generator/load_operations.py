@@ -59,10 +59,15 @@ def load_log(entry: Entry, records: Records, request: Record) -> Log:
     else:
         touched = records.limits.number(entry, 1 if value is None else value)
     needs_space = entry.raw("needs_space")
+    if check := entry.text("check"):
+        entry.one_of("check", check, ("queue_exists",))
+        if not any(member.name == "queue" and member.required for member in request.own):
+            entry.fail("'check' needs the required field 'queue'")
     return Log(
         level=entry.integer("level", 1, 0xFFFF),
         records=touched,
         needs_space=needs_space if isinstance(needs_space, str) else entry.flag("needs_space"),
+        checks_queue=bool(check),
     )
 
 

@@ -43,7 +43,8 @@ def load_command(entry: Entry, function: Function | None) -> Command | None:
             "'command' must be one or two lower-case words and an upper-case placeholder for each required "
             f"text or id field: {', '.join(member.name for member in words) or 'there is none'}"
         )
-    summary = entry.get("summary", str)
+    sentence = " ".join(entry.get("doc", str).split()).partition(". ")[0].removesuffix(".")
+    summary = entry.get("summary", str, sentence[:1].lower() + sentence[1:])
     if summary.endswith(".") or not summary:
         entry.fail("'summary' is a line of the help text, without a full stop")
     return Command(

@@ -143,6 +143,7 @@ class Log:
     level: int
     records: Number | Member
     needs_space: bool | str
+    checks_queue: bool  # all that must hold before it is applied is that its queue exists
 
 
 @dataclass(frozen=True)

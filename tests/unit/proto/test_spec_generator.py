@@ -31,7 +31,7 @@ permission = "manage"
 target = "queue"
 repeatable = true
 command = "queue probe Q"
-summary = "try it"
+check = "queue_exists"
 doc = "A probe."
 request.queue = { required = true }
 """
@@ -74,7 +74,8 @@ WRONG_OPERATIONS = [
     ("probe Q", "probe", "PROBE: 'command' must be"),
     ("request.queue", "request.qeue", "PROBE.request.qeue: unknown field 'qeue' (did you mean 'queue'?)"),
     ("required = true", "requierd = true", "PROBE.request.queue: unknown or misplaced key 'requierd'"),
-    ("required = true", "", "PROBE: a logged operation above level 1 needs a required field"),
+    ("required = true", "", "PROBE: 'check' needs the required field 'queue'"),
+    ("required = true", "required = true, level = 100", "PROBE: 'level' is 99, but a required field needs level 100"),
 ]
 
 # Each row is added to PROBE.
