@@ -147,6 +147,21 @@ def sockets_of(client):
     return found.get((near, far)), found.get((far, near))
 
 
+def drop_packets(tcp_socket):
+    drop_all = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
+    tcp_socket.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(drop_all)))
+
+
+def may_drop_packets():
+    """Some kernels allow a filter on a TCP socket only to root."""
+    try:
+        with socket.socket() as probe:
+            drop_packets(probe)
+    except PermissionError:
+        return False
+    return True
+
+
 def vanish(client):
     """Drop every packet that arrives for this socket, as if its machine had lost power."""
 
@@ -155,8 +170,7 @@ def vanish(client):
         return all(ends) and ends[0][4].startswith("00000000:") and ends[1][4] == "00000000:00000000"
 
     until("the request is read and acknowledged", is_settled)  # retransmissions would be signs of life
-    drop_all = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
-    client.socket.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(drop_all)))
+    drop_packets(client.socket)
 
 
 def a_vanished_client_is_noticed_and_takes_no_message(protocol, name):
@@ -280,8 +294,8 @@ def selected(table):
     return [row for row in table if row.__name__ in sys.argv[4:]] or table
 
 
-def check_protocol(protocol):
-    for check in selected(CHECKS):
+def check_protocol(protocol, checks):
+    for check in checks:
         check(protocol, f"{protocol.__name__}-{CHECKS.index(check)}")
         print(f"ok {protocol.__name__}: {check.__name__}", flush=True)
 
@@ -289,8 +303,12 @@ def check_protocol(protocol):
 def main():
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    checks = [check for check in selected(CHECKS) if "vanish" not in check.__name__ or may_drop_packets()]
     with ThreadPoolExecutor(len(PROTOCOLS)) as pool:
-        list(pool.map(check_protocol, selected(PROTOCOLS)))
+        list(pool.map(check_protocol, selected(PROTOCOLS), itertools.repeat(checks)))
+    if len(checks) < len(selected(CHECKS)):
+        print("skipped: simulating a vanished client needs root on this kernel")
+        sys.exit(77)
 
 
 if __name__ == "__main__":
