@@ -29,7 +29,7 @@ add_executable(test_faults test_faults.c faults.c script.c)
 target_link_libraries(test_faults PRIVATE episode testlib ${CMAKE_DL_LIBS})
 target_link_options(test_faults PRIVATE ${LMDB_CALLS})
 add_test(NAME test_faults COMMAND test_faults)
-set_tests_properties(test_faults PROPERTIES LABELS machine TIMEOUT ${HANGS})
+set_tests_properties(test_faults PROPERTIES LABELS "machine;full" TIMEOUT ${HANGS})
 add_test(NAME test_faults_long COMMAND test_faults)
 set_tests_properties(test_faults_long PROPERTIES LABELS "machine;slow" TIMEOUT 3600 ENVIRONMENT HOLDFAST_LONG=1)
 

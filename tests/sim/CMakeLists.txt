@@ -39,6 +39,7 @@ sim_test(sim_state_machine_short --seeds 60 --from 1001 --machine lmdb)
 # What seeds do not reach reliably (C2, C4, C8, C13, C14) has unit tests: test_guard.c, test_driver.c.
 function(sim_control control)
     sim_test(sim_finds_${control} --seeds 3000 --control ${control} --expect-found ${ARGN})
+    set_tests_properties(sim_finds_${control} PROPERTIES LABELS "sim;full")
 endfunction()
 
 foreach(control answer-before-sync commit-before-majority vote-not-synced apply-again c7)
