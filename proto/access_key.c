@@ -1,6 +1,7 @@
 /* access_key.c: see access_key.h. */
 #include "proto/access_key.h"
 
+#include "proto/encoding.h"
 #include "proto/secret.h"
 
 #include <inttypes.h>
@@ -12,9 +13,7 @@ void access_key_secret(const char *key_secret, struct slice id,
     uint8_t hash[SECRET_HASH_BYTES];
 
     secret_hmac(slice_text(key_secret), id, hash);
-    for (unsigned i = 0; i < SECRET_HASH_BYTES; i++) {
-        (void)snprintf(out + 2 * (size_t)i, 3, "%02x", hash[i]);
-    }
+    (void)encoding_to_hex(slice_of(hash, sizeof hash), out);
     secret_wipe(hash, sizeof hash);
 }
 

@@ -1,6 +1,7 @@
 /* receipt.c: message ids and receipts: their bytes and their printed forms. */
 #include "proto/receipt.h"
 #include "proto/crc32c.h"
+#include "proto/encoding.h"
 
 #include <stddef.h>
 
@@ -27,46 +28,6 @@ static uint64_t get_be(const uint8_t *p, unsigned bytes)
     return value;
 }
 
-static void hex_format(const uint8_t *bytes, size_t len, char *text)
-{
-    static const char digits[] = "0123456789abcdef";
-
-    for (size_t i = 0; i < len; i++) {
-        text[2 * i] = digits[bytes[i] >> 4];
-        text[2 * i + 1] = digits[bytes[i] & 0x0f];
-    }
-    text[2 * len] = '\0';
-}
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    if (c >= 'A' && c <= 'F') {
-        return c - 'A' + 10;
-    }
-    return -1;
-}
-
-/* Exactly 2 * len digits and the end of the text. */
-static bool hex_parse(const char *text, uint8_t *bytes, size_t len)
-{
-    for (size_t i = 0; i < len; i++) {
-        int high = hex_digit(text[2 * i]);
-        int low = high < 0 ? -1 : hex_digit(text[2 * i + 1]);
-
-        if (low < 0) {
-            return false;
-        }
-        bytes[i] = (uint8_t)(high << 4 | low);
-    }
-    return text[2 * len] == '\0';
-}
-
 void message_id_pack(struct message_id id, uint8_t bytes[MESSAGE_ID_BYTES])
 {
     put_be(bytes, id.high, 8);
@@ -83,7 +44,7 @@ void message_id_format(struct message_id id, char text[MESSAGE_ID_TEXT])
     uint8_t bytes[MESSAGE_ID_BYTES];
 
     message_id_pack(id, bytes);
-    hex_format(bytes, sizeof bytes, text);
+    (void)encoding_to_hex(slice_of(bytes, sizeof bytes), text);
 }
 
 static int alias_parse(const char *text, struct message_id *id)
@@ -112,7 +73,7 @@ int message_id_parse(const char *text, struct message_id *id)
     if (strlen(text) != 2 * sizeof bytes) {
         return alias_parse(text, id);
     }
-    if (!hex_parse(text, bytes, sizeof bytes)) {
+    if (!encoding_from_hex(slice_text(text), bytes)) {
         return HF_E_INVALID_ARGUMENT;
     }
     *id = message_id_unpack(bytes);
@@ -161,14 +122,14 @@ int receipt_unpack(struct slice bytes, uint64_t salt, struct receipt *receipt)
 
 void receipt_format(const uint8_t bytes[RECEIPT_BYTES], char text[RECEIPT_TEXT])
 {
-    hex_format(bytes, RECEIPT_BYTES, text);
+    (void)encoding_to_hex(slice_of(bytes, RECEIPT_BYTES), text);
 }
 
 int receipt_parse(const char *text, uint8_t bytes[RECEIPT_BYTES])
 {
     uint8_t parsed[RECEIPT_BYTES];
 
-    if (strlen(text) != 2 * sizeof parsed || !hex_parse(text, parsed, sizeof parsed)) {
+    if (strlen(text) != 2 * sizeof parsed || !encoding_from_hex(slice_text(text), parsed)) {
         return HF_E_RECEIPT_MALFORMED;
     }
     memcpy(bytes, parsed, sizeof parsed);

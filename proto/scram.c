@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define AUTH_TEXT_MAX (3 * LIMIT_AUTH_PAYLOAD)
-#define KEY_TEXT      (secret_base64_len(SECRET_HASH_BYTES) + 1)
+#define KEY_TEXT      BASE64_BYTES(SECRET_HASH_BYTES)
 
 /* ---- keys ---- */
 
@@ -100,7 +100,7 @@ uint32_t scram_client_first(struct scram_client *c, struct slice user, uint8_t *
     if (user.len > LIMIT_USER || !secret_random(nonce, sizeof nonce)) {
         return 0;
     }
-    secret_base64(slice_of(nonce, sizeof nonce), c->nonce);
+    encoding_to_base64(slice_of(nonce, sizeof nonce), c->nonce);
     snprintf(c->bare, sizeof c->bare, "n=%.*s,r=%s", (int)user.len,
              (const char *)user.data, c->nonce);
     return (uint32_t)snprintf((char *)out, LIMIT_AUTH_PAYLOAD, "n,,%s", c->bare);
@@ -186,7 +186,7 @@ uint32_t scram_client_final(struct scram_client *c, struct slice password,
     }
     sign(c->keys.verifier.server_key, c->bare, server_first,
          slice_of(final, (uint32_t)n), c->server_signature);
-    secret_base64(slice_of(proof, sizeof proof), proof_text);
+    encoding_to_base64(slice_of(proof, sizeof proof), proof_text);
     return (uint32_t)snprintf((char *)out, LIMIT_AUTH_PAYLOAD, "%s,p=%s", final,
                               proof_text);
 }
@@ -220,7 +220,7 @@ bool scram_server_first(struct scram_server *s, struct slice client_first)
     if (!attribute_take(&rest, 'n', &user) || user.len > LIMIT_USER ||
         !op_queue_name_valid(user) || !attribute_take(&rest, 'r', &nonce) ||
         !nonce_is_sound(nonce) ||
-        nonce.len + secret_base64_len(SCRAM_NONCE_BYTES) > SCRAM_NONCE_MAX ||
+        nonce.len + BASE64_BYTES(SCRAM_NONCE_BYTES) - 1 > SCRAM_NONCE_MAX ||
         memchr(s->bare, 0, client_first.len - 3) != NULL) {
         return false;
     }
@@ -233,12 +233,13 @@ uint32_t scram_server_challenge(struct scram_server *s,
                                 const struct scram_verifier *verifier,
                                 const uint8_t nonce[SCRAM_NONCE_BYTES], uint8_t *out)
 {
-    char salt[secret_base64_len(LIMIT_SALT) + 1];
+    char salt[BASE64_BYTES(LIMIT_SALT)];
     int n;
 
     s->verifier = *verifier;
-    secret_base64(slice_of(nonce, SCRAM_NONCE_BYTES), s->nonce + strlen(s->nonce));
-    secret_base64(slice_of(verifier->salt, verifier->salt_len), salt);
+    encoding_to_base64(slice_of(nonce, SCRAM_NONCE_BYTES),
+                       s->nonce + strlen(s->nonce));
+    encoding_to_base64(slice_of(verifier->salt, verifier->salt_len), salt);
     n = snprintf(s->first, sizeof s->first, "r=%s,s=%s,i=%" PRIu32, s->nonce, salt,
                  verifier->iterations);
     memcpy(out, s->first, (size_t)n);
@@ -277,6 +278,6 @@ uint32_t scram_server_final(const struct scram_server *s, struct slice client_fi
         return 0;
     }
     sign(s->verifier.server_key, s->bare, slice_text(s->first), without, signature);
-    secret_base64(slice_of(signature, sizeof signature), signature_text);
+    encoding_to_base64(slice_of(signature, sizeof signature), signature_text);
     return (uint32_t)snprintf((char *)out, LIMIT_AUTH_PAYLOAD, "v=%s", signature_text);
 }

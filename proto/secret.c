@@ -55,58 +55,19 @@ void secret_wipe(void *at, size_t len)
     OPENSSL_cleanse(at, len);
 }
 
-void secret_base64(struct slice bytes, char *out)
-{
-    out[0] = '\0';
-    (void)EVP_EncodeBlock((unsigned char *)out, bytes.data, (int)bytes.len);
-}
-
-/* EVP_DecodeBlock takes white space at the ends, and counts padding as bytes. */
-static bool is_base64(struct slice text)
-{
-    uint32_t padding = 0;
-
-    if (text.len == 0 || text.len % 4 != 0) {
-        return false;
-    }
-    for (uint32_t i = 0; i < text.len; i++) {
-        uint8_t c = text.data[i];
-
-        if (c == '=') {
-            padding++;
-        } else if (padding > 0 ||
-                   !((c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-                     (c >= '0' && c <= '9') || c == '+' || c == '/')) {
-            return false;
-        }
-    }
-    return padding <= 2;
-}
-
 bool secret_from_base64(struct slice text, uint8_t *out, size_t size, uint32_t *len)
 {
     uint8_t room[768];
-    char again[secret_base64_len(sizeof room) + 1];
-    int n;
+    char again[BASE64_BYTES(sizeof room)];
+    uint32_t n;
 
-    if (!is_base64(text) || text.len / 4 * 3 > sizeof room) {
+    /* Encoding it again must give the same text: one text for each value. */
+    if (text.len == 0 || text.len / 4 * 3 > sizeof room ||
+        !encoding_from_base64(text, room, &n) || n > size ||
+        !slice_equal(text, slice_of(again, encoding_to_base64(slice_of(room, n), again)))) {
         return false;
     }
-    n = EVP_DecodeBlock(room, text.data, (int)text.len);
-    if (n < 0) {
-        return false;
-    }
-    n -= text.data[text.len - 1] == '=';
-    n -= text.data[text.len - 2] == '=';
-    if ((size_t)n > size) {
-        return false;
-    }
-    /* Bits that stand for nothing must be 0: one text for each value. */
-    secret_base64(slice_of(room, (uint32_t)n), again);
-    if (memcmp(again, text.data, text.len) != 0) {
-        return false;
-    }
-    memcpy(out, room, (size_t)n);
-    *len = (uint32_t)n;
+    memcpy(out, room, n);
+    *len = n;
     return true;
 }

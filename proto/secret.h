@@ -3,6 +3,7 @@
 #ifndef HF_PROTO_SECRET_H
 #define HF_PROTO_SECRET_H
 
+#include "proto/encoding.h"
 #include "proto/slice.h"
 
 #include <stdbool.h>
@@ -29,11 +30,7 @@ bool secret_equal(const uint8_t *a, const uint8_t *b, size_t len);
 /* Overwrite what must not stay in memory. */
 void secret_wipe(void *at, size_t len);
 
-/* Base64 (RFC 4648, with padding). The text has secret_base64_len(len) characters and a
- * zero. */
-#define secret_base64_len(len) (((len) + 2) / 3 * 4)
-void secret_base64(struct slice bytes, char *out);
-/* False: not base64, or more than `size` bytes. */
+/* False: not the canonical base64 of any bytes, or more than `size` bytes. */
 bool secret_from_base64(struct slice text, uint8_t *out, size_t size, uint32_t *len);
 
 #endif

@@ -127,7 +127,7 @@ while IFS=: read -r file line text; do
         gnutls/*)
             [ "$file" = broker/gateway/net/server_tls.c ] || refuse "$where" "<$target> belongs to broker/gateway/net/server_tls.c" ;;
         openssl/*)
-            case "$file" in proto/secret.c|raftlog/peer/handshake.c|broker/gateway/codec/encode.c) ;;
+            case "$file" in proto/secret.c|proto/encoding.c|raftlog/peer/handshake.c|broker/gateway/codec/encode.c) ;;
                 *) refuse "$where" "<$target> belongs to proto/secret.c" ;;
             esac ;;
         uv.h)

@@ -1,6 +1,8 @@
 /* invisible.c: see invisible.h. */
 #include "broker/base/invisible.h"
 
+#include "proto/encoding.h"
+
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,31 +35,16 @@ static bool is_in(const struct range *ranges, uint32_t c)
     return false;
 }
 
-/* The character at `text` and its length; a byte that is no UTF-8 counts as 1 and leaves
- * *c at UINT32_MAX. */
+/* Decode the character at `text` and return its length. An invalid byte has the length 1
+ * and the code UINT32_MAX. */
 static size_t character(const char *text, uint32_t *c)
 {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    const unsigned char *at = (const unsigned char *)text;
-    size_t len = at[0] < 0x80 ? 1 : at[0] >> 5 == 6 ? 2 : at[0] >> 4 == 14 ? 3 : 4;
+    size_t len = encoding_utf8_next(slice_of(text, strnlen(text, 4)), c);
 
-    *c = len == 1 ? at[0] : at[0] & (0x7fu >> len);
-    for (size_t i = 1; i < len; i++) {
-        if (at[i] >> 6 != 2) { /* the zero at the end is none either */
-            *c = UINT32_MAX;
-            return 1;
-        }
-        *c = *c << 6 | (at[i] & 0x3f);
-    }
-    if (len == 4 && (at[0] >> 3 != 30 || *c > 0x10ffff)) {
+    if (len == 0) {
         *c = UINT32_MAX;
-        return 1;
     }
-    if (*c < least[len]) {
-        *c = UINT32_MAX;
-        return 1;
-    }
-    return len;
+    return len > 0 ? len : 1;
 }
 
 char *invisible_trim(char *text)

@@ -3,6 +3,7 @@
 
 #include "broker/base/invisible.h"
 #include "broker/base/units.h"
+#include "proto/encoding.h"
 #include "proto/queue_attributes.h"
 
 #include <errno.h>
@@ -354,30 +355,6 @@ const char *format_role(int role)
 
 /* ---- JSON ---- */
 
-static char *base64(const unsigned char *data, size_t len)
-{
-    static const char digits[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    char *text = malloc((len + 2) / 3 * 4 + 1);
-    size_t at = 0;
-
-    if (text == NULL) {
-        return NULL;
-    }
-    for (size_t i = 0; i < len; i += 3) {
-        unsigned long bits = (unsigned long)data[i] << 16;
-
-        bits |= i + 1 < len ? (unsigned long)data[i + 1] << 8 : 0;
-        bits |= i + 2 < len ? (unsigned long)data[i + 2] : 0;
-        text[at++] = digits[bits >> 18];
-        text[at++] = digits[bits >> 12 & 63];
-        text[at++] = i + 1 < len ? digits[bits >> 6 & 63] : '=';
-        text[at++] = i + 2 < len ? digits[bits & 63] : '=';
-    }
-    text[at] = '\0';
-    return text;
-}
-
 void format_json_bytes(json_t *object, const char *name, struct hf_bytes bytes)
 {
     json_t *text;
@@ -392,7 +369,10 @@ void format_json_bytes(json_t *object, const char *name, struct hf_bytes bytes)
         json_object_set_new(object, name, text);
         return;
     }
-    encoded = base64(bytes.data, bytes.len);
+    encoded = malloc(BASE64_BYTES(bytes.len));
+    if (encoded != NULL) {
+        encoding_to_base64(slice_of(bytes.data, bytes.len), encoded);
+    }
     snprintf(key, sizeof key, "%s_base64", name);
     json_object_set_new(object, key, json_string(encoded));
     free(encoded);

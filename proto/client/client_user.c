@@ -14,7 +14,7 @@ _Static_assert((int)HF_RIGHT_SEND == RIGHT_SEND && (int)HF_RIGHT_RECEIVE == RIGH
 
 #define TOKEN_BYTES 24u
 
-_Static_assert(secret_base64_len(TOKEN_BYTES) < HF_TOKEN_TEXT, "a token fits");
+_Static_assert(BASE64_BYTES(TOKEN_BYTES) <= HF_TOKEN_TEXT, "a token fits");
 
 static int convert(struct client_answer *kept)
 {
@@ -180,7 +180,7 @@ static bool draw_token(char token[HF_TOKEN_TEXT])
     if (!secret_random(bytes, sizeof bytes)) {
         return false;
     }
-    secret_base64(slice_of(bytes, sizeof bytes), token);
+    encoding_to_base64(slice_of(bytes, sizeof bytes), token);
     for (char *at = token; *at != '\0'; at++) {
         *at = *at == '+' ? '-' : *at == '/' ? '_' : *at;
     }

@@ -108,6 +108,32 @@ void http_sign_query(struct http_request *http, const char *except, bool lower,
     }
 }
 
+struct slice http_sign_part(const char *header, const char *name)
+{
+    const char *at = strstr(header, name);
+
+    return at != NULL ? slice_of(at + strlen(name), strcspn(at + strlen(name), ", "))
+                      : (struct slice){0};
+}
+
+const char *http_sign_scope(const char *credential)
+{
+    const char *at = credential + strlen(credential);
+
+    for (int parts = 0; parts < 4 && at > credential; parts++) {
+        do {
+            at--;
+        } while (at > credential && *at != '/');
+    }
+    return at > credential ? at + 1 : NULL;
+}
+
+bool http_sign_matches(struct slice given, const char *expected)
+{
+    return given.len > 0 && given.len == strlen(expected) &&
+           secret_equal(given.data, (const uint8_t *)expected, given.len);
+}
+
 void http_sign(const char *secret, const char *scope, struct slice text,
                char out[HTTP_SIGN_BYTES])
 {
@@ -125,6 +151,6 @@ void http_sign(const char *secret, const char *scope, struct slice text,
         scope += len + (scope[len] == '/');
     }
     secret_hmac(with, text, signature);
-    (void)hex_write(slice_of(signature, sizeof signature), out);
+    (void)encoding_to_hex(slice_of(signature, sizeof signature), out);
     secret_wipe(key, sizeof key);
 }

@@ -1,5 +1,4 @@
-/* http_sign.h: what the signatures of several protocols have in common: path and query
- * written anew, encoded and in order, and a key for each day, made of the secret. */
+/* http_sign.h: what the request signatures of SQS, MNS and RocketMQ have in common. */
 #ifndef HF_BROKER_GATEWAY_CALL_HTTP_SIGN_H
 #define HF_BROKER_GATEWAY_CALL_HTTP_SIGN_H
 
@@ -7,17 +6,30 @@
 #include "broker/gateway/net/http.h"
 #include "proto/secret.h"
 
-/* All but letters, digits and -_.~ becomes %XX. */
+#define HTTP_SIGN_MISMATCH                                                             \
+    "the signature is not that of this key: check its secret, and that the gateways "  \
+    "and 'holdfast user key' have the same key secret"
+
+/* The value after `name` in an Authorization header, up to a comma or a space. Absent if
+ * the header lacks it. */
+struct slice http_sign_part(const char *header, const char *name);
+/* Find the scope in "ID/DAY/REGION/SERVICE/END", where the id may contain slashes. NULL:
+ * the credential has too few parts. */
+const char *http_sign_scope(const char *credential);
+/* Compare in constant time. */
+bool http_sign_matches(struct slice given, const char *expected);
+
+/* Percent-encode everything but letters, digits and -_.~, and / with `slashes`. */
 void http_sign_encode(struct op_buffer *out, const char *text, size_t len,
                       bool slashes);
 void http_sign_path(const struct http_request *http, struct op_buffer *out);
-/* Without the parameter `except`, which may be NULL. lower: names become lower case, and an
- * equals sign stands before a value only. */
+/* Write the sorted, encoded query without the parameter `except`, which may be NULL. With
+ * `lower`, names are in lower case and an empty value has no equals sign. */
 void http_sign_query(struct http_request *http, const char *except, bool lower,
                      struct op_buffer *out);
 
-/* The scope is like 20261224/eu-west-1/sqs/aws4_request: each part is signed with the key of
- * the part before, first with `secret`, at last the text. */
+/* Sign `text` with a key derived from `secret` by one HMAC for each part of the scope, such
+ * as 20261224/eu-west-1/sqs/aws4_request. */
 #define HTTP_SIGN_BYTES HEX_BYTES(SECRET_HASH_BYTES)
 void http_sign(const char *secret, const char *scope, struct slice text,
                char out[HTTP_SIGN_BYTES]);

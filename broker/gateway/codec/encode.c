@@ -4,34 +4,14 @@
 #include "proto/secret.h"
 
 #include <ctype.h>
-#include <limits.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
-
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 bool hex_read(struct slice text, struct arena *arena, struct slice *out)
 {
-    uint8_t *bytes = text.len % 2 == 0 ? arena_get(arena, text.len / 2 + 1) : NULL;
+    uint8_t *bytes = arena_get(arena, text.len / 2 + 1);
 
-    if (bytes == NULL) {
+    if (bytes == NULL || !encoding_from_hex(text, bytes)) {
         return false;
-    }
-    for (uint32_t i = 0; i < text.len; i += 2) {
-        int high = hex_digit(text.data[i]);
-        int low = hex_digit(text.data[i + 1]);
-
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        bytes[i / 2] = (uint8_t)(high << 4 | low);
     }
     *out = slice_of(bytes, text.len / 2);
     return true;
@@ -39,40 +19,14 @@ bool hex_read(struct slice text, struct arena *arena, struct slice *out)
 
 bool base64_read(struct slice text, struct arena *arena, struct slice *out)
 {
-    bool sound = text.len % 4 == 0 && text.len < INT_MAX;
-    uint8_t *bytes = sound ? arena_get(arena, text.len + 1) : NULL;
-    int len;
+    uint8_t *bytes = arena_get(arena, (size_t)text.len + 1);
+    uint32_t len;
 
-    if (bytes == NULL) {
+    if (bytes == NULL || !encoding_from_base64(text, bytes, &len)) {
         return false;
     }
-    len = EVP_DecodeBlock(bytes, text.data, (int)text.len);
-    if (len < 0) {
-        return false;
-    }
-    for (uint32_t i = 1; i <= 2 && i <= text.len && text.data[text.len - i] == '=';
-         i++) {
-        len--;
-    }
-    *out = slice_of(bytes, (size_t)len);
+    *out = slice_of(bytes, len);
     return true;
-}
-
-size_t hex_write(struct slice bytes, char *out)
-{
-    static const char digits[] = "0123456789abcdef";
-
-    for (uint32_t i = 0; i < bytes.len; i++) {
-        out[2 * i] = digits[bytes.data[i] >> 4];
-        out[2 * i + 1] = digits[bytes.data[i] & 15];
-    }
-    out[2 * (size_t)bytes.len] = '\0';
-    return 2 * (size_t)bytes.len;
-}
-
-size_t base64_write(struct slice bytes, char *out)
-{
-    return (size_t)EVP_EncodeBlock((unsigned char *)out, bytes.data, (int)bytes.len);
 }
 
 void md5_write(struct slice bytes, char out[MD5_TEXT_BYTES])
@@ -91,7 +45,7 @@ void md5_write(struct slice bytes, char out[MD5_TEXT_BYTES])
     if (md5 != NULL && state != NULL && EVP_DigestInit_ex(state, md5, NULL) == 1 &&
         EVP_DigestUpdate(state, bytes.data, bytes.len) == 1 &&
         EVP_DigestFinal_ex(state, digest, NULL) == 1) {
-        (void)hex_write(slice_of(digest, 16), out);
+        (void)encoding_to_hex(slice_of(digest, 16), out);
     }
 }
 
@@ -145,16 +99,4 @@ void unique_number(uint64_t out[2])
     }
     out[0] = last[0];
     out[1] = ++last[1];
-}
-
-void hmac_sha1_write(struct slice key, struct slice text, char out[HMAC_SHA1_BYTES])
-{
-    unsigned char hash[EVP_MAX_MD_SIZE];
-    unsigned len = 0;
-
-    out[0] = '\0';
-    if (HMAC(EVP_sha1(), key.data, (int)key.len, text.data, text.len, hash, &len) !=
-        NULL) {
-        (void)base64_write(slice_of(hash, len), out);
-    }
 }

@@ -1,6 +1,8 @@
 /* xml.c: see xml.h. */
 #include "broker/gateway/codec/xml.h"
 
+#include "proto/encoding.h"
+
 #include <expat.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -160,35 +162,17 @@ bool xml_holds(struct slice text)
     return true;
 }
 
-/* Bytes of the character at the start, if it is UTF-8 that XML 1.0 can hold; else 0. */
+/* The length of the first character, or 0 if it is not UTF-8 that XML 1.0 can hold. */
 static unsigned character(struct slice s)
 {
-    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-    uint8_t first = s.data[0];
-    unsigned len = first < 0x80   ? 1
-                   : first < 0xc0 ? 0
-                   : first < 0xe0 ? 2
-                   : first < 0xf0 ? 3
-                   : first < 0xf8 ? 4
-                                  : 0;
-    uint32_t code = len == 1 ? first : first & (0x7fu >> len);
+    uint32_t code;
+    unsigned len;
 
-    if (first >= ' ' && first < 0x80) {
+    if (s.data[0] >= ' ' && s.data[0] < 0x80) {
         return 1;
     }
-    if (len == 0 || len > s.len) {
-        return 0;
-    }
-    for (unsigned i = 1; i < len; i++) {
-        if ((s.data[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        code = code << 6 | (s.data[i] & 0x3fu);
-    }
-    return code < lowest[len] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000) ||
-                   !xml_holds(slice_of(s.data, len))
-               ? 0
-               : len;
+    len = encoding_utf8_next(s, &code);
+    return xml_holds(slice_of(s.data, len)) ? len : 0;
 }
 
 bool xml_takes(struct slice bytes)

@@ -178,13 +178,13 @@ static void base64_goes_both_ways(void **state)
                                       " AAA", "AAA ", "AA\nA", "AAAA="};
     uint8_t bytes[48];
     uint8_t back[48];
-    char text[secret_base64_len(48) + 1];
+    char text[BASE64_BYTES(48)];
     uint32_t len;
 
     (void)state;
     assert_true(secret_random(bytes, sizeof bytes));
     for (uint32_t n = 1; n <= sizeof bytes; n++) {
-        secret_base64(slice_of(bytes, n), text);
+        encoding_to_base64(slice_of(bytes, n), text);
         assert_true(secret_from_base64(slice_text(text), back, sizeof back, &len));
         assert_int_equal(len, n);
         assert_memory_equal(bytes, back, n);

@@ -439,7 +439,7 @@ static json_t *json_of_bytes(struct slice bytes, bool base64)
     if (text == NULL) {
         return NULL;
     }
-    len = (base64 ? base64_write : hex_write)(bytes, text);
+    len = (base64 ? encoding_to_base64 : encoding_to_hex)(bytes, text);
     json = json_stringn_nocheck(text, len);
     free(text);
     return json;

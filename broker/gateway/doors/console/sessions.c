@@ -21,8 +21,8 @@ struct session *console_session_begin(struct sessions *s)
         return NULL;
     }
     console_session_end(place);
-    (void)hex_write(slice_of(random, 16), place->id);
-    (void)hex_write(slice_of(random + 16, 16), place->code);
+    (void)encoding_to_hex(slice_of(random, 16), place->id);
+    (void)encoding_to_hex(slice_of(random + 16, 16), place->code);
     place->used_ms = clock_mono_ms();
     return place;
 }

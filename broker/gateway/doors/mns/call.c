@@ -11,7 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* Without a slash at its end: with one, clients cannot read an error. */
+/* No trailing slash: clients cannot parse an error that has one. */
 #define NAMESPACE "http://mns.aliyuncs.com/doc/v1"
 #define VERSION   "2015-06-06"
 
@@ -164,7 +164,7 @@ const char *mns_url(struct mns_call *c, const char *kind, struct slice name)
     char part[3 * LIMIT_QUEUE_NAME + 1] = "";
     char *end = part;
 
-    /* A name of a native program may have slashes, and clients cut the URL at its last one. */
+    /* Native names may contain slashes, and clients take the name after the last one. */
     for (uint32_t i = 0; i < name.len && i < LIMIT_QUEUE_NAME; i++) {
         if (name.data[i] == '/') {
             end = stpcpy(end, "%2F");

@@ -1,7 +1,4 @@
-/* call.h: one call of the MNS protocol, from its elements to its answer.
- *
- * An operation reads elements and parameters, makes one or more calls to the cluster, and
- * answers exactly once. */
+/* call.h: one MNS request: its parameters, its response, and URLs. */
 #ifndef HF_BROKER_GATEWAY_DOORS_MNS_CALL_H
 #define HF_BROKER_GATEWAY_DOORS_MNS_CALL_H
 
@@ -12,15 +9,14 @@
 
 struct mns_call {
     struct call call;
-    const struct xml *input;   /* the root of the body; NULL: there is none */
-    struct slice name;         /* of the queue or topic; no data: all of them */
-    struct slice subscription; /* no data: all of them */
-    void *state;               /* of the operation */
+    const struct xml *input;   /* the root of the body; NULL without a body */
+    struct slice name;         /* queue or topic; absent in a listing */
+    struct slice subscription; /* absent in a listing */
+    void *state;               /* owned by the operation */
 };
 
-/* Answer without a body. */
+/* Each of these ends the call. mns_done sends no body; mns_answer takes `body`. */
 void mns_done(struct mns_call *c, unsigned code);
-/* With an XML document; takes what is in `body`. */
 void mns_answer(struct mns_call *c, unsigned code, struct op_buffer *body);
 void mns_refuse(struct mns_call *c, const struct mns_refusal *refusal);
 void mns_refuse_with(struct mns_call *c, enum mns_fault fault, const char *format, ...)
@@ -32,15 +28,15 @@ void mns_answer_empty(void *ctx, const struct op_reply *reply);
 /* Begin a document: `name` is its root, with the namespace that clients look for. */
 void mns_open(struct op_buffer *body, const char *name);
 
-/* A parameter of the query, whatever the case of its name; no data: it is missing. */
+/* A query parameter, matched without regard to case; absent if it is missing. */
 struct slice mns_parameter(struct mns_call *c, const char *name);
-/* A whole number between these bounds. Nothing: *out stays as it is. */
+/* Read an integer within these bounds. If the text is blank, *out is unchanged. */
 bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
                 int64_t *out, struct mns_refusal *refusal);
 
-/* "http://HOST/queues/NAME", of `kind` queues or topics; lives until the answer. */
+/* "http://HOST/queues/NAME", where `kind` is "queues" or "topics". In the arena. */
 const char *mns_url(struct mns_call *c, const char *kind, struct slice name);
-/* The same of a subscription of this topic. */
+/* The URL of a subscription of this call's topic. */
 const char *mns_subscription_url(struct mns_call *c, struct slice name);
 
 /* The id of a message, and the MD5 of a text, as 32 upper-case digits. */

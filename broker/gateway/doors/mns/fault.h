@@ -1,4 +1,4 @@
-/* fault.h: the errors of the MNS protocol. Its programs decide by the code. */
+/* fault.h: the errors of the MNS protocol. Clients compare the code. */
 #ifndef HF_BROKER_GATEWAY_DOORS_MNS_FAULT_H
 #define HF_BROKER_GATEWAY_DOORS_MNS_FAULT_H
 
@@ -54,7 +54,7 @@ struct mns_refusal {
 const char *mns_fault_code(enum mns_fault fault);
 unsigned mns_fault_http(enum mns_fault fault);
 
-/* Gives false, so that a check can end with it. */
+/* Fill *refusal and return false, so that a validator can return the result. */
 bool mns_fault_set(struct mns_refusal *refusal, enum mns_fault fault,
                    const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Map a cluster error to an MNS error. Returns false. */

@@ -171,12 +171,12 @@ static bool check_digest(const struct mns_call *c, struct mns_refusal *refusal)
         return true;
     }
     md5_write(c->call.http->body, text);
-    (void)base64_write(slice_text(text), encoded);
+    (void)encoding_to_base64(slice_text(text), encoded);
     if (strcmp(given, encoded) == 0) {
         return true;
     }
     if (hex_read(slice_text(text), c->call.arena, &bytes)) {
-        (void)base64_write(bytes, encoded);
+        (void)encoding_to_base64(bytes, encoded);
     }
     return strcmp(given, encoded) == 0 ||
            mns_fault_set(refusal, MNS_FAULT_DIGEST,

@@ -183,7 +183,8 @@ static bool show(const struct pack_scalar *value, struct shown *out)
         out->type = "BINARY";
         out->base64 = malloc(BASE64_BYTES(value->bytes.len));
         if (out->base64 != NULL) {
-            out->value = slice_of(out->base64, base64_write(value->bytes, out->base64));
+            out->value =
+                slice_of(out->base64, encoding_to_base64(value->bytes, out->base64));
         }
         return out->base64 != NULL;
     default:

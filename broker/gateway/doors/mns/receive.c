@@ -35,7 +35,7 @@ static void write_message(const struct receiving *r, uint32_t i, struct op_buffe
     mns_id(m->id, digits);
     xml_text(body, "MessageId", slice_text(digits));
     if (!r->peek) {
-        (void)hex_write(m->receipt, receipt);
+        (void)encoding_to_hex(m->receipt, receipt);
         xml_text(body, "ReceiptHandle", slice_text(receipt));
     }
     xml_text(body, "MessageBody", r->texts[i]);
@@ -131,7 +131,8 @@ static struct slice text_of(struct mns_call *c, struct slice body)
         return body;
     }
     text = arena_get(c->call.arena, BASE64_BYTES(body.len));
-    return text != NULL ? slice_of(text, base64_write(body, text)) : slice_text("");
+    return text != NULL ? slice_of(text, encoding_to_base64(body, text))
+                        : slice_text("");
 }
 
 /* The reply lives for this call only, and notices may need another one. */

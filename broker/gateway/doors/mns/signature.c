@@ -129,7 +129,8 @@ static bool read_date(const struct mns_call *c, struct tm *out,
 static bool is_signed_1(struct mns_call *c, const char *secret, struct slice given)
 {
     struct op_buffer text = {0};
-    char expected[HMAC_SHA1_BYTES];
+    uint8_t hash[SECRET_SHA1_BYTES];
+    char expected[BASE64_BYTES(sizeof hash)] = "";
 
     write_line(&text, c->call.http->method);
     write_header(c, "Content-MD5", &text);
@@ -137,11 +138,12 @@ static bool is_signed_1(struct mns_call *c, const char *secret, struct slice giv
     write_header(c, "Date", &text);
     write_headers(c, false, &text);
     op_buffer_append(&text, c->call.http->target, strlen(c->call.http->target));
-    hmac_sha1_write(slice_text(secret), slice_of(text.data, text.failed ? 0 : text.len),
-                    expected);
+    if (!text.failed) {
+        secret_hmac_sha1(slice_text(secret), slice_of(text.data, text.len), hash);
+        (void)encoding_to_base64(slice_of(hash, sizeof hash), expected);
+    }
     op_buffer_done(&text);
-    return given.len > 0 && given.len == strlen(expected) &&
-           secret_equal(given.data, (const uint8_t *)expected, given.len);
+    return http_sign_matches(given, expected);
 }
 
 /* ---- the second: Credential=ID/DAY/REGION/mns/aliyun_v4_request,Signature=HEX ---- */
@@ -171,46 +173,28 @@ static bool is_signed_2(struct mns_call *c, const char *secret, const char *scop
     }
     op_buffer_done(&text);
     secret_wipe(first, sizeof first);
-    return sound && given.len == strlen(expected) &&
-           secret_equal(given.data, (const uint8_t *)expected, given.len);
-}
-
-/* "ID/20261224/REGION/mns/aliyun_v4_request": an id may hold slashes. */
-static const char *scope_of(const char *credential)
-{
-    const char *at = credential + strlen(credential);
-
-    for (int parts = 0; parts < 4 && at > credential; parts++) {
-        do {
-            at--;
-        } while (at > credential && *at != '/');
-    }
-    return at > credential ? at + 1 : NULL;
+    return sound && http_sign_matches(given, expected);
 }
 
 static bool check_2(struct mns_call *c, const char *header, const struct tm *date,
                     const char *key_secret, char token[ACCESS_KEY_SECRET_BYTES],
                     struct mns_refusal *refusal)
 {
-    const char *credential = strstr(header, "Credential=");
-    const char *signature = strstr(header, "Signature=");
-    const char *scope = NULL;
+    struct slice part = http_sign_part(header, "Credential=");
+    struct slice signature = http_sign_part(header, "Signature=");
+    const char *credential =
+        part.len > 0
+            ? arena_print(c->call.arena, "%.*s", (int)part.len, (const char *)part.data)
+            : "";
+    const char *scope = http_sign_scope(credential);
 
-    if (credential != NULL && signature != NULL) {
-        credential += strlen("Credential=");
-        credential = arena_print(c->call.arena, "%.*s", (int)strcspn(credential, ", "),
-                                 credential);
-        scope = scope_of(credential);
-    }
-    if (scope == NULL) {
+    if (scope == NULL || signature.data == NULL) {
         return mns_fault_set(refusal, MNS_FAULT_AUTHORIZATION,
                              "Authorization must have a Credential and a Signature");
     }
-    signature += strlen("Signature=");
     access_key_secret(key_secret,
                       slice_of(credential, (size_t)(scope - credential) - 1), token);
-    return is_signed_2(c, token, scope, date,
-                       slice_of(signature, strcspn(signature, ", ")));
+    return is_signed_2(c, token, scope, date, signature);
 }
 
 static bool check_1(struct mns_call *c, const char *header, const char *key_secret,
@@ -247,11 +231,6 @@ bool mns_signature_check(struct mns_call *c, const char *key_secret,
         return true;
     }
     token[0] = '\0';
-    return refusal->fault == MNS_FAULT_NONE
-               ? mns_fault_set(
-                     refusal, MNS_FAULT_SIGNATURE,
-                     "the signature is not that of this key: check its secret, "
-                     "and that the gateways and 'holdfast user key' have the "
-                     "same key secret")
-               : false;
+    return refusal->fault == MNS_FAULT_NONE &&
+           mns_fault_set(refusal, MNS_FAULT_SIGNATURE, HTTP_SIGN_MISMATCH);
 }

@@ -10,6 +10,7 @@
 #include "broker/gateway/doors/mns/notice.h"
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/codec/pairs.h"
+#include "proto/encoding.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -108,16 +109,6 @@ static bool is_one_of(struct slice text, const char *const *words)
     return text.len == 0;
 }
 
-static uint32_t characters_of(struct slice text)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < text.len; i++) {
-        count += (text.data[i] & 0xc0) != 0x80;
-    }
-    return count;
-}
-
 /* Fields that the request has replace those of `s`. */
 static bool read_fields(const struct mns_call *c, struct subscription *s,
                         struct mns_refusal *refusal)
@@ -134,7 +125,7 @@ static bool read_fields(const struct mns_call *c, struct subscription *s,
                              "NotifyContentFormat is XML, JSON or SIMPLIFIED; "
                              "NotifyStrategy BACKOFF_RETRY or EXPONENTIAL_DECAY_RETRY");
     }
-    if (characters_of(tag) > TAG_MAX ||
+    if (encoding_utf8_count(tag) > TAG_MAX ||
         (tag.len > 0 && (memchr(tag.data, '|', tag.len) != NULL ||
                          memchr(tag.data, '*', tag.len) != NULL))) {
         return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,

@@ -42,12 +42,12 @@ static void refuse(struct rocketmq_call *c, enum code code, char *message)
 {
     Rmq__Status status = RMQ__STATUS__INIT;
     Rmq__InvisibleAnswer answer =
-        RMQ__INVISIBLE_ANSWER__INIT; /* a status, as all begin */
+        RMQ__INVISIBLE_ANSWER__INIT; /* all responses begin with a status */
 
     status.code = code;
     status.message = message;
     answer.status = &status;
-    /* A client replaces its handle by that of the answer, also after a refusal. */
+    /* A client takes its new handle from the response, even from an error. */
     if (c->input != NULL &&
         c->input->descriptor == &rmq__invisible_request__descriptor) {
         answer.receipt = ((const Rmq__InvisibleRequest *)c->input)->receipt;

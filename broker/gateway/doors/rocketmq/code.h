@@ -1,4 +1,4 @@
-/* code.h: how a request ended, in the numbers of RocketMQ. */
+/* code.h: the status codes of RocketMQ. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CODE_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CODE_H
 

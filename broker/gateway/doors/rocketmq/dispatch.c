@@ -1,12 +1,12 @@
 /* dispatch.c: see dispatch.h. */
 #include "broker/gateway/doors/rocketmq/dispatch.h"
 
+#include "broker/gateway/call/http_sign.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/doors/rocketmq/signature.h"
-
-#include <time.h>
+#include "proto/clock.h"
 
 #define SERVICE "/apache.rocketmq.v2.MessagingService/"
 
@@ -42,20 +42,12 @@ static const struct {
 
 #define OPERATIONS (sizeof operations / sizeof operations[0])
 
-static int64_t now_us(void)
-{
-    struct timespec t = {0};
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* it is always there */
-    return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
-
 void rocketmq_answered(const struct rocketmq_call *c)
 {
     const struct rocketmq_config *config = c->door;
 
     config->answered(config->ctx, rocketmq_code_http(c->code), c->waits, c->grpc->gone,
-                     (uint64_t)(now_us() - c->begun_us));
+                     (uint64_t)(clock_mono_us() - c->begun_us));
 }
 
 /* ---- calls ---- */
@@ -78,10 +70,7 @@ static bool sign_in(struct rocketmq_call *c)
 
     if (config->key_secret[0] != '\0' &&
         !rocketmq_signature_check(c->grpc, config->key_secret, token)) {
-        rocketmq_refuse(c, CODE_UNAUTHORIZED,
-                        "the signature is not that of this key: check its secret, and "
-                        "that the gateways and 'holdfast user key' have the same key "
-                        "secret");
+        rocketmq_refuse(c, CODE_UNAUTHORIZED, HTTP_SIGN_MISMATCH);
         return false;
     }
     if (logins_count(config->logins) >= LOGINS_MAX) {
@@ -122,7 +111,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         .door = ctx,
         .stream = operations[i].stream,
         .code = CODE_OK,
-        .begun_us = now_us(),
+        .begun_us = clock_mono_us(),
         .input = protobuf_c_message_unpack(operations[i].input, &allocator,
                                            grpc->message.len, grpc->message.data)};
     visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->socket,

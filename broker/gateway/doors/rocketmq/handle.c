@@ -10,7 +10,7 @@ char *rocketmq_handle_write(struct rocketmq_call *c, const struct handle *handle
 
     text[0] = handle->renewed ? 'p' : 's';
     text[1] = handle->held ? 'h' : 'q';
-    (void)hex_write(handle->receipt, text + 2);
+    (void)encoding_to_hex(handle->receipt, text + 2);
     return rocketmq_text(c, slice_text(text));
 }
 

@@ -3,6 +3,7 @@
 
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/codec/pairs.h"
+#include "proto/encoding.h"
 #include "proto/limits.h"
 
 #include <ctype.h>
@@ -165,35 +166,21 @@ char *rocketmq_message_id_text(struct rocketmq_call *c, struct message_id id)
     return rocketmq_text(c, slice_of(text, sizeof text - 1));
 }
 
-/* Clients refuse an answer with a text that is no UTF-8, and native producers may have sent
- * anything. */
+/* Replace invalid UTF-8 by question marks. Native producers may have sent any bytes, and
+ * clients reject a response with an invalid string. */
 static char *sound_text(struct rocketmq_call *c, struct slice s)
 {
     char *text = rocketmq_text(c, s);
+    size_t end = strlen(text);
 
-    for (uint32_t i = 0; i < s.len && text[i] != '\0';) {
-        unsigned char first = (unsigned char)text[i];
-        unsigned more = first < 0x80   ? 0
-                        : first < 0xc2 ? 4
-                        : first < 0xe0 ? 1
-                        : first < 0xf0 ? 2
-                        : first < 0xf5 ? 3
-                                       : 4;
-        unsigned at = 1;
-        unsigned char second = i + 1 < s.len ? (unsigned char)text[i + 1] : 0;
+    for (size_t i = 0; i < end;) {
+        uint32_t code;
+        unsigned len = encoding_utf8_next(slice_of(text + i, end - i), &code);
 
-        while (at <= more && i + at < s.len &&
-               ((unsigned char)text[i + at] & 0xc0) == 0x80) {
-            at++;
-        }
-        /* Too long for what they say, half of a pair, or beyond the last one. */
-        if (more == 4 || at <= more || (first == 0xe0 && second < 0xa0) ||
-            (first == 0xed && second > 0x9f) || (first == 0xf0 && second < 0x90) ||
-            (first == 0xf4 && second > 0x8f)) {
+        if (len == 0) {
             text[i++] = '?';
-        } else {
-            i += at;
         }
+        i += len;
     }
     return text;
 }

@@ -74,28 +74,24 @@ static struct route *make_route(struct rocketmq_call *c, Rmq__Resource *topic,
 }
 
 struct looking {
-    struct rocketmq_call *call;
     call_reply_fn found;
     struct slice topic;
 };
 
-static void on_looked(void *ctx, const struct op_error *error,
-                      const struct op_reply *reply)
+static void on_looked(void *ctx, const struct op_reply *reply)
 {
-    const struct looking *l = ctx;
+    struct rocketmq_call *c = ctx;
+    const struct looking *l = c->state;
 
     if (reply != NULL) {
-        l->found(l->call, reply);
-    } else if (error->status == HF_E_QUEUE_NOT_FOUND) {
-        rocketmq_refuse(l->call, CODE_TOPIC_NOT_FOUND,
-                        "there are no dead letters of it");
-    } else if (error->status == HF_E_NOT_FOUND) {
+        l->found(c, reply);
+    } else if (l->topic.data == NULL) {
+        rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "there are no dead letters of it");
+    } else {
         rocketmq_refuse(
-            l->call, CODE_TOPIC_NOT_FOUND,
+            c, CODE_TOPIC_NOT_FOUND,
             "there is no such topic: make it with 'holdfast topic create %.*s'",
             (int)l->topic.len, (const char *)l->topic.data);
-    } else {
-        call_refuse(&l->call->call, error);
     }
 }
 
@@ -110,13 +106,16 @@ static void look(struct rocketmq_call *c, const Rmq__Resource *topic,
     if (l == NULL || !rocketmq_names_read(c, topic, NULL, &names)) {
         return;
     }
-    *l = (struct looking){c, found, names.topic};
+    *l = (struct looking){found, names.topic};
+    c->state = l;
     request.topic_show.topic = names.topic;
     if (names.topic.data == NULL) {
         request.op = OP_QUEUE_SHOW;
         request.queue_show.queue = names.queue;
     }
-    call_try(&c->call, &request, on_looked, l);
+    call_expect(&c->call, &request,
+                names.topic.data != NULL ? HF_E_NOT_FOUND : HF_E_QUEUE_NOT_FOUND,
+                on_looked);
 }
 
 static void answer_route(void *ctx, const struct op_reply *reply)

@@ -1,22 +1,12 @@
 /* signature.c: see signature.h. */
 #include "broker/gateway/doors/rocketmq/signature.h"
 
-#include "broker/gateway/codec/encode.h"
+#include "broker/gateway/call/http_sign.h"
 #include "proto/secret.h"
 
 #include <string.h>
-#include <strings.h>
 
 #define ALGORITHM "MQv2-HMAC-SHA1 "
-
-/* The value behind `name`, up to a comma or a space. */
-static struct slice part(const char *header, const char *name)
-{
-    const char *at = strstr(header, name);
-
-    at = at != NULL ? at + strlen(name) : "";
-    return slice_of(at, strcspn(at, ", "));
-}
 
 /* The client for Go writes "ID/REGION/Rocketmq". An id may have slashes itself. */
 static struct slice id_of(struct slice credential)
@@ -38,32 +28,26 @@ bool rocketmq_signature_check(const struct grpc_call *call, const char *key_secr
     const char *header = call->headers[GRPC_AUTHORIZATION];
     const char *time = call->headers[GRPC_DATE_TIME];
     uint8_t signature[SECRET_SHA1_BYTES];
-    char expected[HEX_BYTES(SECRET_SHA1_BYTES)];
-    char given[sizeof expected] = "";
+    uint8_t given[SECRET_SHA1_BYTES];
     struct slice id, text;
 
     token[0] = '\0';
     if (header == NULL || strncmp(header, ALGORITHM, strlen(ALGORITHM)) != 0) {
         return true;
     }
-    id = id_of(part(header, "Credential="));
-    text = part(header, "Signature=");
+    id = id_of(http_sign_part(header, "Credential="));
+    text = http_sign_part(header, "Signature=");
     if (id.len == 0) { /* a client without a key may sign with an empty one */
         return true;
     }
-    if (id.len >= ACCESS_KEY_ID_BYTES || text.len != sizeof given - 1) {
+    if (id.len >= ACCESS_KEY_ID_BYTES || text.len != 2 * sizeof given ||
+        !encoding_from_hex(text, given)) {
         return false;
-    }
-    for (uint32_t i = 0; i < text.len; i++) {
-        given[i] = (char)(text.data[i] >= 'A' && text.data[i] <= 'F' ? text.data[i] + 32
-                                                                     : text.data[i]);
     }
     access_key_secret(key_secret, id, token);
     secret_hmac_sha1(slice_text(token), slice_text(time != NULL ? time : ""),
                      signature);
-    (void)hex_write(slice_of(signature, sizeof signature), expected);
-    if (secret_equal((const uint8_t *)given, (const uint8_t *)expected,
-                     sizeof expected)) {
+    if (secret_equal(given, signature, sizeof given)) {
         return true;
     }
     token[0] = '\0';

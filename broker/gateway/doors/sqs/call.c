@@ -231,8 +231,8 @@ json_t *sqs_arn(const struct sqs_call *c, struct slice queue)
                         (int)queue.len, (const char *)queue.data);
 }
 
-/* Names may hold slashes, so an account comes first if there is one: 12 digits between
- * two slashes. */
+/* Queue names may contain slashes. So the name follows the account (12 digits between two
+ * slashes) if there is one, and otherwise the last slash. */
 struct slice sqs_queue_of_url(struct slice url)
 {
     uint32_t name = 0;
@@ -295,6 +295,6 @@ void sqs_uuid(uint64_t high, uint64_t low, char out[UUID_BYTES])
         if (i > 0) {
             *out++ = '-';
         }
-        out += hex_write(slice_of(at, groups[i]), out);
+        out += encoding_to_hex(slice_of(at, groups[i]), out);
     }
 }

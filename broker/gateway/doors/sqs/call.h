@@ -1,8 +1,6 @@
-/* call.h: one call of the SQS protocol, from its members to its answer.
+/* call.h: one SQS request: its input, its response, and the names of queues.
  *
- * `input` has the members as the JSON protocol names them, whichever protocol the call
- * came in. An operation reads them, makes one or more calls to the cluster, and answers
- * exactly once. */
+ * `input` holds the members as the JSON protocol names them, also for a form-encoded request. */
 #ifndef HF_BROKER_GATEWAY_DOORS_SQS_CALL_H
 #define HF_BROKER_GATEWAY_DOORS_SQS_CALL_H
 
@@ -20,12 +18,12 @@ struct sqs_operation;
 struct sqs_call {
     struct call call;
     const struct sqs_operation *operation;
-    json_t *input;      /* lives until the answer, and so do slices of its texts */
-    struct slice queue; /* the queue's name, of operations that have one */
+    json_t *input;      /* with its strings, valid until the response */
+    struct slice queue; /* absent if the operation has no queue */
     char region[32];    /* for ARNs */
-    bool form;          /* the form-encoded protocol: the answer is XML */
-    bool fifo;          /* by the name of the queue */
-    void *state;        /* of the operation */
+    bool form;          /* form-encoded request, XML response */
+    bool fifo;          /* the queue name ends with .fifo */
+    void *state;        /* owned by the operation */
 };
 
 /* Each of these ends the call. sqs_answer takes `output`; NULL means out of memory. */
@@ -43,31 +41,31 @@ void sqs_answer_empty(void *ctx, const struct op_reply *reply);
 /* NULL when the member is missing, null, or an empty list or object. */
 json_t *sqs_member(const json_t *object, const char *name);
 struct slice sqs_slice(const json_t *text);
-/* The text of a member; NULL data: it is missing or no text. */
+/* A string member; absent if it is missing or has another type. */
 struct slice sqs_text(const json_t *object, const char *name);
-/* A whole number, also as text. False: it is neither. */
+/* Read an integer, or a string that holds one. */
 bool sqs_whole(const json_t *value, int64_t *out);
-/* A member between these bounds. Missing: *out stays as it is. */
+/* Read an integer member within these bounds. If it is missing, *out is unchanged. */
 bool sqs_number(const json_t *object, const char *name, int64_t low, int64_t high,
                 int64_t *out, struct sqs_refusal *refusal);
 
-/* Add a member to an answer. Takes both values, and gives the object; NULL stands for a lack
- * of memory, in and out. */
+/* Add a member to a response. Takes both values and gives the object. NULL, as an argument
+ * or as the result, means out of memory. */
 json_t *sqs_with(json_t *object, const char *name, json_t *value);
 json_t *sqs_with_ascii(json_t *object, const char *name, const char *text);
 
 /* ---- names ---- */
 
-/* The URL of a queue, on the host that the client called. Gives a text, or NULL. */
+/* The URL of a queue, on the host that the client called. Gives a string, or NULL. */
 json_t *sqs_url(const struct sqs_call *c, struct slice queue);
 json_t *sqs_arn(const struct sqs_call *c, struct slice queue);
 /* The queue in a URL, or a bare name. */
 struct slice sqs_queue_of_url(struct slice url);
-/* No data: it is no ARN of a queue. */
+/* Absent if this is not a queue ARN. */
 struct slice sqs_queue_of_arn(struct slice arn);
 bool sqs_is_fifo(struct slice queue);
 
-/* "0189abcd-...": a message id, as programs expect ids to look. */
+/* Format an id as a UUID, which SQS clients expect. */
 #define UUID_BYTES 37u
 void sqs_uuid(uint64_t high, uint64_t low, char out[UUID_BYTES]);
 

@@ -72,27 +72,15 @@ static bool wrong(struct sqs_refusal *refusal, const char *name, const char *why
                          name, why);
 }
 
-static size_t characters_of(const char *text)
-{
-    size_t count = 0;
-
-    for (; *text != '\0'; text++) {
-        count += ((uint8_t)*text & 0xc0) != 0x80;
-    }
-    return count;
-}
-
 /* A letter or digit of any script, at the start of sound UTF-8 of several bytes. A system
  * without the tables of Unicode takes every character. */
 static bool is_letter(const char *text)
 {
     static locale_t unicode;
-    uint8_t first = (uint8_t)*text++;
-    wint_t code = first & (first < 0xe0 ? 0x1fu : first < 0xf0 ? 0x0fu : 0x07u);
+    uint32_t code = 0;
 
-    for (; ((uint8_t)*text & 0xc0) == 0x80; text++) {
-        code = code << 6 | ((uint8_t)*text & 0x3fu);
-    }
+    (void)encoding_utf8_next(slice_of(text, strnlen(text, 4)),
+                             &code); /* 0 is no letter */
     if (unicode == NULL) {
         unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
     }
@@ -103,8 +91,8 @@ static bool check_name(const char *name, struct sqs_refusal *refusal)
 {
     size_t len = strlen(name);
 
-    if (len == 0 || characters_of(name) > NAME_MAX || name[0] == '.' ||
-        name[len - 1] == '.' || strstr(name, "..") != NULL) {
+    if (len == 0 || encoding_utf8_count(slice_of(name, len)) > NAME_MAX ||
+        name[0] == '.' || name[len - 1] == '.' || strstr(name, "..") != NULL) {
         return wrong(
             refusal, name,
             "needs a name of 1 to 256 characters, without a dot at either end");
@@ -396,7 +384,7 @@ static json_t *show_items(const struct item *items, uint32_t count)
         char name[4 * NAME_MAX + 1];
 
         if (base64 != NULL) {
-            value = slice_of(base64, base64_write(value, base64));
+            value = slice_of(base64, encoding_to_base64(value, base64));
         }
         (void)snprintf(name, sizeof name, "%.*s", (int)item->name.len,
                        (const char *)item->name.data);

@@ -1,7 +1,7 @@
-/* fault.h: every way in which an SQS operation is refused, in the words of SQS.
+/* fault.h: the errors of SQS.
  *
- * Programs compare the type (JSON) or the code (XML, and the entries of a batch). Some look
- * for words of the sentence, so it is that of SQS wherever that is known. */
+ * Clients compare the type (JSON) or the code (XML and batch entries). Some also search the
+ * message, so it matches Amazon's wherever that is known. */
 #ifndef HF_BROKER_GATEWAY_DOORS_SQS_FAULT_H
 #define HF_BROKER_GATEWAY_DOORS_SQS_FAULT_H
 
@@ -47,7 +47,7 @@ enum sqs_fault {
 };
 
 struct sqs_refusal {
-    enum sqs_fault fault; /* FAULT_NONE: it is not refused */
+    enum sqs_fault fault; /* FAULT_NONE: no error */
     char message[384];
 };
 
@@ -57,7 +57,7 @@ unsigned sqs_fault_http(enum sqs_fault fault);
 /* Is the sender to blame? */
 bool sqs_fault_of_sender(enum sqs_fault fault);
 
-/* Fill *refusal and return false: a check ends with it. */
+/* Fill *refusal and return false, so that a validator can return the result. */
 bool sqs_fault_set(struct sqs_refusal *refusal, enum sqs_fault fault,
                    const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* "Value VALUE for parameter NAME is invalid. Reason: REASON" */

@@ -45,7 +45,7 @@ static json_t *handle_of(const struct sqs_call *c, const struct op_redrive_info 
     text = json_dumps(inner, JSON_COMPACT);
     base64 = text != NULL ? malloc(BASE64_BYTES(strlen(text))) : NULL;
     if (base64 != NULL) {
-        (void)base64_write(slice_text(text), base64);
+        (void)encoding_to_base64(slice_text(text), base64);
         handle = json_string(base64);
     }
     free(base64);

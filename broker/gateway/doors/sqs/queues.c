@@ -258,7 +258,7 @@ static json_t *token_of(struct slice after)
 
     (void)snprintf(text, sizeof text, TOKEN "%.*s", (int)after.len,
                    (const char *)after.data);
-    return json_stringn(base64, base64_write(slice_text(text), base64));
+    return json_stringn(base64, encoding_to_base64(slice_text(text), base64));
 }
 
 static bool read_token(struct sqs_call *c, struct slice *after,

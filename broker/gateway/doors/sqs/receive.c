@@ -113,7 +113,7 @@ static json_t *show_body(struct slice body, char digest[MD5_TEXT_BYTES])
     char *base64;
 
     if (text == NULL && (base64 = malloc(BASE64_BYTES(body.len))) != NULL) {
-        text = json_stringn(base64, base64_write(body, base64));
+        text = json_stringn(base64, encoding_to_base64(body, base64));
         free(base64);
     }
     md5_write(sqs_slice(text), digest);
@@ -129,7 +129,7 @@ static json_t *show_message(const struct sqs_call *c, const struct op_message *m
     json_t *attributes, *shown;
 
     sqs_uuid(m->id.high, m->id.low, id);
-    (void)hex_write(m->receipt, receipt);
+    (void)encoding_to_hex(m->receipt, receipt);
     shown = sqs_with_ascii(json_object(), "MessageId", id);
     shown = sqs_with_ascii(shown, "ReceiptHandle", receipt);
     shown = sqs_with_ascii(shown, "MD5OfBody", digest);

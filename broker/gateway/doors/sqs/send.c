@@ -206,7 +206,8 @@ static bool make_dedup_id(struct sqs_call *c, const struct batch_entry *e,
     struct sqs_refusal refusal;
 
     secret_hash(entry->body, hash);
-    entry->dedup_id = slice_of(text, hex_write(slice_of(hash, sizeof hash), text));
+    entry->dedup_id =
+        slice_of(text, encoding_to_hex(slice_of(hash, sizeof hash), text));
     if (!call_keep(&c->call, &entry->dedup_id)) {
         return false;
     }

@@ -36,23 +36,13 @@ struct signature {
 
 /* ---- what the request says of its signature ---- */
 
-/* The value behind `name` in a header, up to a comma or a space. */
+/* Copy a part of the header. False: it is missing or too long. */
 static bool read_part(const char *header, const char *name, char *out, size_t size)
 {
-    const char *at = strstr(header, name);
-    size_t len;
+    struct slice part = http_sign_part(header, name);
 
-    if (at == NULL) {
-        return false;
-    }
-    at += strlen(name);
-    len = strcspn(at, ", ");
-    if (len == 0 || len >= size) {
-        return false;
-    }
-    memcpy(out, at, len);
-    out[len] = '\0';
-    return true;
+    return part.len > 0 && (size_t)snprintf(out, size, "%.*s", (int)part.len,
+                                            (const char *)part.data) < size;
 }
 
 static bool copy(const char *text, char *out, size_t size)
@@ -152,7 +142,7 @@ static void hash_text(struct slice bytes, char out[HASH_TEXT])
     uint8_t hash[SECRET_HASH_BYTES];
 
     secret_hash(bytes, hash);
-    (void)hex_write(slice_of(hash, sizeof hash), out);
+    (void)encoding_to_hex(slice_of(hash, sizeof hash), out);
 }
 
 /* Its hash; false: out of memory. */
@@ -188,19 +178,6 @@ static bool canonical(struct http_request *http, const struct signature *s,
 
 /* ---- the signature ---- */
 
-/* "ID/20261224/eu-west-1/sqs/aws4_request": an id may hold slashes. */
-static const char *scope_of(const char *credential)
-{
-    const char *at = credential + strlen(credential);
-
-    for (int parts = 0; parts < 4 && at > credential; parts++) {
-        do {
-            at--;
-        } while (at > credential && *at != '/');
-    }
-    return at > credential ? at + 1 : NULL;
-}
-
 bool sqs_signature_check(struct http_request *http, const char *key_secret,
                          char token[ACCESS_KEY_SECRET_BYTES],
                          struct sqs_refusal *refusal)
@@ -218,7 +195,8 @@ bool sqs_signature_check(struct http_request *http, const char *key_secret,
     if (header == NULL && http_parameter(http, "X-Amz-Signature") == NULL) {
         return true;
     }
-    if (!read_signature(http, header, &s) || (scope = scope_of(s.credential)) == NULL) {
+    if (!read_signature(http, header, &s) ||
+        (scope = http_sign_scope(s.credential)) == NULL) {
         return sqs_fault_set(refusal, FAULT_SIGNATURE,
                              "the request lacks a part of its signature");
     }
@@ -238,13 +216,9 @@ bool sqs_signature_check(struct http_request *http, const char *key_secret,
     (void)snprintf(first, sizeof first, "AWS4%s", token);
     http_sign(first, scope, slice_text(text), expected);
     secret_wipe(first, sizeof first);
-    if (strlen(s.text) == HASH_TEXT - 1 &&
-        secret_equal((uint8_t *)s.text, (uint8_t *)expected, HASH_TEXT - 1)) {
+    if (http_sign_matches(slice_text(s.text), expected)) {
         return true;
     }
     token[0] = '\0';
-    return sqs_fault_set(
-        refusal, FAULT_SIGNATURE,
-        "the signature is not that of this key: check its secret, and that the "
-        "gateways and 'holdfast user key' have the same key secret");
+    return sqs_fault_set(refusal, FAULT_SIGNATURE, HTTP_SIGN_MISMATCH);
 }
