@@ -221,7 +221,7 @@ static bool take_command(struct link *l)
     }
     l->in_taken += len;
     l->since_us = clock_mono_us();
-    gathering_command(&c->port->gathering, &l->pace, l->since_us);
+    beanstalk_gathering_command(&c->port->gathering, &l->pace, l->since_us);
     begin_command(c);
     c->waited = false;
     if (command == NULL) {
@@ -284,7 +284,7 @@ static void end(struct connection *c, bool failed)
         leave(l);
     } else {
         if (!l->turning) { /* else the cluster was not asked */
-            gathering_answer(&c->port->gathering, &l->pace, clock_mono_us());
+            beanstalk_gathering_answer(&c->port->gathering, &l->pace, clock_mono_us());
         }
         take_commands(l);
     }
@@ -492,8 +492,9 @@ int64_t beanstalk_turn(void *server)
         b->any_over = false;
         free_links(b, false);
     }
-    return gathering_wait_us(&b->gathering, clock_mono_us()) > 0 ? b->gathering.until_us
-                                                                 : 0;
+    return beanstalk_gathering_wait_us(&b->gathering, clock_mono_us()) > 0
+               ? b->gathering.until_us
+               : 0;
 }
 
 bool beanstalk_is_busy(const void *server)

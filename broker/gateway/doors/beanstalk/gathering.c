@@ -1,8 +1,8 @@
-/* gathering.c: see gathering.h. Only gathering_wait_us ends a gathering, so no series of
+/* gathering.c: see gathering.h. Only beanstalk_gathering_wait_us ends a gathering, so no series of
  * answers can keep a command waiting. */
 #include "broker/gateway/doors/beanstalk/gathering.h"
 
-void gathering_answer(struct gathering *g, struct pace *p, int64_t now_us)
+void beanstalk_gathering_answer(struct gathering *g, struct pace *p, int64_t now_us)
 {
     p->answered_us = now_us;
     if (!p->prompt) {
@@ -15,7 +15,7 @@ void gathering_answer(struct gathering *g, struct pace *p, int64_t now_us)
     g->expected++;
 }
 
-void gathering_command(struct gathering *g, struct pace *p, int64_t now_us)
+void beanstalk_gathering_command(struct gathering *g, struct pace *p, int64_t now_us)
 {
     if (g->expected > 0 && p->expected_until_us == g->until_us) {
         g->expected--;
@@ -25,7 +25,7 @@ void gathering_command(struct gathering *g, struct pace *p, int64_t now_us)
     p->prompt = now_us - p->answered_us < GATHERING_US;
 }
 
-int64_t gathering_wait_us(struct gathering *g, int64_t now_us)
+int64_t beanstalk_gathering_wait_us(struct gathering *g, int64_t now_us)
 {
     if (g->expected == 0 || now_us >= g->until_us) {
         *g = (struct gathering){0};

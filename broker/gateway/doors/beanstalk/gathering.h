@@ -27,9 +27,9 @@ struct pace {
 };
 
 /* A connection got an answer of the cluster; a connection sent a command. */
-void gathering_answer(struct gathering *g, struct pace *p, int64_t now_us);
-void gathering_command(struct gathering *g, struct pace *p, int64_t now_us);
+void beanstalk_gathering_answer(struct gathering *g, struct pace *p, int64_t now_us);
+void beanstalk_gathering_command(struct gathering *g, struct pace *p, int64_t now_us);
 /* How much longer the commands wait at most. 0: they go now. Ask at each turn. */
-int64_t gathering_wait_us(struct gathering *g, int64_t now_us);
+int64_t beanstalk_gathering_wait_us(struct gathering *g, int64_t now_us);
 
 #endif
