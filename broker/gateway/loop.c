@@ -112,7 +112,8 @@ static void on_turn(uv_prepare_t *handle)
     http_ms = http_wake_ms(g->ports[PORT_HTTP].server);
     wake_at(l, hold_until_us == 0 && cluster_ms < http_ms ? cluster_ms : http_ms);
     if (g->net.stopping && (clock_mono_ms() >= l->drain_until_ms ||
-                            (!ports_are_busy(g) && !logins_are_busy(g->logins)))) {
+                            (!ports_are_busy(g) && !logins_are_busy(g->logins) &&
+                             !net_is_busy(&g->net)))) {
         uv_stop(&g->loop);
     }
 }

@@ -11,8 +11,8 @@
 #define TOKEN_BYTES      300u
 #define IDLE_MS          60000
 #define POLLS_PER_CLIENT 200u
-/* At a stop, how long a node may take to close a connection with long polls. */
-#define HALF_CLOSED_MS 3000
+/* At a stop, the time for each of the two steps of end_long_polls. */
+#define STOP_STEP_MS 3000
 
 struct login_client {
     struct logins *logins;
@@ -21,7 +21,7 @@ struct login_client {
     struct hf_client *client;
     struct poller poller;
     int64_t used_ms;
-    int64_t close_ms; /* of a half-closed client */
+    int64_t step_until_ms; /* of end_long_polls; 0: not begun */
 };
 
 struct logins {
@@ -284,9 +284,28 @@ bool logins_are_busy(const struct logins *l)
     return false;
 }
 
+/* A release must still be written. A receive that is being repeated must get its reply,
+ * because its first attempt may have leased messages on a leader that has failed. */
+static bool has_unfinished_work(const struct hf_client *client)
+{
+    for (const struct client_call *c = client->waiting.first; c != NULL; c = c->next) {
+        if (c->doubt || c->request.op != OP_RECEIVE) {
+            return true;
+        }
+    }
+    for (const struct client_call *c = client->flying.first; c != NULL; c = c->next) {
+        if (c->doubt) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Closing at once would lose a reply that is in transit, and its messages would stay leased
  * to nobody. A node that reads our FIN cancels the waiting receives, releases what they
- * have claimed since, and closes. Every reply that it sent before is then read. */
+ * have claimed since, and closes. Every reply that it sent before is then read.
+ *
+ * WEAK: if the leader fails after the FIN, its last claims stay leased until they expire. */
 static void end_long_polls(struct logins *l, int64_t now_ms)
 {
     for (size_t i = l->count; i-- > 1;) {
@@ -295,12 +314,18 @@ static void end_long_polls(struct logins *l, int64_t now_ms)
         if (c == NULL || !c->long_poll || c->client->subscriptions != NULL) {
             continue;
         }
+        if (c->step_until_ms == 0) {
+            c->step_until_ms = now_ms + STOP_STEP_MS;
+        }
         if (!c->poller.half_closed) {
-            c->close_ms = now_ms + HALF_CLOSED_MS;
+            if (has_unfinished_work(c->client) && now_ms < c->step_until_ms) {
+                continue;
+            }
+            c->step_until_ms = now_ms + STOP_STEP_MS;
             poller_half_close(&c->poller);
         }
         if (c->poller.sockets == NULL || client_waits(c->client) == 0 ||
-            now_ms >= c->close_ms) {
+            now_ms >= c->step_until_ms) {
             drop(l, i);
         }
     }
@@ -321,14 +346,14 @@ void logins_write(struct logins *l)
 {
     int64_t now_ms = client_now_ms();
 
-    if (l->stopping) {
-        end_long_polls(l, now_ms);
-    }
     for (size_t i = 0; i < l->count; i++) {
         l->running = l->clients[i];
         poller_write(&l->clients[i]->poller, now_ms);
     }
     l->running = NULL;
+    if (l->stopping) {
+        end_long_polls(l, now_ms);
+    }
 }
 
 int64_t logins_watch(struct logins *l)

@@ -196,5 +196,5 @@ void grpc_close(struct grpc *g)
 
 bool grpc_is_busy(const struct grpc *g)
 {
-    return g->owed > 0 || g->config.listener->connections > 0;
+    return g->owed > 0;
 }

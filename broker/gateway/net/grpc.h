@@ -67,7 +67,7 @@ struct grpc_config {
 struct grpc *grpc_open(const struct grpc_config *config);
 /* The handler must have ended every call. */
 void grpc_close(struct grpc *g);
-/* Is a call with the handler, or a connection open? */
+/* Is a call with the handler? */
 bool grpc_is_busy(const struct grpc *g);
 
 /* ---- for the handler ---- */

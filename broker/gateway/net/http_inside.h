@@ -53,6 +53,7 @@ struct exchange {
     struct exchange *prev, *next;
     bool streaming;
     bool ending;
+    int64_t cut_ms; /* at a stop, when it ends even if it is not read; 0: not set */
     struct http_writer writer;
     struct op_buffer out;
     size_t out_taken; /* bytes of `out` that libmicrohttpd has taken */
@@ -81,6 +82,8 @@ void exchange_lose_client(struct exchange *x);
 /* Begin the response. Takes `response`. */
 void exchange_answer(struct exchange *x, unsigned code, const char *type,
                      struct MHD_Response *response);
+/* End a streamed response now, and drop what its client has not taken. */
+void exchange_stream_cut(struct exchange *x);
 /* A streamed response is over: tell its producer. */
 void exchange_stream_over(struct exchange *x, bool gone);
 

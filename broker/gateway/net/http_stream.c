@@ -52,17 +52,22 @@ static ssize_t stream_read(void *ctx, uint64_t at, char *room, size_t size)
     return (ssize_t)len;
 }
 
+void exchange_stream_cut(struct exchange *x)
+{
+    bool gone = x->request.gone;
+
+    x->request.gone = true;
+    exchange_stream_over(x, gone);
+    if (x->suspended) {
+        exchange_resume(x);
+    }
+}
+
 void http_abort(struct http *h)
 {
     h->aborted = true;
     while (h->streams != NULL) {
-        struct exchange *x = h->streams;
-
-        x->request.gone = true;
-        exchange_stream_over(x, true);
-        if (x->suspended) {
-            exchange_resume(x);
-        }
+        exchange_stream_cut(h->streams);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "proto/tls.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -307,6 +308,32 @@ static void stream_close(struct net_stream *s)
     net_resume(s->listener->net);
 }
 
+/* Bytes that the kernel has taken and the client has not acknowledged. */
+static int unacknowledged(const struct net_stream *s)
+{
+    int bytes = 0;
+
+    return ioctl(s->fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+}
+
+/* libmicrohttpd closes a socket as soon as the kernel has the output. A stop waits until the
+ * client has it, so a copy of the socket finishes like any other stream. */
+static void finish_copy(const struct net_stream *s)
+{
+    static const struct net_stream_events none = {0};
+    int fd = fcntl(s->fd, F_DUPFD_CLOEXEC, 0);
+    struct net_stream *copy =
+        fd >= 0 ? net_stream_open(s->listener, fd, &none, NULL) : NULL;
+
+    if (copy != NULL) {
+        copy->borrowed = false;
+        copy->events = NULL;
+        net_stream_wake(copy);
+    } else if (fd >= 0) {
+        (void)close(fd); /* the kernel still tries to deliver */
+    }
+}
+
 void net_stream_finish(struct net_stream *s)
 {
     if (s == NULL) {
@@ -316,18 +343,13 @@ void net_stream_finish(struct net_stream *s)
     s->events = NULL;
     visitor_socket_done(&s->client);
     if (s->borrowed) {
+        if (s->listener->net->stopping && !s->failed && unacknowledged(s) > 0) {
+            finish_copy(s);
+        }
         stream_close(s); /* libuv must forget the descriptor before it is closed */
     } else {
         net_stream_wake(s);
     }
-}
-
-/* Bytes that the kernel has taken and the client has not acknowledged. */
-static int unacknowledged(const struct net_stream *s)
-{
-    int bytes = 0;
-
-    return ioctl(s->fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
 }
 
 /* Returns whether a finishing stream can be closed without losing output. */
@@ -447,6 +469,18 @@ void net_streams_stop(struct net *net)
             }
         }
     }
+}
+
+bool net_is_busy(const struct net *net)
+{
+    for (const struct listener *l = net->listeners; l != NULL; l = l->next) {
+        for (const struct net_stream *s = l->streams; s != NULL; s = s->next) {
+            if (!s->borrowed || (!s->failed && unacknowledged(s) > 0)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 void net_streams_close(struct net *net)

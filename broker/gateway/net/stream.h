@@ -65,6 +65,9 @@ struct visitor_socket *net_stream_client(struct net_stream *s);
 /* At the end of each turn: send `flush` and `failed` events, and write. */
 void net_flush(struct net *net);
 
+/* Is a stream open, or output not yet acknowledged? An idle HTTP connection does not count. */
+bool net_is_busy(const struct net *net);
+
 /* For listener.c. */
 void net_streams_tick(struct net *net);
 void net_streams_stop(struct net *net);

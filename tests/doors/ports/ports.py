@@ -7,6 +7,7 @@ usage: ports.py BUILD CONTROL_PORT WORK [NAME...]      started by ports.sh; NAME
 import contextlib
 import ctypes
 import itertools
+import json
 import os
 import re
 import resource
@@ -280,6 +281,36 @@ def sigterm_under_load_answers_every_request_and_strands_no_message(protocol, na
         assert not found - set(confirmed), f"stored, but not confirmed: {found - set(confirmed)}"
 
 
+def sigterm_waits_until_a_slow_client_has_its_response(protocol, name):
+    body = "x" * 100000
+    with Gateway(protocol) as gateway:
+        queue = gateway.prepare(name)
+        control("send", queue=queue, entries=[{"body": body}])
+        client = gateway.connect(receive_buffer=4096).greet()
+        client.begin_receive(name)
+        until("the response is stuck", lambda: (end := sockets_of(client)[1]) and int(end[4][:8], 16) > 10000)
+        idle = gateway.connect(Beanstalk).greet()
+        idle.ping()
+        gateway.process.terminate()
+        assert idle.file.read() == b""
+        client.socket.sendall(protocol.FILLER)  # input for a closed socket would reset the connection
+        assert client.end_receive() == [body]
+
+
+def sigterm_releases_what_a_stalled_subscriber_has_not_read(protocol, name):
+    if not issubclass(protocol, Http):
+        return  # only the HTTP API has subscriptions
+    with Gateway(protocol) as gateway:
+        queue = gateway.prepare(name)
+        control("send", queue=queue, entries=[{"body": "x" * 200000}] * 4)
+        subscriber = gateway.connect(receive_buffer=4096).greet()
+        subscriber.request("POST /v1/subscribe", json.dumps({"queue": queue, "credit": 4}))
+        until("all are leased", lambda: count_of(queue, "leased") == 4)
+        gateway.process.terminate()
+        wait_for_releases(queue, 0)
+        subscriber.close()
+
+
 CHECKS = (
     a_flood_of_connections_pauses_only_its_own_port,
     a_port_without_file_descriptors_pauses_and_resumes,
@@ -287,6 +318,8 @@ CHECKS = (
     a_client_that_vanishes_before_its_response_is_noticed,
     a_client_that_does_not_read_is_held_back_and_then_disconnected,
     sigterm_under_load_answers_every_request_and_strands_no_message,
+    sigterm_waits_until_a_slow_client_has_its_response,
+    sigterm_releases_what_a_stalled_subscriber_has_not_read,
 )
 
 

@@ -367,6 +367,8 @@ void beanstalk_each_connection(const struct connection *c,
 
 /* ---- events of the stream ---- */
 
+/* Commands run at the flush, after all input is read. A producer may have closed without
+ * reading; the first response then resets the connection, and what is unread is lost. */
 static bool on_read(void *ctx, const uint8_t *data, size_t len)
 {
     struct link *l = ctx;
@@ -375,7 +377,7 @@ static bool on_read(void *ctx, const uint8_t *data, size_t len)
     if (l->in.failed) {
         leave(l);
     } else {
-        take_commands(l);
+        net_stream_pause(l->stream, l->in.len >= UNREAD_BYTES);
     }
     return true;
 }
@@ -501,7 +503,7 @@ bool beanstalk_is_busy(const void *server)
 {
     const struct beanstalk *b = server;
 
-    return b->connections != NULL || b->config.listener->connections > 0;
+    return b->connections != NULL;
 }
 
 void beanstalk_close(void *server)
