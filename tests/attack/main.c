@@ -488,6 +488,7 @@ int main(int argc, char **argv)
     };
     struct rlimit core = {RLIM_INFINITY, RLIM_INFINITY};
 
+    cluster_use_default_election_timeout();
     parse(argc, argv);
     (void)setrlimit(RLIMIT_CORE, &core); /* without: no core, nothing else */
     return cmocka_run_group_tests_name("nemesis", tests, NULL, NULL) == 0 ? 0 : 1;

@@ -136,6 +136,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(measure)};
 
+    cluster_use_default_election_timeout();
     how = argc > 1 ? argv[1] : how;
     trials = argc > 2 ? atoi(argv[2]) : trials;
     if ((strcmp(how, "kill") != 0 && strcmp(how, "stop") != 0 &&

@@ -107,6 +107,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(measure)};
 
+    cluster_use_default_election_timeout();
     messages = argc > 1 ? atol(argv[1]) : messages;
     queues = argc > 2 ? atol(argv[2]) : queues;
     if (messages < BATCH || queues < 1) {

@@ -135,5 +135,6 @@ int main(void)
         cluster_unit_test(wiped_follower_with_a_large_state),
     };
 
+    cluster_use_default_election_timeout();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

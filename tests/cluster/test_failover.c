@@ -358,5 +358,6 @@ int main(void)
         cluster_unit_test(kills_under_load_lose_nothing),
     };
 
+    cluster_use_default_election_timeout();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

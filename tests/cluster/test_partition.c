@@ -258,6 +258,7 @@ int main(void)
         cluster_unit_test(minority_says_no_leader),
     };
 
+    cluster_use_default_election_timeout();
     return cmocka_run_group_tests(tests, cluster_group_setup_relayed,
                                   cluster_group_teardown);
 }

@@ -25,6 +25,13 @@
 #define STOP_MS   20000
 #define AGREE_MS  30000
 #define FLAGS_MAX 64
+
+static bool default_election_timeout;
+
+void cluster_use_default_election_timeout(void)
+{
+    default_election_timeout = true;
+}
 #define LOG_LINES 25
 
 /* ---- logs ---- */
@@ -122,6 +129,10 @@ void node_start(struct cluster *c, int node)
     argv[argc++] = http;
     argv[argc++] = "--peers";
     argv[argc++] = peers;
+    if (!default_election_timeout) {
+        argv[argc++] = "--election-ms";
+        argv[argc++] = "1000";
+    }
     if (node <= c->count) {
         argv[argc++] = "--bootstrap";
     }

@@ -56,6 +56,11 @@ struct cluster {
     bool agreed; /* the running test has ended with cluster_agree */
 };
 
+/* Nodes normally get an election timeout of 1 s here. Tests share one disk, and with the
+ * product's 300 ms another test's writes can depose a leader. A program that tests or
+ * measures failover calls this first, to run with the product's default. */
+void cluster_use_default_election_timeout(void);
+
 /* Found a cluster and wait until it serves. options may be NULL. */
 struct cluster *cluster_start(const struct cluster_options *options);
 /* Without waiting for a leader; node_start each yourself. */

@@ -20,11 +20,6 @@ static int make(void **state, uint32_t count, uint32_t founders)
     return 0;
 }
 
-static int setup_3(void **state)
-{
-    return make(state, 3, 3);
-}
-
 /* For tests that count terms: a machine that is busy with other things is not a reason
  * to elect. */
 static int setup_3_calm(void **state)
@@ -202,10 +197,10 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         t(a_large_state_is_transferred, setup_3_calm),
-        t(without_room_no_state_is_sent, setup_3),
-        t(without_room_no_state_is_taken, setup_3),
-        t(m03_a_broken_transfer_begins_anew, setup_3),
-        t(a_stopped_follower_begins_anew, setup_3),
+        t(without_room_no_state_is_sent, setup_3_calm),
+        t(without_room_no_state_is_taken, setup_3_calm),
+        t(m03_a_broken_transfer_begins_anew, setup_3_calm),
+        t(a_stopped_follower_begins_anew, setup_3_calm),
     };
 
     if (argc > 1) {
