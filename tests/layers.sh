@@ -151,7 +151,7 @@ if [ -d broker/gateway/doors ]; then
         refuse "$file:$line" "a door must not use sockets, TLS or the event loop: that belongs to broker/gateway/net"
     done < <(grep -rnE --include='*.[ch]' \
         -e "^[[:space:]]*#[[:space:]]*include[[:space:]]*[<\"]($door_headers)\.h" \
-        -e "^([^*/\"]|[^ ]\*|\*[^ /])*\b($door_calls)\(" broker/gateway/doors)
+        -e "\\b($door_calls)\\(" broker/gateway/doors | grep -vE '^[^:]*:[0-9]+: *(/\*|\* )')
 fi
 
 exit $bad

@@ -19,6 +19,17 @@ for plant in 'proto/a.c "raftlog/machine/machine.h"' 'raftlog/log/wal.c "broker/
         rc=1
     fi
 done
+# A door may not use sockets, TLS or a loop, even through a header that it is allowed to include.
+rm -rf "$folder/tree"
+mkdir -p "$folder/tree/broker/gateway/doors/sqs"
+plants=('#include <sys/socket.h>' '#include <uv.h>' '#include <microhttpd.h>' '    int fd = accept4(port, NULL, NULL, 0);'
+    '    c->tls = tls_open(context, TLS_ACCEPT, NULL);' '    uv_run(loop, UV_RUN_ONCE);' '    *n = poll(fds, 1, -1);'
+    '    struct tls *t = tls_open(context, TLS_ACCEPT, NULL);' '    if (a / b > 1 && accept(port, 0, 0) > 0) {')
+printf '%s\n' "${plants[@]}" >"$folder/tree/broker/gateway/doors/sqs/a.c"
+said=$(tests/layers.sh "$folder/tree" 2>&1) && rc=1
+for i in "${!plants[@]}"; do
+    grep -q "a.c:$((i + 1)): a door must not" <<<"$said" || { echo "tests/layers.sh accepts ${plants[i]}" >&2; rc=1; }
+done
 # Two rooms that include each other need a row that names a room below it.
 sed 's|^raftlog/log: .*|& raftlog/consensus|' tests/layers.sh >"$folder/layers.sh"
 if bash "$folder/layers.sh" . >/dev/null 2>&1; then
