@@ -457,8 +457,26 @@ static int64_t log_time_of(struct cluster *c, int node, const char *text)
     return found;
 }
 
+/* The number of timers that a node armed when it last became leader; -1: it never did. */
+static long timers_armed(struct cluster *c, int node)
+{
+    FILE *f = fopen(c->node[node].log, "r");
+    char line[1024];
+    long found = -1;
+
+    assert_non_null(f);
+    while (fgets(line, sizeof line, f) != NULL) {
+        const char *at = strstr(line, " timers=");
+
+        found = at != NULL ? strtol(at + strlen(" timers="), NULL, 10) : found;
+    }
+    fclose(f);
+    return found;
+}
+
 /* However much is scheduled, a new leader serves at once: it loads no messages.
- * Counting by days, and a span of months, does not look at them either. */
+ * Counting by days, and a span of months, does not look at them either.
+ * Only the long variant runs alone, so only it checks the times. */
 static void new_leader_serves_at_once(void **state)
 {
     struct cluster *c = *state;
@@ -497,7 +515,8 @@ static void new_leader_serves_at_once(void **state)
     assert_true(elected > 0);
     print_message("%u scheduled: served %lld ms after the election\n", count,
                   (long long)(served - elected));
-    assert_true(served - elected < 200);
+    assert_in_range(timers_armed(c, leader), 0, 100); /* by queue, not by message */
+    assert_true(!cluster_long() || served - elected < 200);
 
     r.schedule_count.queue = slice_text("large");
     r.schedule_count.bucket_ms = 86400000;
@@ -505,7 +524,7 @@ static void new_leader_serves_at_once(void **state)
     print_message("counted by days in %lld ms\n", (long long)(a.got_ms - a.asked_ms));
     assert_int_equal(a.reply.schedule_count.total, count + 1);
     assert_false(a.reply.schedule_count.more);
-    assert_true(a.got_ms - a.asked_ms < 200);
+    assert_true(!cluster_long() || a.got_ms - a.asked_ms < 200);
     node_start(c, old);
     node_wait_applied(c, old, a.reply.stamp.index, schedule_wait_ms());
     answer_done(&a);
