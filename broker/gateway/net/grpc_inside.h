@@ -39,9 +39,9 @@ struct h2_connection {
     struct h2_call *calls;   /* the newest first */
     struct watched *watched; /* answers that are not confirmed, the oldest first */
     int64_t active_ms;       /* of the last input, output or open call */
-    size_t owed_max;         /* reading ends for this turn at this count; 0: not begun */
-    bool heard;              /* the client has sent something */
-    bool over;               /* close it at the next flush */
+    size_t owed_max; /* reading ends for this turn at this count; 0: not begun */
+    bool heard;      /* the client has sent something */
+    bool over;       /* close it at the next flush */
 };
 
 struct grpc {
