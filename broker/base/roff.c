@@ -12,6 +12,8 @@ static void put(FILE *out, const char *text)
         }
         if (*at == '\\') {
             fputs("\\e", out);
+        } else if (*at == '\n') {
+            fputs("\n.PP\n", out);
         } else if (*at == '-') {
             fputs("\\-", out); /* a dash that can be copied to a shell */
         } else {

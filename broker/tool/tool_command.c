@@ -7,26 +7,30 @@
 
 const struct tool_flag tool_global_flags[] = {
     {"cluster", "HOST:PORT,...", false,
-     "any node or nodes of the cluster; else HOLDFAST_CLUSTER, "
-     "else " TOOL_DEFAULT_CLUSTER},
-    {"timeout", "D", false, "how long to try before giving up (10s)"},
-    {"user", "U", false, "log in as U; else HOLDFAST_USER"},
-    {"password-file", "F", false,
-     "the first line of F is the password; else HOLDFAST_PASSWORD, else it is asked for"},
-    {"token-file", "F", false,
-     "log in with the token in the first line of F; else HOLDFAST_TOKEN"},
+     "one or more nodes of the cluster (default: $HOLDFAST_CLUSTER, or " TOOL_DEFAULT_CLUSTER ")"},
+    {"timeout", "DURATION", false, "how long to keep trying (default: 10s)"},
+    {"user", "USER", false, "log in as this user (default: $HOLDFAST_USER)"},
+    {"password-file", "FILE", false,
+     "read the password from the first line of FILE (default: $HOLDFAST_PASSWORD, or "
+     "a prompt)"},
+    {"token-file", "FILE", false,
+     "log in with the token in the first line of FILE (default: $HOLDFAST_TOKEN)"},
     {"json", NULL, false, "print one JSON object per line"},
-    {"tls", NULL, false, "talk TLS; so do the flags below, or HOLDFAST_TLS=1"},
+    {"tls", NULL, false, "connect with TLS; implied by the --tls-* flags and by "
+                         "HOLDFAST_TLS=1"},
     {"tls-ca", "FILE", false,
-     "authorities to trust, in PEM; else HOLDFAST_TLS_CA, else those of the system"},
-    {"tls-cert", "FILE", false, "own certificate, in PEM; else HOLDFAST_TLS_CERT"},
-    {"tls-key", "FILE", false, "its private key; else HOLDFAST_TLS_KEY"},
+     "CA certificates in PEM format (default: $HOLDFAST_TLS_CA, or the system's CAs)"},
+    {"tls-cert", "FILE", false, "client certificate in PEM format (default: "
+                                "$HOLDFAST_TLS_CERT)"},
+    {"tls-key", "FILE", false, "private key of the client certificate (default: "
+                               "$HOLDFAST_TLS_KEY)"},
     {"tls-server-name", "NAME", false,
-     "whom the nodes' certificates must be for; else HOLDFAST_TLS_SERVER_NAME, else the "
-     "host of each address"},
+     "name to expect in the nodes' certificates (default: $HOLDFAST_TLS_SERVER_NAME, "
+     "or the host of each address)"},
     {"tls-insecure", NULL, false,
-     "take any certificate: whoever is in between reads and changes everything"},
-    {"help", NULL, false, "explain the command"},
+     "skip certificate verification; an attacker on the network can then read and "
+     "change all traffic"},
+    {"help", NULL, false, "show help for the command"},
     {"version", NULL, false, "print the version"},
     {NULL, NULL, false, NULL},
 };
@@ -34,8 +38,8 @@ const struct tool_flag tool_global_flags[] = {
 /* Of commands that only look. */
 #define STALE_FLAG                                                                     \
     {"stale", NULL, false,                                                             \
-     "print what any node has applied, also when there is no leader; stderr says up to "    \
-     "which log index"}
+     "read from any node, even without a leader; the result may be out of date, " \
+     "and its log index goes to stderr"}
 
 static const struct tool_flag look_flags[] = {
     STALE_FLAG,
@@ -43,126 +47,134 @@ static const struct tool_flag look_flags[] = {
 };
 
 static const struct tool_flag queue_set_flags[] = {
-    {"set", "k=v", true, "the same as a word k=v"},
+    {"set", "NAME=VALUE", true, "set an attribute, like a NAME=VALUE argument"},
     {"dry-run", NULL, false,
-     "change and check nothing: only warn of what a shorter retention would remove"},
+     "only show what a shorter retention would delete; nothing is changed or "
+     "validated"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag queue_create_flags[] = {
-    {"set", "k=v", true,
-     "the same as a word k=v: an attribute; those not named have their defaults"},
+    {"set", "NAME=VALUE", true,
+     "set an attribute, like a NAME=VALUE argument"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag queue_delete_flags[] = {
-    {"force", NULL, false, "also when it holds messages, or keeps acked ones"},
+    {"force", NULL, false, "delete the queue even if it has messages, including "
+                           "retained acked ones"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag send_flags[] = {
-    {"file", "F", false, "the body is the content of F; - is stdin"},
-    {"lines", NULL, false, "one message per line of stdin, in batches, pipelined"},
+    {"file", "FILE", false, "read the body from FILE (- for stdin)"},
+    {"lines", NULL, false, "send each line of stdin as a message"},
     {"raw", NULL, false,
-     "with --lines: a carriage return or byte order mark is part of the message"},
-    {"delay", "D", false, "deliver after D; 0 beats the queue's delay"},
-    {"at", "T", false, "deliver at T"},
-    {"key", "K", true, "a key to find it by, up to 8"},
-    {"tag", "T", false, "a tag that receivers may filter by"},
-    {"group", "G", false, "messages of one group are received in order"},
-    {"priority", "N", false, "1 (first) to 16 (last)"},
-    {"ttl", "D", false, "how long it may stay once it is ready"},
+     "with --lines, keep carriage returns and a byte order mark in the messages"},
+    {"delay", "DURATION", false, "deliver after this delay; overrides the queue's delay, "
+                          "even if 0"},
+    {"at", "TIME", false, "deliver at this time"},
+    {"key", "KEY", true, "a key for looking up or cancelling the message; at most 8"},
+    {"tag", "TAG", false, "a tag that consumers can filter by"},
+    {"group", "GROUP", false, "message group; the messages of a group are delivered in "
+                          "order"},
+    {"priority", "N", false, "priority, from 1 (highest) to 16 (lowest)"},
+    {"ttl", "DURATION", false, "expire the message this long after it becomes ready"},
     {"dedup-id", "ID", false,
-     "sent twice it is stored once, as the dedup attributes of the queue say; with "
-     "--lines each line adds its number and checksum to ID"},
-    {"attr", "k=v", true,
-     "an attribute of the message: number, true, false or text; what stands in "
-     "\"double quotes\" is text"},
+     "deduplication ID; the queue's dedup_* attributes decide how a duplicate is "
+     "handled. With --lines, each line's number and checksum are appended to ID"},
+    {"attr", "NAME=VALUE", true,
+     "a message attribute: a number, true, false or a string; a value in \"double "
+     "quotes\" is always a string"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag receive_flags[] = {
-    {"max", "N", false, "at most N messages, 1 to 256 (1)"},
-    {"wait", "D", false, "wait so long for the first (0)"},
-    {"lease", "D", false, "hold them so long, 0 to 12h; else the queue's lease"},
-    {"tag", "EXPR", false, "only messages with this tag: one, or a || b"},
-    {"ack", NULL, false, "delete them once they are printed"},
+    {"max", "N", false, "receive up to N messages, 1 to 256 (default: 1)"},
+    {"wait", "DURATION", false, "how long to wait for the first message (default: 0)"},
+    {"lease", "DURATION", false, "lease duration, 0 to 12h (default: the queue's lease)"},
+    {"tag", "EXPR", false, "receive only messages with a matching tag, such as 'a' "
+                           "or 'a || b'"},
+    {"ack", NULL, false, "ack the messages after printing them"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag cluster_status_flags[] = {
     {"check", NULL, false,
-     "end with 1 when anything is wrong: a member does not work, the next failure would "
-     "stop service, a disk is nearly full, states differ, or a second cluster answers"},
+     "exit with 1 if there is a problem: a node is down, one more failure would stop "
+     "the service, a disk is nearly full, the nodes' states differ, or a second "
+     "cluster responds"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag backup_flags[] = {
-    {"node", "ID", false, "the node to take it from; else one that follows"},
+    {"node", "ID", false, "the node to back up (default: a follower)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag restore_flags[] = {
-    {"data", "DIR", false, "the data directory to make: missing or empty"},
+    {"data", "DIR", false, "the data directory to create; it must be empty if it "
+                           "exists"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag release_flags[] = {
-    {"delay", "D", false, "ready again after D (0)"},
+    {"delay", "DURATION", false, "deliver the message again after this delay (default: 0)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag fail_flags[] = {
-    {"delay", "D", false, "try again after D; else as the queue's retry policy says"},
-    {"reason", "R", false, "kept with the message, up to 256 bytes"},
+    {"delay", "DURATION", false, "retry after this delay (default: the queue's retry policy)"},
+    {"reason", "TEXT", false, "an error text to store with the message, up to 256 bytes"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag reason_flags[] = {
-    {"reason", "R", false, "kept with the message, up to 256 bytes"},
+    {"reason", "TEXT", false, "an error text to store with the message, up to 256 bytes"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag kick_flags[] = {
-    {"count", "N", false, "the N that were parked first, 1 to 1024"},
+    {"count", "N", false, "kick the N messages that were parked first, 1 to 1024"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag reclaim_flags[] = {
-    {"consumer", "NAME", false, "all that this consumer holds, as peek names it"},
+    {"consumer", "NAME", false, "reclaim all messages that this consumer holds"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag peek_flags[] = {
-    {"state", "S", false, "ready, scheduled, leased, parked or acked (ready)"},
-    {"limit", "N", false, "at most N messages (10)"},
+    {"state", "STATE", false, "ready, scheduled, leased, parked or acked (default: ready)"},
+    {"limit", "N", false, "show up to N messages (default: 10)"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
 
 #define KEY_FLAG                                                                       \
     {                                                                                  \
-        "key", "K", false, "all messages that were sent with the key K"                \
+        "key", "KEY", false, "select the messages that have this key"                \
     }
 #define VERSION_FLAG                                                                   \
     {                                                                                  \
-        "if-version", "N", false, "only what has version N, as list and get show it"   \
+        "if-version", "N", false, "act only if the message has version N, as shown " \
+                                  "by 'schedule list' and 'schedule get'"   \
     }
 
 static const struct tool_flag schedule_list_flags[] = {
     KEY_FLAG,
-    {"from", "T", false, "only what is due at T or later"},
-    {"to", "T", false, "only what is due before T"},
-    {"limit", "N", false, "at most N messages (100)"},
+    {"from", "TIME", false, "only messages due at or after this time"},
+    {"to", "TIME", false, "only messages due before this time"},
+    {"limit", "N", false, "show up to N messages (default: 100)"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag schedule_count_flags[] = {
     KEY_FLAG,
-    {"from", "T", false, "only what is due at T or later"},
-    {"to", "T", false, "only what is due before T"},
-    {"bucket", "D", false, "also how many in each span of D"},
+    {"from", "TIME", false, "only messages due at or after this time"},
+    {"to", "TIME", false, "only messages due before this time"},
+    {"bucket", "DURATION", false, "also show a count for each interval of this length"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -176,17 +188,17 @@ static const struct tool_flag schedule_get_flags[] = {
 static const struct tool_flag schedule_cancel_flags[] = {
     KEY_FLAG,
     {"include-ready", NULL, false,
-     "also when it is ready and was never handed out, or is parked"},
+     "also cancel parked messages, and ready messages that were never delivered"},
     {"revoke", NULL, false,
-     "also when a consumer holds it: its receipt is worthless then"},
+     "also cancel leased messages; their receipts become invalid"},
     VERSION_FLAG,
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag schedule_reschedule_flags[] = {
     KEY_FLAG,
-    {"at", "T", false, "ready at T; in the past: at once"},
-    {"delay", "D", false, "ready after D"},
+    {"at", "TIME", false, "the new delivery time; a time in the past means now"},
+    {"delay", "DURATION", false, "the new delay, counted from now"},
     VERSION_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -199,483 +211,530 @@ static const struct tool_flag schedule_fire_flags[] = {
 
 static const struct tool_flag schedule_priority_flags[] = {
     KEY_FLAG,
-    {"priority", "N", false, "1 to 16, 1 goes first"},
+    {"priority", "N", false, "the new priority, from 1 (highest) to 16 (lowest)"},
     VERSION_FLAG,
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag recur_set_flags[] = {
-    {"every", "D", false, "every D, counted from now or from --at; 1s or more"},
-    {"at", "T", false, "the first time at the earliest"},
-    {"cron", "S", false,
-     "by the calendar: '[second] minute hour day month weekday', each *, a number, a-b, "
-     "*/n or a list with commas; L is the last day of the month; or @daily and the like"},
-    {"zone", "Z", false, "the time zone of --cron, as Europe/Berlin (UTC)"},
-    {"catch-up", "C", false,
-     "firings missed while there was no leader: skip, one or all (skip)"},
-    {"overlap", "O", false,
-     "while the message of the last firing is still in the queue: allow or skip "
-     "(allow)"},
-    {"until", "T", false, "no firing after T"},
-    {"count", "N", false, "at most N firings"},
-    {"file", "F", false, "the body is the content of F; - is stdin"},
-    {"key", "K", true, "a further key of its messages"},
-    {"tag", "T", false, "a tag that receivers may filter by"},
-    {"group", "G", false, "messages of one group are received in order"},
-    {"priority", "N", false, "1 (first) to 16 (last)"},
-    {"ttl", "D", false, "how long a message may stay once it is ready"},
-    {"attr", "k=v", true, "an attribute of the message, as in send"},
+    {"every", "DURATION", false, "send at this interval (at least 1s), counted from now or "
+                          "from --at"},
+    {"at", "TIME", false, "do not start before this time"},
+    {"cron", "EXPR", false,
+     "send on a cron schedule: '[second] minute hour day month weekday', or a "
+     "shortcut such as @daily. Each field is *, a number, a-b, */n or a "
+     "comma-separated list. L means the last day of the month"},
+    {"zone", "ZONE", false, "time zone for --cron, such as Europe/Berlin (default: UTC)"},
+    {"catch-up", "MODE", false,
+     "how many of the runs that were missed during an outage to send: skip (none), "
+     "one or all (default: skip)"},
+    {"overlap", "MODE", false,
+     "whether to send while the previous message is still in the queue: allow or "
+     "skip (default: allow)"},
+    {"until", "TIME", false, "stop after this time"},
+    {"count", "N", false, "stop after N runs"},
+    {"file", "FILE", false, "read the body from FILE (- for stdin)"},
+    {"key", "KEY", true, "an additional key for each message"},
+    {"tag", "TAG", false, "a tag that consumers can filter by"},
+    {"group", "GROUP", false, "message group; the messages of a group are delivered in "
+                          "order"},
+    {"priority", "N", false, "priority, from 1 (highest) to 16 (lowest)"},
+    {"ttl", "DURATION", false, "expire each message this long after it becomes ready"},
+    {"attr", "NAME=VALUE", true, "a message attribute, as for 'send'"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag worker_flags[] = {
-    {"also", "Q", true, "work on the messages of this queue, too; up to 8 queues in all"},
+    {"also", "QUEUE", true, "also process this queue; at most 8 queues in total"},
     {"until-empty", NULL, false,
-     "end when there is nothing to do: no command runs and no message is ready"},
-    {"check", NULL, false, "end with 1 when a command failed or rejected its message"},
+     "exit when no message is ready and no command is running"},
+    {"check", NULL, false, "exit with 1 if any command failed or rejected its message"},
     {"concurrency", "N", false,
-     "commands that run at once, for each queue, 1 to 256 (1)"},
-    {"lease", "D", false, "hold a message so long at a time; else the queue's lease"},
-    {"give-up", "D", false,
-     "stop keeping the lease of a command that runs longer; it is left alone, the "
-     "message "
-     "comes back (12h)"},
-    {"grace", "D", false,
-     "when the worker is told to stop: end commands that still run after D, and give "
-     "their messages back; else they take as long as they take"},
+     "how many commands run in parallel for each queue, 1 to 256 (default: 1)"},
+    {"lease", "DURATION", false, "duration of each lease renewal (default: the queue's "
+                          "lease)"},
+    {"give-up", "DURATION", false,
+     "stop renewing the lease after this long; the command keeps running and the "
+     "message is delivered again (default: 12h)"},
+    {"grace", "DURATION", false,
+     "on shutdown, wait this long for running commands, then stop them and release "
+     "their messages (default: no limit)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag bench_flags[] = {
-    {"scenario", "S", false,
-     "latency, send, lifecycle, delayed, ceiling, backlog or samedue (lifecycle)"},
-    {"producers", "N", false, "connections that send (2)"},
-    {"consumers", "N", false, "connections that receive (2)"},
-    {"size", "B", false, "bytes of a body (100)"},
+    {"scenario", "NAME", false,
+     "latency, send, lifecycle, delayed, ceiling, backlog or samedue (default: "
+     "lifecycle)"},
+    {"producers", "N", false, "number of producer connections (default: 2)"},
+    {"consumers", "N", false, "number of consumer connections (default: 2)"},
+    {"size", "BYTES", false, "body size in bytes (default: 100)"},
     {"batch", "N", false, "messages per request, 1 to 256"},
-    {"inflight", "N", false, "requests on the wire per connection, 1 to 512"},
-    {"gather", NULL, false, "with a batch of 1: the library gathers sends into requests"},
-    {"duration", "D", false, "how long to measure (10s)"},
-    {"count", "N", false, "messages of delayed (10000), samedue (100000), backlog"},
+    {"inflight", "N", false, "pipelined requests per connection, 1 to 512"},
+    {"gather", NULL, false, "with --batch 1, let the client library combine sends "
+                            "into batches"},
+    {"duration", "DURATION", false, "how long to measure (default: 10s)"},
+    {"count", "N", false, "number of messages for the scenarios delayed (default: "
+                          "10000), samedue (default: 100000) and backlog"},
     {"rate", "N", false,
-     "messages a second, timed from when each was due (as fast as it goes)"},
+     "messages per second; latency is measured from each message's planned send time "
+     "(default: no limit)"},
     {"http", "ADDR", true,
-     "http-listen address of a node: tell its processor time and bytes per message"},
+     "a node's http-listen address, to report its CPU time and bytes per message"},
     {NULL, NULL, false, NULL},
 };
 
 #define REDRIVE_FLAGS                                                                  \
-    {"filter", "EXPR", false, "only these tags: `a`, or `a || b` (every message)"},    \
-        {"rate", "N", false, "at most N messages a second (as fast as it goes)"},      \
-        {"limit", "N", false, "move N messages, then end"},                            \
-        {"wait", "D", false,                                                           \
-         "wait so long for its end, then print how far it is (0; at a terminal, "      \
-         "without --json and --rate: as --timeout)"},                                  \
+    {"filter", "EXPR", false, "only messages with a matching tag, such as 'a' or " \
+                              "'a || b' (default: all messages)"},    \
+        {"rate", "N", false, "move at most N messages per second (default: no " \
+                             "limit)"},      \
+        {"limit", "N", false, "stop after N messages"},                            \
+        {"wait", "DURATION", false,                                                           \
+         "wait up to this long for the move to finish, then print its status " \
+         "(default: 0; on a terminal without --json or --rate, the value of " \
+         "--timeout)"},                                  \
         {"dry-run", NULL, false,                                                       \
-         "move nothing: count what would be moved, and wait for the count"},           \
+         "only count the messages that would be moved"},           \
     {                                                                                  \
         NULL, NULL, false, NULL                                                        \
     }
 
 static const struct tool_flag redrive_flags[] = {
-    {"to", "Q", false, "all to this queue (each to the queue it came from)"},
+    {"to", "QUEUE", false, "move all messages to this queue (default: the queue that "
+                       "each came from)"},
     REDRIVE_FLAGS,
 };
 
 static const struct tool_flag queue_move_flags[] = {REDRIVE_FLAGS};
 
 static const struct tool_flag queue_purge_flags[] = {
-    {"state", "S", true, "only these: ready, scheduled, parked or acked"},
-    {"before", "T", false, "only what was first ready, is due, or was acked before"},
-    {"dry-run", NULL, false, "remove nothing: print how many it would be now"},
+    {"state", "STATE", true, "only messages in this state: ready, scheduled, parked or "
+                         "acked"},
+    {"before", "TIME", false, "only messages that first became ready, are due, or were "
+                           "acked before this time"},
+    {"dry-run", NULL, false, "only count the messages that would be deleted"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag queue_pause_flags[] = {
-    {"mode", "M", false, "receive, send or both (both)"},
-    {"until", "T", false, "resume by itself then"},
-    {"reason", "R", false, "shown to whoever looks at the queue"},
+    {"mode", "MODE", false, "what to pause: receive, send or both (default: both)"},
+    {"until", "TIME", false, "resume automatically at this time"},
+    {"reason", "TEXT", false, "a note that is shown with the queue"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag replay_flags[] = {
-    {"from", "T", false, "all that were acked at this time or later"},
+    {"from", "TIME", false, "replay all messages acked at or after this time"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag user_create_flags[] = {
-    {"new-password-file", "F", false,
-     "the first line of F is the password, - is stdin; else it is asked for"},
-    {"no-password", NULL, false, "a user that logs in with tokens only"},
+    {"new-password-file", "FILE", false,
+     "read the new password from the first line of FILE, or from stdin if FILE is - "
+     "(default: a prompt)"},
+    {"no-password", NULL, false, "create a user who can log in only with tokens"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag user_password_flags[] = {
-    {"new-password-file", "F", false,
-     "the first line of F is the password, - is stdin; else it is asked for"},
+    {"new-password-file", "FILE", false,
+     "read the new password from the first line of FILE, or from stdin if FILE is - "
+     "(default: a prompt)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag grant_flags[] = {
     {"remove-dependents", NULL, false,
-     "remove the subscriptions, dead-letter targets and redrives that connect SCOPE with "
-     "the user's other names and need a permission that it lacks; else they are only listed"},
+     "remove the subscriptions, dead-letter targets and redrives that the user is no "
+     "longer permitted to set up between SCOPE and their other queues and topics "
+     "(default: only list them)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag token_create_flags[] = {
-    {"expires", "T", false, "worthless from T on; else it does not expire"},
-    {"expires-in", "D", false, "the same, counted from now"},
+    {"expires", "TIME", false, "expire at this time (default: never)"},
+    {"expires-in", "DURATION", false, "expire after this long"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag key_create_flags[] = {
-    {"key-secret-file", "FILE", false, "the key secret, as the gateways have it"},
-    {"expires", "T", false, "worthless from T on; else it does not expire"},
-    {"expires-in", "D", false, "the same, counted from now"},
+    {"key-secret-file", "FILE", false, "the file with the key secret that the "
+                                       "gateways use"},
+    {"expires", "TIME", false, "expire at this time (default: never)"},
+    {"expires-in", "DURATION", false, "expire after this long"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag topic_delete_flags[] = {
-    {"force", NULL, false, "also when queues subscribe to it"},
+    {"force", NULL, false, "delete the topic even if it has subscriptions"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag topic_subscribe_flags[] = {
-    {"fallback", NULL, false, "only messages that no ordinary subscription takes"},
-    {"filter", "EXPR", false, "only these tags: `a`, or `a || b` (every message)"},
+    {"fallback", NULL, false, "receive only the messages that match no regular "
+                              "subscription"},
+    {"filter", "EXPR", false, "only messages with a matching tag, such as 'a' or 'a "
+                              "|| b' (default: all messages)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag apply_flags[] = {
     {"dry-run", NULL, false, "show the difference and change nothing"},
     {"check", NULL, false, "like --dry-run, but exit with 1 if there is a difference"},
-    {"prune", NULL, false, "delete what the file's sections do not list"},
+    {"prune", NULL, false, "delete objects that are missing from the sections in the "
+                           "file"},
     {"force", NULL, false, "allow changes that delete messages"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag policy_flags[] = {
-    {"max-queues", "N", false, "refuse to make more such queues than these"},
-    {"priority", "N", false, "0 to 255: the higher one wins, then the longer pattern (0)"},
-    {"existing", NULL, false, "also change the queues that exist"},
-    {"override", NULL, false, "win over queue create and queue set; implies --existing"},
+    {"max-queues", "N", false, "allow at most N queues that match the pattern"},
+    {"priority", "N", false, "0 to 255; the policy with the higher priority wins, "
+                             "then the one with the longer pattern (default: 0)"},
+    {"existing", NULL, false, "also apply the policy to existing queues"},
+    {"override", NULL, false, "take precedence over 'queue create' and 'queue set'; "
+                              "implies --existing"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag policy_remove_flags[] = {
-    {"override", NULL, false, "the overriding policy of this pattern"},
+    {"override", NULL, false, "remove the policy that was set with --override"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag user_limit_flags[] = {
-    {"connections", "N", false, "to each node; 0: as max-connections-per-user says"},
+    {"connections", "N", false, "maximum connections to each node; 0 uses the node's "
+                                "max-connections-per-user"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag topic_label_flags[] = {
-    {"queue", "Q", false, "keep them with the subscription of this queue"},
+    {"queue", "QUEUE", false, "label this queue's subscription instead of the topic"},
     {NULL, NULL, false, NULL},
 };
 
 const struct tool_command tool_commands[] = {
-    {"queue create", "Q [k=v...]", 1, 65, "make a queue",
-     "Attributes are k=v with a number, a duration with its unit (30s, 4d), a size "
-     "(64KiB), true, false or a word; they are listed below. Making it again with equal attributes is no error. dead_letter=D names the "
-     "queue, which must exist, that messages go to when they are given up.",
+    {"queue create", "QUEUE [NAME=VALUE...]", 1, 65, "create a queue",
+     "Give attributes as NAME=VALUE. A value is a number, a duration (30s, 4d), a "
+     "size (64KiB), true, false or a string. The command also succeeds if the queue "
+     "already exists with the same attributes. A dead-letter queue must exist before "
+     "you name it in dead_letter.",
      queue_create_flags, tool_queue_create},
-    {"queue set", "Q k=v...", 1, 65, "change attributes of a queue, at once",
-     "As for queue create; k= sets the default. label.NAME=TEXT keeps a text with the "
-     "queue. A shorter retention also removes messages that are there already; stderr "
-     "warns of that.", queue_set_flags, tool_queue_set},
-    {"queue show", "Q", 1, 1, "print a queue's attributes and counters", NULL, look_flags,
+    {"queue set", "QUEUE NAME=VALUE...", 1, 65, "change a queue's attributes",
+     "The attributes are the same as for 'queue create', and changes take effect "
+     "immediately. NAME= resets an attribute to its default. label.NAME=TEXT "
+     "attaches a label to the queue. A shorter retention also applies to existing "
+     "messages, so the command warns if it deletes any.", queue_set_flags, tool_queue_set},
+    {"queue show", "QUEUE", 1, 1, "show a queue's attributes and counters", NULL, look_flags,
      tool_queue_show},
-    {"queue list", "[PREFIX]", 0, 1, "print the names of queues", NULL, look_flags,
+    {"queue list", "[PREFIX]", 0, 1, "list queues", NULL, look_flags,
      tool_queue_list},
-    {"queue delete", "Q", 1, 1, "delete a queue", NULL, queue_delete_flags,
+    {"queue delete", "QUEUE", 1, 1, "delete a queue", NULL, queue_delete_flags,
      tool_queue_delete},
-    {"queue purge", "Q", 1, 1, "remove messages of a queue",
-     "Every message, in one step, or with --state or --before a part of them, in "
-     "steps.",
+    {"queue purge", "QUEUE", 1, 1, "delete a queue's messages",
+     "Deletes all messages atomically. With --state or --before, deletes only the "
+     "matching messages, in batches.",
      queue_purge_flags, tool_queue_purge},
-    {"queue move", "Q TARGET", 2, 2, "move what a queue has to another one",
-     "Its recurring messages (not with --filter), what is scheduled and what is ready, each "
-     "with its time, order and counts. What a consumer holds, or is parked, stays. It is a "
-     "redrive: the cluster goes on with it when this command has ended, and 'redrive "
-     "status' tells how far it is. Point the senders to TARGET first.",
+    {"queue move", "QUEUE TARGET", 2, 2, "move messages to another queue",
+     "Moves ready and scheduled messages, and keeps their times, order and counters. "
+     "Recurring rules move too, unless you give --filter. Leased and parked messages "
+     "stay. Point your producers to TARGET first. The move runs in the cluster as a "
+     "redrive, so it continues after this command exits. Follow it with 'redrive "
+     "status'.",
      queue_move_flags, tool_queue_move},
-    {"queue pause", "Q", 1, 1, "let a queue hand out or take in nothing for a while",
-     "While it is paused receives wait as if it were empty, and sends are refused with "
-     "Paused. Leases go on.",
+    {"queue pause", "QUEUE", 1, 1, "pause sending, receiving or both",
+     "While a queue is paused, receives behave as if it were empty and sends fail "
+     "with Paused. Existing leases are not affected.",
      queue_pause_flags, tool_queue_pause},
-    {"queue resume", "Q", 1, 1, "end a pause", NULL, NULL, tool_queue_resume},
+    {"queue resume", "QUEUE", 1, 1, "resume a paused queue", NULL, NULL, tool_queue_resume},
     GENERATED_QUEUE_COMMANDS
-    {"send", "Q [BODY]", 1, 2, "send a message, or one per line of stdin",
-     "Prints the id once a majority has it on disk. With --lines all lines are "
-     "confirmed "
-     "before the end, and a lost answer or a new leader stores none of them twice. "
-     "Lines may end as on Unix or Windows, and the text may begin with a byte order "
-     "mark; UTF-16 is refused. A line that is too long is named and left out; any other "
-     "refusal ends it, and the last line says where. A body that begins with - is given "
-     "after --.",
+    {"send", "QUEUE [BODY]", 1, 2, "send a message, or one per line of stdin",
+     "Prints the message ID once a majority of the nodes has the message on disk. If "
+     "the body starts with -, put -- before it.\n"
+     "With --lines, the command exits after all lines are confirmed. A lost response "
+     "or a failover does not store a line twice. Unix and Windows line endings and a "
+     "UTF-8 byte order mark are accepted; UTF-16 is not. A line that is too long is "
+     "reported and skipped. Any other error stops the command, which reports how far "
+     "it got.",
      send_flags, tool_send},
-    {"receive", "Q", 1, 1, "receive messages",
-     "Prints nothing when there is none. A message that is not acked comes back when "
-     "its lease ends. Several messages of a group may come at once: what follows the one "
-     "above it (in JSON: \"follows\") is to be worked on when that one is acked.",
+    {"receive", "QUEUE", 1, 1, "receive and lease messages",
+     "Prints nothing if no message is ready. A message that you do not ack is "
+     "delivered again when its lease expires. You may receive several messages of "
+     "one group at once. Process them in order: start on a message marked "
+     "\"follows\" only after you ack the one before it.",
      receive_flags, tool_receive},
-    {"ack", "Q RECEIPT...", 2, TOOL_WORDS_ANY, "delete messages that are done", NULL,
+    {"ack", "QUEUE RECEIPT...", 2, TOOL_WORDS_ANY, "acknowledge processed messages", NULL,
      NULL, tool_ack},
-    {"extend", "Q RECEIPT D", 3, 3, "hold a message for D from now", NULL, NULL,
+    {"extend", "QUEUE RECEIPT DURATION", 3, 3, "extend a lease to DURATION from now", NULL, NULL,
      tool_extend},
-    {"release", "Q RECEIPT", 2, 2, "give a message back, not counted as a failure",
+    {"release", "QUEUE RECEIPT", 2, 2, "return a message without counting a failure",
      NULL, release_flags, tool_release},
-    {"fail", "Q RECEIPT", 2, 2, "count a failure and try again later", NULL, fail_flags,
+    {"fail", "QUEUE RECEIPT", 2, 2, "record a failure and retry later", NULL, fail_flags,
      tool_fail},
-    {"reject", "Q RECEIPT", 2, 2, "dead-letter a message, or park it", NULL,
+    {"reject", "QUEUE RECEIPT", 2, 2, "dead-letter or park a message immediately", NULL,
      reason_flags, tool_reject},
-    {"park", "Q RECEIPT", 2, 2, "set a message aside for a human", NULL, reason_flags,
+    {"park", "QUEUE RECEIPT", 2, 2, "set a message aside until it is kicked", NULL, reason_flags,
      tool_park},
-    {"kick", "Q [ID]", 1, 2, "make parked messages ready again, counters at 0",
-     "Give the id of one message, or --count.", kick_flags, tool_kick},
-    {"reclaim", "Q [ID]", 1, 2, "take messages from a consumer that hangs",
-     "They are ready again at once and nothing is counted; the consumer's receipts are "
-     "worthless. 'peek --state leased' shows ids and consumers.",
+    {"kick", "QUEUE [ID]", 1, 2, "make parked messages ready again",
+     "Give a message ID or --count. The messages' counters are reset to 0.", kick_flags, tool_kick},
+    {"reclaim", "QUEUE [ID]", 1, 2, "take messages back from a stuck consumer",
+     "The messages become ready immediately, and no failure is counted. The "
+     "consumer's receipts become invalid. Use 'peek --state leased' to find message "
+     "IDs and consumer names.",
      reclaim_flags, tool_reclaim},
-    {"tx", "[FILE]", 0, 1, "do several things as one: all or none",
-     "Reads one item per line of FILE, or of stdin, each a JSON object: "
-     "{\"do\": \"ack\", \"queue\": \"in\", \"receipt\": \"...\"}. \"do\" is ack, extend (with "
-     "\"lease\"), release, fail (both may have \"delay\"), reject or park (they and fail "
-     "may have \"reason\"); send, with \"body\" and optionally attributes, delay, deliver_at (or "
-     "at), ttl, priority, tag, keys, group, dedup_id and retry_policy; or cancel, with \"id\" or "
-     "\"key\" and optionally include_ready, revoke and if_version. Other names are errors, except "
-     "those that 'receive --json' prints. The input may instead be the document that POST /v1/tx "
-     "takes, {\"items\": [...]}, without session and rank. A duration is a string like \"10s\" or "
-     "a number of ms. Up to 256 items are done in order. If one is rejected, nothing is done, "
-     "and the error names it.",
+    {"tx", "[FILE]", 0, 1, "run several operations in one transaction",
+     "Reads up to 256 items from FILE or stdin, one JSON object per line, and "
+     "applies them in order. If an item is rejected, nothing is applied and the "
+     "error names the item.\n"
+     "Each item has \"do\" and \"queue\". \"do\" is ack, extend, release, fail, "
+     "reject, park, send or cancel. The first six need \"receipt\", and extend also "
+     "needs \"lease\". release and fail accept \"delay\". fail, reject and park "
+     "accept \"reason\".\n"
+     "send needs \"body\" and accepts attributes, delay, deliver_at (or at), ttl, "
+     "priority, tag, keys, group, dedup_id and retry_policy. cancel needs \"id\" or "
+     "\"key\" and accepts include_ready, revoke and if_version.\n"
+     "A duration is a string such as \"10s\" or a number of milliseconds. Unknown "
+     "fields are errors, except those that 'receive --json' prints. You can also "
+     "pass the body of POST /v1/tx, {\"items\": [...]}, without session and rank.",
      NULL, tool_tx},
-    {"peek", "Q", 1, 1, "look at messages without touching them",
-     "Of a leased one it shows who holds it: the name of a client; of this tool HOST:PID.",
+    {"peek", "QUEUE", 1, 1, "show messages without receiving them",
+     "For a leased message, the output includes the name of the consumer that holds "
+     "it. The CLI's own consumer name is HOST:PID.",
      peek_flags, tool_peek},
-    {"schedule list", "Q", 1, 1, "print scheduled messages in the order of their times",
-     "Messages that wait for their next try are among them, marked as such. Those of a "
-     "key come in the order of their sending.",
+    {"schedule list", "QUEUE", 1, 1, "list scheduled messages by delivery time",
+     "The list includes messages that are waiting for a retry, and marks them. With "
+     "--key, messages are listed in the order in which they were sent.",
      schedule_list_flags, tool_schedule_list},
-    {"schedule count", "Q", 1, 1, "count scheduled messages", NULL,
+    {"schedule count", "QUEUE", 1, 1, "count scheduled messages", NULL,
      schedule_count_flags, tool_schedule_count},
-    {"schedule get", "Q [ID]", 1, 2, "print a message, wherever it stands",
-     "By its id, or with --key all that carry a key.", schedule_get_flags,
+    {"schedule get", "QUEUE [ID]", 1, 2, "show a message in any state",
+     "Give a message ID, or use --key to show all messages with that key.", schedule_get_flags,
      tool_schedule_get},
-    {"schedule cancel", "Q [ID]", 1, 2, "remove a message before anybody gets it",
-     "By its id, or with --key all that carry a key. A message that a consumer holds "
-     "is "
-     "left alone unless --revoke is given, and so is one that was handed out before "
-     "and "
-     "is ready again. Either it is removed and nobody gets it, or the command is "
-     "refused and says where the message is; with a key it is refused when none could "
-     "be removed.",
+    {"schedule cancel", "QUEUE [ID]", 1, 2, "cancel a message before it is delivered",
+     "Give a message ID, or use --key to cancel all messages with that key. A "
+     "message that is leased, or that was delivered before and is ready again, is "
+     "cancelled only with --revoke. If a message cannot be cancelled, the command "
+     "fails and reports its state. With --key, it fails only if no message could be "
+     "cancelled.",
      schedule_cancel_flags, tool_schedule_cancel},
-    {"schedule reschedule", "Q [ID]", 1, 2, "give a scheduled message another time",
+    {"schedule reschedule", "QUEUE [ID]", 1, 2, "change a message's delivery time",
      NULL, schedule_reschedule_flags, tool_schedule_reschedule},
-    {"schedule fire", "Q [ID]", 1, 2, "make a scheduled message ready at once", NULL,
+    {"schedule fire", "QUEUE [ID]", 1, 2, "deliver a scheduled message now", NULL,
      schedule_fire_flags, tool_schedule_fire},
-    {"schedule priority", "Q [ID]", 1, 2,
-     "give a scheduled or ready message another priority", NULL,
+    {"schedule priority", "QUEUE [ID]", 1, 2,
+     "change a waiting message's priority", NULL,
      schedule_priority_flags, tool_schedule_priority},
     GENERATED_SCHEDULE_COMMANDS
-    {"recur set", "Q KEY [BODY]", 2, 3, "send a message again and again",
-     "KEY names the rule within the queue, and is a key of each of its messages. A "
-     "rule "
-     "of that key that is there is replaced, and keeps its next time when it comes at the "
-     "same ones; one that is equal goes on as it was. "
-     "Hours "
-     "that a change of the clock leaves out, or that come twice, come once.",
+    {"recur set", "QUEUE KEY [BODY]", 2, 3, "create or replace a recurring message",
+     "KEY identifies the rule within the queue, and is also a key of every message "
+     "that the rule sends. An existing rule with the same key is replaced. It keeps "
+     "its next run time if the schedule is unchanged. A time that daylight saving "
+     "skips or repeats runs exactly once.",
      recur_set_flags, tool_recur_set},
-    {"recur remove", "Q KEY", 2, 2, "send it no more; what was sent stays", NULL, NULL,
+    {"recur remove", "QUEUE KEY", 2, 2, "remove a rule; sent messages are kept", NULL, NULL,
      tool_recur_remove},
-    {"recur list", "Q", 1, 1, "print the rules of a queue, and when they fire next",
+    {"recur list", "QUEUE", 1, 1, "list rules and their next run times",
      NULL, look_flags, tool_recur_list},
     GENERATED_RECUR_COMMANDS
-    {"stats", "[Q]", 0, 1, "print the counters of one queue or of all", NULL, look_flags,
+    {"stats", "[QUEUE]", 0, 1, "show counters for one queue or all queues", NULL, look_flags,
      tool_stats},
-    {"redrive start", "DLQ", 1, 1, "bring dead letters back",
-     "The cluster moves what is ready in DLQ now, whoever leads, and goes on when this "
-     "command has ended. Counts begin anew. What its target does not take (it is full, "
-     "or deleted) stays in DLQ and is counted as failed.",
+    {"redrive start", "DLQ", 1, 1, "move dead letters back to their queues",
+     "Moves the messages that are currently ready in the dead-letter queue DLQ, and "
+     "resets their counters. The redrive runs in the cluster, so it continues after "
+     "this command exits and after a failover. If a target queue is full or was "
+     "deleted, the message stays in DLQ and is counted as failed.",
      redrive_flags, tool_redrive_start},
-    {"redrive status", "ID", 1, 1, "print how far a redrive is", NULL, look_flags,
+    {"redrive status", "ID", 1, 1, "show the progress of a redrive", NULL, look_flags,
      tool_redrive_status},
-    {"redrive list", "[DLQ]", 0, 1, "print the redrives, the ended ones included",
-     "256 are remembered.", look_flags, tool_redrive_list},
-    {"redrive pause", "ID", 1, 1, "let a redrive stand still", NULL, NULL,
+    {"redrive list", "[DLQ]", 0, 1, "list running and finished redrives",
+     "The cluster keeps up to 256 redrives.", look_flags, tool_redrive_list},
+    {"redrive pause", "ID", 1, 1, "pause a redrive", NULL, NULL,
      tool_redrive_pause},
-    {"redrive resume", "ID", 1, 1, "let a redrive go on", NULL, NULL,
+    {"redrive resume", "ID", 1, 1, "resume a paused redrive", NULL, NULL,
      tool_redrive_resume},
-    {"redrive cancel", "ID", 1, 1, "end a redrive; what has moved stays moved", NULL,
+    {"redrive cancel", "ID", 1, 1, "stop a redrive without undoing it", NULL,
      NULL, tool_redrive_cancel},
     GENERATED_REDRIVE_COMMANDS
-    {"policy set", "PATTERN [k=v...]", 1, 65, "set attributes for all queues whose names fit",
-     "As in 'mail/*,!*-dead' max_failures=5. It replaces the policy of this pattern. It is "
-     "for queues that are made later, and what queue create says wins, unless a flag says more.",
+    {"policy set", "PATTERN [NAME=VALUE...]", 1, 65, "set attributes for queues by name "
+                                              "pattern",
+     "Replaces any policy with the same pattern. By default, a policy applies only "
+     "to queues that are created later, and attributes given to 'queue create' take "
+     "precedence. Use --existing and --override to change that.",
      policy_flags, tool_policy_set},
     {"policy remove", "PATTERN", 1, 1, "remove a policy", "Queues keep their attributes.",
      policy_remove_flags, tool_policy_remove},
-    {"policy list", "[Q]", 0, 1, "print the policies, or those of a queue; the last wins", NULL,
+    {"policy list", "[QUEUE]", 0, 1, "list policies, lowest precedence first", NULL,
      NULL, tool_policy_list},
     GENERATED_POLICY_COMMANDS
-    {"apply", "FILE", 1, 1, "create and update queues, topics and more from a JSON file",
-     "The file lists queues, topics, subscriptions, policies, recurring rules, users and grants, "
-     "as export prints them; - is stdin. It is checked before anything changes. An attribute "
-     "that it leaves out is reset. Nothing is deleted without --prune.",
+    {"apply", "FILE", 1, 1, "apply definitions from a JSON file",
+     "Creates and updates the queues, topics, subscriptions, policies, recurring "
+     "rules, users and grants in FILE (- for stdin). The format is the one that "
+     "'export' prints. The whole file is validated before anything changes. "
+     "Attributes that the file omits are reset to their defaults. Nothing is deleted "
+     "without --prune.",
      apply_flags, tool_apply},
-    {"export", "[PREFIX]", 0, 1, "print the definitions as a file for apply",
-     "It has what you may manage, without messages, passwords and tokens. With PREFIX it has "
-     "only names that begin with it, and no users.",
+    {"export", "[PREFIX]", 0, 1, "print definitions in the format of 'apply'",
+     "Exports everything that you have permission to manage, except messages, "
+     "passwords and tokens. With PREFIX, exports only names that start with PREFIX, "
+     "and no users.",
      NULL, tool_export},
-    {"topic create", "T", 1, 1, "make a topic", "Making it again is no error.", NULL,
+    {"topic create", "TOPIC", 1, 1, "create a topic", "The command also succeeds if the "
+                                                "topic already exists.", NULL,
      tool_topic_create},
-    {"topic delete", "T", 1, 1, "delete a topic",
-     "Its subscriptions go with it; the messages that queues have stay.",
+    {"topic delete", "TOPIC", 1, 1, "delete a topic",
+     "Also deletes the topic's subscriptions. Messages that are already in queues "
+     "are kept.",
      topic_delete_flags, tool_topic_delete},
-    {"topic label", "T NAME=TEXT...", 2, 65, "keep texts with a topic",
-     "They mean nothing to the broker; topic show prints them. NAME= removes one.",
+    {"topic label", "TOPIC NAME=TEXT...", 2, 65, "set labels on a topic",
+     "Labels are for your own use and do not affect delivery. 'topic show' prints "
+     "them. NAME= removes a label.",
      topic_label_flags, tool_topic_label},
-    {"topic list", "[PREFIX]", 0, 1, "print the names of topics", NULL, look_flags,
+    {"topic list", "[PREFIX]", 0, 1, "list topics", NULL, look_flags,
      tool_topic_list},
-    {"topic show", "T", 1, 1, "print a topic and the queues that subscribe to it", NULL,
+    {"topic show", "TOPIC", 1, 1, "show a topic and its subscriptions", NULL,
      look_flags, tool_topic_show},
-    {"topic subscribe", "T Q", 2, 2, "give a queue a copy of what is published",
-     "Doing it again replaces the filter.", topic_subscribe_flags,
+    {"topic subscribe", "TOPIC QUEUE", 2, 2, "subscribe a queue to a topic",
+     "The queue gets a copy of every matching message that is published to the "
+     "topic. Subscribing again replaces the filter.", topic_subscribe_flags,
      tool_topic_subscribe},
     GENERATED_TOPIC_COMMANDS
-    {"publish", "T [BODY]", 1, 2,
-     "send a message, or one per line of stdin, to every queue that subscribes",
-     "As for send. Every queue whose filter takes a message gets a copy, or, when one "
-     "of them cannot take it, none does. Prints the id that the copies have in common.",
+    {"publish", "TOPIC [BODY]", 1, 2,
+     "publish a message, or one per line of stdin",
+     "Works like 'send', but every subscribed queue whose filter matches gets a "
+     "copy. If one of these queues cannot accept the message, none of them gets it. "
+     "Prints the ID that all copies share.",
      send_flags, tool_send},
-    {"replay", "Q [ID]", 1, 2, "make acked messages ready again",
-     "The queue must keep them (retain_acked). One by its id, or all that were acked "
-     "since --from.",
+    {"replay", "QUEUE [ID]", 1, 2, "deliver acked messages again",
+     "Requires the queue attribute retain_acked. Give a message ID, or use --from to "
+     "replay all messages acked since that time.",
      replay_flags, tool_replay},
     GENERATED_OTHER_COMMANDS
-    {"worker", "Q -- COMMAND ARG...", 2, TOOL_WORDS_ANY,
+    {"worker", "QUEUE -- COMMAND ARG...", 2, TOOL_WORDS_ANY,
      "run a command for each message",
-     "The body comes on stdin; HOLDFAST_ID, HOLDFAST_QUEUE, HOLDFAST_RECEIPT, "
-     "HOLDFAST_DELIVERIES, HOLDFAST_FAILURES, HOLDFAST_PRIORITY, HOLDFAST_TAG, "
-     "HOLDFAST_GROUP, HOLDFAST_KEYS (one per line), HOLDFAST_SENT_AT and "
-     "HOLDFAST_ATTR_name are set. "
-     "Exit 0 acks the message, 75 releases it (not counted; ready again after up to "
-     "100 ms, twice as long each time it was given back before, at most 10 s), 65 "
-     "rejects it; anything else fails it with "
-     "the last line of stderr as the reason. The lease is kept while the command runs. "
-     "Messages of one group are worked on one after the other, groups beside each other. "
-     "A command may also settle its message itself, with HOLDFAST_RECEIPT: after "
-     "'holdfast fail Q RECEIPT --delay 10m' its exit code changes nothing. "
-     "SIGTERM, SIGINT or SIGHUP: what runs is finished, nothing new is taken; a second "
-     "Ctrl-C ends the commands. A command that is stopped with the worker is no failure: "
-     "its message is given back, and not counted. Without a leader at its start the worker "
-     "ends with 3; one that is lost later is waited for.",
+     "The command gets the message body on stdin, and these environment variables: "
+     "HOLDFAST_ID, HOLDFAST_QUEUE, HOLDFAST_RECEIPT, HOLDFAST_DELIVERIES, "
+     "HOLDFAST_FAILURES, HOLDFAST_PRIORITY, HOLDFAST_TAG, HOLDFAST_GROUP, "
+     "HOLDFAST_KEYS (one per line), HOLDFAST_SENT_AT and HOLDFAST_ATTR_name. The "
+     "worker renews the lease while the command runs. Messages of one group are "
+     "processed in order, and different groups can run in parallel.\n"
+     "The command's exit code decides what happens to the message. 0 acks it, 65 "
+     "rejects it, and 75 releases it without counting a failure. A released message "
+     "returns within 100 ms; this delay doubles with each release, up to 10 s. Any "
+     "other exit code fails the message, with the last line of stderr as the reason. "
+     "The command can also settle the message itself, for example with 'holdfast "
+     "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored.\n"
+     "On SIGTERM, SIGINT or SIGHUP, the worker stops taking messages and waits for "
+     "running commands. A second Ctrl-C stops them and releases their messages "
+     "without counting a failure. If the cluster has no leader at startup, the "
+     "worker exits with 3. If the leader is lost later, the worker waits for a new "
+     "one.",
      worker_flags, tool_worker},
-    {"user create", "U", 1, 1, "make a user",
-     "It may do nothing until rights are granted. Only a verifier of its password leaves "
-     "this machine.",
+    {"user create", "USER", 1, 1, "create a user",
+     "A new user has no permissions; add them with 'user grant'. The password never "
+     "leaves this machine. Only a verifier derived from it is sent.",
      user_create_flags, tool_user_create},
-    {"user password", "U", 1, 1, "give a user a new password",
-     "Everybody may change their own.", user_password_flags, tool_user_password},
-    {"user disable", "U", 1, 1, "let a user log in no more, and end its connections",
+    {"user password", "USER", 1, 1, "change a user's password",
+     "All users can change their own password.", user_password_flags, tool_user_password},
+    {"user disable", "USER", 1, 1, "block a user and close their connections",
      NULL, NULL, tool_user_disable},
-    {"user enable", "U", 1, 1, "let a user log in again", NULL, NULL, tool_user_enable},
-    {"user limit", "U", 1, 1, "limit the connections of a user",
-     "Further logins are refused; open connections stay.", user_limit_flags,
+    {"user enable", "USER", 1, 1, "allow a disabled user to log in again", NULL, NULL, tool_user_enable},
+    {"user limit", "USER", 1, 1, "limit a user's connections",
+     "Logins above the limit are rejected. Open connections are not closed.", user_limit_flags,
      tool_user_limit},
-    {"user delete", "U", 1, 1, "delete a user with its tokens and rights", NULL, NULL,
+    {"user delete", "USER", 1, 1, "delete a user and their tokens", NULL, NULL,
      tool_user_delete},
-    {"user list", "", 0, 0, "print the users", NULL, look_flags, tool_user_list},
-    {"user show", "U", 1, 1, "print the rights and tokens of a user", NULL, look_flags,
+    {"user list", "", 0, 0, "list users", NULL, look_flags, tool_user_list},
+    {"user show", "USER", 1, 1, "show a user's permissions and tokens", NULL, look_flags,
      tool_user_show},
-    {"user grant", "U SCOPE RIGHT...", 3, 6, "say what a user may do",
-     "RIGHT is send, receive, manage, cluster or all; manage includes send and receive. "
-     "SCOPE is a queue or topic, or the "
-     "beginning of names and a star (orders/*), or * for all; what was granted with the "
-     "same scope is replaced. cluster (members and users) is of the scope * only.",
+    {"user grant", "USER SCOPE PERMISSION...", 3, 6, "grant permissions to a user",
+     "PERMISSION is send, receive, manage, cluster or all. manage includes send and "
+     "receive. SCOPE is a queue or topic name, a prefix followed by a star "
+     "(orders/*), or * for everything. A grant replaces any earlier grant for the "
+     "same scope. The cluster permission, which covers nodes and users, requires the "
+     "scope *.",
      grant_flags, tool_user_grant},
-    {"user revoke", "U SCOPE", 2, 2, "take back what was granted with a scope", NULL,
+    {"user revoke", "USER SCOPE", 2, 2, "revoke a user's permissions for a scope", NULL,
      grant_flags, tool_user_revoke},
-    {"user token", "U NAME", 2, 2, "draw a token for a user and print it",
-     "It is printed this once and known to nobody else. One of the same name is "
-     "replaced.",
+    {"user token", "USER NAME", 2, 2, "create a login token",
+     "The token is printed once and cannot be retrieved later. It replaces any token "
+     "with the same name.",
      token_create_flags, tool_token_create},
-    {"user key", "U NAME", 2, 2,
-     "make an access key for programs that sign their requests, and print it",
-     "Programs of Amazon SQS sign: they get the key in their environment. Its secret can be "
-     "reckoned from its id with the key secret, a line of text in a file that the gateways "
-     "have, too. In the cluster the key is a token of the user. Every key gets a new id and "
-     "secret, and replaces the key or token of the same name.",
+    {"user key", "USER NAME", 2, 2,
+     "create an access key for signed requests",
+     "Amazon SQS clients, among others, sign their requests with an access key. The "
+     "command prints the key as environment variables. Its secret is derived from "
+     "its ID and from the key secret, a one-line file that the gateways also read. "
+     "The cluster stores the key as one of the user's tokens. A new key always has a "
+     "new ID and secret, and replaces any key or token with the same name.",
      key_create_flags, tool_key_create},
-    {"user revoke-token", "U NAME", 2, 2, "make a token worthless", NULL, NULL,
+    {"user revoke-token", "USER NAME", 2, 2, "revoke a token or access key", NULL, NULL,
      tool_token_revoke},
     GENERATED_USER_COMMANDS
-    {"connection list", "[Q]", 0, 1, "print who is connected, who sends and who holds what",
-     "Of every node; ends with 1 when one does not answer. With Q only those that use this "
-     "queue or topic. The name of a connection is that of the consumer in 'peek --state "
-     "leased'.",
+    {"connection list", "[QUEUE]", 0, 1, "list client connections and their activity",
+     "Lists the connections to all nodes, and exits with 1 if a node does not "
+     "respond. With QUEUE, lists only the connections that use that queue or topic. "
+     "A connection's name is the consumer name that 'peek --state leased' shows.",
      NULL, tool_connection_list},
-    {"connection close", "ID", 1, 1, "end a connection",
-     "ID is what 'connection list' prints first. Most programs connect again at once: to "
-     "keep one out, pause its queue or disable its user.",
+    {"connection close", "ID", 1, 1, "close a client connection",
+     "ID is the first column of 'connection list'. Most clients reconnect "
+     "immediately. To keep a client out, pause its queue or disable its user.",
      NULL, tool_connection_close},
     GENERATED_CONNECTION_COMMANDS
-    {"cluster status", "", 0, 0, "ask every node what it is and holds",
-     "Ends with a line that says whether all nodes agree, and with one for each thing that is "
-     "wrong, or under way: what it means for service, and what to do. Exit code 0 says that "
-     "there is a leader; with --check, that nothing is wrong. A node that runs and refuses "
-     "the login counts as working when the others hear it. With --json the first line has "
-     "all of it: `well`, the sentences as `findings`, and as `may_fail` how many more voting "
-     "nodes may fail before service stops.",
+    {"cluster status", "", 0, 0, "show the role and health of every node",
+     "After the list of nodes, the output says whether they agree. It then describes "
+     "each problem or change in progress, its effect on the service, and what to do. "
+     "The command exits with 0 if there is a leader; with --check, only if there is "
+     "no problem. A node that rejects your login counts as healthy if the other "
+     "nodes can reach it.\n"
+     "With --json, the first line is a summary: `well` is true if there is no "
+     "problem, `findings` has the descriptions, and `may_fail` is the number of "
+     "voting nodes that can still fail without stopping the service.",
      cluster_status_flags, tool_cluster_status},
-    {"cluster digest", "", 0, 0, "have every node hash its state, and compare", NULL,
+    {"cluster digest", "", 0, 0, "check that all nodes have the same state", NULL,
      NULL, tool_cluster_digest},
-    {"cluster add", "ID [ADDR]", 1, 2, "take in a node that has started and knocked",
-     "Its address is the one it knocked with: ADDR may be given and is not needed. It "
-     "receives the log or the whole state, and votes when it has caught up.",
+    {"cluster add", "ID [ADDR]", 1, 2, "add a running node to the cluster",
+     "Start the new node first, so that it contacts the cluster. ADDR is optional, "
+     "because the node reports its own address. The node copies the cluster's data "
+     "and becomes a voter when it has caught up.",
      NULL, tool_cluster_add},
-    {"cluster promote", "ID", 1, 1, "wait until a node that was added votes", NULL,
+    {"cluster promote", "ID", 1, 1, "wait until a new node becomes a voter", NULL,
      NULL, tool_cluster_promote},
-    {"cluster remove", "ID", 1, 1, "take a node out", NULL, NULL, tool_cluster_remove},
-    {"cluster transfer", "[ID]", 0, 1, "hand leadership over", NULL, NULL,
+    {"cluster remove", "ID", 1, 1, "remove a node from the cluster", NULL, NULL, tool_cluster_remove},
+    {"cluster transfer", "[ID]", 0, 1, "transfer leadership to another node", NULL, NULL,
      tool_cluster_transfer},
-    {"cluster upgrade", "", 0, 0, "let all nodes use what the new version brought",
-     "To be run when every node runs the new version and nobody wants to go back: older "
-     "versions cannot take part any more from then on. Without it the leader does it ten "
-     "minutes after the last node was upgraded.",
+    {"cluster upgrade", "", 0, 0, "enable the features of a new version",
+     "Run this when all nodes run the new version and you are sure that you will not "
+     "roll back. Afterwards, older versions cannot join the cluster. If you do not "
+     "run it, the leader does so ten minutes after the last node is upgraded.",
      NULL, tool_cluster_upgrade},
-    {"cluster backup", "FILE", 1, 1, "write the whole state to a file",
-     "Everything that was confirmed before is in it, at one index of the log: queues, "
-     "messages, schedules, users. The cluster goes on meanwhile. FILE is there whole or "
-     "not at all; until then its name is FILE.partial.",
+    {"cluster backup", "FILE", 1, 1, "back up the cluster to a file",
+     "Writes a consistent snapshot of all queues, messages, schedules and users, "
+     "including every change confirmed before the backup started. The cluster stays "
+     "available. The backup is written to FILE.partial and renamed to FILE when it "
+     "is complete.",
      backup_flags, tool_cluster_backup},
-    {"cluster check-backup", "FILE", 1, 1, "say whether a backup can be restored",
-     "Reads it to its end, as a restore does, and writes nothing: one that is damaged, cut or "
-     "of a later version is refused, with exit code 1. Runs holdfastd --check-backup; talks "
-     "to no cluster.",
+    {"cluster check-backup", "FILE", 1, 1, "verify a backup file",
+     "Reads the whole file and writes nothing. Exits with 1 if the backup is "
+     "damaged, truncated or from a newer version. This command runs 'holdfastd "
+     "--check-backup' locally and does not contact a cluster.",
      NULL, tool_cluster_check_backup},
-    {"cluster restore", "FILE", 1, 1, "make a data directory from a backup",
-     "For the first node of a new cluster: start it with its usual configuration and "
-     "--bootstrap, then add the others, with empty data directories. A file that is damaged or not whole is refused, "
-     "and so is a directory that is not empty. Runs holdfastd --restore; talks to no "
-     "cluster.",
+    {"cluster restore", "FILE", 1, 1, "create a data directory from a backup",
+     "Restore the backup on the first node of a new cluster, and start that node "
+     "with its usual configuration and --bootstrap. Then add the other nodes with "
+     "empty data directories. The command fails if the backup is damaged or "
+     "incomplete, or if the directory is not empty. It runs 'holdfastd --restore' "
+     "locally and does not contact a cluster.",
      restore_flags, tool_cluster_restore},
     GENERATED_CLUSTER_COMMANDS
-    {"bench", "", 0, 0, "measure",
-     "Makes its own queues and deletes them. Prints one JSON object: rates, latencies "
-     "in "
-     "microseconds, counts. ceiling sends commands that have no effect through the "
-     "log: the "
-     "most that any operation could reach.",
+    {"bench", "", 0, 0, "measure throughput and latency",
+     "Creates its own queues and deletes them afterwards. Prints one JSON object "
+     "with rates, counts and latencies in microseconds. The ceiling scenario "
+     "replicates commands that do nothing, which gives an upper bound for any "
+     "operation.",
      bench_flags, tool_bench},
-    {"completion", "SHELL", 1, 1, "print the completion of bash, zsh or fish",
-     "For bash: source <(holdfast completion bash). Installed, all three find it by "
-     "themselves.",
+    {"completion", "SHELL", 1, 1, "print a bash, zsh or fish completion script",
+     "Installed packages set up completion for all three shells automatically.",
      NULL, tool_completion},
     {NULL, NULL, 0, 0, NULL, NULL, NULL, NULL},
 };

@@ -31,11 +31,11 @@ struct tool_flag {
 
 struct tool_command {
     const char *name;  /* "queue create" */
-    const char *words; /* "Q RECEIPT..." */
+    const char *words; /* "QUEUE RECEIPT..." */
     unsigned words_min;
     unsigned words_max;
     const char *summary;           /* one line, no full stop */
-    const char *details;           /* sentences; NULL = none */
+    const char *details;           /* sentences, \n between paragraphs; NULL = none */
     const struct tool_flag *flags; /* NULL = none */
     int (*run)(struct tool *t);
 };
@@ -72,6 +72,14 @@ int tool_main(int argc, char **argv);
 extern const struct tool_flag tool_global_flags[];
 
 /* ---- help (tool_help.c) ---- */
+
+#define TOOL_HELP_FORMATS                                                              \
+    "Write a DURATION as 500ms, 10s, 1.5m, 1h30m or 7d. Write a TIME as "              \
+    "2031-01-01T00:00:00Z or in Unix milliseconds. Flags can appear anywhere on the "  \
+    "command line. Everything after -- is treated as an argument."
+
+/* Indexed by enum tool_exit. */
+extern const char *const tool_exit_meanings[];
 
 void tool_help_command(FILE *out, const struct tool_command *c);
 void tool_help_all(FILE *out);

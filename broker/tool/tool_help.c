@@ -1,21 +1,76 @@
 /* tool_help.c: --help and docs/cli.md, from the command table. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_example.h"
 #include "broker/tool/tool_setting.h"
 
 #include <ctype.h>
 #include <string.h>
 
+#define COLUMNS 80
+
+const char *const tool_exit_meanings[] = {
+    [TOOL_DONE] = "success",
+    [TOOL_REFUSED] = "the operation was rejected or failed",
+    [TOOL_USAGE] = "invalid command line",
+    [TOOL_UNREACHABLE] = "no leader was reachable within --timeout, or the outcome is unknown",
+};
+
+/* Fill lines with `text`, from `column` on. Further lines are indented by `indent`, and
+ * a line break in the text starts a paragraph. */
+static void print_filled(FILE *out, int column, int indent, const char *text)
+{
+    bool first = true;
+
+    while (*text != '\0') {
+        int len = (int)strcspn(text, " \n");
+
+        if (!first && column + 1 + len > COLUMNS) {
+            fprintf(out, "\n%*s", indent, "");
+            column = indent;
+            first = true;
+        }
+        column += fprintf(out, "%s%.*s", first ? "" : " ", len, text);
+        first = text[len] == '\n';
+        if (first) {
+            fprintf(out, "\n\n%*s", indent, "");
+            column = indent;
+        }
+        text += len + (text[len] != '\0');
+    }
+    fputc('\n', out);
+}
+
+static void print_wrapped(FILE *out, const char *text)
+{
+    print_filled(out, 0, 0, text);
+}
+
+/* A term, and its explanation from `column` on: on the next line if the term is long. */
+static void print_item(FILE *out, const char *term, int column, const char *text)
+{
+    int used = fprintf(out, "  %s", term);
+
+    if (used + 2 > column) {
+        fputc('\n', out);
+        used = 0;
+    }
+    fprintf(out, "%*s", column - used, "");
+    print_filled(out, column, column, text);
+}
+
 static void print_flags(FILE *out, const struct tool_flag *flags)
 {
     for (; flags != NULL && flags->name != NULL; flags++) {
         char left[64];
+        char text[600];
 
         snprintf(left, sizeof left, "--%s%s%s", flags->name,
                  flags->value != NULL ? " " : "",
                  flags->value != NULL ? flags->value : "");
-        fprintf(out, "  %-24s %s%s\n", left, flags->help,
-                flags->many ? " (may be repeated)" : "");
+        snprintf(text, sizeof text, "%s%s", flags->help,
+                 flags->many ? " (may be repeated)" : "");
+        print_item(out, left, 27, text);
     }
 }
 
@@ -33,75 +88,97 @@ static void print_settings(FILE *out)
         char left[100];
 
         snprintf(left, sizeof left, "%s=%s", s.name, s.fallback);
-        fprintf(out, "  %-28s %s\n", left, s.help);
+        print_item(out, left, 29, s.help);
     }
-}
-
-static void print_wrapped(FILE *out, const char *text)
-{
-    size_t column = 0;
-
-    while (*text != '\0') {
-        size_t len = strcspn(text, " ");
-
-        if (column > 0 && column + 1 + len > 80) {
-            fputc('\n', out);
-            column = 0;
-        } else if (column > 0) {
-            fputc(' ', out);
-            column++;
-        }
-        fwrite(text, 1, len, out);
-        column += len;
-        text += len + (text[len] == ' ');
-    }
-    fputc('\n', out);
 }
 
 void tool_help_command(FILE *out, const struct tool_command *c)
 {
+    const char *example;
+
     fprintf(out, "usage: holdfast %s%s%s%s\n\n", c->name,
             c->words[0] != '\0' ? " " : "", c->words,
             c->flags != NULL ? " [FLAGS]" : "");
     fprintf(out, "%c%s.\n", toupper(c->summary[0]), c->summary + 1);
     if (c->details != NULL) {
+        fputc('\n', out);
         print_wrapped(out, c->details);
     }
+    for (unsigned n = 0; (example = tool_example(c, n)) != NULL; n++) {
+        fprintf(out, "%s  %s\n", n == 0 ? "\nExample:\n" : "", example);
+    }
     if (c->flags != NULL) {
-        fputc('\n', out);
+        fputs("\nFlags:\n", out);
         print_flags(out, c->flags);
     }
     if (takes_settings(c)) {
         print_settings(out);
     }
-    fputc('\n', out);
-    print_flags(out, tool_global_flags);
+    fputs("\nRun 'holdfast --help' for global flags such as --cluster, --user and --json.\n",
+          out);
+}
+
+/* The headings of --help, each with the first words of its commands. */
+static const struct {
+    const char *title;
+    const char *words;
+} headings[] = {
+    {"Queues", " queue stats "},
+    {"Sending and receiving", " send receive worker ack extend release tx "},
+    {"Inspecting messages", " peek explain "},
+    {"Failed messages", " fail reject park kick reclaim replay redrive dead retry "},
+    {"Scheduled and recurring messages", " schedule recur "},
+    {"Topics", " topic publish push "},
+    {"Policies and definitions", " policy apply export "},
+    {"Users and connections", " user connection "},
+    {"Cluster", " cluster "},
+    {"Other commands", ""}, /* every command that is not named above */
+};
+
+#define HEADINGS (sizeof headings / sizeof headings[0])
+
+static size_t heading_of(const struct tool_command *c)
+{
+    char word[40];
+    size_t i = 0;
+
+    snprintf(word, sizeof word, " %.*s ", (int)strcspn(c->name, " "), c->name);
+    while (i < HEADINGS - 1 && strstr(headings[i].words, word) == NULL) {
+        i++;
+    }
+    return i;
 }
 
 void tool_help_all(FILE *out)
 {
-    const struct tool_command *c;
+    fputs("usage: holdfast COMMAND [ARGUMENTS] [FLAGS]\n\n"
+          "The command-line client for the Holdfast message broker.\n"
+          "Run 'holdfast COMMAND --help' for a command's flags and an example.\n",
+          out);
+    for (size_t i = 0; i < HEADINGS; i++) {
+        fprintf(out, "\n%s:\n", headings[i].title);
+        for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
+            char left[100];
 
-    fputs("usage: holdfast COMMAND [WORDS] [FLAGS]\n\n", out);
-    for (c = tool_commands; c->name != NULL; c++) {
-        char left[80];
-
-        snprintf(left, sizeof left, "%s %s", c->name, c->words);
-        fprintf(out, "  %-30s %s\n", left, c->summary);
+            if (heading_of(c) == i) {
+                snprintf(left, sizeof left, "%s %s", c->name, c->words);
+                print_item(out, left, 37, c->summary);
+            }
+        }
     }
-    fputs("\nEvery command explains itself with --help, or help COMMAND. Everywhere:\n\n",
-          out);
+    fputs("\nGlobal flags:\n", out);
     print_flags(out, tool_global_flags);
-    fputs("\nDurations: 500ms 10s 1h30m 7d. Times: 2031-01-01T00:00:00Z, or Unix ms.\n"
-          "Exit code: 0 done, 1 refused, 2 wrong usage, 3 no leader within --timeout, "
-          "or\n"
-          "the outcome is not known.\n",
-          out);
+    fputc('\n', out);
+    print_wrapped(out, TOOL_HELP_FORMATS);
+    fputs("\nExit codes:\n", out);
+    for (int code = TOOL_DONE; code <= TOOL_UNREACHABLE; code++) {
+        fprintf(out, "  %d  %s\n", code, tool_exit_meanings[code]);
+    }
 }
 
 static void markdown_flags(FILE *out, const struct tool_flag *flags)
 {
-    fputs("\n| flag | |\n|---|---|\n", out);
+    fputs("\n| flag | description |\n|---|---|\n", out);
     for (; flags->name != NULL; flags++) {
         fprintf(out, "| `--%s%s%s` | ", flags->name, flags->value != NULL ? " " : "",
                 flags->value != NULL ? flags->value : "");
@@ -119,7 +196,7 @@ static void markdown_settings(FILE *out)
 {
     struct tool_setting s;
 
-    fputs("\n| attribute | default | |\n|---|---|---|\n", out);
+    fputs("\n| attribute | default | description |\n|---|---|---|\n", out);
     for (unsigned n = 0; tool_setting_at(n, &s); n++) {
         fprintf(out, "| `%s` | %s | %s |\n", s.name, s.fallback, s.help);
     }
@@ -129,37 +206,33 @@ void tool_write_markdown(FILE *out)
 {
     const struct tool_command *c;
 
-    fputs("# The command line\n\n", out);
-    print_wrapped(
-        out,
-        "`holdfast` talks to a cluster. This page is written by the program itself "
-        "(`holdfast help markdown`); a test compares the two. Each command "
-        "explains itself with `--help`.");
-    fputs("\n## Everywhere\n", out);
+    fputs("# CLI reference\n\n", out);
+    print_wrapped(out, "`holdfast` is the command-line client for a Holdfast cluster. "
+                       "`holdfast COMMAND --help` shows the same text as this page.");
+    fputs("\n## Global flags\n", out);
     markdown_flags(out, tool_global_flags);
     fputs("\n", out);
-    print_wrapped(out,
-                  "Durations are written `500ms`, `10s`, `1.5m`, `1h30m`, `7d`; times "
-                  "`2031-01-01T00:00:00Z` or as Unix milliseconds. Flags may stand "
-                  "anywhere; after `--` everything is a word.");
+    print_wrapped(out, TOOL_HELP_FORMATS);
     fputs("\n", out);
     print_wrapped(out,
-                  "Text output shows control characters, and bytes that are not UTF-8, as "
-                  "`.`. `--json` has the exact values. `receive` writes a body unchanged "
+                  "Text output shows control characters and invalid UTF-8 as `.`. Use "
+                  "`--json` for the exact values. `receive` writes a body unchanged "
                   "unless stdout is a terminal.");
-    fputs("\n| exit code | |\n|---|---|\n| 0 | done |\n| 1 | refused |\n"
-          "| 2 | wrong usage |\n"
-          "| 3 | no leader could be reached within `--timeout`, or the outcome is not "
-          "known |\n\n",
-          out);
-    print_wrapped(out,
-                  "Errors go to stderr as `holdfast: <what>: <why>: <what to do>`.");
+    fputs("\n| exit code | meaning |\n|---|---|\n", out);
+    for (int code = TOOL_DONE; code <= TOOL_UNREACHABLE; code++) {
+        fprintf(out, "| %d | %s |\n", code, tool_exit_meanings[code]);
+    }
+    fputs("\nErrors go to stderr as `holdfast: <command>: <cause>: <what to do>`.\n", out);
     for (c = tool_commands; c->name != NULL; c++) {
         fprintf(out, "\n## %s\n\n    holdfast %s%s%s\n\n", c->name, c->name,
                 c->words[0] != '\0' ? " " : "", c->words);
         fprintf(out, "%c%s.\n", toupper(c->summary[0]), c->summary + 1);
         if (c->details != NULL) {
+            fputc('\n', out);
             print_wrapped(out, c->details);
+        }
+        for (unsigned n = 0; tool_example(c, n) != NULL; n++) {
+            fprintf(out, "%s    %s\n", n == 0 ? "\nExample:\n\n" : "", tool_example(c, n));
         }
         if (c->flags != NULL) {
             markdown_flags(out, c->flags);

@@ -2,6 +2,7 @@
 #include "broker/base/roff.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_example.h"
 #include "broker/tool/tool_setting.h"
 
 #include <ctype.h>
@@ -46,6 +47,9 @@ static void man_command(FILE *out, const struct tool_command *c)
     if (c->details != NULL) {
         roff_text(out, c->details);
     }
+    for (unsigned n = 0; tool_example(c, n) != NULL; n++) {
+        roff_example(out, tool_example(c, n));
+    }
     man_flags(out, c->flags);
     if (c->run == tool_queue_create) {
         man_settings(out);
@@ -58,34 +62,33 @@ void tool_write_man(FILE *out)
 
     roff_title(out, "HOLDFAST", "1", HOLDFAST_VERSION);
     roff_section(out, "NAME");
-    roff_text(out, "holdfast - the command line of the Holdfast message broker");
+    roff_text(out, "holdfast - command-line client for the Holdfast message broker");
     roff_section(out, "SYNOPSIS");
-    roff_example(out, "holdfast COMMAND [WORDS] [FLAGS]");
+    roff_example(out, "holdfast COMMAND [ARGUMENTS] [FLAGS]");
     roff_section(out, "DESCRIPTION");
-    roff_text(out, "Talks to the nodes of a cluster, which holdfastd(1) runs. Flags may "
-                   "stand anywhere; after -- everything is a word.");
-    roff_paragraph(out, "Durations are written 500ms, 10s, 1.5m, 1h30m, 7d; times "
-                        "2031-01-01T00:00:00Z or as Unix milliseconds.");
-    roff_section(out, "FLAGS OF EVERY COMMAND");
+    roff_text(out, "Sends and receives messages, and administers a cluster of "
+                   "holdfastd(1) nodes.");
+    roff_paragraph(out, TOOL_HELP_FORMATS);
+    roff_section(out, "GLOBAL FLAGS");
     man_flags(out, tool_global_flags);
     roff_section(out, "COMMANDS");
     for (c = tool_commands; c->name != NULL; c++) {
         man_command(out, c);
     }
     roff_section(out, "EXIT STATUS");
-    roff_item(out, "0", NULL, "done");
-    roff_item(out, "1", NULL, "refused");
-    roff_item(out, "2", NULL, "wrong usage");
-    roff_item(out, "3", NULL,
-              "no leader could be reached within --timeout, or the outcome is not known");
-    roff_paragraph(out, "Errors go to stderr as \"holdfast: what: why: what to do\".");
+    for (int code = TOOL_DONE; code <= TOOL_UNREACHABLE; code++) {
+        roff_item(out, (char[]){(char)('0' + code), '\0'}, NULL, tool_exit_meanings[code]);
+    }
+    roff_paragraph(out, "Errors go to stderr as \"holdfast: command: cause: what to do\".");
     roff_section(out, "ENVIRONMENT");
-    roff_item(out, "HOLDFAST_CLUSTER", NULL, "addresses to use without --cluster");
-    roff_item(out, "HOLDFAST_TLS", NULL, "1 or yes: as --tls");
+    roff_item(out, "HOLDFAST_CLUSTER", NULL, "default for --cluster");
+    roff_item(out, "HOLDFAST_USER, HOLDFAST_PASSWORD, HOLDFAST_TOKEN", NULL,
+              "credentials to use without --user, --password-file or --token-file");
+    roff_item(out, "HOLDFAST_TLS", NULL, "set to 1 or yes to connect with TLS");
     roff_item(out,
               "HOLDFAST_TLS_CA, HOLDFAST_TLS_CERT, HOLDFAST_TLS_KEY, "
               "HOLDFAST_TLS_SERVER_NAME",
-              NULL, "what to use without --tls-ca, --tls-cert, --tls-key, "
+              NULL, "defaults for --tls-ca, --tls-cert, --tls-key, "
               "--tls-server-name");
     roff_section(out, "SEE ALSO");
     roff_text(out, "holdfastd(1)");

@@ -14,7 +14,7 @@ int tool_topic_unsubscribe(struct tool *t);
 #define GENERATED_REDRIVE_COMMANDS
 #define GENERATED_POLICY_COMMANDS
 #define GENERATED_TOPIC_COMMANDS \
-    {"topic unsubscribe", "T Q", 2, 2, "give a queue nothing of a topic any more", NULL, \
+    {"topic unsubscribe", "TOPIC QUEUE", 2, 2, "unsubscribe a queue from a topic", NULL, \
      NULL, tool_topic_unsubscribe},
 #define GENERATED_USER_COMMANDS
 #define GENERATED_CONNECTION_COMMANDS

@@ -59,7 +59,7 @@ static void say_others(const struct row *row, struct tool_setting *out)
         QUEUE_ATTRIBUTE_WORDS(X)
 #undef X
     };
-    const char *before = " (elsewhere: ";
+    const char *before = " (in other brokers: ";
 
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         if (strcmp(words[i][1], row->name) == 0) {

@@ -87,15 +87,15 @@ static void wrong_usage_is_told(void **state)
         "queue", TOOL_USAGE,
         "queue: it is the first word of several commands: see 'holdfast queue --help'");
     expect("send", TOOL_USAGE,
-           "holdfast: send: it takes 'Q [BODY]': see 'holdfast send --help'");
-    expect("send q a b", TOOL_USAGE, "it takes 'Q [BODY]'");
+           "holdfast: send: it takes 'QUEUE [BODY]': see 'holdfast send --help'");
+    expect("send q a b", TOOL_USAGE, "it takes 'QUEUE [BODY]'");
     expect("send q", TOOL_USAGE, "give either BODY, --file or --lines");
     expect("send q body --lines", TOOL_USAGE, "give either BODY, --file or --lines");
     expect("send q body --delay 10", TOOL_USAGE, "--delay 10 is not a duration");
     expect("send q body --delay 1s --at 0", TOOL_USAGE, "either --delay or --at");
     expect("send q body --at never", TOOL_USAGE, "--at never is not a time");
     expect("send q body --priority 17", TOOL_USAGE, "not a number from 1 to 16");
-    expect("send q body --delay", TOOL_USAGE, "--delay needs D");
+    expect("send q body --delay", TOOL_USAGE, "--delay needs DURATION");
     expect("send q body --attr novalue", TOOL_USAGE, "is not k=v");
     expect("send q body --force", TOOL_USAGE, "it has no flag --force");
     expect("send q body --dely 5s", TOOL_USAGE,
@@ -114,13 +114,13 @@ static void wrong_usage_is_told(void **state)
     expect("queue delete q --force=yes", TOOL_USAGE, "--force takes no value");
     expect("queue pause q --until 2020-01-01T00:00:00Z", TOOL_USAGE, "is over");
     expect("receive q --max 257", TOOL_USAGE, "not a number from 1 to 256");
-    expect("ack q", TOOL_USAGE, "it takes 'Q RECEIPT...'");
+    expect("ack q", TOOL_USAGE, "it takes 'QUEUE RECEIPT...'");
     expect("ack q xyz", TOOL_USAGE, "'xyz' is not a receipt of 62 hex digits");
     expect("extend q 00 10", TOOL_USAGE, "10 is not a duration");
     expect("kick q", TOOL_USAGE, "give either an id or --count");
     expect("kick q 5 --count 2", TOOL_USAGE, "give either an id or --count");
     expect("peek q --state gone", TOOL_USAGE, "--state gone is not ready");
-    expect("worker q", TOOL_USAGE, "it takes 'Q -- COMMAND ARG...'");
+    expect("worker q", TOOL_USAGE, "it takes 'QUEUE -- COMMAND ARG...'");
     expect("worker q -- /no/such/program", TOOL_USAGE, "there is no program");
     expect("worker q -- /dev/null", TOOL_USAGE, "'/dev/null' is not executable");
     expect("cluster add x", TOOL_USAGE, "'x' is not a node id");
@@ -156,11 +156,11 @@ static void every_command_has_help(void **state)
     expect("help", TOOL_DONE, "queue create");
     expect("help send", TOOL_DONE, "usage: holdfast send");
     expect("help queue create", TOOL_DONE, "usage: holdfast queue create");
-    expect("help queue", TOOL_DONE, "holdfast queue purge Q");
+    expect("help queue", TOOL_DONE, "holdfast queue purge QUEUE");
     expect("help frob", TOOL_USAGE, "frob: there is no such command");
     expect("--version", TOOL_DONE, "holdfast " HOLDFAST_VERSION);
-    expect("completion tcsh", TOOL_USAGE, "there is no completion for 'tcsh'");
-    expect("queue --help", TOOL_DONE, "holdfast queue purge Q");
+    expect("completion tcsh", TOOL_USAGE, "unknown shell 'tcsh'");
+    expect("queue --help", TOOL_DONE, "holdfast queue purge QUEUE");
 }
 
 /* The table is sound: names are unique, a flag takes a value in one command as in
