@@ -4,7 +4,7 @@
 # Presets by -DCMAKE_BUILD_TYPE: Release (default), Debug, Sanitize (address + undefined behaviour),
 # Thread (data races).
 cmake_minimum_required(VERSION 3.22)
-# The number of the next release: here, and nowhere else. docs/operations.md has the released ones.
+# The number of the next release: here, and nowhere else. tests/upgrade/releases has the released ones.
 project(holdfast VERSION 0.3.0 LANGUAGES C)
 
 if(NOT CMAKE_BUILD_TYPE)

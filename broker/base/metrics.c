@@ -112,7 +112,7 @@ static const char *gauge_type(const char *name)
 static void text_requests(const struct metrics *m, struct op_buffer *out)
 {
     metrics_head(out, "request_seconds", "histogram",
-                 "From reading a request to its answer");
+                 "Time from reading a request to its response, by op");
     for (unsigned op = 0; op < METRICS_OPS; op++) {
         char label[64];
 
@@ -123,7 +123,7 @@ static void text_requests(const struct metrics *m, struct op_buffer *out)
         metrics_histogram(out, "request_seconds", label, &m->requests[op]);
     }
     metrics_head(out, "refusals_total", "counter",
-                 "Requests answered with a status other than OK");
+                 "Requests that returned an error, by status");
     for (unsigned wire = 1; wire < 64; wire++) {
         if (m->refusals[wire] > 0) {
             text(out, "holdfast_refusals_total{status=\"%s\"} %" PRIu64 "\n",
@@ -175,7 +175,7 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
          offsetof(struct op_queue_info, bytes)},
         {"queue_acked_bytes", "gauge", "Bytes of the acked messages that a queue keeps",
          offsetof(struct op_queue_info, acked_bytes)},
-        {"queue_overdue", "gauge", "Scheduled messages whose time has come",
+        {"queue_overdue", "gauge", "Scheduled messages that are due but not yet ready",
          offsetof(struct op_queue_info, overdue)},
         {"queue_sent_total", "counter", "Messages sent to a queue",
          offsetof(struct op_queue_info, sent)},
@@ -185,17 +185,18 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
          offsetof(struct op_queue_info, acked_total)},
         {"queue_failed_total", "counter", "Failed attempts of a queue",
          offsetof(struct op_queue_info, failed)},
-        {"queue_dead_lettered_total", "counter", "Messages that a queue gave up",
+        {"queue_dead_lettered_total", "counter", "Messages that a queue dead-lettered",
          offsetof(struct op_queue_info, dead_lettered)},
-        {"queue_expired_total", "counter", "Messages of a queue that were over their time",
+        {"queue_expired_total", "counter", "Messages of a queue that expired",
          offsetof(struct op_queue_info, expired)},
         {"queue_purged_total", "counter", "Messages of a queue that were purged",
          offsetof(struct op_queue_info, purged)},
-        {"queue_displaced_total", "counter", "Messages that made room in a full queue",
+        {"queue_displaced_total", "counter", "Messages displaced from a full queue",
          offsetof(struct op_queue_info, displaced)},
     };
 
-    metrics_head(out, "queue_messages", "gauge", "Messages of a queue by state");
+    metrics_head(out, "queue_messages", "gauge",
+                 "Messages by state: ready, leased, scheduled, parked or acked");
     for (uint32_t i = 0; i < queues->count; i++) {
         const struct op_queue_info *q = &queues->queues[i];
         const uint64_t values[] = {q->ready, q->leased, q->scheduled, q->parked,
@@ -214,7 +215,7 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
                           figures[i].offset);
     }
     metrics_head(out, "queue_paused", "gauge",
-                 "What a queue does not do: 0 nothing, 1 hand out, 2 take in, 3 both");
+                 "What is paused: 0 nothing, 1 deliveries, 2 sends, 3 both");
     for (uint32_t i = 0; i < queues->count; i++) {
         char label[LIMIT_QUEUE_NAME + 1];
 
@@ -246,7 +247,7 @@ void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
                   uint64_t node, const struct op_queue_list_reply *queues,
                   struct op_buffer *out)
 {
-    metrics_head(out, "node_info", "gauge", "Which node this is");
+    metrics_head(out, "node_info", "gauge", "This node's id, in the label node");
     text(out, "holdfast_node_info{node=\"%" PRIu64 "\"} 1\n", node);
 #define X(field, name, help)                                                           \
     metrics_head(out, name, gauge_type(name), help);                                   \

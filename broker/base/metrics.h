@@ -2,8 +2,8 @@
  *
  * Counters only grow; gauges are read when the text is asked for (struct
  * metrics_gauges, filled by the server). Histograms count in steps of 1, 2, 5 per
- * decade from 10 microseconds to 50 seconds. All names stand in docs/operations.md; a
- * test compares. */
+ * decade from 10 microseconds to 50 seconds. A test writes the rows of docs/metrics.md
+ * from these tables. */
 #ifndef HF_BROKER_BASE_METRICS_H
 #define HF_BROKER_BASE_METRICS_H
 
@@ -18,53 +18,55 @@
     X(connections_accepted, "connections_accepted_total",                              \
       "Client connections accepted")                                                   \
     X(connections_refused, "connections_refused_total",                                \
-      "Client connections closed at once: at max-connections")                         \
+      "Client connections rejected because of max-connections")                        \
     X(connections_slow, "connections_slow_total",                                      \
-      "Connections closed because the peer did not read its answers")                  \
+      "Connections closed because the client did not read its responses")              \
     X(connections_bad, "connections_bad_total",                                        \
-      "Connections closed because of bytes that are not the protocol")                 \
+      "Connections closed because of a protocol error")                                \
     X(tls_failed, "tls_failed_total",                                                  \
-      "Connections closed because TLS could not be agreed upon, or broke")             \
+      "Connections closed because of a TLS error")                                     \
     X(connections_idle, "connections_idle_total",                                      \
       "Connections closed because no hello came in time")                              \
-    X(logins, "logins_total", "Sessions that proved who they are")                     \
+    X(logins, "logins_total", "Successful logins")                                     \
     X(logins_failed, "logins_failed_total",                                            \
-      "Wrong passwords and tokens, and broken logins")                                 \
-    X(access_denied, "access_denied_total", "Requests refused for want of a right")    \
+      "Failed or malformed logins")                                                    \
+    X(access_denied, "access_denied_total",                                            \
+      "Requests rejected for lack of permission")                                      \
     X(rate_limited, "rate_limited_total",                                              \
-      "Requests refused at max-requests-per-second")                                   \
+      "Requests rejected because of max-requests-per-second")                          \
     X(bytes_received, "received_bytes_total", "Bytes read from clients")               \
     X(bytes_sent, "sent_bytes_total", "Bytes written to clients")                      \
     X(reads_paused, "reads_paused_total",                                              \
       "Times reading from a connection was paused by back-pressure")                   \
-    X(messages_sent, "messages_sent_total", "Messages stored by sends answered here")  \
+    X(messages_sent, "messages_sent_total", "Messages stored by sends to this node")   \
     X(messages_duplicate, "messages_duplicate_total",                                  \
-      "Entries of sends that were known already")                                      \
+      "Sent messages that were duplicates")                                            \
     X(messages_delivered, "messages_delivered_total",                                  \
-      "Messages handed to consumers here")                                             \
+      "Messages delivered by this node")                                               \
     X(messages_settled, "messages_settled_total",                                      \
       "Acks, extends, releases and failures that succeeded here")                      \
-    X(unrouted, "unrouted_total", "Messages published here that no queue took")        \
+    X(unrouted, "unrouted_total", "Messages published here that matched no queue")     \
     X(queues_unused, "unused_queues_deleted_total",                                    \
       "Queues deleted here for delete_unused_after")                                   \
-    X(receives_empty, "receives_empty_total", "Receives answered with no message")     \
+    X(receives_empty, "receives_empty_total", "Receives that returned no message")     \
     X(receives_parked, "receives_parked_total", "Receives that had to wait")           \
     X(claims_empty, "claims_empty_total",                                              \
       "Receives that went through the log and found nothing")                          \
     X(undelivered, "undelivered_total",                                                \
-      "Messages given back because the receiver was gone")                             \
+      "Messages returned to their queue because the consumer had gone")                \
     X(fires, "fires_total", "FIRE commands applied here as leader")                    \
-    X(terms_served, "terms_served_total", "Times this node began to serve as leader")
+    X(terms_served, "terms_served_total", "Times this node became the leader")
 
 /* X(field, name, help): histograms, in seconds. */
 #define METRICS_HISTOGRAMS(X)                                                          \
     X(commit, "commit_seconds",                                                        \
-      "From reading a command (receives apart) to its outcome")                        \
+      "Time from reading a command, other than a receive, to its outcome")             \
     X(lateness, "fire_lateness_seconds",                                               \
-      "From the due time of a queue's earliest message to the FIRE applied")           \
-    X(loop, "loop_turn_seconds", "A turn of the event loop, without its sleep")        \
-    X(loop_cpu, "loop_turn_cpu_seconds", "Processor time of a turn of the event loop") \
-    X(wait, "receive_wait_seconds", "How long receives that waited did so")
+      "Time from when a queue's earliest message is due until it is made ready")       \
+    X(loop, "loop_turn_seconds",                                                       \
+      "Duration of an event loop iteration, excluding sleep")                          \
+    X(loop_cpu, "loop_turn_cpu_seconds", "CPU time of an event loop iteration")        \
+    X(wait, "receive_wait_seconds", "Time that waiting receives spent waiting")
 
 #define METRICS_BUCKETS 21u
 #define METRICS_OPS     128u
@@ -88,9 +90,9 @@ struct metrics {
 
 /* X(field, type, name, help): what is read when asked. */
 #define METRICS_GAUGES(X)                                                              \
-    X(up_seconds, "uptime_seconds", "Since the process began")                         \
-    X(is_leader, "leader", "1 while this node serves as leader")                       \
-    X(leader_id, "leader_id", "Node id of the leader this node knows, 0 = none")       \
+    X(up_seconds, "uptime_seconds", "Time since the process started")                  \
+    X(is_leader, "leader", "1 if this node is the leader")                             \
+    X(leader_id, "leader_id", "Id of the leader known to this node, or 0")             \
     X(term, "term", "Raft term")                                                       \
     X(applied, "applied_index", "Last log entry applied")                              \
     X(commit, "commit_index", "Last log entry known to be committed")                  \
@@ -101,40 +103,40 @@ struct metrics {
     X(store_bytes, "store_bytes", "Bytes used in the store")                           \
     X(file_bytes, "store_file_bytes", "Size of the data file, with its free pages")    \
     X(shrinks, "store_shrinks_total", "Times that the data file was shrunk")           \
-    X(disk_free_bytes, "disk_free_bytes", "Free space where the data directory is")    \
-    X(disk_low, "disk_low", "1 while sends are refused for lack of space")             \
+    X(disk_free_bytes, "disk_free_bytes", "Free space on the data directory's disk")   \
+    X(disk_low, "disk_low", "1 while sends are rejected for lack of space")            \
     X(letters_parked, "dead_letters_parked_total",                                     \
       "Dead letters parked because their dead-letter queue is full or gone")           \
     X(entries, "log_entries_total", "Entries proposed here")                           \
     X(commands, "log_commands_total", "Commands proposed here")                        \
     X(log_writes, "log_writes_total", "Synced writes of the log")                      \
-    X(log_write_us, "log_write_microseconds_total", "Time that these writes took")     \
+    X(log_write_us, "log_write_microseconds_total", "Time spent on those writes")      \
     X(peer_in, "peer_received_bytes_total", "Bytes read from other nodes")             \
     X(peer_out, "peer_sent_bytes_total", "Bytes written to other nodes")               \
     X(store_writes, "store_writes_total",                                              \
-      "Records of the state put or deleted")                                           \
+      "State records written or deleted")                                              \
     X(filed_writes, "store_file_writes_total",                                         \
-      "Records put into or deleted from the state's file")                             \
+      "Records written to or deleted from the store's file")                           \
     X(cpu_us, "cpu_microseconds_total",                                                \
-      "Processor time of the process")                                                 \
+      "CPU time of the process")                                                       \
     X(written_bytes, "disk_written_bytes_total",                                       \
-      "Bytes that the process gave to the disk, as the kernel counts")                 \
+      "Bytes written to disk, as counted by the kernel")                               \
     X(in_flight, "log_in_flight", "Entries proposed and not yet applied")              \
     X(quorum_age_ms, "quorum_age_milliseconds",                                        \
-      "Since a majority last confirmed this leader")                                   \
+      "Time since a majority last confirmed this leader")                              \
     X(members_silent, "members_unreachable",                                           \
-      "Members that do not work, as this node sees it")                                \
+      "Members that this node considers down")                                         \
     X(may_fail, "may_fail",                                                            \
-      "Voting nodes that may still fail before service stops, as this node sees it")   \
+      "Voters that can still fail without stopping the service, as seen by this node") \
     X(clock_gap_ms, "clock_gap_milliseconds", "Wall clock minus cluster time")         \
-    X(connections, "connections", "Client connections open")                           \
-    X(waiters, "waiters", "Receives that wait")                                        \
-    X(requests_in_flight, "requests_in_flight", "Requests that wait for the log")      \
+    X(connections, "connections", "Open client connections")                           \
+    X(waiters, "waiters", "Waiting receives")                                          \
+    X(requests_in_flight, "requests_in_flight", "Requests waiting for the log")        \
     X(armed, "timers", "Queues and waiting receives in the timing wheel")              \
     X(overdue_ms, "overdue_milliseconds",                                              \
       "How long the most overdue queue has waited to be fired")                        \
     X(buffer_bytes, "connection_buffer_bytes",                                         \
-      "Memory held for bytes in and out of connections")                               \
+      "Memory used by connection buffers")                                             \
     X(certificate_expires_s, "tls_certificate_expires_seconds",                        \
       "Unix time when the first of the node's own certificates expires, 0 = none")
 

@@ -1,4 +1,4 @@
-# Alarms for Prometheus: list this file under `rule_files`. docs/operations.md says what to do about each.
+# Alarms for Prometheus: list this file under `rule_files`. docs/operations/monitoring.md says what to do about each.
 groups:
   - name: holdfast
     rules:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Refuse docs that no longer tell the truth, as far as a script can see it:
 #
-# - every relative link in a Markdown file leads to a file;
+# - every relative link in a Markdown file leads to a file, and to a heading if it names one (tests/checks/links.py);
 # - no line of a Markdown file is longer than 120 characters, but for rows of tables, which cannot be broken;
 # - every status and every operation number of proto/ stands in docs/protocol.md;
 # - every option that holdfastd knows has its page docs/options/<option>.md, and no page is left over
@@ -19,16 +19,12 @@ bad=0
 refuse() { printf 'docs: %s\n' "$*" >&2; bad=1; }
 
 while IFS= read -r file; do
-    folder=$(dirname "$file")
-    while IFS= read -r target; do
-        target=${target%%#*}
-        case "$target" in ''|http://*|https://*|mailto:*) continue ;; esac
-        [ -e "$folder/$target" ] || refuse "$file links to $target, which does not exist"
-    done < <(grep -oE '\]\([^) ]+\)' "$file" | sed 's/^](\(.*\))$/\1/')
     for line in $(LC_ALL=C.UTF-8 grep -nE '^[^|].{120}' "$file" | cut -d: -f1); do
         refuse "$file:$line is longer than 120 characters"
     done
 done < <(find ./*.md proto raftlog broker tests deploy docs -name '*.md' | sort)
+
+python3 tests/checks/links.py || bad=1
 
 for folder in tests deploy; do
     [ -r "$folder/README.md" ] || refuse "$folder has no README.md"

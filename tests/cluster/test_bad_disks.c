@@ -118,7 +118,7 @@ static void a_restored_disk_elects_nobody(void **state)
 }
 
 /* Without auto-rejoin nothing is thrown away: the restored node says so, stays mute,
- * and waits for the operator, who does what docs/operations.md tells. */
+ * and waits for the operator, who does what docs/operations/recovery.md tells. */
 static void without_auto_rejoin_it_waits(void **state)
 {
     static const char *const flags[] = {"--auto-rejoin", "no", NULL};

@@ -1,4 +1,4 @@
-/* test_rescue.c: a majority that is gone for good, and backups: what docs/operations.md
+/* test_rescue.c: a majority that is gone for good, and backups: what docs/operations/
  * tells an operator to do, done by the very commands. */
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The alarms and the dashboard in deploy/monitoring ask for metrics that a node has; each alarm has its line in
-# docs/operations.md; and what should raise them does. The last needs `tests/tools/install promtool`.
+# docs/operations/monitoring.md; and what should raise them does. The last needs `tests/tools/install promtool`.
 #
 # usage: HOLDFAST_BUILD=build tests/install/monitoring.sh
 set -euo pipefail
@@ -25,7 +25,7 @@ names -h deploy/monitoring/alerts.yml deploy/monitoring/dashboard.json >"$work/a
 missing=$(comm -13 "$work/there" "$work/asked")
 [ -z "$missing" ] || fail "no node has" $missing
 while read -r alarm; do
-    grep -q "^| \`$alarm\` |" docs/operations.md || fail "docs/operations.md does not say what to do about $alarm"
+    grep -q "^| \`$alarm\` |" docs/operations/monitoring.md || fail "docs/operations/monitoring.md does not say what to do about $alarm"
 done < <(sed -n 's/.*- alert: //p' deploy/monitoring/alerts.yml)
 
 export PATH=$PATH:$tools/promtool/usr/bin

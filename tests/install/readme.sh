@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follow README.md and docs/tutorial.md as a new user would, in a copy of the tree where nothing has been built:
+# Follow README.md, docs/recipes.md and docs/tutorial.md as a new user would, in a copy of the tree where nothing has been built:
 #
 # - run every `sh` and `python` block. The test does what the pages leave to the reader: it fills in the receipt and
 #   stops the worker;
@@ -119,6 +119,8 @@ follow()
 
 receipt=""
 follow README.md 5
+deploy/local-cluster start --dir build/quickstart >/dev/null
+PATH=$PWD/build:$PATH HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir build/quickstart) follow docs/recipes.md 6
 follow docs/tutorial.md 20
 [ ! -e build/quickstart ] || die "build/quickstart is still there"
 rm out

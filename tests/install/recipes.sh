@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The files of a node, made as the documents say: the secrets of deploy/README.md, "By hand", and the
-# certificates of docs/operations.md, "TLS". holdfastd takes the sample configuration with each, and the service, which
+# certificates of docs/operations/tls.md. holdfastd takes the sample configuration with each, and the service, which
 # runs with the group holdfast, may read them.
 #
 # usage: tests/install/recipes.sh BUILD
@@ -38,11 +38,11 @@ grep -v -- --check-config <<<"$lines" | run_lines "deploy/README.md"
 use_scratch
 grep -- --check-config <<<"$lines" | run_lines "deploy/README.md"
 
-tls=$(sed -n '/^## TLS/,/^## /p' "$home/docs/operations.md")
+tls=$(sed '/^## /q' "$home/docs/operations/tls.md")
 {
     sed -n '/^```sh$/,/^```$/p' <<<"$tls" | grep -v '^```'
     sed -n 's/^    install/install/p' <<<"$tls"
-} | run_lines "docs/operations.md"
+} | run_lines "docs/operations/tls.md"
 sed -n '/^```$/,/^```$/p' <<<"$tls" | grep '^[a-z-]* = ' >>"$etc/holdfastd.conf"
 use_scratch
 "$build/holdfastd" --config "$etc/holdfastd.conf" --check-config >out 2>&1 || die "with TLS: $(cat out)"

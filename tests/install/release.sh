@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What a release promises of its programs:
 #
-# - its number is greater than that of the last one (the table in docs/operations.md), and stands in CMakeLists.txt
+# - its number is greater than that of the last one (in tests/upgrade/releases), and stands in CMakeLists.txt
 #   alone: programs, man pages, holdfast.pc and the shared library have it from there, and the changelog of the Debian
 #   packages, which must have one of its own, has the same;
 # - programs that were linked with the library of an earlier release still find it;
@@ -15,12 +15,12 @@ bad=0
 refuse() { printf 'release: %s\n' "$*" >&2; bad=1; }
 
 number=$(sed -n 's/^project(holdfast VERSION \([0-9.]*\) .*/\1/p' "$root/CMakeLists.txt")
-last=$(sed -nE 's/^\| ([0-9.]+) \| [0-9a-f]{7,} \|.*/\1/p' "$root/docs/operations.md" | sort -V | tail -n 1)
+last=$(sed -nE 's/^([0-9.]+) [0-9a-f]{40} .*/\1/p' "$root/tests/upgrade/releases" | sort -V | tail -n 1)
 [ -n "$number" ] || refuse "CMakeLists.txt has no number"
-[ -n "$last" ] || refuse "docs/operations.md names no release with its commit"
+[ -n "$last" ] || refuse "tests/upgrade/releases names no release with its commit"
 [ "$number" != "$last" ] && [ "$(printf '%s\n' "$number" "$last" | sort -V | tail -n 1)" = "$number" ] ||
     refuse "$last is released: CMakeLists.txt needs a greater number than $number"
-grep -q "^| $number |" "$root/docs/operations.md" || refuse "the table in docs/operations.md has no row for $number"
+grep -q "^| $number |" "$root/docs/operations/upgrade.md" || refuse "the table in docs/operations/upgrade.md has no row for $number"
 
 debian=$(sed -n '1s/^holdfast (\([^)]*\)) .*/\1/p' "$root/deploy/debian/changelog")
 [ "$debian" = "$number" ] || refuse "deploy/debian/changelog begins with $debian, not with $number"

@@ -167,3 +167,28 @@ void page_whole(const struct page *p, const char *text, const char *command)
              p->name, (int)strcspn(is, "\n"), is, (int)strcspn(text, "\n"), text,
              command);
 }
+
+void page_metrics(const char *root, const char *heading, const char *exposition,
+                  const char *source)
+{
+    struct page page;
+    char *rows = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&rows, &size);
+
+    assert_non_null(out);
+    for (const char *line = strstr(exposition, "# HELP "); line != NULL;
+         line = strstr(line + 1, "# HELP ")) {
+        char name[96];
+        char help[256];
+
+        assert_int_equal(sscanf(line, "# HELP %95s %255[^\n]", name, help), 2);
+        help[strlen(help) - 1] = '\0'; /* its full stop */
+        assert_true(fprintf(out, "| `%s` | %s |\n", name, help) > 0);
+    }
+    assert_int_equal(fclose(out), 0);
+    page_open(&page, root, "docs/metrics.md");
+    page_table(&page, heading, rows, source);
+    page_close(&page);
+    free(rows);
+}

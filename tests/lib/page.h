@@ -26,6 +26,11 @@ const char *page_behind(const struct page *p, const char *line);
  * each a line from | to |. `source` is the file where they come from. */
 void page_table(struct page *p, const char *line, const char *rows, const char *source);
 
+/* The table of docs/metrics.md with this heading has a row for each metric in
+ * `exposition`, which is in the Prometheus text format. */
+void page_metrics(const char *root, const char *heading, const char *exposition,
+                  const char *source);
+
 /* The whole page is this text, and `command` writes it. */
 void page_whole(const struct page *p, const char *text, const char *command);
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of "Upgrade" in docs/operations.md, typed on three machines that run release 0.1.0: all are upgraded,
+# The commands of docs/operations/upgrade.md, typed on three machines that run release 0.1.0: all are upgraded,
 # one goes back and forth, the level is raised, and then nobody can go back.
 #
 # usage: tests/upgrade/manual.sh BUILD
@@ -8,7 +8,7 @@
 # have run.
 set -euo pipefail
 build=$(cd "$1" && pwd)
-page=$(cd "$(dirname "$0")/../.." && pwd)/docs/operations.md
+page=$(cd "$(dirname "$0")/../.." && pwd)/docs/operations/upgrade.md
 work=$(mktemp -d)
 cd "$work"
 ln -s "$build" build # where `cmake --install build` looks
@@ -40,7 +40,7 @@ systemctl()
 # lines N: the Nth group of commands in the section.
 lines()
 {
-    awk -v wanted="$1" '/^## / {on = $0 == "## Upgrade"}
+    awk -v wanted="$1" '/^#+ / {on = $0 == "# Upgrade"}
         {is = on && sub(/^    /, "")} is && !was {group++} is && group == wanted {print} {was = is}' "$page"
 }
 

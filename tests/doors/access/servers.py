@@ -138,7 +138,7 @@ def new_user(user, name="walk"):
 
 
 class Audit:
-    """Parses a log as docs/operations.md says. A line is written before its request is answered."""
+    """Parses a log as docs/operations/access.md says. A line is written before its request is answered."""
 
     def __init__(self, path="cluster/n1/log"):
         self.path = WORK / path

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An operator types deploy/README.md and docs/operations.md. The words come from the pages; this file says on which
+"""An operator types deploy/README.md and docs/operations/. The words come from the pages; this file says on which
 host, in which situation, and what must be true afterwards.
 
 usage: story.py ACT SHARED PID...     an act, on the machines with these first processes; tests/install/manual/run calls it
@@ -14,10 +14,10 @@ import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from pages import Pages
+from pages import TREE, Pages
 from shell import Shell
 
-PAGES = Pages("deploy/README.md", "docs/operations.md")
+PAGES = Pages("deploy/README.md", "docs/operations.md", *sorted(TREE.glob("docs/operations/*.md")))
 
 
 class Host(Shell):
@@ -144,7 +144,6 @@ def restore(one, two, three):
 def stuck_message(one):
     one.run("holdfast send mail stuck && holdfast receive mail --lease 1h")
     one.inline("queue show Q")
-    one.inline("schedule list Q")
     assert "leased 1" in one.inline("stats Q")
     held = one.json("peek mail --state leased")[0]
     assert held["consumer"] in one.inline("peek Q --state leased")
@@ -300,7 +299,7 @@ def configure(hosts):
         )
         host.run(f"echo '{PAGES.settings['TLS'].replace('node1', own['node1'])}' >>/etc/holdfast/holdfastd.conf")
         host.inline("holdfastd --config FILE --check-config", FILE="/etc/holdfast/holdfastd.conf")
-    one.block("Users and rights", 1)
+    one.block("Users and permissions", 1)
     for number in 2, 3:
         one.run(f"scp /etc/holdfast/root-token 10.0.0.{number}:/etc/holdfast/")
 
@@ -334,7 +333,7 @@ def by_hand(*hosts):
     one.until("curl -f 127.0.0.1:7402/readyz")
     for host in hosts:
         host.block("TLS", 4)
-    one.block("Users and rights", 2)
+    one.block("Users and permissions", 2)
     one.run("holdfast user create guest --no-password && holdfast user grant guest mail send")
     one.inline("holdfast user revoke USER SCOPE", USER="guest", SCOPE="mail")
     one.run("export HOLDFAST_TOKEN=$(cat /etc/holdfast/root-token)")

@@ -1,5 +1,6 @@
 /* test_metrics.c: buckets, the text for Prometheus, and the list in the docs. */
 #include "broker/base/metrics.h"
+#include "tests/lib/page.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -89,47 +90,16 @@ static void queue_names_are_cleaned(void **state)
     free(text);
 }
 
-/* Every metric stands in docs/operations.md, and no other. */
+/* The page has a row for each metric, and no other rows. */
 static void docs_list_exactly_these_metrics(void **state)
 {
     struct op_queue_info info = {.name = slice_text("q")};
     struct op_queue_list_reply queues = {&info, 1, false};
-    char *docs = NULL;
-    size_t size = 0;
-    FILE *file;
-    char *text;
+    char *text = text_of(&queues);
 
     (void)state;
-    file = fopen(HOLDFAST_SOURCE "/docs/operations.md", "r");
-    assert_non_null(file);
-    assert_true(getdelim(&docs, &size, '\0', file) > 0);
-    fclose(file);
-
-    text = text_of(&queues);
-    for (char *line = strstr(text, "# TYPE "); line != NULL;
-         line = strstr(line + 1, "# TYPE ")) {
-        char name[128];
-        char wanted[160];
-
-        assert_int_equal(sscanf(line, "# TYPE %127s", name), 1);
-        snprintf(wanted, sizeof wanted, "`%s`", name);
-        if (strstr(docs, wanted) == NULL) {
-            fail_msg("docs/operations.md does not list %s", name);
-        }
-    }
-    for (char *p = strstr(docs, "\n| `holdfast_"); p != NULL;
-         p = strstr(p + 1, "\n| `holdfast_")) {
-        char name[128];
-        char wanted[160];
-
-        assert_int_equal(sscanf(p, "\n| `%127[^`]", name), 1);
-        snprintf(wanted, sizeof wanted, "# TYPE %s ", name);
-        if (strstr(text, wanted) == NULL) {
-            fail_msg("docs/operations.md lists %s, which is no metric", name);
-        }
-    }
+    page_metrics(HOLDFAST_SOURCE, "| Metric | Meaning |", text, "broker/base/metrics.h");
     free(text);
-    free(docs);
 }
 
 int main(void)

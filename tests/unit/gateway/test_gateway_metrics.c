@@ -56,29 +56,11 @@ static void a_request_counts_once_by_its_outcome(void **state)
 
 static void the_page_has_each_metric(void **state)
 {
-    struct page page;
-    char *rows = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&rows, &size);
     char *now = text();
 
     (void)state;
-    assert_non_null(out);
-    for (char *line = strstr(now, "# HELP "); line != NULL;
-         line = strstr(line + 1, "# HELP ")) {
-        char name[96];
-        char help[256];
-
-        assert_int_equal(sscanf(line, "# HELP %95s %255[^\n]", name, help), 2);
-        help[strlen(help) - 1] = '\0'; /* its full stop */
-        assert_true(fprintf(out, "| `%s` | %s |\n", name, help) > 0);
-    }
-    assert_int_equal(fclose(out), 0);
-    page_open(&page, HOLDFAST_SOURCE, "docs/gateway.md");
-    page_table(&page, "| metric | what it is |", rows,
-               "broker/gateway/call/door_metrics.h");
-    page_close(&page);
-    free(rows);
+    page_metrics(HOLDFAST_SOURCE, "| metric | what it is |", now,
+                 "broker/gateway/call/door_metrics.h");
     free(now);
 }
 

@@ -206,7 +206,7 @@ static void the_page_has_each_option(void **state)
     assert_non_null(out);
     options_rows(out);
     assert_int_equal(fclose(out), 0);
-    page_open(&page, HOLDFAST_SOURCE, "docs/gateway.md");
+    page_open(&page, HOLDFAST_SOURCE, "docs/gateway-options.md");
     page_table(&page, "| option | default | what it does |", rows,
                "broker/gateway/options.h");
     page_close(&page);

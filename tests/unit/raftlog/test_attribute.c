@@ -284,7 +284,7 @@ static void page_describes_every_attribute(void **state)
         describe(queue_attribute_info((enum queue_attribute)a), out);
     }
     assert_int_equal(fclose(out), 0);
-    page_open(&page, HOLDFAST_SOURCE, "docs/semantics.md");
+    page_open(&page, HOLDFAST_SOURCE, "docs/attributes.md");
     page_table(&page, "| attribute | type | default | from | to | meaning |", rows,
                "proto/queue_attributes.h");
     page_close(&page);

@@ -594,7 +594,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "The client generates 16 to 128 random bytes and sends only their SHA-256. A token with\n"
         "the same name is replaced. Fails with NotFound if there is no such user.\n"
         "\n"
-        "Permission: `cluster`, or none if `user` is the caller; also the [rules for tokens](operations.md#tokens), if the caller logged in with one.\n",
+        "Permission: `cluster`, or none if `user` is the caller; also the [rules for tokens](operations/access.md#tokens), if the caller logged in with one.\n",
     },
     [OP_TOKEN_REVOKE] = {
         "Users",
