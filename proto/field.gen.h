@@ -268,6 +268,9 @@
     X(PARENT, 341, "parent", "bytes") \
     X(DEPENDENTS, 342, "dependents", "maps") \
     X(CREDENTIAL, 360, "credential", "bytes") \
-    X(PARTIAL, 370, "partial", "bool")
+    X(PARTIAL, 370, "partial", "bool") \
+    X(RATE_LIMITED_UNTIL, 440, "rate_limited_until", "int") \
+    X(RATE_LIMITED_MS, 441, "rate_limited_ms", "uint") \
+    X(RATE_LIMITED_GROUPS, 442, "rate_limited_groups", "uint")
 
 #endif

@@ -277,6 +277,13 @@ HF_API void hf_queues_free(struct hf_queues *queues);
 /* Messages of queues->items[which] that made room for newer ones (`on_full`). */
 HF_API uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which);
 
+/* Unix ms when `rate` allows the next delivery; 0 = the queue is not at its rate limit. */
+HF_API int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which);
+/* The total time in ms that the queue has spent at the limit of `rate`. */
+HF_API uint64_t hf_queue_rate_limited_ms(const struct hf_queues *queues, size_t which);
+/* The number of groups that must wait for `group_rate`. */
+HF_API uint64_t hf_queue_rate_limited_groups(const struct hf_queues *queues, size_t which);
+
 /* Attributes for the queues whose names fit a pattern: see docs/semantics.md. */
 struct hf_policy {
     const char *pattern;

@@ -1276,6 +1276,12 @@ struct op_queue_info {
     uint64_t empty_receives; /* the same */
     /* messages displaced by newer ones (`on_full`) since the queue was created */
     uint64_t displaced;
+    /* Unix ms when `rate` allows the next delivery; 0 or absent = the queue is not
+     * at its rate limit */
+    int64_t rate_limited_until;
+    /* ms spent at the limit of `rate` since the queue was created */
+    uint64_t rate_limited_ms;
+    uint64_t rate_limited_groups; /* groups that must wait for `group_rate` */
 };
 
 struct op_queue_list_reply {

@@ -7,6 +7,7 @@
 #include "proto/limits.h"
 
 #define QUEUE_COUNT_MAX 1000000000000ll
+#define QUEUE_RATE_MAX  1000000000ll
 
 /* X(name, number, type, default, low, high, choices, level, help). Numbers are stored:
  * never reused. From this level of the cluster on (raftlog/level.h) it can be set. A
@@ -95,6 +96,16 @@
       "= never")                                                                       \
     X(delete_unused, 25, ENUM, 0, 0, 1, "if_empty|with_messages", 2,                   \
       "whether delete_unused_after also deletes a queue that holds messages")          \
+    X(lease_backoff, 26, BOOL, 0, 0, 1, "", 4,                                         \
+      "after an expired lease, wait as the retry policy says")                         \
+    X(rate, 27, COUNT, 0, 0, QUEUE_RATE_MAX, "", 4,                                    \
+      "maximum deliveries per rate_period, to all consumers together; 0 = no limit")   \
+    X(rate_period, 28, MS, 1000, 1, 86400000, "", 4,                                   \
+      "the period of rate and group_rate")                                             \
+    X(rate_burst, 29, COUNT, 1, 1, QUEUE_RATE_MAX, "", 4,                              \
+      "deliveries that rate and group_rate allow at once after an idle time")          \
+    X(group_rate, 34, COUNT, 0, 0, QUEUE_RATE_MAX, "", 4,                              \
+      "maximum deliveries per rate_period of each group; 0 = no limit")                \
     X(temporary, 38, BOOL, 0, 0, 1, "", 4,                                             \
       "delete the queue when it is empty and unused; any other change turns this off")
 
@@ -121,6 +132,9 @@
     X("x-overflow", on_full)                                                           \
     X("x-expires", delete_unused_after)                                                \
     X("auto_delete", delete_unused_after)                                              \
+    X("maxDispatchesPerSecond", rate)                                                  \
+    X("rate_limit", rate)                                                              \
+    X("maxBurstSize", rate_burst)                                                      \
     X("RedrivePolicy", dead_letter)                                                    \
     X("deadLetterTargetArn", dead_letter)                                              \
     X("x-dead-letter-exchange", dead_letter)

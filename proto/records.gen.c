@@ -1667,6 +1667,18 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_DISPLACED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, displaced),
      .meaning = "messages displaced by newer ones (`on_full`) since the queue was created"},
+    {.number = FIELD_RATE_LIMITED_UNTIL, .kind = KIND_I64,
+     .offset = offsetof(struct op_queue_info, rate_limited_until), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when `rate` allows the next delivery; 0 or absent = the queue is not at its rate limit"},
+    {.number = FIELD_RATE_LIMITED_MS, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, rate_limited_ms),
+     .meaning = "ms spent at the limit of `rate` since the queue was created"},
+    {.number = FIELD_RATE_LIMITED_GROUPS, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, rate_limited_groups),
+     .meaning = "groups that must wait for `group_rate`"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info);

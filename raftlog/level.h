@@ -42,6 +42,7 @@
  *      dead letters that were parked for want of their queue move on when it exists again
  *      `on_expire=dead_letter` without a dead-letter queue parks instead of deleting
  *      a redriven message remembers when; a send may give `counted_bytes`
+ *      the queue attributes `lease_backoff`, `rate`, `rate_period`, `rate_burst` and `group_rate`
  *      the command SIGN_IN_SET
  *      an index by age: `on_full` and `retention` find the oldest message among any number of ranks
  *      the command RECEIVE_CANCEL; a receive with `partial` or a session repeats what is left of its attempt

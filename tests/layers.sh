@@ -80,7 +80,7 @@ room_of()
         raftlog/machine/attribute.[ch]|raftlog/machine/labels.[ch]|raftlog/machine/pattern.[ch]) room=rules ;;
         raftlog/machine/policy_order.[ch]|raftlog/machine/refuse.[ch]|raftlog/machine/lease/retry.[ch]) room=rules ;;
         raftlog/machine/routing/filter.[ch]|raftlog/machine/schedule/calendar.[ch]) room=rules ;;
-        raftlog/machine/schedule/zone.[ch]) room=rules ;;
+        raftlog/machine/schedule/zone.[ch]|raftlog/machine/lease/bucket.h) room=rules ;;
         raftlog/machine/*) room=raftlog/machine ;;
         *) room=${1%/*} ;;
     esac

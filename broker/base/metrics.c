@@ -223,6 +223,15 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
         text(out, "holdfast_queue_paused{queue=\"%s\"} %d\n", label,
              (int)queues->queues[i].paused);
     }
+    metrics_head(out, "queue_rate_limited_seconds_total", "counter",
+                 "Time that a queue spent at its rate limit");
+    for (uint32_t i = 0; i < queues->count; i++) {
+        char label[LIMIT_QUEUE_NAME + 1];
+
+        label_clean(queues->queues[i].name, label, sizeof label);
+        text(out, "holdfast_queue_rate_limited_seconds_total{queue=\"%s\"} %.3f\n", label,
+             (double)queues->queues[i].rate_limited_ms / 1000);
+    }
     metrics_head(out, "queue_first_deletion_seconds", "gauge",
                  "Unix time when the retention deletes the first message, 0 = none");
     for (uint32_t i = 0; i < queues->count; i++) {

@@ -118,7 +118,27 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
 
     json_object_set_new(json, "displaced",
                         json_integer((json_int_t)hf_queue_displaced(queues, i)));
+    json_object_set_new(json, "rate_limited_until",
+                        json_integer((json_int_t)hf_queue_rate_limited_until(queues, i)));
+    json_object_set_new(json, "rate_limited_ms",
+                        json_integer((json_int_t)hf_queue_rate_limited_ms(queues, i)));
+    json_object_set_new(json, "rate_limited_groups",
+                        json_integer((json_int_t)hf_queue_rate_limited_groups(queues, i)));
     return json;
+}
+
+static void print_rate_limits(const struct hf_queues *queues, size_t i)
+{
+    if (hf_queue_rate_limited_until(queues, i) != 0) {
+        char until[FORMAT_TIME];
+
+        format_time(hf_queue_rate_limited_until(queues, i), until);
+        printf("  at its rate limit until %s\n", until);
+    }
+    if (hf_queue_rate_limited_groups(queues, i) > 0) {
+        printf("  groups at their rate limit: %" PRIu64 "\n",
+               hf_queue_rate_limited_groups(queues, i));
+    }
 }
 
 static void print_counters(const struct hf_queues *queues, size_t i)
@@ -142,6 +162,7 @@ static void print_counters(const struct hf_queues *queues, size_t i)
     if (hf_queue_displaced(queues, i) > 0) {
         printf("  displaced by newer messages: %" PRIu64 "\n", hf_queue_displaced(queues, i));
     }
+    print_rate_limits(queues, i);
     if (q->paused != HF_PAUSE_NONE) {
         char until[FORMAT_TIME] = "it is resumed";
 

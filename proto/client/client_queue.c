@@ -433,9 +433,31 @@ int hf_stats(struct hf_client *c, const char *queue, const char *after, unsigned
     return listing(c, call, out, error);
 }
 
-uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
+/* All zero if there is no such item. */
+static const struct op_queue_info *info_of(const struct hf_queues *queues, size_t which)
 {
+    static const struct op_queue_info none;
     const struct client_answer *kept = (const struct client_answer *)queues;
 
-    return which < queues->count ? kept->reply.queue_list.queues[which].displaced : 0;
+    return which < queues->count ? &kept->reply.queue_list.queues[which] : &none;
+}
+
+uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->displaced;
+}
+
+int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->rate_limited_until;
+}
+
+uint64_t hf_queue_rate_limited_ms(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->rate_limited_ms;
+}
+
+uint64_t hf_queue_rate_limited_groups(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->rate_limited_groups;
 }

@@ -203,6 +203,31 @@ func WithDeleteUnused(value string) QueueOption {
 	return QueueOption{"delete_unused", value}
 }
 
+// WithLeaseBackoff sets lease_backoff: after an expired lease, wait as the retry policy says.
+func WithLeaseBackoff(value bool) QueueOption {
+	return QueueOption{"lease_backoff", value}
+}
+
+// WithRate sets rate: maximum deliveries per rate_period, to all consumers together; 0 = no limit.
+func WithRate(value int64) QueueOption {
+	return QueueOption{"rate", value}
+}
+
+// WithRatePeriod sets rate_period: the period of rate and group_rate.
+func WithRatePeriod(value time.Duration) QueueOption {
+	return QueueOption{"rate_period", value}
+}
+
+// WithRateBurst sets rate_burst: deliveries that rate and group_rate allow at once after an idle time.
+func WithRateBurst(value int64) QueueOption {
+	return QueueOption{"rate_burst", value}
+}
+
+// WithGroupRate sets group_rate: maximum deliveries per rate_period of each group; 0 = no limit.
+func WithGroupRate(value int64) QueueOption {
+	return QueueOption{"group_rate", value}
+}
+
 // WithTemporary sets temporary: delete the queue when it is empty and unused; any other change turns this off.
 func WithTemporary(value bool) QueueOption {
 	return QueueOption{"temporary", value}

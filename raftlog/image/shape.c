@@ -19,6 +19,7 @@
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/lease/group_rate.h"
 
 #define ANY UINT32_MAX
 
@@ -27,7 +28,7 @@ static const struct {
     uint32_t key_min, key_max, value_min, value_max;
 } lengths[STORE_TREES] = {
     [TREE_META] = {1, 2 + LIMIT_PATTERN, 4, ANY},
-    [TREE_QUEUE] = {4, 4, 256, 256},
+    [TREE_QUEUE] = {4, 4, QUEUE_HOT_BYTES, QUEUE_HOT_RATE_BYTES},
     [TREE_QCONF] = {4, 4, 2, ANY},
     [TREE_QNAME] = {1, LIMIT_QUEUE_NAME, 4, 4},
     [TREE_MSG] = {8, 8, 48, ANY},
@@ -69,6 +70,8 @@ static const struct {
     [TREE_THASH] = {USER_HASH_BYTES, USER_HASH_BYTES, 1 + 1 + 1,
                     LIMIT_USER + 1 + LIMIT_USER},
     [TREE_GRANT] = {1 + 1 + 1, LIMIT_USER + 1 + LIMIT_QUEUE_NAME, 4, 4},
+    [TREE_GROUP_RATE] = {5 + 1, GROUP_RATE_TIMER_BYTES + LIMIT_GROUP, 1,
+                         GROUP_RATE_RECORD_BYTES},
     [TREE_AGE] = {AGE_KEY_BYTES, AGE_KEY_BYTES, 4, 4},
     [TREE_SIGN_IN] = {1 + 1 + USER_HASH_BYTES, LIMIT_USER + 1 + USER_HASH_BYTES,
                       SIGN_IN_RECORD_BYTES, SIGN_IN_RECORD_BYTES},
@@ -145,6 +148,10 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_PARKED:
     case TREE_ACKED:
         return is_time(key.data + 4) && is_slot(value);
+    case TREE_QUEUE:
+        return value.len == QUEUE_HOT_BYTES || value.len == QUEUE_HOT_RATE_BYTES;
+    case TREE_GROUP_RATE:
+        return group_rate_is_sound(key, value);
     case TREE_AGE:
         return is_time(key.data + 4);
     case TREE_DUE:

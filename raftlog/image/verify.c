@@ -15,6 +15,7 @@
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/lease/group_rate.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -551,6 +552,8 @@ static int see_group(void *ctx, struct slice key, struct slice value)
         return wrong(v, "a group of queue %u counts %u leased messages and has others",
                      q->number, g.leased);
     }
+    memcpy(g.key, key.data, key.len);
+    g.key_len = key.len;
     if ((q->flags & QUEUE_SWEEPING) == 0 && g.open != group_should_open(v->m, q, &g)) {
         return wrong(v, "a group of queue %u is %s and should not be", q->number,
                      g.open ? "open" : "closed");
@@ -983,6 +986,9 @@ int machine_verify(struct machine *m, char *why, size_t size)
     }
     if (rc == HF_OK) {
         rc = plan_verify(m, v.view, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = group_rate_verify(m, v.view, why, size);
     }
     if (rc == HF_OK) {
         rc = recur_verify(m, v.view, why, size);

@@ -17,6 +17,8 @@
 #include "raftlog/machine/sweep.h"
 #include "raftlog/machine/unused.h"
 #include "raftlog/machine/routing/topic.h"
+#include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/rate.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,
                             const struct queue_config *wanted, struct op_error *error)
@@ -182,6 +184,8 @@ void admin_configure(struct machine *m, struct queue *q, const struct queue_conf
          q->config.value[QUEUE_on_group_dead] != config->value[QUEUE_on_group_dead]);
     single = q->config.value[QUEUE_single_active_consumer] != 0;
     group_delay_configure(m, q, config);
+    rate_configure(m, q, config);
+    group_rate_configure(m, q, config);
     stranded_reconfigure(m, q, config);
     queue_configure(&m->queues, m->store, q, config);
     if (single != (config->value[QUEUE_single_active_consumer] != 0)) {
@@ -325,6 +329,10 @@ void apply_queue_delete(struct machine *m, const struct apply *a)
     pause_forget(m, q);
     a->reply->count.count = raise_floor(m, q, UINT64_MAX);
     m->chain = machine_mix(m->chain, a->reply->count.count);
+    if (q->rate.group_due_ms != 0) {
+        q->flags |= QUEUE_SWEEPING;
+        sweep_expect(m, q);
+    }
     if ((q->flags & QUEUE_SWEEPING) == 0 && !once_any(m, q)) {
         queue_remove(&m->queues, m->store, q);
     }

@@ -26,6 +26,7 @@
 
 #include "proto/op.h"
 #include "raftlog/command.h"
+#include "raftlog/machine/lease/bucket.h"
 #include "raftlog/machine/schedule/zone.h" /* a RECUR_SET is proposed with its zone compiled */
 
 #include <stdatomic.h>
@@ -87,7 +88,10 @@ bool machine_prepare_commit(struct machine *m);
 struct machine_queue {
     uint32_t number;
     int64_t wait_ms; /* of a receive that does not say */
-    uint64_t ready; /* messages a receive could get now */
+    uint64_t ready; /* messages a receive could get now, if the rate allows */
+    /* The rate limit. Its room grows with time, without the queue being touched. */
+    struct bucket_rule rate;
+    struct bucket bucket;
     uint64_t leased;
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;

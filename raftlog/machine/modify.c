@@ -30,6 +30,8 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/refuse.h"
+#include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/rate.h"
 
 int check_modify(struct machine *m, const struct op_modify *op, struct op_error *error)
 {
@@ -122,6 +124,26 @@ static bool has_its_turn(struct change *c, uint64_t id, const struct lookup *fou
                 : group_admits(c->m, c->q, id, &found->slot, found->place.state));
 }
 
+/* Taking a message is a delivery. The status is not RateLimited, which clients would repeat
+ * through the log until their timeout. */
+static int check_rates(struct change *c, uint64_t id, const struct lookup *found,
+                       struct op_error *error)
+{
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
+
+    if (rate_room(c->m, c->q) == 0) {
+        return refuse_state(c, found->place.state,
+                            "the queue is at the limit of its rate: try again later", error);
+    }
+    if ((found->slot.flags & SLOT_GROUPED) != 0 && group_name_of(c->m, id, copy, &name) &&
+        group_rate_room(c->m, c->q, name) == 0) {
+        return refuse_state(c, found->place.state,
+                            "its group is at the limit of group_rate: try again later", error);
+    }
+    return HF_OK;
+}
+
 static int may_change(struct change *c, uint64_t id, const struct lookup *found,
                       struct op_error *error)
 {
@@ -146,6 +168,8 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
                               "its group or single_active_consumer promises an order: "
                               "receive the message in its turn",
                               error);
+        } else {
+            rc = check_rates(c, id, found, error);
         }
     } else if (state == MESSAGE_PARKED ||
                (state == MESSAGE_READY && c->op->kind != MODIFY_SET_PRIORITY)) {

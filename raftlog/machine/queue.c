@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#define HOT_BYTES 256u
 #define CONFIG_BYTES_MAX                                                               \
     (2u + 4u + LIMIT_QUEUE_NAME + QUEUE_ATTRIBUTES * 12u + LIMIT_QUEUE_NAME +     \
      LIMIT_RETRY_STEPS_TEXT + 4u + LIMIT_LABELS_BYTES + 2u * 12u)
@@ -40,14 +39,14 @@ static struct slice number_key(uint8_t key[4], uint32_t number)
     return slice_of(key, 4);
 }
 
-static void hot_encode(const struct queue *q, uint8_t at[HOT_BYTES])
+static void hot_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES])
 {
     const uint64_t words[] = {q->ready,       q->leased,  q->scheduled,     q->parked,
                               q->acked,       q->bytes,   q->sent,          q->received,
                               q->acked_total, q->failed,  q->dead_lettered, q->expired,
                               q->purged,      q->floor_id};
 
-    memset(at, 0, HOT_BYTES);
+    memset(at, 0, QUEUE_HOT_BYTES);
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         bytes_put_u64(at + 8 * i, words[i]);
     }
@@ -71,7 +70,7 @@ static void hot_encode(const struct queue *q, uint8_t at[HOT_BYTES])
     bytes_put_u64(at + 248, q->unpark_id);
 }
 
-static void hot_decode(struct queue *q, const uint8_t at[HOT_BYTES])
+static void hot_decode(struct queue *q, const uint8_t at[QUEUE_HOT_BYTES])
 {
     uint64_t *const words[] = {
         &q->ready,         &q->leased,  &q->scheduled, &q->parked,      &q->acked,
@@ -99,6 +98,35 @@ static void hot_decode(struct queue *q, const uint8_t at[HOT_BYTES])
     q->old_delay_until_ms = bytes_get_i64(at + 232);
     q->unpark_ms = bytes_get_i64(at + 240);
     q->unpark_id = bytes_get_u64(at + 248);
+}
+
+/* Returns the length of the hot record: without a rate limit it keeps its older form. */
+static size_t rate_encode(const struct queue_rate *rate, uint8_t at[QUEUE_HOT_RATE_BYTES])
+{
+    bytes_put_i64(at + 256, rate->bucket.at_ms);
+    bytes_put_i64(at + 264, rate->bucket.credit_ns);
+    bytes_put_i64(at + 272, rate->limited_since_ms);
+    bytes_put_u64(at + 280, rate->limited_ms);
+    bytes_put_i64(at + 288, rate->group_due_ms);
+    bytes_put_u64(at + 296, rate->groups_waiting);
+    bytes_put_u32(at + 304, rate->group_generation);
+    bytes_put_u32(at + 308, 0);
+    return rate->bucket.at_ms != 0 || rate->limited_ms != 0 || rate->group_due_ms != 0 ||
+                   rate->group_generation != 0
+               ? QUEUE_HOT_RATE_BYTES
+               : QUEUE_HOT_BYTES;
+}
+
+static bool rate_decode(struct queue_rate *rate, const uint8_t at[QUEUE_HOT_RATE_BYTES])
+{
+    rate->bucket = (struct bucket){bytes_get_i64(at + 256), bytes_get_i64(at + 264)};
+    rate->limited_since_ms = bytes_get_i64(at + 272);
+    rate->limited_ms = bytes_get_u64(at + 280);
+    rate->group_due_ms = bytes_get_i64(at + 288);
+    rate->groups_waiting = bytes_get_u64(at + 296);
+    rate->group_generation = bytes_get_u32(at + 304);
+    return rate->bucket.at_ms >= 0 && rate->bucket.at_ms < INT64_MAX / 2 &&
+           rate->limited_since_ms >= 0 && rate->group_due_ms >= 0;
 }
 
 static uint8_t *encode_time(uint8_t *p, uint16_t number, int64_t ms)
@@ -497,7 +525,7 @@ static int load_one(struct queue_table *t, struct store *s, uint32_t number,
     uint8_t key[4];
     int rc;
 
-    if (hot.len != HOT_BYTES) {
+    if (hot.len != QUEUE_HOT_BYTES && hot.len != QUEUE_HOT_RATE_BYTES) {
         return HF_E_CORRUPT;
     }
     q = calloc(1, sizeof *q);
@@ -506,7 +534,8 @@ static int load_one(struct queue_table *t, struct store *s, uint32_t number,
     }
     q->number = number;
     hot_decode(q, hot.data);
-    if (!store_get(s, TREE_QCONF, number_key(key, number), &config)) {
+    if ((hot.len == QUEUE_HOT_RATE_BYTES && !rate_decode(&q->rate, hot.data)) ||
+        !store_get(s, TREE_QCONF, number_key(key, number), &config)) {
         queue_free(q);
         return HF_E_CORRUPT;
     }
@@ -702,13 +731,14 @@ void queue_table_flush(struct queue_table *t, struct store *s)
     for (size_t i = 0; i < t->dirty.count; i++) {
         struct queue *q = queue_find_number(t, t->dirty.numbers[i]);
         uint8_t key[4];
-        uint8_t hot[HOT_BYTES];
+        uint8_t hot[QUEUE_HOT_RATE_BYTES];
 
         if (q == NULL || !q->dirty) {
             continue;
         }
         hot_encode(q, hot);
-        store_put(s, TREE_QUEUE, number_key(key, q->number), slice_of(hot, sizeof hot));
+        store_put(s, TREE_QUEUE, number_key(key, q->number),
+                  slice_of(hot, rate_encode(&q->rate, hot)));
         q->dirty = false;
     }
     t->dirty.count = 0;

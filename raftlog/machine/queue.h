@@ -5,7 +5,7 @@
  * below). The table mirrors all of it in memory; a hot record that changed is written
  * once per commit.
  *
- * Hot record, 256 bytes:
+ * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4):
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -20,6 +20,8 @@
  *   208  u64 active consumer   216  i64 since (active.h)   224  u64 displaced
  *   232  i64 until when messages may wait under a `delay` that was shortened (level 4)
  *   240  i64 position   248  u64 id: the cursor of lease/stranded.h (level 4; else 0)
+ *   256  i64 last delivery   264  i64 credit   272  i64 at the limit since   280  u64 ms at it
+ *   288  i64 first timer of a group   296  u64 waiting groups   304  u32 generation   308  zero
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -35,6 +37,7 @@
 #define HF_RAFTLOG_QUEUE_H
 
 #include "raftlog/machine/attribute.h"
+#include "raftlog/machine/lease/bucket.h"
 #include "raftlog/store/store.h"
 
 /* 1..LIMIT_QUEUE_NAME bytes of letters, digits and . _ - : / beginning with a letter,
@@ -55,6 +58,19 @@ enum lane {
 #define QUEUE_UNPARKING 0x100u /* lease/stranded.h */
 #define QUEUE_AGE_INDEXED 8u /* its index by age is complete, or a sweep completes it (age.h) */
 
+#define QUEUE_HOT_BYTES      256u
+#define QUEUE_HOT_RATE_BYTES 312u
+
+/* lease/rate.h and lease/group_rate.h */
+struct queue_rate {
+    struct bucket bucket;
+    int64_t limited_since_ms; /* 0 = the last delivery left room for another */
+    uint64_t limited_ms;      /* the total before that */
+    int64_t group_due_ms;     /* 0 = no group has a bucket */
+    uint64_t groups_waiting;
+    uint32_t group_generation;
+};
+
 struct queue {
     uint32_t number;
     uint32_t flags;
@@ -70,6 +86,7 @@ struct queue {
     int64_t active_since_ms;
     int64_t unpark_ms; /* lease/stranded.h */
     uint64_t unpark_id;
+    struct queue_rate rate;
     int64_t earliest_ms[LANES]; /* by lane; INT64_MAX = none. LANE_CHORE: retention */
     uint64_t salt;
     struct queue_config config;

@@ -14,6 +14,7 @@
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/unused.h"
+#include "raftlog/machine/lease/rate.h"
 
 /* One of the moves that a message remembers, in an answer. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_REASON + 64u)
@@ -34,13 +35,15 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     if (pause_holds(m, q, PAUSE_RECEIVE)) {
         out->ready = 0;
     }
+    out->rate = rate_rule(q);
+    out->bucket = q->rate.bucket;
     out->wait_ms = q->config.value[QUEUE_wait];
     out->ends_unused = unused_is_watched(q);
     out->next_due_ms = due_next_ms(m, q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
     out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
-                  !pause_holds(m, q, PAUSE_RECEIVE);
+                  out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE);
     out->held = out->single && q->leased > 0;
     out->stalled = q->stalled;
     out->leased = q->leased;
@@ -232,6 +235,9 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     info->redelivered = q->redelivered;
     info->empty_receives = q->empty_receives;
     info->displaced = q->displaced;
+    info->rate_limited_until = rate_limited_until(q, now_ms);
+    info->rate_limited_ms = rate_limited_ms(q, now_ms);
+    info->rate_limited_groups = q->rate.groups_waiting;
     info->acked_total = q->acked_total;
     info->failed = q->failed;
     info->dead_lettered = q->dead_lettered;

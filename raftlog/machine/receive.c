@@ -14,6 +14,8 @@
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/routing/tags.h"
+#include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/rate.h"
 
 int check_receive(struct machine *m, const struct op_receive *op,
                   struct op_error *error)
@@ -187,6 +189,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     struct slice value;
     struct group g = {.known = false};
     struct group_room room;
+    uint64_t rate;
 
     if (line_group(t->m, q, head, copy, &name)) {
         group_load(t->m, q, name, &g);
@@ -198,6 +201,8 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     }
     room = group_room(t->m, q, &g, t->a->request->receive.independent);
     limit = room.count < limit ? room.count : limit;
+    rate = group_rate_room(t->m, q, name);
+    limit = rate < limit ? rate : limit;
     while (may_go_on(t) && t->count - begin < limit &&
            store_seek(t->m->store, TREE_READY,
                       grouped_key(from, q->number, g.number, 0, 0), &key, &value) &&
@@ -263,7 +268,9 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
 static void take(struct taking *t, struct queue *q)
 {
     uint64_t limit = free_leases(q);
+    uint64_t rate = rate_room(t->m, q);
 
+    limit = rate < limit ? rate : limit;
     if (pause_holds(t->m, q, PAUSE_RECEIVE) || !active_admits(q, t->consumer)) {
         limit = 0;
     }
@@ -273,7 +280,8 @@ static void take(struct taking *t, struct queue *q)
     } else {
         take_ordered(t, q, limit);
     }
-    if (t->removed >= LIMIT_FIRE) {
+    /* The leader offers an untouched queue only once to a receive that got nothing. */
+    if (t->removed >= LIMIT_FIRE || rate == 0) {
         queue_touch(&t->m->queues, q);
     }
 }

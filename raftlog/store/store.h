@@ -91,6 +91,7 @@
     X(GRANT, grant, 1)                                                                 \
     X(AGE, age, 20)                                                                    \
     X(SIGN_IN, sign_in, 1)                                                             \
+    X(GROUP_RATE, group_rate, 5)                                                       \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

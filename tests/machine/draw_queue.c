@@ -40,6 +40,10 @@ static const struct attribute_draw attribute_draws[] = {
     {"priority_aging", FIELD_OF(aging), {0, 0, 1000, 20000}, 1},
     {"wait", FIELD_OF(wait), {0, 0, 5000, 20000}, 2},
     {"delete_unused_after", FIELD_OF(unused_after), {0, 1000, 5000, 60000}, 2},
+    {"rate", FIELD_OF(rate), {0, 3, 70, 1000000000}, 4},
+    {"rate_period", FIELD_OF(rate_period), {1000, 1, 7000, 86400000}, 4},
+    {"rate_burst", FIELD_OF(rate_burst), {1, 1, 3, 50}, 4},
+    {"group_rate", FIELD_OF(group_rate), {0, 1, 3, 200}, 4},
 };
 
 struct choice_draw {
@@ -121,6 +125,12 @@ struct slice draw_attributes(struct episode *e, struct model_config *config)
         pack_bool(&pairs, config->single != 0);
         count++;
     }
+    if (e->model.level >= 4 && one_in(e, 2)) {
+        config->lease_backoff = !one_in(e, 3);
+        pack_text(&pairs, slice_text("lease_backoff"));
+        pack_bool(&pairs, config->lease_backoff != 0);
+        count++;
+    }
     if (e->model.level >= 4 && one_in(e, 3)) {
         config->temporary = !one_in(e, 4);
         pack_text(&pairs, slice_text("temporary"));
@@ -192,6 +202,9 @@ static bool is_as_set(const struct model_config *config, struct slice name,
     }
     if (slice_equal(name, slice_text("single_active_consumer"))) {
         return shown->boolean == (config->single != 0);
+    }
+    if (slice_equal(name, slice_text("lease_backoff"))) {
+        return shown->boolean == (config->lease_backoff != 0);
     }
     if (slice_equal(name, slice_text("temporary"))) {
         return shown->boolean == (config->temporary != 0);

@@ -55,7 +55,9 @@ void model_config_defaults(struct model_config *c, uint32_t level)
                                .retry_max = 60000,
                                .retry_jitter = 20,
                                .dedup_window = 300000,
-                               .per_group = 1};
+                               .per_group = 1,
+                               .rate_period = 1000,
+                               .rate_burst = 1};
 }
 
 void model_init(struct model *m)

@@ -33,7 +33,8 @@ struct model_config {
         max_inflight, strict, priority, retry, retry_initial, retry_multiplier,
         retry_max, retry_jitter, dedup_window, dedup_scope, dedup_mode, max_push_back,
         retain_acked, retain_acked_bytes, on_expire, per_group, fair, on_group_dead,
-        aging, wait, single, on_full, unused_after, unused_with_messages, temporary;
+        aging, wait, single, on_full, unused_after, unused_with_messages, temporary,
+        lease_backoff, rate, rate_period, rate_burst, group_rate;
     char dead_letter[16]; /* a name, zero-filled */
     int64_t retry_steps;  /* which of model_steps */
 };
@@ -152,6 +153,13 @@ struct model_queue {
         bool independent;
         int64_t at_ms; /* the same without fair; 0 with it */
     } groups[MODEL_GROUPS];
+    struct model_rate {
+        int64_t last_ms; /* of a delivery; 0 = the bucket is full */
+        int64_t next_ns;
+        bool waits; /* this and the rest: of a group only */
+        int64_t due_ms;
+        int changes;       /* of the limit, since due_ms was computed */
+    } rates[MODEL_GROUPS]; /* [0]: of the queue */
     uint64_t turn; /* the last one */
     int64_t old_delay_until_ms;
 };

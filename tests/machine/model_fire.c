@@ -1,5 +1,6 @@
 /* model_fire.c: time passes: leases end, messages are given up, chores. */
 #include "tests/machine/model_inside.h"
+#include "raftlog/machine/lease/retry.h"
 
 #include <stdio.h>
 
@@ -63,6 +64,17 @@ void model_arrive(struct model *m, struct model_message *msg, int queue)
     model_enter(m, msg, MESSAGE_READY);
 }
 
+/* When a message is ready again whose lease ended at its due time. No answer shows the jitter,
+ * so the draw is taken from the state machine's function. */
+static int64_t backoff_ends_ms(const struct model *m, const struct model_message *msg)
+{
+    struct queue_config fixed = {.value = {[QUEUE_retry] = RETRY_FIXED}};
+
+    fixed.value[QUEUE_retry_initial] = fixed.value[QUEUE_retry_max] =
+        model_retry_base(m, msg, &fixed.value[QUEUE_retry_jitter]);
+    return msg->due_ms + retry_delay_ms(&fixed, 1, (uint64_t)msg->due_ms, msg->id);
+}
+
 static void lapse(struct model *m, struct model_message *msg)
 {
     struct model_queue *q = &m->queues[msg->queue];
@@ -73,8 +85,11 @@ static void lapse(struct model *m, struct model_message *msg)
     msg->lapsed = true;
     (void)snprintf(msg->error, sizeof msg->error, "lease_expired");
     if (!model_over(m, msg, model_is_given_up(&q->config, msg), MODEL_USED_UP)) {
-        msg->due_ms = 0;
-        model_enter(m, msg, MESSAGE_READY);
+        int64_t due_ms = q->config.lease_backoff ? backoff_ends_ms(m, msg) : 0;
+
+        msg->retry = due_ms > m->now_ms;
+        msg->due_ms = msg->retry ? due_ms : 0;
+        model_enter(m, msg, msg->retry ? MESSAGE_SCHEDULED : MESSAGE_READY);
         model_return_run(m, msg, false);
     }
 }
@@ -121,6 +136,7 @@ void model_fire(struct model *m, uint32_t queue_number)
     }
     for (int i = 0; i < MODEL_QUEUES; i++) {
         if (m->queues[i].exists && m->queues[i].number == queue_number) {
+            model_rate_fire(m, i);
             model_fire_times(m, i);
             model_once_fire(m, i);
             model_stranded_fire(m, i);

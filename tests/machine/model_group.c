@@ -102,13 +102,13 @@ static bool is_empty(const struct model *m, int queue, int group)
     return true;
 }
 
-static void review(struct model *m, int queue, int group)
+void model_group_review(struct model *m, int queue, int group)
 {
     int64_t at_ms = m->queues[queue].groups[group].at_ms;
     bool *open = &m->queues[queue].groups[group].open;
     bool was = *open;
 
-    *open = should_open(m, queue, group);
+    *open = should_open(m, queue, group) && !m->queues[queue].rates[group].waits;
     if (*open && !was) {
         end_of_line(m, queue, group);
     }
@@ -122,7 +122,7 @@ void model_leave(struct model *m, struct model_message *msg)
 {
     if (msg->state != MESSAGE_DELETED) {
         msg->state = MESSAGE_DELETED;
-        review(m, msg->queue, msg->group);
+        model_group_review(m, msg->queue, msg->group);
     }
 }
 
@@ -137,7 +137,7 @@ void model_enter(struct model *m, struct model_message *msg, enum message_state 
     }
     msg->state = state;
     msg->stranded = msg->stranded && state == MESSAGE_PARKED;
-    review(m, msg->queue, msg->group);
+    model_group_review(m, msg->queue, msg->group);
 }
 
 void model_groups_changed(struct model *m, int queue, bool fair_now)
@@ -146,7 +146,7 @@ void model_groups_changed(struct model *m, int queue, bool fair_now)
     for (int g = 1; g <= MODEL_GROUPS; g++) {
         int group = g % MODEL_GROUPS;
 
-        review(m, queue, group);
+        model_group_review(m, queue, group);
         if (fair_now && m->queues[queue].groups[group].open) {
             end_of_line(m, queue, group);
         }
@@ -249,7 +249,9 @@ struct model_message *model_run_next(struct model *m, int queue,
             return NULL;
         }
     }
-    next = run->left > 0 && run->group != 0 ? head_of(m, queue, run->group) : NULL;
+    next = run->left > 0 && run->group != 0 && model_rate_allows(m, queue, run->group)
+               ? head_of(m, queue, run->group)
+               : NULL;
     return next != NULL && (run->end.id == 0 || is_before(next, &run->end)) ? next : NULL;
 }
 
@@ -286,7 +288,7 @@ void model_return_run(struct model *m, const struct model_message *ended,
 
     if (from.independent || q->groups[from.group].independent) {
         q->groups[from.group].independent = true;
-        review(m, from.queue, from.group);
+        model_group_review(m, from.queue, from.group);
         stand(m, from.queue, from.group, m->now_ms + 1);
         return;
     }
@@ -322,7 +324,7 @@ void model_return_run(struct model *m, const struct model_message *ended,
 
 bool model_group_allows(struct model *m, const struct model_message *msg)
 {
-    return msg->group == 0 || (m->queues[msg->queue].groups[msg->group].open &&
+    return msg->group == 0 || (should_open(m, msg->queue, msg->group) &&
                                head_of(m, msg->queue, msg->group) == msg);
 }
 

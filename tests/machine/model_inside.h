@@ -112,6 +112,7 @@ struct model_message *model_run_first(struct model *m, struct model_message *lap
 void model_return_run(struct model *m, const struct model_message *ended,
                       bool undelivered);
 /* May a message that is READY again be leased again by who held it? */
+void model_group_review(struct model *m, int queue, int group);
 bool model_group_allows(struct model *m, const struct model_message *msg);
 /* Is it the next of its group, in whichever state it waits? */
 bool model_group_admits(struct model *m, const struct model_message *msg);
@@ -261,5 +262,13 @@ void model_recur_drop(struct model *m, int queue);
 bool model_recur_next(struct model *m, int queue, int *key);
 /* It goes on in another queue. False: it does not fit there. */
 bool model_recur_bring(struct model *m, int queue, int to, int key, bool dry_run);
+
+/* ---- model_rate.c; group 0 stands for the queue's own limit ---- */
+
+bool model_rate_allows(const struct model *m, int queue, int group);
+void model_rate_charge(struct model *m, int queue, int group);
+/* Before the queue gets these attributes. */
+void model_rate_configure(struct model *m, int queue, const struct model_config *c);
+void model_rate_fire(struct model *m, int queue);
 
 #endif

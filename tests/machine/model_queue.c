@@ -158,6 +158,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     m->queues[i].active = 0;
     m->queues[i].active_since_ms = 0;
     memset(m->queues[i].groups, 0, sizeof m->queues[i].groups);
+    memset(m->queues[i].rates, 0, sizeof m->queues[i].rates);
     return !reply->queue_create.existed ||
            model_differ(m, "existed is set for a new queue");
 }
@@ -194,6 +195,7 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
         m->now_ms + m->queues[i].config.delay > m->queues[i].old_delay_until_ms) {
         m->queues[i].old_delay_until_ms = m->now_ms + m->queues[i].config.delay;
     }
+    model_rate_configure(m, i, config);
     m->queues[i].config = *config;
     model_groups_changed(m, i, fair);
     return model_same_status(m, reply->error.status, HF_OK);

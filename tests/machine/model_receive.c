@@ -153,6 +153,10 @@ void model_lease(struct model *m, struct model_message *msg, int64_t lease)
     msg->retry = false;
     msg->repeated = false;
     q->received++;
+    model_rate_charge(m, msg->queue, 0);
+    if (msg->group != 0) {
+        model_rate_charge(m, msg->queue, msg->group);
+    }
     model_enter(m, msg, MESSAGE_LEASED);
 }
 
@@ -172,7 +176,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
         return true;
     }
     while (*n < op->max && *bytes < LIMIT_BATCH_BYTES &&
-           !model_paused(m, queue, PAUSE_RECEIVE)) {
+           !model_paused(m, queue, PAUSE_RECEIVE) && model_rate_allows(m, queue, 0)) {
         if (q->config.max_inflight != 0 &&
             model_count_state(m, queue, MESSAGE_LEASED) >=
                 (uint64_t)q->config.max_inflight) {

@@ -180,12 +180,14 @@ static bool extend(struct model *m, struct model_message *msg, int64_t lease, bo
     bool late = !leased || msg->due_ms <= m->now_ms;
     int64_t due_ms = m->now_ms + lease;
     int64_t cap = msg->since_ms + c->max_lease_total;
+    bool backs_off = msg->state == MESSAGE_SCHEDULED && msg->lapsed && msg->retry;
     bool capped = false;
 
-    if (!leased && !(msg->state == MESSAGE_READY && (msg->lapsed || any))) {
+    if (!leased && !backs_off && !(msg->state == MESSAGE_READY && (msg->lapsed || any))) {
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
-    if (!leased && !model_group_allows(m, msg)) {
+    if (!leased && msg->group != 0 &&
+        !(backs_off ? model_group_admits(m, msg) : model_group_allows(m, msg))) {
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
     if (!leased && c->single &&
@@ -209,6 +211,7 @@ static bool extend(struct model *m, struct model_message *msg, int64_t lease, bo
     model_leave(m, msg);
     msg->due_ms = due_ms;
     msg->lapsed = false;
+    msg->retry = false;
     model_enter(m, msg, MESSAGE_LEASED);
     return expect_settle(m, got, HF_OK, late, false, capped, MESSAGE_LEASED, due_ms);
 }

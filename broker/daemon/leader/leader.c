@@ -47,6 +47,7 @@ int leader_open(uv_loop_t *loop, struct metrics *metrics,
     wheel_init(&l->due, 0);
     wheel_init(&l->timeouts, 0);
     wheel_init(&l->looks, 0);
+    wheel_init(&l->rate_wakes, 0);
     for (uint32_t i = 0; i < LEADER_FIRES; i++) {
         l->fires[i].leader = l;
     }
@@ -132,6 +133,7 @@ static void leader_drop(struct leader *l, struct leader_queue *q)
     l->queue_count--;
     wheel_disarm(&l->due, &q->due);
     wheel_disarm(&l->looks, &q->look);
+    wheel_disarm(&l->rate_wakes, &q->rate_wake);
     free(q);
 }
 
@@ -164,6 +166,9 @@ void leader_set_timer(struct leader *l)
     }
     if (l->looks.count > 0 && wheel_next_ms(&l->looks) < next_ms) {
         next_ms = wheel_next_ms(&l->looks);
+    }
+    if (l->rate_wakes.count > 0 && wheel_next_ms(&l->rate_wakes) < next_ms) {
+        next_ms = wheel_next_ms(&l->rate_wakes);
     }
     now_ms = raftlog_now_ms(l->log);
     if (l->incomplete && now_ms + LEADER_RETRY_MS < next_ms) {
@@ -231,6 +236,8 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     }
     q->ready = q->deleted || seen->deleted ? 0 : seen->ready;
     q->next_due_ms = seen->next_due_ms;
+    q->rate = seen->rate;
+    q->bucket = seen->bucket;
     q->single = seen->single;
     q->held = seen->held;
     q->stalled = seen->stalled;
@@ -335,6 +342,9 @@ static void leader_on_timer(uv_timer_t *timer)
     if (l->incomplete) {
         leader_load(l);
     }
+    while ((item = wheel_pop(&l->rate_wakes, raftlog_now_ms(l->log))) != NULL) {
+        leader_look_later(l, OWNER(item, struct leader_queue, rate_wake));
+    }
     leader_follow(l);
     now_ms = raftlog_now_ms(l->log);
     l->wake_ms = l->wake_ms > now_ms ? l->wake_ms : 0;
@@ -385,6 +395,7 @@ void leader_begin(struct leader *l, struct raftlog *log, int64_t outage_ms)
     wheel_init(&l->due, now_ms);
     wheel_init(&l->timeouts, now_ms);
     wheel_init(&l->looks, now_ms);
+    wheel_init(&l->rate_wakes, now_ms);
     if (!PLANTED(wheel_not_loaded)) {
         leader_load(l);
     }

@@ -22,7 +22,10 @@ struct leader_queue {
     bool yields; /* the active consumer is stalled, and another one waits */
     bool kept;   /* the active consumer is here: in line, or aside */
     uint64_t active;
-    uint64_t ready;
+    uint64_t ready; /* ready, rate and bucket: see machine_queue */
+    struct bucket_rule rate;
+    struct bucket bucket;
+    struct wheel_item rate_wake;
     uint64_t claimed;
     int64_t next_due_ms;
     int64_t fired_ms; /* when it was put into a FIRE last */
@@ -74,7 +77,8 @@ struct leader {
     uint32_t used_queue; /* the number of the last one */
     struct wheel due;
     struct wheel timeouts;
-    struct wheel looks; /* at queues that are deleted when unused */
+    struct wheel rate_wakes; /* queues whose waiters wait for the rate limit */
+    struct wheel looks;      /* at queues that are deleted when unused */
     struct leader_fire fires[LEADER_FIRES];
 };
 

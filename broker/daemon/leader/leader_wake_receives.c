@@ -11,9 +11,29 @@
  * here: in line, or aside. Else the next in line may take over. One claim at a time: it
  * decides who is active. A hung consumer is here too, as its kernel keeps the connection
  * alive. So a stalled one is offered nothing while another waits, which takes over when the
- * remaining leases have ended. */
+ * remaining leases have ended.
+ *
+ * RATE LIMIT. Only messages that the rate allows count as ready, so no claim is proposed while
+ * the queue waits. A timer serves the line again when the rate allows one more. */
 #include "broker/daemon/leader/leader_inside.h"
 #include "proto/check.h"
+
+static uint64_t leader_ready(const struct leader *l, const struct leader_queue *q)
+{
+    uint64_t room = q->rate.step_ns == 0
+                        ? UINT64_MAX
+                        : bucket_room(q->bucket, q->rate, raftlog_now_ms(l->log));
+
+    return q->ready < room ? q->ready : room;
+}
+
+/* The ready messages that no claim has reserved. */
+static uint64_t leader_free(const struct leader *l, const struct leader_queue *q)
+{
+    uint64_t ready = leader_ready(l, q);
+
+    return ready > q->claimed ? ready - q->claimed : 0;
+}
 
 static void leader_reserve(struct leader *l, struct leader_queue *q, struct waiter *w,
                            uint64_t wanted)
@@ -48,7 +68,7 @@ static uint32_t leader_reserve_more(struct leader *l, struct waiter *w, uint32_t
             contested = true;
             continue;
         }
-        free_count = q->ready > q->claimed ? q->ready - q->claimed : 0;
+        free_count = leader_free(l, q);
         if (free_count > w->max - share) {
             free_count = w->max - share;
         }
@@ -93,7 +113,8 @@ static bool leader_admits(const struct leader_queue *q, const struct waiter *w)
 }
 
 /* Whose turn it is in a queue that serves one consumer at a time; NULL: nobody's now. */
-static struct waiter *leader_next_single(struct leader_queue *q, uint32_t *share)
+static struct waiter *leader_next_single(struct leader_queue *q, uint64_t ready,
+                                         uint32_t *share)
 {
     const struct waiter_place *place = q->line.first;
 
@@ -110,7 +131,7 @@ static struct waiter *leader_next_single(struct leader_queue *q, uint32_t *share
     if (place == NULL) {
         return NULL;
     }
-    *share = q->ready < place->waiter->max ? (uint32_t)q->ready : place->waiter->max;
+    *share = ready < place->waiter->max ? (uint32_t)ready : place->waiter->max;
     return place->waiter;
 }
 
@@ -130,11 +151,19 @@ static void leader_offer(struct leader *l, struct leader_queue *q, struct waiter
 void leader_serve(struct leader *l, struct leader_queue *q)
 {
     while (q->line.count > 0 && q->ready > q->claimed) {
+        uint64_t free_count = leader_free(l, q);
+        struct waiter *w;
         uint32_t share;
-        struct waiter *w = q->single
-                               ? leader_next_single(q, &share)
-                               : waiter_next(&q->line, q->ready - q->claimed, &share);
 
+        if (free_count == 0) {
+            /* If that time never comes, the end of a claim serves the line. */
+            wheel_arm(&l->rate_wakes, &q->rate_wake,
+                      bucket_allows_ms(q->bucket, q->rate, q->claimed + 1));
+            leader_set_timer(l);
+            return;
+        }
+        w = q->single ? leader_next_single(q, free_count, &share)
+                      : waiter_next(&q->line, free_count, &share);
         if (w == NULL) {
             return;
         }
@@ -172,7 +201,7 @@ static bool leader_may_find(const struct leader *l, const struct waiter *w)
             continue;
         }
         q = OWNER(place->line, struct leader_queue, line);
-        if (q->ready > 0 && (!q->single || leader_admits(q, w))) {
+        if (leader_ready(l, q) > 0 && (!q->single || leader_admits(q, w))) {
             return true;
         }
     }

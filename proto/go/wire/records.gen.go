@@ -4352,6 +4352,13 @@ type QueueInfo struct {
 	Score uint64
 	// Displaced: messages displaced by newer ones (on_full) since the queue was created.
 	Displaced uint64
+	// RateLimitedUntil: Unix ms when rate allows the next delivery; 0 or absent = the queue is not at its rate
+	// limit.
+	RateLimitedUntil time.Time
+	// RateLimitedMs: ms spent at the limit of rate since the queue was created.
+	RateLimitedMs uint64
+	// RateLimitedGroups: groups that must wait for group_rate.
+	RateLimitedGroups uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -4464,6 +4471,18 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 239)
 		e.uint(r.Displaced)
 	}
+	if !r.RateLimitedUntil.IsZero() {
+		e.field(&m, 440)
+		e.time(r.RateLimitedUntil)
+	}
+	if r.RateLimitedMs != 0 {
+		e.field(&m, 441)
+		e.uint(r.RateLimitedMs)
+	}
+	if r.RateLimitedGroups != 0 {
+		e.field(&m, 442)
+		e.uint(r.RateLimitedGroups)
+	}
 	e.endRecord(m)
 }
 
@@ -4524,6 +4543,12 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.Score = d.uint()
 		case 239:
 			r.Displaced = d.uint()
+		case 440:
+			r.RateLimitedUntil = d.time()
+		case 441:
+			r.RateLimitedMs = d.uint()
+		case 442:
+			r.RateLimitedGroups = d.uint()
 		default:
 			d.skip()
 		}

@@ -80,6 +80,16 @@ export interface QueueAttributes {
   deleteUnusedAfter?: Duration;
   /** whether delete_unused_after also deletes a queue that holds messages */
   deleteUnused?: "if_empty" | "with_messages";
+  /** after an expired lease, wait as the retry policy says */
+  leaseBackoff?: boolean;
+  /** maximum deliveries per rate_period, to all consumers together; 0 = no limit */
+  rate?: number;
+  /** the period of rate and group_rate */
+  ratePeriod?: Duration;
+  /** deliveries that rate and group_rate allow at once after an idle time */
+  rateBurst?: number;
+  /** maximum deliveries per rate_period of each group; 0 = no limit */
+  groupRate?: number;
   /** delete the queue when it is empty and unused; any other change turns this off */
   temporary?: boolean;
 }
@@ -1080,6 +1090,12 @@ export interface QueueInfo {
   score: number;
   /** messages displaced by newer ones (`on_full`) since the queue was created */
   displaced: number;
+  /** Unix ms when `rate` allows the next delivery; 0 or absent = the queue is not at its rate limit */
+  rateLimitedUntil?: Date;
+  /** ms spent at the limit of `rate` since the queue was created */
+  rateLimitedMs: number;
+  /** groups that must wait for `group_rate` */
+  rateLimitedGroups: number;
 }
 
 export interface QueueListReply {

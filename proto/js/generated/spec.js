@@ -741,6 +741,9 @@ export const queueInfoRecord = {
   firstDeletion: { number: 186, type: "time", staysAbsent: true },
   score: { number: 197, type: "uint" },
   displaced: { number: 239, type: "uint" },
+  rateLimitedUntil: { number: 440, type: "time", staysAbsent: true },
+  rateLimitedMs: { number: 441, type: "uint" },
+  rateLimitedGroups: { number: 442, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1782,4 +1785,5 @@ export const durationAttributes = [
   "max_push_back",
   "wait",
   "delete_unused_after",
+  "rate_period",
 ];

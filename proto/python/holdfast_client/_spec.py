@@ -348,6 +348,9 @@ class Field:
     DEPENDENTS: Final = 342
     CREDENTIAL: Final = 360
     PARTIAL: Final = 370
+    RATE_LIMITED_UNTIL: Final = 440
+    RATE_LIMITED_MS: Final = 441
+    RATE_LIMITED_GROUPS: Final = 442
 
 
 class Limit:
@@ -383,7 +386,7 @@ REPEATABLE: Final = frozenset({
 
 DURATION_ATTRIBUTES: Final = frozenset({
     "lease", "delay", "max_delay", "retention", "max_lease_total", "retry_initial", "retry_max", "priority_aging",
-    "retain_acked", "dedup_window", "max_push_back", "wait", "delete_unused_after"
+    "retain_acked", "dedup_window", "max_push_back", "wait", "delete_unused_after", "rate_period"
 })
 
 

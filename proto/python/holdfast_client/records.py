@@ -218,6 +218,16 @@ class QueueAttributes(TypedDict, total=False):
     """delete the queue when it has had no receive for this long; at least 1s, or 0 = never"""
     delete_unused: Literal["if_empty", "with_messages"]
     """whether delete_unused_after also deletes a queue that holds messages"""
+    lease_backoff: bool
+    """after an expired lease, wait as the retry policy says"""
+    rate: int
+    """maximum deliveries per rate_period, to all consumers together; 0 = no limit"""
+    rate_period: Duration
+    """the period of rate and group_rate"""
+    rate_burst: int
+    """deliveries that rate and group_rate allow at once after an idle time"""
+    group_rate: int
+    """maximum deliveries per rate_period of each group; 0 = no limit"""
     temporary: bool
     """delete the queue when it is empty and unused; any other change turns this off"""
 
@@ -850,6 +860,12 @@ class QueueInfo:
     """QUEUE_SEARCH only: the value that it was sorted by, to request the next page"""
     displaced: int
     """messages displaced by newer ones (`on_full`) since the queue was created"""
+    rate_limited_until: datetime | None
+    """Unix ms when `rate` allows the next delivery; 0 or absent = the queue is not at its rate limit"""
+    rate_limited_ms: int
+    """ms spent at the limit of `rate` since the queue was created"""
+    rate_limited_groups: int
+    """groups that must wait for `group_rate`"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -881,6 +897,9 @@ class QueueInfo:
             first_deletion=to_datetime(fields[186]) if fields.get(186) else None,
             score=fields.get(197, 0),
             displaced=fields.get(239, 0),
+            rate_limited_until=to_datetime(fields[440]) if fields.get(440) else None,
+            rate_limited_ms=fields.get(441, 0),
+            rate_limited_groups=fields.get(442, 0),
         )
 
 

@@ -7,6 +7,7 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/routing/tags.h"
+#include "raftlog/machine/lease/group_rate.h"
 
 /* ---- keys and records ---- */
 
@@ -78,6 +79,17 @@ void group_load(struct machine *m, const struct queue *q, struct slice name,
     }
 }
 
+bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
+                   struct slice *name)
+{
+    if (message_field(m->store, id, FIELD_GROUP, copy, LIMIT_GROUP, name) != HF_OK ||
+        name->data == NULL) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return false;
+    }
+    return true;
+}
+
 /* The group of a message, by its record. */
 static bool load_of(struct machine *m, const struct queue *q, uint64_t id,
                     struct group *g)
@@ -85,9 +97,7 @@ static bool load_of(struct machine *m, const struct queue *q, uint64_t id,
     uint8_t copy[LIMIT_GROUP];
     struct slice name;
 
-    if (message_field(m->store, id, FIELD_GROUP, copy, sizeof copy, &name) != HF_OK ||
-        name.data == NULL) {
-        store_fail(m->store, HF_E_CORRUPT);
+    if (!group_name_of(m, id, copy, &name)) {
         return false;
     }
     group_load(m, q, name, g);
@@ -195,7 +205,12 @@ static bool is_waiting(const struct queue *q, const struct group *g)
     return (g->waiting != 0 && !PLANTED(group_overtaken)) || group_is_blocked(q, g);
 }
 
-bool group_should_open(struct machine *m, const struct queue *q, const struct group *g)
+static bool waits_for_rate(struct machine *m, const struct queue *q, const struct group *g)
+{
+    return group_rate_waits_until(m, q, slice_of(g->key + 4, g->key_len - 4)) != 0;
+}
+
+static bool order_allows(struct machine *m, const struct queue *q, const struct group *g)
 {
     struct group head = {.head_id = 0};
 
@@ -204,6 +219,11 @@ bool group_should_open(struct machine *m, const struct queue *q, const struct gr
         return false;
     }
     return leases_allow(m, q, g, head.head_at, head.head_id);
+}
+
+bool group_should_open(struct machine *m, const struct queue *q, const struct group *g)
+{
+    return order_allows(m, q, g) && !waits_for_rate(m, q, g);
 }
 
 static void remove_head(struct machine *m, struct queue *q, const struct group *g)
@@ -381,7 +401,12 @@ bool group_allows(struct machine *m, const struct queue *q, uint64_t id)
 {
     struct group g;
 
-    return load_of(m, q, id, &g) && g.open && g.head_id == id;
+    if (!load_of(m, q, id, &g)) {
+        return false;
+    }
+    return (g.open ||
+            (waits_for_rate(m, q, &g) && order_allows(m, q, &g) && find_head(m, q, &g, &g))) &&
+           g.head_id == id;
 }
 
 bool group_admits(struct machine *m, const struct queue *q, uint64_t id,

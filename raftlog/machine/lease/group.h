@@ -24,7 +24,8 @@
  *
  * A group is open, and has a head, when it has a READY message and nothing holds it
  * back: no message of it waits for a retry; fewer leases are out than
- * max_inflight_per_group; with on_group_dead=block none of it is parked.
+ * max_inflight_per_group; with on_group_dead=block none of it is parked; it does not wait
+ * for its rate limit (group_rate.h).
  *
  * A group is `independent` from a receive with that field until another kind of receive
  * finds it without leases. Then the end of one lease leaves the others alone. So the group
@@ -76,6 +77,9 @@ bool group_decode(const struct queue *q, struct slice value, struct group *out);
 /* By name; a group that is not there is empty and has no number. */
 void group_load(struct machine *m, const struct queue *q, struct slice name,
                 struct group *g);
+/* The name of a grouped message's group, in `copy` or in the store. False: the store failed. */
+bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
+                   struct slice *name);
 struct slice grouped_key(uint8_t key[GROUPED_KEY_BYTES], uint32_t queue, uint64_t group,
                          int64_t position_ms, uint64_t id);
 struct slice head_key(uint8_t key[READY_KEY_BYTES], uint32_t queue, const struct group *g);
@@ -105,7 +109,8 @@ void group_return_run(struct machine *m, struct queue *q, uint64_t id,
 uint32_t group_first_lapsed(struct machine *m, const struct queue *q, uint64_t *id,
                             int64_t *deadline_ms);
 
-/* May a message that is READY be leased again by who held it? */
+/* May a message that is READY be leased again by who held it? This and group_admits look only
+ * at the order, not at `group_rate`. */
 bool group_allows(struct machine *m, const struct queue *q, uint64_t id);
 
 /* Would a SCHEDULED or PARKED message be the head of its group if it became READY? */

@@ -8,6 +8,9 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/retry.h"
+#include "proto/bytes.h"
+#include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/rate.h"
 
 static void locate_gone(struct machine *m, struct queue *q, uint64_t id,
                         struct hold *hold)
@@ -50,6 +53,19 @@ void lease_locate(struct machine *m, struct queue *q, const struct receipt *rece
     locate_gone(m, q, receipt->message, hold);
 }
 
+static void charge_rates(struct machine *m, struct queue *q, uint64_t id,
+                         const struct slot *slot)
+{
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
+
+    rate_charge(m, q);
+    if (q->config.value[QUEUE_group_rate] != 0 && (slot->flags & SLOT_GROUPED) != 0 &&
+        group_name_of(m, id, copy, &name)) {
+        group_rate_charge(m, q, name);
+    }
+}
+
 int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                     struct slice consumer, int64_t lease_ms, uint64_t session)
 {
@@ -76,6 +92,7 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
     }
     q->received++;
     q->redelivered += slot->deliveries > 1;
+    charge_rates(m, q, id, slot);
     place_put(m, q, id, slot, place);
     return place.due_ms;
 }
@@ -229,4 +246,25 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
         group_return_run(m, q, id, slot, end == LEASE_UNDELIVERED);
     }
     return place;
+}
+
+struct place lease_lapse(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
+{
+    const struct slice none = {NULL, 0};
+    int64_t delay_ms = 0;
+    struct slice key;
+    struct slice value;
+
+    if (q->config.value[QUEUE_lease_backoff] != 0 &&
+        store_here(m->store, TREE_DUE, &key, &value)) {
+        int64_t deadline_ms = bytes_get_i64(key.data + 5);
+        struct slot failed = *slot;
+
+        failed.failures++;
+        /* The deadline seeds the jitter: it differs from one attempt to the next. */
+        delay_ms = policy_delay(m, q, id, &failed, (uint64_t)deadline_ms) -
+                   (m->now_ms - deadline_ms);
+    }
+    place_drop(m, q, MESSAGE_LEASED);
+    return lease_end(m, q, id, slot, LEASE_LAPSED, delay_ms, none, 0);
 }

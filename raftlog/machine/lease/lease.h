@@ -38,7 +38,8 @@ void lease_locate(struct machine *m, struct queue *q, const struct receipt *rece
                   struct hold *hold);
 
 /* Hand a message whose entry was dropped to `consumer` until now + lease_ms, under the
- * session of this number (consumer.h; 0 = none). Returns the deadline. */
+ * session of this number (consumer.h; 0 = none). Returns the deadline. The caller has checked
+ * that the rate limits allow a delivery. */
 int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                     struct slice consumer, int64_t lease_ms, uint64_t session);
 
@@ -62,5 +63,9 @@ enum lease_end {
 struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot, enum lease_end end, int64_t delay_ms,
                        struct slice reason, uint64_t random);
+
+/* End the expired lease under the cursor of `due`, as lease_end does. With `lease_backoff` the
+ * message waits as the retry policy says, counted from the lease's deadline. */
+struct place lease_lapse(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
 
 #endif

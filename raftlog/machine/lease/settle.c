@@ -215,13 +215,21 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     struct place place = {
         .state = MESSAGE_LEASED, .due_ms = now + lease_ms, .extended = true};
     bool leased = h->place.state == MESSAGE_LEASED;
+    /* Only `lease_backoff` schedules a message after a lapse. */
+    bool backs_off =
+        h->place.state == MESSAGE_SCHEDULED &&
+        (h->slot.flags & (SLOT_LAPSED | SLOT_RETRY)) == (SLOT_LAPSED | SLOT_RETRY) &&
+        s->m->level >= 4;
 
-    if (!leased && (h->place.state != MESSAGE_READY ||
-                    ((h->slot.flags & SLOT_LAPSED) == 0 && !takes_any_delivery(s)))) {
+    if (!leased && !backs_off &&
+        (h->place.state != MESSAGE_READY ||
+         ((h->slot.flags & SLOT_LAPSED) == 0 && !takes_any_delivery(s)))) {
         answer_stale(s->m, r, h->place, why_over(h));
         return;
     }
-    if (!leased && (h->slot.flags & SLOT_GROUPED) != 0 && !group_allows(s->m, s->q, id)) {
+    if (!leased && (h->slot.flags & SLOT_GROUPED) != 0 &&
+        !(backs_off ? group_admits(s->m, s->q, id, &h->slot, MESSAGE_SCHEDULED)
+                    : group_allows(s->m, s->q, id))) {
         answer_stale(s->m, r, h->place, "the lease is over and its group went on");
         return;
     }
@@ -249,7 +257,7 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     }
     r->late = !leased || h->place.due_ms <= now;
     place_drop(s->m, s->q, h->place.state);
-    h->slot.flags &= (uint16_t)~SLOT_LAPSED;
+    h->slot.flags &= (uint16_t) ~(SLOT_LAPSED | (backs_off ? SLOT_RETRY : 0));
     place_put(s->m, s->q, id, &h->slot, place);
     r->state = MESSAGE_LEASED;
     r->next_visible_at = place.due_ms;

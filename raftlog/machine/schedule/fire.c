@@ -21,6 +21,7 @@
 #include "raftlog/machine/lease/stranded.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/sweep.h"
+#include "raftlog/machine/lease/group_rate.h"
 
 static void spend(uint32_t *budget, uint32_t cost)
 {
@@ -69,7 +70,6 @@ static bool first_of_run(struct machine *m, struct queue *q, uint64_t *id,
 
 static void fire_leases(struct machine *m, struct queue *q, uint32_t *budget)
 {
-    const struct slice none = {NULL, 0};
     struct slice value;
     bool again = false;
     uint64_t id;
@@ -90,8 +90,8 @@ static void fire_leases(struct machine *m, struct queue *q, uint32_t *budget)
         if ((slot.flags & SLOT_GROUPED) != 0 && !first_of_run(m, q, &id, &slot, budget)) {
             return;
         }
-        place_drop(m, q, MESSAGE_LEASED);
-        place = lease_end(m, q, id, &slot, LEASE_LAPSED, 0, none, 0);
+        place = lease_lapse(m, q, id, &slot);
+        again = again && place.state != MESSAGE_SCHEDULED;
         m->chain = machine_mix(m->chain, id);
         /* One that was over its time went with its parts, a page each. One that moved
          * left them where they are. */
@@ -162,7 +162,8 @@ static void fire_ttl(struct machine *m, struct queue *q, uint32_t *budget)
 static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
 {
     if ((q->flags & QUEUE_DELETED) != 0) {
-        if (plan_sweep(m, q, budget) && recur_sweep(m, q, budget) &&
+        if (group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
+            recur_sweep(m, q, budget) &&
             sweep_step(m, q, budget) && once_drop(m, q, budget)) {
             queue_remove(&m->queues, m->store, q);
         } else {
@@ -175,6 +176,7 @@ static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
         fire_leases(m, q, budget);
     }
     pause_sweep(m, q);
+    (void)group_rate_fire(m, q, budget); /* the rest stays due */
     if (age_is_due(m, q)) {
         age_begin(m, q);
     }

@@ -249,6 +249,36 @@ public final class QueueOptions {
         return this;
     }
 
+    /** After an expired lease, wait as the retry policy says. */
+    public QueueOptions leaseBackoff(boolean value) {
+        values.put("lease_backoff", value);
+        return this;
+    }
+
+    /** Maximum deliveries per rate_period, to all consumers together; 0 = no limit. */
+    public QueueOptions rate(long value) {
+        values.put("rate", value);
+        return this;
+    }
+
+    /** The period of rate and group_rate. */
+    public QueueOptions ratePeriod(Duration value) {
+        values.put("rate_period", value);
+        return this;
+    }
+
+    /** Deliveries that rate and group_rate allow at once after an idle time. */
+    public QueueOptions rateBurst(long value) {
+        values.put("rate_burst", value);
+        return this;
+    }
+
+    /** Maximum deliveries per rate_period of each group; 0 = no limit. */
+    public QueueOptions groupRate(long value) {
+        values.put("group_rate", value);
+        return this;
+    }
+
     /** Delete the queue when it is empty and unused; any other change turns this off. */
     public QueueOptions temporary(boolean value) {
         values.put("temporary", value);

@@ -5089,10 +5089,29 @@ public final class Wire {
         public long displaced() { return displaced == null ? 0 : displaced; }
         public QueueInfo displaced(long value) { displaced = value; return this; }
 
+        Instant rateLimitedUntil;
+        /**
+         * Unix ms when rate allows the next delivery; 0 or absent = the queue is not at its rate limit. Null if
+         * absent.
+         */
+        public Instant rateLimitedUntil() { return rateLimitedUntil; }
+        public QueueInfo rateLimitedUntil(Instant value) { rateLimitedUntil = value; return this; }
+
+        Long rateLimitedMs;
+        /** Ms spent at the limit of rate since the queue was created. */
+        public long rateLimitedMs() { return rateLimitedMs == null ? 0 : rateLimitedMs; }
+        public QueueInfo rateLimitedMs(long value) { rateLimitedMs = value; return this; }
+
+        Long rateLimitedGroups;
+        /** Groups that must wait for group_rate. */
+        public long rateLimitedGroups() { return rateLimitedGroups == null ? 0 : rateLimitedGroups; }
+        public QueueInfo rateLimitedGroups(long value) { rateLimitedGroups = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
-                expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced});
+                expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
+                rateLimitedUntil, rateLimitedMs, rateLimitedGroups});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -5120,6 +5139,9 @@ public final class Wire {
             out.time(186, firstDeletion);
             out.unsigned(197, score);
             out.unsigned(239, displaced);
+            out.time(440, rateLimitedUntil);
+            out.unsigned(441, rateLimitedMs);
+            out.unsigned(442, rateLimitedGroups);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5151,6 +5173,9 @@ public final class Wire {
                 case 186 -> firstDeletion = in.time();
                 case 197 -> score = in.unsigned();
                 case 239 -> displaced = in.unsigned();
+                case 440 -> rateLimitedUntil = in.time();
+                case 441 -> rateLimitedMs = in.unsigned();
+                case 442 -> rateLimitedGroups = in.unsigned();
                 default -> in.skip();
             }
         }

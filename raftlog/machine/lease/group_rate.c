@@ -1,0 +1,312 @@
+/* group_rate.c: see group_rate.h. */
+#include "raftlog/machine/lease/group_rate.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/lease/group.h"
+
+#include <stdio.h>
+
+enum kind { KIND_BUCKET, KIND_TIMER };
+
+#define KEY_BYTES_MAX (GROUP_RATE_TIMER_BYTES + LIMIT_GROUP)
+/* Full buckets are removed at whole seconds, so that one FIRE removes many. */
+#define REMOVE_EVERY_MS 1000
+
+struct record {
+    struct bucket bucket;
+    uint32_t generation;
+    int64_t due_ms; /* 0 = there is no record */
+    bool waits;
+};
+
+static struct bucket_rule rule_of(const struct queue_config *config)
+{
+    return bucket_rule(config->value[QUEUE_group_rate],
+                       config->value[QUEUE_rate_period],
+                       config->value[QUEUE_rate_burst]);
+}
+
+/* ---- records ---- */
+
+static struct slice bucket_key(uint8_t key[KEY_BYTES_MAX], uint32_t queue,
+                               struct slice name)
+{
+    bytes_put_u32(key, queue);
+    key[4] = KIND_BUCKET;
+    memcpy(key + 5, name.data, name.len);
+    return slice_of(key, 5 + name.len);
+}
+
+static struct slice timer_key(uint8_t key[KEY_BYTES_MAX], uint32_t queue,
+                              const struct record *r, struct slice name)
+{
+    bytes_put_u32(key, queue);
+    key[4] = KIND_TIMER;
+    bytes_put_u32(key + 5, r->generation);
+    bytes_put_i64(key + 9, r->due_ms);
+    memcpy(key + GROUP_RATE_TIMER_BYTES, name.data, name.len);
+    return slice_of(key, GROUP_RATE_TIMER_BYTES + name.len);
+}
+
+static struct slice timer_name(struct slice key)
+{
+    return slice_of(key.data + GROUP_RATE_TIMER_BYTES,
+                    key.len - GROUP_RATE_TIMER_BYTES);
+}
+
+bool group_rate_is_sound(struct slice key, struct slice value)
+{
+    if (key.data[4] == KIND_TIMER) {
+        return key.len > GROUP_RATE_TIMER_BYTES && key.len <= KEY_BYTES_MAX &&
+               bytes_get_i64(key.data + 9) > 0 && value.len == 1;
+    }
+    return key.data[4] == KIND_BUCKET && key.len <= 5 + LIMIT_GROUP &&
+           value.len == GROUP_RATE_RECORD_BYTES && bytes_get_i64(value.data) > 0 &&
+           bytes_get_i64(value.data) < INT64_MAX / 2 &&
+           bytes_get_i64(value.data + 20) > 0;
+}
+
+static struct record decode(const uint8_t *at)
+{
+    return (struct record){.bucket = {bytes_get_i64(at), bytes_get_i64(at + 8)},
+                           .generation = bytes_get_u32(at + 16),
+                           .due_ms = bytes_get_i64(at + 20),
+                           .waits = at[28] != 0};
+}
+
+static struct record load(struct machine *m, const struct queue *q, struct slice name)
+{
+    uint8_t key[KEY_BYTES_MAX];
+    struct slice value;
+
+    if (q->rate.group_due_ms != 0 &&
+        store_get(m->store, TREE_GROUP_RATE, bucket_key(key, q->number, name),
+                  &value)) {
+        if (value.len == GROUP_RATE_RECORD_BYTES) {
+            return decode(value.data);
+        }
+        store_fail(m->store, HF_E_CORRUPT);
+    }
+    return (struct record){.due_ms = 0};
+}
+
+/* When the queue's first timer is due, with its key; 0: there is none. */
+static int64_t first_timer(struct machine *m, const struct queue *q, struct slice *key)
+{
+    uint8_t from[5] = {[4] = KIND_TIMER};
+    struct slice value;
+
+    bytes_put_u32(from, q->number);
+    if (!store_seek(m->store, TREE_GROUP_RATE, slice_of(from, sizeof from), key,
+                    &value) ||
+        memcmp(key->data, from, sizeof from) != 0) {
+        return 0;
+    }
+    if (!group_rate_is_sound(*key, value)) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return 0;
+    }
+    return bytes_get_u32(key->data + 5) == q->rate.group_generation
+               ? bytes_get_i64(key->data + 9)
+               : m->now_ms;
+}
+
+/* The time is exact: a FIRE that came too early would be a log entry for nothing. */
+static void expect_first_timer(struct machine *m, struct queue *q)
+{
+    struct slice key;
+
+    q->rate.group_due_ms = first_timer(m, q, &key);
+    queue_changed(&m->queues, q);
+    queue_touch(&m->queues, q);
+}
+
+/* The record that a bucket needs now; none if it is full. */
+static struct record record_for(const struct machine *m, const struct queue *q,
+                                struct bucket bucket)
+{
+    struct bucket_rule rule = rule_of(&q->config);
+    struct record r = {.bucket = bucket, .generation = q->rate.group_generation};
+    int64_t full_ms = bucket_full_ms(bucket, rule);
+
+    if (rule.step_ns != 0 && full_ms > m->now_ms && (q->flags & QUEUE_DELETED) == 0) {
+        r.waits = bucket_room(bucket, rule, m->now_ms) == 0;
+        r.due_ms = r.waits ? bucket_allows_ms(bucket, rule, 1)
+                           : (full_ms / REMOVE_EVERY_MS + 1) * REMOVE_EVERY_MS;
+    }
+    return r;
+}
+
+static void replace(struct machine *m, struct queue *q, struct slice name,
+                    const struct record *was, const struct record *r)
+{
+    static const uint8_t nothing[1];
+    uint8_t at[GROUP_RATE_RECORD_BYTES] = {[28] = r->waits};
+    uint8_t key[KEY_BYTES_MAX];
+
+    if (r->due_ms == 0) {
+        (void)store_delete(m->store, TREE_GROUP_RATE, bucket_key(key, q->number, name));
+    } else {
+        bytes_put_i64(at, r->bucket.at_ms);
+        bytes_put_i64(at + 8, r->bucket.credit_ns);
+        bytes_put_u32(at + 16, r->generation);
+        bytes_put_i64(at + 20, r->due_ms);
+        store_put(m->store, TREE_GROUP_RATE, bucket_key(key, q->number, name),
+                  slice_of(at, sizeof at));
+    }
+    q->rate.groups_waiting = q->rate.groups_waiting - was->waits + r->waits;
+    queue_changed(&m->queues, q);
+    if (was->due_ms == r->due_ms && was->generation == r->generation) {
+        return;
+    }
+    if (was->due_ms != 0) {
+        (void)store_delete(m->store, TREE_GROUP_RATE,
+                           timer_key(key, q->number, was, name));
+    }
+    if (r->due_ms != 0) {
+        store_put(m->store, TREE_GROUP_RATE, timer_key(key, q->number, r, name),
+                  slice_of(nothing, 1));
+    }
+    expect_first_timer(m, q);
+}
+
+/* ---- deliveries and time ---- */
+
+uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice name)
+{
+    return bucket_room(load(m, q, name).bucket, rule_of(&q->config), m->now_ms);
+}
+
+int64_t group_rate_waits_until(struct machine *m, const struct queue *q,
+                               struct slice name)
+{
+    struct record r = {.waits = false};
+
+    if (q->rate.groups_waiting > 0) {
+        r = load(m, q, name);
+    }
+    return r.waits ? r.due_ms : 0;
+}
+
+void group_rate_charge(struct machine *m, struct queue *q, struct slice name)
+{
+    struct record was = load(m, q, name);
+    struct record r =
+        record_for(m, q, bucket_take(was.bucket, rule_of(&q->config), m->now_ms));
+
+    replace(m, q, name, &was, &r);
+}
+
+void group_rate_configure(struct machine *m, struct queue *q,
+                          const struct queue_config *config)
+{
+    struct bucket_rule was = rule_of(&q->config);
+    struct bucket_rule rule = rule_of(config);
+
+    if (q->rate.group_due_ms != 0 &&
+        (was.step_ns != rule.step_ns || was.depth_ns != rule.depth_ns)) {
+        q->rate.group_generation++;
+        expect_first_timer(m, q);
+    }
+}
+
+bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    if ((q->flags & QUEUE_DELETED) != 0 && q->rate.group_due_ms != 0) {
+        q->rate.group_generation++;
+        expect_first_timer(m, q);
+    }
+    while (q->rate.group_due_ms != 0 && q->rate.group_due_ms <= m->now_ms) {
+        uint8_t copy[LIMIT_GROUP];
+        struct record was = {.due_ms = 0};
+        struct record r;
+        struct slice name;
+
+        if (*budget == 0) {
+            return false;
+        }
+        --*budget;
+        if (first_timer(m, q, &name) != 0) {
+            name = timer_name(name);
+            name = slice_of(memcpy(copy, name.data, name.len), name.len);
+            was = load(m, q, name);
+        }
+        if (was.due_ms == 0) {
+            store_fail(m->store, HF_E_CORRUPT); /* I24 */
+            return false;
+        }
+        r = record_for(m, q, was.bucket);
+        replace(m, q, name, &was, &r);
+        if (was.waits != r.waits) {
+            group_review(m, q, name);
+        }
+    }
+    return true;
+}
+
+/* ---- I24 ---- */
+
+struct check {
+    struct machine *m;
+    uint64_t buckets, timers, waiting;
+    uint32_t queue; /* of the last record */
+};
+
+static int check_record(void *ctx, struct slice key, struct slice value)
+{
+    struct check *c = ctx;
+    const struct queue *q = queue_find_number(&c->m->queues, bytes_get_u32(key.data));
+    uint8_t at[KEY_BYTES_MAX];
+    struct slice timer;
+    struct record r;
+
+    c->queue = bytes_get_u32(key.data);
+    if (key.data[4] == KIND_TIMER) {
+        c->timers++;
+        return HF_OK;
+    }
+    r = decode(value.data);
+    c->buckets++;
+    c->waiting +=
+        r.waits ? machine_mix(1, c->queue) : 0; /* one sum checks every queue */
+    return q != NULL && r.generation <= q->rate.group_generation &&
+                   (r.waits || r.generation != q->rate.group_generation ||
+                    bucket_room(r.bucket, rule_of(&q->config), c->m->now_ms) > 0) &&
+                   store_get(c->m->store, TREE_GROUP_RATE,
+                             timer_key(at, q->number, &r,
+                                       slice_of(key.data + 5, key.len - 5)),
+                             &timer)
+               ? HF_OK
+               : HF_E_CORRUPT;
+}
+
+int group_rate_verify(struct machine *m, struct store_view *view, char *why,
+                      size_t size)
+{
+    struct check c = {.m = m};
+    int rc = store_view_each(view, TREE_GROUP_RATE, check_record, &c);
+
+    for (uint32_t i = 0; i < m->queues.count && rc == HF_OK; i++) {
+        const struct queue *q = m->queues.all[i];
+        struct slice key;
+        int64_t due_ms = first_timer(m, q, &key);
+
+        c.queue = q->number;
+        c.waiting -= q->rate.groups_waiting * machine_mix(1, q->number);
+        if (due_ms != q->rate.group_due_ms &&
+            (due_ms != m->now_ms || q->rate.group_due_ms == 0 ||
+             q->rate.group_due_ms > m->now_ms)) {
+            rc = HF_E_CORRUPT;
+        }
+    }
+    if (rc != HF_OK) {
+        (void)snprintf(why, size,
+                       "the group rates of queue %u and their timers disagree",
+                       c.queue);
+    } else if (c.buckets != c.timers || c.waiting != 0) {
+        (void)snprintf(why, size,
+                       "the timers or waits of group rates are not as counted");
+        rc = HF_E_CORRUPT;
+    }
+    return rc;
+}

@@ -1,0 +1,46 @@
+/* group_rate.h: the attribute `group_rate` (level 4): a bucket (bucket.h) for each group.
+ *
+ * A group that has used up its bucket waits: it is closed (group.h) until a FIRE ends the wait.
+ * The bucket is kept apart from the group's record, because it must outlive the group's messages
+ * and a purge. A FIRE removes it when it is full again.
+ *
+ * `group_rate` has two records for each bucket:
+ *
+ *   key: queue u32, u8 0, name of the group
+ *       0  i64 last delivery   8  i64 credit   16  u32 generation   20  i64 due
+ *      28  u8 1 = the group waits
+ *   key: queue u32, u8 1, generation u32, due i64, name of the group; value: one zero byte
+ *
+ * The second is its timer. A change of the limit starts a new generation of the queue's timers.
+ * Those of older generations sort first and are due at once, so FIREs recompute them in steps.
+ *
+ * I24: each bucket has one timer; the queue knows the first one, and counts the waiting groups.
+ *      A group that does not wait has room for a delivery. */
+#ifndef HF_RAFTLOG_GROUP_RATE_H
+#define HF_RAFTLOG_GROUP_RATE_H
+
+#include "raftlog/machine/state.h"
+
+#define GROUP_RATE_RECORD_BYTES 29u
+#define GROUP_RATE_TIMER_BYTES  17u /* of its key, before the name */
+
+/* How many deliveries `group_rate` allows this group now; UINT64_MAX without a limit. */
+uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice name);
+/* When the wait of the group ends; 0: it does not wait. */
+int64_t group_rate_waits_until(struct machine *m, const struct queue *q,
+                               struct slice name);
+/* Count one delivery. The caller then updates the group. */
+void group_rate_charge(struct machine *m, struct queue *q, struct slice name);
+/* Call before the queue gets these attributes. */
+void group_rate_configure(struct machine *m, struct queue *q,
+                          const struct queue_config *config);
+/* End the waits that are over and remove full buckets; of a deleted queue, all buckets.
+ * False: the budget ran out first. */
+bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget);
+
+bool group_rate_is_sound(struct slice key, struct slice value);
+/* Check I24. HF_E_CORRUPT with the reason in `why`. */
+int group_rate_verify(struct machine *m, struct store_view *view, char *why,
+                      size_t size);
+
+#endif

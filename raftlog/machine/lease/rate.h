@@ -1,0 +1,28 @@
+/* rate.h: the attribute `rate` of a queue (level 4). The arithmetic is in bucket.h.
+ *
+ * Every delivery counts, retries too. A repeated receive does not, and nothing is given back:
+ * not for a message that never arrived, and not by a purge. No command ends a wait: the leader
+ * computes from machine_queue when the next delivery is allowed.
+ *
+ * A queue is at its limit from a delivery that uses up the bucket until the next delivery, but
+ * at most until the slack has passed after that one became possible. */
+#ifndef HF_RAFTLOG_RATE_H
+#define HF_RAFTLOG_RATE_H
+
+#include "raftlog/machine/state.h"
+
+struct bucket_rule rate_rule(const struct queue *q);
+/* How many deliveries `rate` allows now; UINT64_MAX without a limit. */
+uint64_t rate_room(const struct machine *m, const struct queue *q);
+/* Count one delivery. */
+void rate_charge(struct machine *m, struct queue *q);
+/* Call before the queue gets these attributes. */
+void rate_configure(struct machine *m, struct queue *q,
+                    const struct queue_config *config);
+
+/* If the queue is at its limit: when the next delivery is allowed, at least now_ms. Else 0. */
+int64_t rate_limited_until(const struct queue *q, int64_t now_ms);
+/* The total time that the queue has spent at its limit. */
+uint64_t rate_limited_ms(const struct queue *q, int64_t now_ms);
+
+#endif
