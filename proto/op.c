@@ -411,7 +411,7 @@ static int refuse_memory(struct decode *d)
     if (d->error != NULL) {
         d->error->status = HF_E_MEMORY_LOW;
         d->error->message =
-            slice_text("the request needs more memory than one request may use");
+            slice_text("the request exceeds the memory limit for one request");
     }
     return HF_E_MEMORY_LOW;
 }
@@ -424,11 +424,11 @@ static int refuse_type(struct decode *d, int rc, const char *name, const char *e
 
     if (rc != HF_E_INVALID_ARGUMENT || pack_peek(&d->reader, &type) != HF_OK) {
         return refuse_bytes(
-            d, "the message is not msgpack, or is cut short, or is nested too "
+            d, "the message is not valid msgpack, is truncated, or is nested too "
                "deeply: check the encoder");
     }
     return refuse(d, HF_E_INVALID_ARGUMENT, name,
-                  "is %s and must be %s: see the field table", pack_type_name(type),
+                  "is %s but must be %s: see the field table", pack_type_name(type),
                   expected);
 }
 
@@ -440,19 +440,18 @@ static int refuse_length(struct decode *d, const struct field *f, uint64_t len)
     refuse_bounds(d, f->low, f->high);
     if (f->low == f->high) {
         return refuse(d, status, field_name(f->number),
-                      "has %" PRIu64 " bytes and must have exactly %" PRId64
-                      ": use a value of that length",
+                      "has %" PRIu64 " bytes but must have exactly %" PRId64 ": use a "
+                      "value of that length",
                       len, f->high);
     }
     if (len < (uint64_t)f->low) {
         return refuse(d, status, field_name(f->number),
-                      "is empty and must have 1 to %" PRId64
-                      " bytes: leave the field out or give it a value",
+                      "is empty but must have 1 to %" PRId64 " bytes: omit the field "
+                      "or set a value",
                       f->high);
     }
     return refuse(d, status, field_name(f->number),
-                  "has %" PRIu64 " bytes and may have at most %" PRId64
-                  ": make it shorter",
+                  "has %" PRIu64 " bytes but may have at most %" PRId64 ": shorten it",
                   len, f->high);
 }
 
@@ -461,12 +460,11 @@ static int refuse_count(struct decode *d, const struct field *f, uint32_t count)
     refuse_bounds(d, f->low, f->high);
     if (count < f->low) {
         return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                      "has no elements and must have 1 to %" PRId64
-                      ": ask for something",
+                      "has no elements but must have 1 to %" PRId64 ": add at least one",
                       f->high);
     }
     return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                  "has %u elements and may have at most %" PRId64 ": split the request",
+                  "has %u elements but may have at most %" PRId64 ": split the request",
                   count, f->high);
 }
 
@@ -475,13 +473,13 @@ static int refuse_number(struct decode *d, const struct field *f, struct pack_nu
     refuse_bounds(d, f->low, f->high);
     if (n.negative) {
         return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                      "is %" PRId64 " and must be %" PRId64 " to %" PRId64
-                      ": choose a value in these bounds",
+                      "is %" PRId64 " but must be %" PRId64 " to %" PRId64 ": use a value "
+                      "in this range",
                       (int64_t)n.value, f->low, f->high);
     }
     return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                  "is %" PRIu64 " and must be %" PRId64 " to %" PRId64
-                  ": choose a value in these bounds",
+                  "is %" PRIu64 " but must be %" PRId64 " to %" PRId64 ": use a value in "
+                  "this range",
                   n.value, f->low, f->high);
 }
 
@@ -555,7 +553,7 @@ static int decode_number(struct decode *d, const struct field *f, int64_t *value
         if (n.negative) {
             refuse_bounds(d, 0, INT64_MAX);
             return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                          "is negative and must not be: use 0 or more");
+                          "is negative: use 0 or more");
         }
         *value = (int64_t)n.value;
         return HF_OK;
@@ -576,8 +574,8 @@ static int check_queue_name(struct decode *d, const struct field *f, struct slic
         return HF_OK;
     }
     return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                  "is not a name: use 1 to %u letters, digits and . _ - : / "
-                  "and begin with a letter, a digit or _",
+                  "is not a name: use 1 to %u letters, digits and . _ - : /, "
+                  "starting with a letter, a digit or _",
                   LIMIT_QUEUE_NAME);
 }
 
@@ -588,7 +586,7 @@ static int decode_bytes(struct decode *d, const struct field *f, struct slice *o
 
     rc = pack_read_bytes(&d->reader, &bytes);
     if (rc != HF_OK) {
-        return refuse_type(d, rc, field_name(f->number), "text or bytes");
+        return refuse_type(d, rc, field_name(f->number), "a string or bytes");
     }
     if ((f->flags & FIELD_CUT) != 0) {
         bytes.len = cut_length(bytes, (uint32_t)f->high);
@@ -618,7 +616,8 @@ static int decode_id(struct decode *d, const struct field *f, struct message_id 
     if (bytes.len != MESSAGE_ID_BYTES) {
         refuse_bounds(d, MESSAGE_ID_BYTES, MESSAGE_ID_BYTES);
         return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                      "has %u bytes and must have %u: give the id as it was received",
+                      "has %u bytes but must have %u: pass the ID exactly as it was "
+                      "received",
                       bytes.len, MESSAGE_ID_BYTES);
     }
     *id = message_id_unpack(bytes.data);
@@ -638,7 +637,8 @@ static int check_steps(struct decode *d, const char *name)
     if (count > LIMIT_RETRY_STEPS) {
         refuse_bounds(d, 0, LIMIT_RETRY_STEPS);
         return refuse(d, HF_E_INVALID_ARGUMENT, name,
-                      "holds a list of %u numbers and may hold %u: shorten the list",
+                      "has a list of %u numbers but may have at most %u: shorten the "
+                      "list",
                       count, LIMIT_RETRY_STEPS);
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -651,8 +651,8 @@ static int check_steps(struct decode *d, const char *name)
         if (step < 0 || step > LIMIT_DELAY_HARD_MS) {
             refuse_bounds(d, 0, LIMIT_DELAY_HARD_MS);
             return refuse(d, HF_E_INVALID_ARGUMENT, name,
-                          "holds a step of %" PRId64
-                          " ms and may hold 0 to %lld: change it",
+                          "has a step of %" PRId64 " ms, outside the range 0 to %lld: "
+                          "change the step",
                           step, LIMIT_DELAY_HARD_MS);
         }
     }
@@ -667,19 +667,19 @@ static int check_map_name(struct decode *d, const char *name, struct slice *name
 
     rc = pack_read_bytes(&d->reader, &names[i]);
     if (rc != HF_OK) {
-        return refuse_type(d, rc, name, "a map from text");
+        return refuse_type(d, rc, name, "a map with string keys");
     }
     if (names[i].len == 0 || names[i].len > LIMIT_ATTRIBUTE_NAME) {
         refuse_bounds(d, 1, LIMIT_ATTRIBUTE_NAME);
         return refuse(
             d, HF_E_INVALID_ARGUMENT, name,
-            "holds a name of %u bytes and may hold names of 1 to %u: rename it",
+            "has a name of %u bytes, but names must have 1 to %u: rename it",
             names[i].len, LIMIT_ATTRIBUTE_NAME);
     }
     for (uint32_t j = 0; j < i; j++) {
         if (slice_equal(names[j], names[i])) {
             return refuse(d, HF_E_INVALID_ARGUMENT, name,
-                          "holds the same name twice (pairs %u and %u): keep one", j,
+                          "has the same name twice (pairs %u and %u): remove one", j,
                           i);
         }
     }
@@ -700,7 +700,7 @@ static int check_map_value(struct decode *d, const char *name, uint32_t types,
     if ((types >> type & 1u) == 0) {
         return refuse(
             d, HF_E_INVALID_ARGUMENT, name,
-            "holds %s at pair %u, which is not allowed there: see the field table",
+            "has %s at pair %u, which is not allowed there: see the field table",
             pack_type_name(type), i);
     }
     if (type == PACK_ARRAY) {
@@ -749,7 +749,7 @@ static int decode_texts_raw(struct decode *d, const struct field *f, struct slic
 
     rc = pack_read_array(&d->reader, &count);
     if (rc != HF_OK) {
-        return refuse_type(d, rc, name, "an array of texts");
+        return refuse_type(d, rc, name, "an array of strings");
     }
     if (count > f->high) {
         return refuse_count(d, f, count);
@@ -759,13 +759,13 @@ static int decode_texts_raw(struct decode *d, const struct field *f, struct slic
 
         rc = pack_read_bytes(&d->reader, &text);
         if (rc != HF_OK) {
-            return refuse_type(d, rc, name, "made of texts");
+            return refuse_type(d, rc, name, "made of strings");
         }
         if (text.len == 0 || text.len > f->item_bytes_max) {
             refuse_bounds(d, 1, f->item_bytes_max);
             return refuse(
                 d, HF_E_INVALID_ARGUMENT, name,
-                "holds a text of %u bytes and may hold texts of 1 to %u: change it",
+                "has a string of %u bytes, but strings must have 1 to %u: change it",
                 text.len, f->item_bytes_max);
         }
     }
@@ -784,7 +784,7 @@ static int decode_texts(struct decode *d, const struct field *f, struct slice **
 
     rc = pack_read_array(&d->reader, &count);
     if (rc != HF_OK) {
-        return refuse_type(d, rc, name, "an array of texts");
+        return refuse_type(d, rc, name, "an array of strings");
     }
     if (count < f->low || count > f->high) {
         return refuse_count(d, f, count);
@@ -796,7 +796,7 @@ static int decode_texts(struct decode *d, const struct field *f, struct slice **
     for (uint32_t i = 0; i < count; i++) {
         rc = pack_read_bytes(&d->reader, &texts[i]);
         if (rc != HF_OK) {
-            return refuse_type(d, rc, name, "made of texts");
+            return refuse_type(d, rc, name, "made of strings");
         }
         rc = check_queue_name(d, f, texts[i]);
         if (rc != HF_OK) {
@@ -949,7 +949,7 @@ static int decode_missing(struct decode *d, const struct record *record, uint32_
         }
         if ((f->flags & FIELD_REQUIRED) != 0) {
             return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                          "is missing: this operation needs it");
+                          "is missing: this operation requires it");
         }
         if (f->absent != 0 && f->kind == KIND_I64) {
             *(int64_t *)(void *)(base + f->offset) = f->absent;
@@ -971,7 +971,7 @@ static int decode_pair(struct decode *d, const struct record *record, uint32_t *
 
     rc = read_field_number(d, &number);
     if (rc != HF_OK) {
-        return refuse_type(d, rc, "", "a map from field numbers");
+        return refuse_type(d, rc, "", "a map with field numbers as keys");
     }
     f = record_find(record, number, next);
     if (f == NULL || FIELD_LEVEL(f) > d->level ||
@@ -988,11 +988,11 @@ static int decode_pair(struct decode *d, const struct record *record, uint32_t *
     bit = 1u << (f - record->fields);
     if ((*seen & bit) != 0) {
         return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                      "is there twice: send each field once");
+                      "appears twice: send each field once");
     }
     if ((f->flags & FIELD_LOG_ONLY) != 0 && !d->from_log) {
         return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
-                      "is for the servers among themselves: leave it out");
+                      "is reserved for use between nodes: omit it");
     }
     *seen |= bit;
     d->needs = FIELD_LEVEL(f) > d->needs ? FIELD_LEVEL(f) : d->needs;
@@ -1012,7 +1012,7 @@ static int decode_record(struct decode *d, const struct record *record, uint8_t 
         return refuse_type(d, rc, "", "a map of fields");
     }
     if (count > LIMIT_ITEMS) {
-        return refuse_bytes(d, "a map has more fields than any message may have");
+        return refuse_bytes(d, "a map has too many fields");
     }
     for (uint32_t i = 0; i < count; i++) {
         rc = decode_pair(d, record, &next, &seen, base);
@@ -1030,7 +1030,7 @@ static int check_hello(struct decode *d, const struct op_hello *hello)
 {
     if (hello->version_low > hello->version_high) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "version_low",
-                      "is %u and version_high is %u: exchange them", hello->version_low,
+                      "is %u, above version_high (%u): swap them", hello->version_low,
                       hello->version_high);
     }
     return HF_OK;
@@ -1041,8 +1041,8 @@ static int check_from_to(struct decode *d, struct optional_ms from,
 {
     if (from.set && to.set && from.value >= to.value) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "to",
-                      "is %" PRId64 " and must be later than from (%" PRId64
-                      "): exchange them",
+                      "is %" PRId64 " but must be later than from (%" PRId64 "): swap "
+                      "them",
                       to.value, from.value);
     }
     return HF_OK;
@@ -1054,13 +1054,13 @@ static int check_send_entry(struct decode *d, const struct op_send_entry *entry)
 
     if (entry->delay.set && entry->deliver_at.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "deliver_at",
-                      "stands beside delay, and both say when: give one of them");
+                      "cannot be combined with delay: use only one of them");
     }
     if (bytes > LIMIT_MESSAGE_BYTES) {
         refuse_bounds(d, 0, LIMIT_MESSAGE_BYTES);
         return refuse(d, HF_E_TOO_LARGE, "body",
-                      "and attributes have %" PRIu64
-                      " bytes and may have at most %u: send less, or a reference to it",
+                      "and attributes have %" PRIu64 " bytes but may have at most %u: "
+                      "store the data elsewhere and send a reference to it",
                       bytes, LIMIT_MESSAGE_BYTES);
     }
     return HF_OK;
@@ -1073,11 +1073,11 @@ static int check_numbering(struct decode *d, struct slice session, uint32_t epoc
 
     if (numbered && (epoch == 0 || sequence == 0)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, epoch == 0 ? "epoch" : "sequence",
-                      "is missing: a send with a session needs epoch and sequence");
+                      "is missing: a send with a session requires epoch and sequence");
     }
     if (!numbered && (epoch != 0 || sequence != 0)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "session",
-                      "is missing: epoch and sequence number the sends of a session");
+                      "is missing: epoch and sequence require a session");
     }
     return HF_OK;
 }
@@ -1089,9 +1089,9 @@ static int check_batch_bytes(struct decode *d, const char *name, uint32_t count,
     if (count > 1 && sum > LIMIT_BATCH_BYTES) {
         refuse_bounds(d, 0, LIMIT_BATCH_BYTES);
         return refuse(d, HF_E_TOO_LARGE, name,
-                      "have %" PRIu64
-                      " bytes of bodies and attributes and may have at most %u "
-                      "together: split the batch, or send a large message by itself",
+                      "have %" PRIu64 " bytes of bodies and attributes but may have at "
+                      "most %u in total: split the batch, or send a large message "
+                      "separately",
                       sum, LIMIT_BATCH_BYTES);
     }
     return HF_OK;
@@ -1140,8 +1140,8 @@ static int check_queue_purge(struct decode *d, const struct op_queue_purge *purg
 {
     if ((purge->states & ~PURGE_STATES) != 0) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "states",
-                      "is %u and may be a sum of 2 (READY), 8 (SCHEDULED), 16 (PARKED) "
-                      "and 32 (ACKED): leave the others out",
+                      "is %u but must be a sum of 2 (READY), 8 (SCHEDULED), 16 "
+                      "(PARKED) and 32 (ACKED): omit other states",
                       purge->states);
     }
     return HF_OK;
@@ -1151,7 +1151,7 @@ static int check_peek(struct decode *d, const struct op_peek *peek)
 {
     if ((peek->from.set || peek->to.set) && peek->state != MESSAGE_SCHEDULED) {
         return refuse(d, HF_E_INVALID_ARGUMENT, peek->from.set ? "from" : "to",
-                      "bounds due times: it belongs to the state SCHEDULED");
+                      "limits due times: it requires the state SCHEDULED");
     }
     return check_from_to(d, peek->from, peek->to);
 }
@@ -1162,7 +1162,7 @@ static int check_queues(struct decode *d, const struct slice *queues, uint32_t c
         for (uint32_t j = 0; j < i; j++) {
             if (slice_equal(queues[i], queues[j])) {
                 return refuse(d, HF_E_INVALID_ARGUMENT, "queues",
-                              "names the same queue twice (%u and %u): name it once", j,
+                              "contains the same queue twice (%u and %u): remove one", j,
                               i);
             }
         }
@@ -1181,27 +1181,29 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
 
     if (kind == SETTLE_EXTEND && !entry->delay.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "delay",
-                      "is missing: extend needs the new lease, counted from now");
+                      "is missing: extend requires the new lease duration, counted "
+                      "from now");
     }
     if (entry->delay.set && !takes_delay) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "delay",
-                      "has no meaning here: it belongs to extend, release and fail");
+                      "is not allowed here: it applies only to extend, release and "
+                      "fail");
     }
     if (entry->delay.set && (entry->delay.value < 0 || entry->delay.value > longest)) {
         refuse_bounds(d, 0, longest);
         return refuse(d, HF_E_INVALID_ARGUMENT, "delay",
-                      "is %" PRId64 " and must be 0 to %" PRId64 ": %s",
+                      "is %" PRId64 " but must be 0 to %" PRId64 ": %s",
                       entry->delay.value, longest,
-                      kind == SETTLE_EXTEND ? "a lease ends after 12 hours"
-                                            : "choose a value in these bounds");
+                      kind == SETTLE_EXTEND ? "a lease can last at most 12 hours"
+                                            : "use a value in this range");
     }
     if (entry->has_rank && kind != SETTLE_RELEASE && kind != SETTLE_PARK) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "rank",
-                      "has no meaning here: it belongs to release and park");
+                      "is not allowed here: it applies only to release and park");
     }
     if (entry->reason.data != NULL && !takes_reason) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "reason",
-                      "has no meaning here: it belongs to fail, reject and park");
+                      "is not allowed here: it applies only to fail, reject and park");
     }
     return HF_OK;
 }
@@ -1210,17 +1212,17 @@ static int check_settle(struct decode *d, const struct op_settle *settle)
 {
     if (settle->undelivered && settle->kind != SETTLE_RELEASE) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "undelivered",
-                      "belongs to release only");
+                      "applies only to release");
     }
     if (settle->closed && settle->kind != SETTLE_RELEASE) {
-        return refuse(d, HF_E_INVALID_ARGUMENT, "closed", "belongs to release only");
+        return refuse(d, HF_E_INVALID_ARGUMENT, "closed", "applies only to release");
     }
     if (settle->untouched && settle->kind != SETTLE_RELEASE) {
-        return refuse(d, HF_E_INVALID_ARGUMENT, "untouched", "belongs to release only");
+        return refuse(d, HF_E_INVALID_ARGUMENT, "untouched", "applies only to release");
     }
     if (settle->any_delivery && settle->kind > SETTLE_EXTEND) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "any_delivery",
-                      "belongs to ack and extend only");
+                      "applies only to ack and extend");
     }
     d->list = "entries";
     for (uint32_t i = 0; i < settle->count; i++) {
@@ -1240,7 +1242,7 @@ static int check_kick(struct decode *d, struct op_kick *kick)
 {
     if (kick->has_id && kick->count != 0) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "count",
-                      "stands beside id, which is one message: give one of them");
+                      "cannot be combined with id: use only one of them");
     }
     if (!kick->has_id && kick->count == 0) {
         kick->count = 1;
@@ -1252,8 +1254,7 @@ static int check_pause(struct decode *d, const struct op_pause *pause)
 {
     if (pause->mode == PAUSE_NONE && pause->until.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "until",
-                      "has no meaning here: a queue that is resumed has no end of its "
-                      "pause");
+                      "is not allowed here: it applies only when pausing a queue");
     }
     return HF_OK;
 }
@@ -1263,11 +1264,11 @@ static int check_named(struct decode *d, bool has_id, struct slice key)
 {
     if (has_id && key.data != NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "key",
-                      "stands beside id, and both say which: give one of them");
+                      "cannot be combined with id: use only one of them");
     }
     if (!has_id && key.data == NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "id",
-                      "is missing: name the message by its id or by a key");
+                      "is missing: specify the message by id or by key");
     }
     return HF_OK;
 }
@@ -1279,15 +1280,15 @@ static int check_when(struct decode *d, const struct op_modify *modify)
     if (!wanted && (modify->delay.set || modify->deliver_at.set)) {
         return refuse(d, HF_E_INVALID_ARGUMENT,
                       modify->delay.set ? "delay" : "deliver_at",
-                      "has no meaning here: it belongs to reschedule");
+                      "is not allowed here: it applies only to reschedule");
     }
     if (wanted && !modify->delay.set && !modify->deliver_at.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "deliver_at",
-                      "is missing: reschedule needs it, or delay");
+                      "is missing: reschedule requires either this field or delay");
     }
     if (modify->delay.set && modify->deliver_at.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "deliver_at",
-                      "stands beside delay, and both say when: give one of them");
+                      "cannot be combined with delay: use only one of them");
     }
     return HF_OK;
 }
@@ -1301,7 +1302,7 @@ static int check_modify(struct decode *d, const struct op_modify *modify)
 
     if (modify->has_id && modify->cursor.data != NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "cursor",
-                      "stands beside id, which is one message: leave it out");
+                      "cannot be combined with id: omit it");
     }
     rc = check_named(d, modify->has_id, modify->key);
     if (rc == HF_OK) {
@@ -1312,16 +1313,16 @@ static int check_modify(struct decode *d, const struct op_modify *modify)
     }
     if (takes != modify->lease.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "lease",
-                      takes ? "is missing: take needs it"
-                            : "has no meaning here: it belongs to take");
+                      takes ? "is missing: take requires it"
+                            : "is not allowed here: it applies only to take");
     }
     if (takes && !modify->has_id) {
-        return refuse(d, HF_E_INVALID_ARGUMENT, "id", "is missing: take needs it");
+        return refuse(d, HF_E_INVALID_ARGUMENT, "id", "is missing: take requires it");
     }
     if (ranks != (modify->priority != 0)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "priority",
-                      ranks ? "is missing: set_priority needs it"
-                            : "has no meaning here: it belongs to set_priority");
+                      ranks ? "is missing: set_priority requires it"
+                            : "is not allowed here: it applies only to set_priority");
     }
     if (!cancels &&
         (modify->include_ready || modify->revoke || modify->include_returned)) {
@@ -1329,7 +1330,7 @@ static int check_modify(struct decode *d, const struct op_modify *modify)
                       modify->include_ready ? "include_ready"
                       : modify->revoke      ? "revoke"
                                             : "include_returned",
-                      "has no meaning here: it belongs to cancel");
+                      "is not allowed here: it applies only to cancel");
     }
     return HF_OK;
 }
@@ -1338,7 +1339,7 @@ static int check_get(struct decode *d, const struct op_get *get)
 {
     if (get->has_id && get->cursor.data != NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "cursor",
-                      "stands beside id, which is one message: leave it out");
+                      "cannot be combined with id: omit it");
     }
     return check_named(d, get->has_id, get->key);
 }
@@ -1350,8 +1351,8 @@ static int check_tx_part(struct decode *d, const char *name, bool wanted, bool t
         return HF_OK;
     }
     return refuse(d, HF_E_INVALID_ARGUMENT, name,
-                  wanted ? "is missing: the kind of this item needs it"
-                         : "has no meaning here: the item is of another kind");
+                  wanted ? "is missing: this kind of item requires it"
+                         : "is not allowed here: it applies to another kind of item");
 }
 
 static int check_tx_item(struct decode *d, const struct op_tx_item *item)
@@ -1424,8 +1425,8 @@ static int check_template(struct decode *d, const struct op_send_entry *template
     d->inside = "template";
     rc = odd == NULL ? check_send_entry(d, template)
                      : refuse(d, HF_E_INVALID_ARGUMENT, odd,
-                              "has no meaning here: the rule says when a recurring "
-                              "message comes, and its key which it is");
+                              "is not allowed here: the rule determines the time and "
+                              "identity of a recurring message");
     d->inside = NULL;
     return rc;
 }
@@ -1437,17 +1438,16 @@ static int check_recur_set(struct decode *d, const struct op_recur_set *recur)
 
     if (has_every == has_cron) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "every",
-                      has_every ? "stands beside cron, and both say when: give one of "
-                                  "them"
-                                : "is missing: say when by every or by cron");
+                      has_every ? "cannot be combined with cron: use only one of them"
+                                : "is missing: specify either every or cron");
     }
     if (recur->zone.data != NULL && !has_cron) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "zone",
-                      "has no meaning here: it belongs to cron");
+                      "is not allowed here: it requires cron");
     }
     if (recur->zone_data.data != NULL && recur->zone.data == NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "zone_data",
-                      "has no meaning here: it belongs to zone");
+                      "is not allowed here: it requires zone");
     }
     return check_template(d, recur->template);
 }
@@ -1465,8 +1465,8 @@ static int check_user_set(struct decode *d, const struct op_user_set *user)
 
     if (missing != NULL && !none) {
         return refuse(d, HF_E_INVALID_ARGUMENT, missing,
-                      "is missing: salt, iterations, stored_key and server_key belong "
-                      "together");
+                      "is missing: salt, iterations, stored_key and server_key must "
+                      "be set together");
     }
     return HF_OK;
 }
@@ -1475,14 +1475,14 @@ static int check_grant_set(struct decode *d, const struct op_grant_set *grant)
 {
     if (!op_scope_valid(grant->scope)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "scope",
-                      "is neither a name nor the beginning of one and a star: use for "
-                      "instance orders, orders/* or *");
+                      "is neither a name nor a prefix followed by a star: use, for "
+                      "example, orders, orders/* or *");
     }
     if ((grant->rights & RIGHT_CLUSTER) != 0 &&
         !slice_equal(grant->scope, slice_text("*"))) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "rights",
-                      "hold 8 (cluster), which is of no queue: give it with the scope "
-                      "*");
+                      "include 8 (cluster), which does not apply to a queue: grant "
+                      "it with the scope *");
     }
     return HF_OK;
 }
@@ -1492,12 +1492,12 @@ static int check_replay(struct decode *d, const struct op_replay *replay)
     if (replay->has_id == replay->from.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "from",
                       replay->has_id
-                          ? "stands beside id, and both say which: give one of them"
-                          : "is missing: say from when on, or give an id");
+                          ? "cannot be combined with id: use only one of them"
+                          : "is missing: specify a start time or an id");
     }
     if (replay->has_id && replay->to.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "to",
-                      "stands beside id, which says it all: leave it out");
+                      "cannot be combined with id: omit it");
     }
     return HF_OK;
 }
@@ -1506,7 +1506,7 @@ static int check_redrive_start(struct decode *d, const struct op_redrive_start *
 {
     if (redrive->whole && redrive->target.data == NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "target",
-                      "is missing: a whole queue moves to one other");
+                      "is missing: moving a whole queue requires a target queue");
     }
     return HF_OK;
 }
@@ -1516,12 +1516,12 @@ static int check_reclaim(struct decode *d, const struct op_reclaim *reclaim)
     if (reclaim->has_id == (reclaim->consumer.data != NULL)) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "consumer",
                       reclaim->has_id
-                          ? "stands beside id, and both say which: give one of them"
-                          : "is missing: name the consumer, or the message by its id");
+                          ? "cannot be combined with id: use only one of them"
+                          : "is missing: specify a consumer or a message id");
     }
     if (reclaim->has_id && reclaim->cursor.data != NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "cursor",
-                      "stands beside id, which is one message: leave it out");
+                      "cannot be combined with id: omit it");
     }
     return HF_OK;
 }
@@ -1608,8 +1608,8 @@ static int decode_envelope(struct decode *d, uint32_t elements, uint64_t *id)
 
     if (pack_read_array(&d->reader, &count) != HF_OK || count != elements) {
         return refuse_bytes(
-            d, "a message is an array of request id, number and so on: see "
-               "docs/protocol.md");
+            d, "a message must be an array that starts with the request id and the "
+               "operation: see docs/protocol.md");
     }
     if (pack_read_u64(&d->reader, id) != HF_OK) {
         return refuse_bytes(d, "the request id must be an integer of 0 or more");
@@ -1651,7 +1651,7 @@ int op_decode_request(struct slice message, struct arena *arena,
         return rc;
     }
     if (!pack_at_end(&d.reader)) {
-        return refuse_bytes(&d, "there are bytes behind the end of the message");
+        return refuse_bytes(&d, "unexpected bytes after the end of the message");
     }
     request->level = d.needs;
     request->skipped = d.skipped;
@@ -1690,7 +1690,7 @@ int op_decode_logged(struct slice fields, enum op_code op, uint32_t level,
         return rc;
     }
     if (!pack_at_end(&d.reader)) {
-        return refuse_bytes(&d, "there are bytes behind the end of the fields");
+        return refuse_bytes(&d, "unexpected bytes after the last field");
     }
     request->level = d.needs;
     return HF_OK;

@@ -173,7 +173,8 @@ uint32_t scram_client_final(struct scram_client *c, struct slice password,
         return 0;
     }
     if (iterations < LIMIT_ITERATIONS_MIN || iterations > SCRAM_PATIENCE) {
-        snprintf(why, size, "the node asks for %" PRIu32 " iterations, not %u..%u",
+        snprintf(why, size, "the node asks for %" PRIu32 " iterations, outside the "
+                            "range %u..%u",
                  iterations, LIMIT_ITERATIONS_MIN, SCRAM_PATIENCE);
         return 0;
     }

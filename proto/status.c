@@ -25,7 +25,7 @@ const char *status_text(int code)
         STATUS_MAP(X)
 #undef X
     default:
-        return "a status this version does not know";
+        return "a status unknown to this version";
     }
 }
 

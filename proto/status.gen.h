@@ -6,25 +6,25 @@
 
 #define STATUS_MAP(X) \
     X(HF_OK, 0, "OK", OK, "success") \
-    X(HF_E_QUEUE_NOT_FOUND, -1, "QueueNotFound", CLIENT, "there is no queue of this name") \
-    X(HF_E_QUEUE_EXISTS, -2, "QueueExists", CLIENT, "a queue of this name exists with other attributes") \
-    X(HF_E_MESSAGE_NOT_FOUND, -3, "MessageNotFound", CLIENT, "the message is gone") \
-    X(HF_E_STALE_RECEIPT, -4, "StaleReceipt", CLIENT, "the receipt no longer holds the message") \
-    X(HF_E_RECEIPT_MALFORMED, -5, "ReceiptMalformed", CLIENT, "this is not a receipt of this queue") \
+    X(HF_E_QUEUE_NOT_FOUND, -1, "QueueNotFound", CLIENT, "the queue does not exist") \
+    X(HF_E_QUEUE_EXISTS, -2, "QueueExists", CLIENT, "the queue already exists with different attributes") \
+    X(HF_E_MESSAGE_NOT_FOUND, -3, "MessageNotFound", CLIENT, "the message does not exist") \
+    X(HF_E_STALE_RECEIPT, -4, "StaleReceipt", CLIENT, "the receipt is no longer valid") \
+    X(HF_E_RECEIPT_MALFORMED, -5, "ReceiptMalformed", CLIENT, "the receipt is malformed or belongs to another queue") \
     X(HF_E_IN_FLIGHT, -6, "InFlight", CLIENT, "a consumer holds the message") \
-    X(HF_E_INVALID_ARGUMENT, -7, "InvalidArgument", CLIENT, "an argument is out of its bounds") \
+    X(HF_E_INVALID_ARGUMENT, -7, "InvalidArgument", CLIENT, "an argument is invalid") \
     X(HF_E_TOO_LARGE, -8, "TooLarge", CLIENT, "the message or batch is too large") \
     X(HF_E_QUEUE_FULL, -9, "QueueFull", RETRIABLE, "the queue is at its limit") \
     X(HF_E_TOO_MANY_WAITERS, -10, "TooManyWaiters", RETRIABLE, "too many receives are waiting") \
-    X(HF_E_RATE_LIMITED, -11, "RateLimited", RETRIABLE, "more requests than this node takes on") \
-    X(HF_E_DISK_LOW, -12, "DiskLow", RETRIABLE, "the disk is nearly full; sends are refused") \
+    X(HF_E_RATE_LIMITED, -11, "RateLimited", RETRIABLE, "the request rate limit was exceeded") \
+    X(HF_E_DISK_LOW, -12, "DiskLow", RETRIABLE, "the disk is nearly full; sends are rejected") \
     X(HF_E_MEMORY_LOW, -13, "MemoryLow", RETRIABLE, "out of memory") \
     X(HF_E_NOT_LEADER, -14, "NotLeader", REDIRECT, "this node is not the leader") \
     X(HF_E_NO_LEADER, -15, "NoLeader", RETRIABLE, "no leader is known to this node") \
     X(HF_E_UNAVAILABLE, -16, "Unavailable", RETRIABLE, "the node is starting or stopping") \
-    X(HF_E_SEQUENCE_TOO_OLD, -17, "SequenceTooOld", CLIENT, "the producer session no longer remembers this number") \
+    X(HF_E_SEQUENCE_TOO_OLD, -17, "SequenceTooOld", CLIENT, "the producer session no longer remembers this sequence number") \
     X(HF_E_AUTH_FAILED, -18, "AuthFailed", CLIENT, "authentication failed") \
-    X(HF_E_ACCESS_DENIED, -19, "AccessDenied", CLIENT, "no permission") \
+    X(HF_E_ACCESS_DENIED, -19, "AccessDenied", CLIENT, "permission denied") \
     X(HF_E_VERSION_UNSUPPORTED, -20, "VersionUnsupported", FATAL, "no protocol version in common") \
     X(HF_E_LEASE_CAP_REACHED, -21, "LeaseCapReached", CLIENT, "the lease cannot be extended further") \
     X(HF_E_PAUSED, -22, "Paused", RETRIABLE, "the queue is paused") \
@@ -32,15 +32,15 @@
     X(HF_E_INTERNAL, -24, "Internal", FATAL, "internal error") \
     X(HF_E_QUEUE_NOT_EMPTY, -25, "QueueNotEmpty", CLIENT, "the queue holds messages") \
     X(HF_E_CONFLICT, -26, "Conflict", RETRIABLE, "another change is in progress") \
-    X(HF_E_PROTOCOL, -27, "ProtocolError", FATAL, "the bytes are not this protocol") \
+    X(HF_E_PROTOCOL, -27, "ProtocolError", FATAL, "the data violates the protocol") \
     X(HF_E_UNSUPPORTED, -28, "Unsupported", CLIENT, "this node does not know the operation") \
-    X(HF_E_TIMEOUT, -29, "Timeout", RETRIABLE, "no answer within the time limit") \
+    X(HF_E_TIMEOUT, -29, "Timeout", RETRIABLE, "timed out waiting for a response") \
     X(HF_E_CLOSED, -30, "Closed", FATAL, "the connection or handle is closed") \
     X(HF_E_IO, -31, "IoError", FATAL, "disk or socket failure") \
     X(HF_E_CORRUPT, -32, "Corrupt", FATAL, "stored or received bytes are damaged") \
     X(HF_E_NO_SPACE, -33, "NoSpace", FATAL, "no space left on the device") \
-    X(HF_E_NOT_FOUND, -34, "NotFound", CLIENT, "there is nothing of this name") \
-    X(HF_E_VERSION_MISMATCH, -35, "VersionMismatch", CLIENT, "it has changed since that version") \
-    X(HF_E_IN_USE, -36, "InUse", CLIENT, "something else still needs it")
+    X(HF_E_NOT_FOUND, -34, "NotFound", CLIENT, "not found") \
+    X(HF_E_VERSION_MISMATCH, -35, "VersionMismatch", CLIENT, "the version does not match") \
+    X(HF_E_IN_USE, -36, "InUse", CLIENT, "still in use")
 
 #endif

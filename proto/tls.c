@@ -177,13 +177,14 @@ static void say_refusal(struct tls *t, int error, const X509 *cert, int depth)
     char whose[NAME_BYTES + 32], subject[NAME_BYTES] = "", text[NAME_BYTES] = "";
 
     if (cert == NULL) {
-        (void)snprintf(t->why, sizeof t->why, "its certificate is refused: %s",
+        (void)snprintf(t->why, sizeof t->why, "the peer's certificate was rejected: "
+                                              "%s",
                        X509_verify_cert_error_string(error));
         return;
     }
     name_text(X509_get_subject_name(cert), subject, sizeof subject);
     (void)snprintf(whose, sizeof whose, "%s (%s)",
-                   depth > 0 ? "the authority of its certificate" : "its certificate",
+                   depth > 0 ? "the peer's CA certificate" : "the peer's certificate",
                    subject);
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
@@ -192,7 +193,7 @@ static void say_refusal(struct tls *t, int error, const X509 *cert, int depth)
         break;
     case X509_V_ERR_CERT_NOT_YET_VALID:
         date_text(X509_get0_notBefore(cert), text, sizeof text);
-        (void)snprintf(t->why, sizeof t->why, "%s is valid only from %s on", whose,
+        (void)snprintf(t->why, sizeof t->why, "%s is not valid until %s", whose,
                        text);
         break;
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
@@ -203,22 +204,22 @@ static void say_refusal(struct tls *t, int error, const X509 *cert, int depth)
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
         name_text(X509_get_issuer_name(cert), text, sizeof text);
         (void)snprintf(t->why, sizeof t->why,
-                       "%s is from an authority that is not trusted here (%s)", whose,
+                       "%s was issued by an untrusted CA (%s)", whose,
                        text);
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         names_text(cert, text, sizeof text);
-        (void)snprintf(t->why, sizeof t->why, "%s is not for %s but for %s", whose,
+        (void)snprintf(t->why, sizeof t->why, "%s is not valid for %s, only for %s", whose,
                        t->name, text);
         break;
     case X509_V_ERR_INVALID_PURPOSE:
         (void)snprintf(t->why, sizeof t->why,
-                       "%s may not be used by a %s (its extendedKeyUsage)", whose,
+                       "%s cannot be used by a %s (see its extendedKeyUsage)", whose,
                        t->end == TLS_ACCEPT ? "client" : "server");
         break;
     default:
-        (void)snprintf(t->why, sizeof t->why, "%s is refused: %s", whose,
+        (void)snprintf(t->why, sizeof t->why, "%s was rejected: %s", whose,
                        X509_verify_cert_error_string(error));
         break;
     }
@@ -242,22 +243,22 @@ static const char *alert_text(int alert)
 {
     switch (alert) {
     case SSL_AD_HANDSHAKE_FAILURE:
-        return "it sees no cipher in common, or requires a certificate from this end";
+        return "the peer found no common cipher, or requires a certificate";
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
-        return "it does not accept this end's certificate";
+        return "the peer rejected our certificate";
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
-        return "it says that this end's certificate may not be used for that";
+        return "the peer does not accept our certificate for this purpose";
     case SSL_AD_CERTIFICATE_REVOKED:
-        return "it says that this end's certificate is revoked";
+        return "the peer reports that our certificate is revoked";
     case SSL_AD_CERTIFICATE_EXPIRED:
-        return "it says that this end's certificate has expired";
+        return "the peer reports that our certificate has expired";
     case SSL_AD_UNKNOWN_CA:
-        return "it does not trust the authority of this end's certificate";
+        return "the peer does not trust the CA of our certificate";
     case SSL_AD_ACCESS_DENIED:
-        return "it denies access to this end's certificate";
+        return "the peer denies access to our certificate";
     case TLS13_AD_CERTIFICATE_REQUIRED:
-        return "it requires a certificate from this end";
+        return "the peer requires a certificate";
     default:
         return NULL;
     }
@@ -292,30 +293,30 @@ static int fail_from_queue(struct tls *t)
     if (ERR_GET_LIB(error) != ERR_LIB_SSL) {
         const char *what = ERR_reason_error_string(error);
 
-        (void)snprintf(text, sizeof text, "TLS broke: %s",
-                       what != NULL ? what : "no reason is known");
+        (void)snprintf(text, sizeof text, "TLS error: %s",
+                       what != NULL ? what : "unknown reason");
         return fail(t, HF_E_PROTOCOL, text);
     }
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
-        return fail(t, HF_E_AUTH_FAILED, "its certificate is refused");
+        return fail(t, HF_E_AUTH_FAILED, "the peer's certificate was rejected");
     }
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
         return fail(t, HF_E_AUTH_FAILED,
-                    "it shows no certificate, and one is required");
+                    "the peer did not present the required certificate");
     }
     if (reason >= REASON_ALERT) {
         int alert = reason - REASON_ALERT;
         const char *known = alert_text(alert);
 
         if (known == NULL) {
-            (void)snprintf(text, sizeof text, "it ended TLS: %s",
+            (void)snprintf(text, sizeof text, "the peer sent a TLS alert: %s",
                            SSL_alert_desc_string_long(alert));
         }
         return fail(
             t, alert_is_about_certificates(alert) ? HF_E_AUTH_FAILED : HF_E_PROTOCOL,
             known != NULL ? known : text);
     }
-    (void)snprintf(text, sizeof text, "its TLS is not what this end speaks: %s",
+    (void)snprintf(text, sizeof text, "the peer's TLS is incompatible: %s",
                    ERR_reason_error_string(error));
     return fail(t, HF_E_PROTOCOL, text);
 }
@@ -327,7 +328,7 @@ static int outcome(struct tls *t, int rc)
     case SSL_ERROR_WANT_READ:
         return HF_OK;
     case SSL_ERROR_ZERO_RETURN:
-        return fail(t, HF_E_CLOSED, "it ended the connection");
+        return fail(t, HF_E_CLOSED, "the peer closed the connection");
     default:
         return fail_from_queue(t);
     }
@@ -375,7 +376,7 @@ static int refuse_file(char *why, size_t size, const char *what, const char *pat
     FILE *file = fopen(path, "re");
 
     if (file == NULL) {
-        (void)snprintf(why, size, "%s %s: %s: name a file that this user can read",
+        (void)snprintf(why, size, "%s %s: %s: check the path and its permissions",
                        what, path, strerror(errno));
         return HF_E_INVALID_ARGUMENT;
     }
@@ -417,7 +418,7 @@ static int make_own(struct tls_context *c, char *why, size_t size)
     X509_free(cert);
     EVP_PKEY_free(key);
     if (!made) {
-        (void)snprintf(why, size, "this machine's OpenSSL makes no certificate: %s",
+        (void)snprintf(why, size, "OpenSSL cannot create a certificate: %s",
                        ERR_reason_error_string(ERR_peek_last_error()));
         return HF_E_INVALID_ARGUMENT;
     }
@@ -435,31 +436,32 @@ static int load_own(struct tls_context *c, const struct tls_options *o, char *wh
     }
     if (o->cert == NULL || o->key == NULL) {
         (void)snprintf(why, size,
-                       "a certificate and its private key belong together: name both");
+                       "the certificate or its private key is missing: specify both");
         return HF_E_INVALID_ARGUMENT;
     }
     if (SSL_CTX_use_certificate_chain_file(c->ssl, cert) != 1) {
         return refuse_file(why, size, "certificate", cert,
-                           "it is not in PEM: it begins with BEGIN CERTIFICATE");
+                           "not in PEM format: the file must contain BEGIN "
+                           "CERTIFICATE");
     }
     if (SSL_CTX_use_PrivateKey_file(c->ssl, o->key, SSL_FILETYPE_PEM) != 1) {
         unsigned long error = ERR_peek_last_error();
 
         if (ERR_GET_LIB(error) == ERR_LIB_X509) {
             (void)snprintf(why, size,
-                           "key %s: it does not belong to the certificate %s: name the "
-                           "key that the certificate was made for",
+                           "key %s: does not match the certificate %s: use the key "
+                           "that the certificate was issued for",
                            o->key, cert);
             return HF_E_INVALID_ARGUMENT;
         }
         return refuse_file(why, size, "key", o->key,
-                           "it is not a private key in PEM without a passphrase: "
-                           "'openssl pkey' writes one");
+                           "not an unencrypted private key in PEM format: convert it "
+                           "with 'openssl pkey'");
     }
     if (SSL_CTX_check_private_key(c->ssl) != 1 ||
         ASN1_TIME_to_tm(X509_get0_notAfter(SSL_CTX_get0_certificate(c->ssl)), &tm) !=
             1) {
-        (void)snprintf(why, size, "key %s: it does not belong to the certificate %s",
+        (void)snprintf(why, size, "key %s: does not match the certificate %s",
                        o->key, cert);
         return HF_E_INVALID_ARGUMENT;
     }
@@ -472,12 +474,12 @@ static int load_authorities(struct tls_context *c, const struct tls_options *o,
 {
     if (o->ca != NULL && SSL_CTX_load_verify_file(c->ssl, o->ca) != 1) {
         return refuse_file(why, size, "authorities", o->ca,
-                           "it holds no certificate in PEM");
+                           "the file contains no PEM certificate");
     }
     if (o->ca == NULL && o->system_ca &&
         SSL_CTX_set_default_verify_paths(c->ssl) != 1) {
         (void)snprintf(why, size,
-                       "the system's authorities cannot be read: name a file");
+                       "cannot read the system's CA certificates: specify a CA file");
         return HF_E_INVALID_ARGUMENT;
     }
     return HF_OK;
@@ -693,10 +695,11 @@ void tls_feed(struct tls *t, const uint8_t *data, size_t len)
     if (!t->established && t->status == HF_OK) {
         if (t->plain) {
             (void)fail(t, HF_E_PROTOCOL,
-                       t->end == TLS_ACCEPT ? "it does not speak TLS, as this port does"
-                                            : "it does not speak TLS on this port");
+                       t->end == TLS_ACCEPT ? "the peer does not use TLS, which this "
+                                              "port requires"
+                                            : "the peer does not use TLS on this port");
         } else if (t->before_bytes > TLS_HANDSHAKE_BYTES) {
-            (void)fail(t, HF_E_PROTOCOL, "its TLS handshake does not come to an end");
+            (void)fail(t, HF_E_PROTOCOL, "the TLS handshake did not complete");
         }
         t->before_bytes += len;
     }
@@ -720,7 +723,7 @@ int tls_read(struct tls *t, uint8_t *room, size_t capacity, size_t *n)
     rc = SSL_read_ex(t->ssl, room, capacity, n);
     if (t->key_updates > TLS_KEY_UPDATES) {
         *n = 0;
-        return fail(t, HF_E_PROTOCOL, "it changes its keys too often");
+        return fail(t, HF_E_PROTOCOL, "the peer updates its keys too often");
     }
     if (rc == 1) {
         return HF_OK;
@@ -749,7 +752,7 @@ int tls_write(struct tls *t, const void *data, size_t len)
         return HF_OK;
     }
     /* Our BIO takes everything, so this is for want of memory, or after tls_end. */
-    return fail(t, t->out.failed ? HF_E_MEMORY_LOW : HF_E_CLOSED, "TLS has ended");
+    return fail(t, t->out.failed ? HF_E_MEMORY_LOW : HF_E_CLOSED, "the TLS session is closed");
 }
 
 void tls_end(struct tls *t)

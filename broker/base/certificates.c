@@ -36,17 +36,18 @@ static int check_together(const struct files *f, bool all, struct config_error *
     bool cert = f->cert[0] != '\0', key = f->key[0] != '\0', ca = f->ca[0] != '\0';
 
     if (cert != key || (ca && !cert)) {
-        SAY(why, "%stls-cert, %stls-key and %stls-ca are not all given", f->prefix,
+        SAY(why, "%stls-cert, %stls-key and %stls-ca are only partly set", f->prefix,
             f->prefix, f->prefix);
-        return refuse(error, f, why, "a certificate needs its key, and the other way");
+        return refuse(error, f, why, "set the certificate and its key together");
     }
     if (cert && !ca && (all || f->demand != TLS_DEMAND_NONE)) {
-        SAY(why, "%stls-ca is not given, so that nobody could be trusted", f->prefix);
-        return refuse(error, f, why, "name the file with the authorities to trust");
+        SAY(why, "%stls-ca is not set, so no certificate can be verified", f->prefix);
+        return refuse(error, f, why, "set it to a file with the trusted CA "
+                                     "certificates");
     }
     if (!cert && f->demand != TLS_DEMAND_NONE) {
-        return refuse(error, f, "tls-client-auth is of no use without tls-cert",
-                      "set tls-cert, tls-key and tls-ca, or leave it out");
+        return refuse(error, f, "tls-client-auth requires tls-cert",
+                      "set tls-cert, tls-key and tls-ca, or remove tls-client-auth");
     }
     return HF_OK;
 }
@@ -57,7 +58,7 @@ static int check_key(const struct files *f, struct config_error *error)
 
     if (stat(f->key, &st) == 0 && S_ISREG(st.st_mode) && (st.st_mode & S_IROTH) != 0) {
         SAY(error->what, "TLS %s, key %s", f->port, f->key);
-        SAY(error->why, "everybody on this machine can read it");
+        SAY(error->why, "the file is readable by all users");
         SAY(error->remedy, "chmod 600 %s", f->key);
         return HF_E_INVALID_ARGUMENT;
     }
@@ -145,8 +146,8 @@ int certificates_reload(struct certificate_paths paths, struct certificates *c,
     if (certificates_expire(&fresh) != 0 && certificates_expire(&fresh) <= time(NULL)) {
         certificates_done(&fresh);
         SAY(error->what, "TLS");
-        SAY(error->why, "a new certificate has expired already");
-        SAY(error->remedy, "make one that is valid, then send SIGHUP again");
+        SAY(error->why, "a new certificate has already expired");
+        SAY(error->remedy, "install a valid certificate, then send SIGHUP again");
         return HF_E_INVALID_ARGUMENT;
     }
     certificates_done(c);

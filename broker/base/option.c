@@ -28,7 +28,7 @@ static const char *kind_words(enum option_kind kind)
     case OPTION_NUMBER:
         return "a number";
     case OPTION_MS:
-        return "a time like 300ms, 5s or 2m";
+        return "a duration like 300ms, 5s or 2m";
     case OPTION_BYTES:
         return "a size like 65536, 64MiB or 1GiB";
     case OPTION_FLAG:
@@ -38,7 +38,7 @@ static const char *kind_words(enum option_kind kind)
     case OPTION_PEERS:
         return "a list ID@HOST:PORT,ID@HOST:PORT,...";
     default:
-        return "a text";
+        return "a string";
     }
 }
 
@@ -97,11 +97,11 @@ static bool store_number(const struct option_row *row, int64_t *member,
 
     if (!unit_read_number(text, 0, INT64_MAX, &number) &&
         (row->kind == OPTION_NUMBER || !unit_read_amount(text, unit, &number))) {
-        return reject(error, "it is not ", kind_words(row->kind));
+        return reject(error, "the value is not ", kind_words(row->kind));
     }
     if (number < row->low || number > row->high) {
         option_bounds(row, bounds, sizeof bounds);
-        return reject(error, "it is not within ", bounds);
+        return reject(error, "the value is outside the range ", bounds);
     }
     *member = number;
     return true;
@@ -134,18 +134,19 @@ static bool store_text(const struct option_row *row, void *member, const char *t
 
     if ((row->size > 0 && len >= row->size) ||
         (row->high > 0 && len > (size_t)row->high)) {
-        return reject(error, "it is too long", "");
+        return reject(error, "the value is too long", "");
     }
     if (len < (size_t)row->low) {
-        return reject(error, len == 0 ? "its value is empty" : "it is too short", "");
+        return reject(error, len == 0 ? "the value is empty" : "the value is too short",
+                      "");
     }
     if (row->kind == OPTION_CHOICE && !is_one_of(row->words, text)) {
-        return reject(error, "it is none of the words", "");
+        return reject(error, "the value is not one of the choices", "");
     }
     if (row->kind == OPTION_ADDRESS && !(row->may_be_off && strcmp(text, "off") == 0) &&
         !(row->may_have_port_0 && address_has_port_0(text)) &&
         !host_port_split(text, 0, host, sizeof host, &port)) {
-        return reject(error, "it is not an address", "");
+        return reject(error, "the value is not an address", "");
     }
     if (row->size > 0) {
         memcpy(member, text, len + 1);
@@ -165,7 +166,7 @@ static bool store(const struct option_row *row, void *member, const char *text,
         return store_number(row, member, text, error);
     case OPTION_FLAG:
         if (!is_yes_or_no(text)) {
-            return reject(error, "it is neither yes nor no", "");
+            return reject(error, "the value must be yes or no", "");
         }
         *(bool *)member = is_one_of("yes, true, on", text);
         return true;
@@ -187,11 +188,11 @@ int option_set(const struct option_table *table, const struct option_row *row,
     }
     option_bounds(row, bounds, sizeof bounds);
     if (table->pages != NULL) {
-        SAY(page, "; %s/%s.md explains it", table->pages, row->name);
+        SAY(page, "; see %s/%s.md", table->pages, row->name);
     }
     SAY(error->what, "%s: option %s = '%.100s'", origin, row->name, value);
-    SAY(error->remedy, "give %s (%s)%s%s%s", kind_words(row->kind), bounds,
-        has_default ? ", or leave it out for the default " : "",
+    SAY(error->remedy, "specify %s (%s)%s%s%s", kind_words(row->kind), bounds,
+        has_default ? ", or omit it to use the default " : "",
         has_default ? row->initial : "", page);
     return HF_E_INVALID_ARGUMENT;
 }
@@ -239,11 +240,11 @@ int option_find(const struct option_table *table, const char *name, const char *
         meant = is_spelling_of(table->rows[i].name, name) ? table->rows[i].name : meant;
     }
     SAY(error->what, "%s: option %.100s", origin, name);
-    SAY(error->why, "there is no such option");
+    SAY(error->why, "unknown option");
     if (meant != NULL) {
-        SAY(error->remedy, "write %s", meant);
+        SAY(error->remedy, "use %s", meant);
     } else {
-        SAY(error->remedy, "see %s --help for all of them", table->program);
+        SAY(error->remedy, "see %s --help for the list of options", table->program);
     }
     return HF_E_INVALID_ARGUMENT;
 }
@@ -305,7 +306,7 @@ int option_read_arg(const struct option_table *table, int argc, char **argv, int
     char name[64];
 
     if (len < 3 || strncmp(text, "--", 2) != 0 || len - 2 >= sizeof name) {
-        return reject_arg(table, text, "it is not an option", error);
+        return reject_arg(table, text, "not an option", error);
     }
     SAY(name, "%.*s", (int)len - 2, text + 2);
     if (find_flag(table, name, &arg, error) != HF_OK) {
@@ -313,14 +314,14 @@ int option_read_arg(const struct option_table *table, int argc, char **argv, int
     }
     if (arg.command != NULL && arg.command->placeholder == NULL) {
         if (arg.value != NULL) {
-            return reject_arg(table, text, "it takes no value", error);
+            return reject_arg(table, text, "this option does not take a value", error);
         }
     } else if (arg.value == NULL && arg.row != NULL && arg.row->kind == OPTION_FLAG &&
                (next == NULL || !is_yes_or_no(next))) {
         arg.value = "yes";
     } else if (arg.value == NULL) {
         if (next == NULL) {
-            return reject_arg(table, text, "it needs a value", error);
+            return reject_arg(table, text, "this option requires a value", error);
         }
         arg.value = argv[(*at)++];
     }

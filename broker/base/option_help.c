@@ -26,7 +26,7 @@ static void write_rows(const struct option_table *table, const char *prefix,
         (void)snprintf(text, sizeof text, "%s%s%s%s%s", row->help,
                        has_default ? " (default " : "", has_default ? row->initial : "",
                        has_default ? ")" : "",
-                       row->reloadable ? "; SIGHUP reads it again" : "");
+                       row->reloadable ? "; reloaded on SIGHUP" : "");
         item(out, name, row->placeholder != NULL ? row->placeholder : value, text);
     }
 }

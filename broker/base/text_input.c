@@ -99,8 +99,9 @@ static bool look_at_beginning(struct text_input *t, const char *data, size_t len
     t->remedy = "save it as UTF-8";
     if (t->why == NULL && at_end && has_old_ends(data, len)) {
         t->cr_ends = !t->cr_is_text;
-        t->why = t->cr_is_text ? "its lines end with CR alone, as on old Macs" : NULL;
-        t->remedy = "save it with the line ends of Unix or Windows";
+        t->why =
+            t->cr_is_text ? "its lines end with CR only (classic Mac OS format)" : NULL;
+        t->remedy = "save it with Unix or Windows line endings";
     }
     return t->why == NULL;
 }
@@ -132,7 +133,7 @@ bool text_secret_read(FILE *in, char *secret, size_t size, struct text_input *t)
     if (next != TEXT_REFUSED && (next != TEXT_LINE || line.len == 0)) {
         t->why = "its first line is empty, or it cannot be read";
     } else if (next != TEXT_REFUSED && memchr(line.at, '\0', line.len) != NULL) {
-        t->why = "it has a zero byte, so it is no text";
+        t->why = "it contains a NUL byte, so it is not a text file";
     } else if (next != TEXT_REFUSED && line.len >= size) {
         t->why = "its first line is too long";
     }
@@ -140,7 +141,7 @@ bool text_secret_read(FILE *in, char *secret, size_t size, struct text_input *t)
         memcpy(secret, line.at, line.len);
         secret[line.len] = '\0';
     } else if (next != TEXT_REFUSED) {
-        t->remedy = "write one line of text into it";
+        t->remedy = "the file must contain one line of text";
     }
     free(bytes);
     return t->why == NULL;
@@ -181,19 +182,19 @@ bool text_file_read(struct text_file *f, FILE *in, size_t limit)
 
         if (data == NULL) {
             f->input.why = "out of memory";
-            f->input.remedy = "free some";
+            f->input.remedy = "free some memory and try again";
             return false;
         }
         f->data = data;
         f->len += fread(f->data + f->len, 1, capacity - f->len, in);
         if (ferror(in)) {
             f->input.why = strerror(errno);
-            f->input.remedy = "name a file that can be read";
+            f->input.remedy = "check the path and its permissions";
             return false;
         }
         if (f->len > limit) {
             f->input.why = "it is too long";
-            f->input.remedy = "name another file, or send less";
+            f->input.remedy = "use a smaller file";
             return false;
         }
         if (f->len < capacity) {

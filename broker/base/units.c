@@ -410,10 +410,9 @@ const char *unit_time_doubt(const char *text)
     }
     (void)read_fraction(&at);
     if (*at == '\0') {
-        return "it has no time zone: put Z for UTC, or an offset like +01:00, behind "
-               "it";
+        return "it has no time zone: append Z for UTC, or an offset like +01:00";
     }
     return !read_offset(&at, &offset) || *at != '\0'
                ? "its time zone must be Z for UTC, or an offset like +01:00"
-               : "there is no such day";
+               : "that date does not exist";
 }

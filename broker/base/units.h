@@ -65,7 +65,7 @@ bool unit_is_seconds(int64_t ms);
 
 /* What to tell a user whose time is such a number. Takes the number twice. */
 #define UNIT_SECONDS_FORMAT                                                            \
-    "%" PRId64 " looks like Unix seconds: say %" PRId64 "000, or a time like "         \
+    "%" PRId64 " looks like Unix seconds: write %" PRId64 "000, or a time like "       \
     "2031-01-01T00:00:00Z"
 
 #endif

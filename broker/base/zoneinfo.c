@@ -45,7 +45,7 @@ int zoneinfo_read(struct slice name, uint8_t out[ZONE_BYTES_MAX], size_t *len,
 
     if (name.len > LIMIT_ZONE || !is_name(name)) {
         (void)snprintf(why, size,
-                       "this is not the name of a time zone: Europe/Berlin is one");
+                       "invalid time zone name: use a name like Europe/Berlin");
         return HF_E_INVALID_ARGUMENT;
     }
     (void)snprintf(path, sizeof path, "%s/%.*s", folder, (int)name.len,

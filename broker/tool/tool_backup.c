@@ -76,11 +76,12 @@ static int failed_file(struct tool *t, const char *file, int error)
 {
     char why[PATH_BYTES + 256];
 
-    (void)snprintf(why, sizeof why, "%s cannot be written: %s", file, strerror(error));
+    (void)snprintf(why, sizeof why, "cannot write %s: %s", file, strerror(error));
     return tool_failed(t, why,
-                       error == ENOENT   ? "make its folder first"
-                       : error == EACCES ? "name a folder that you may write to"
-                                         : "name a file on a disk with room");
+                       error == ENOENT   ? "create its directory first"
+                       : error == EACCES ? "choose a directory that you can write to"
+                                         : "choose a file on a disk with enough free "
+                                           "space");
 }
 
 static void show_backup(const struct tool *t, const char *file,
@@ -141,7 +142,7 @@ int tool_cluster_backup(struct tool *t)
     }
     if ((size_t)snprintf(o.aside, sizeof o.aside, "%s.partial", file) >=
         sizeof o.aside) {
-        return tool_usage(t, "the name of the file is too long");
+        return tool_usage(t, "the file name is too long");
     }
     o.fd = open(o.aside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (o.fd < 0) {
@@ -173,14 +174,14 @@ static int run_daemon(struct tool *t, char **argv)
 
     if (program == NULL) {
         return tool_failed(t,
-                           "the program holdfastd, which does it, is not beside this "
-                           "one nor on PATH",
-                           "run it where a node is installed");
+                           "this command needs holdfastd, which is neither in the "
+                           "same directory as holdfast nor on PATH",
+                           "run the command on a machine where holdfastd is installed");
     }
     (void)fflush(NULL);
     (void)execv(program, argv);
     free(program);
-    return tool_failed(t, strerror(errno), "check that holdfastd can be run");
+    return tool_failed(t, strerror(errno), "check that holdfastd is executable");
 }
 
 int tool_cluster_restore(struct tool *t)
@@ -190,7 +191,8 @@ int tool_cluster_restore(struct tool *t)
                      (char *)"--data"};
 
     if (data == NULL) {
-        return tool_usage(t, "--data DIR is needed: the directory to make");
+        return tool_usage(t, "--data DIR is required: it names the data directory to "
+                             "create");
     }
     argv[4] = (char *)(uintptr_t)data;
     argv[5] = t->json ? (char *)"--json" : NULL;

@@ -275,12 +275,13 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
         print_summary(t, &health, agreement, answered);
     }
     if (agreement == DIFFER) {
-        return tool_failed(t, "nodes at the same index hold different states",
-                           "keep their data directories and report it");
+        return tool_failed(t, "nodes at the same log index have different states",
+                           "keep their data directories and report this as a bug");
     }
     if (strict && agreement == NOT_COMPARABLE) {
-        return tool_failed(t, "the nodes did not all answer at the same index",
-                           "try again when all run and nothing is being sent");
+        return tool_failed(t, "not all nodes responded at the same log index",
+                           "try again when all nodes are running and the cluster is "
+                           "idle");
     }
     if (!health.serves) {
         return TOOL_UNREACHABLE;
@@ -304,7 +305,7 @@ static int show_cluster(struct tool *t, bool strict)
     }
     nodes = calloc(HF_MEMBERS_MAX, sizeof *nodes);
     if (nodes == NULL) {
-        return tool_failed(t, "out of memory", "free some");
+        return tool_failed(t, "out of memory", "free some memory and try again");
     }
     if (hf_cluster_status(client, strict, nodes, HF_MEMBERS_MAX, &count, &error) !=
         HF_OK) {
@@ -344,7 +345,7 @@ static int change(struct tool *t,
         return TOOL_USAGE;
     }
     if (t->word_count > 0 && !unit_read_number(t->words[0], 1, 65535, &node)) {
-        return tool_usage(t, "'%s' is not a node id", t->words[0]);
+        return tool_usage(t, "'%s' is not a node ID", t->words[0]);
     }
     if (call(client, (uint64_t)node, &error) != HF_OK) {
         return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
@@ -409,7 +410,7 @@ int tool_cluster_transfer(struct tool *t)
         return TOOL_USAGE;
     }
     if (t->word_count > 0 && !unit_read_number(t->words[0], 1, 65535, &node)) {
-        return tool_usage(t, "'%s' is not a node id", t->words[0]);
+        return tool_usage(t, "'%s' is not a node ID", t->words[0]);
     }
     if (hf_transfer(client, (uint64_t)node, &error) != HF_OK) {
         return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);

@@ -123,7 +123,7 @@ static struct hf_node *ask_nodes(struct tool *t, size_t *count, int *code)
     }
     nodes = calloc(HF_MEMBERS_MAX, sizeof *nodes);
     if (nodes == NULL) {
-        *code = tool_failed(t, "out of memory", "free some");
+        *code = tool_failed(t, "out of memory", "free some memory and try again");
         return NULL;
     }
     if (hf_cluster_status(client, 0, nodes, HF_MEMBERS_MAX, count, &error) != HF_OK) {
@@ -139,10 +139,10 @@ static int tell_missing(const struct tool *t, const struct hf_node *node)
 {
     char why[600];
 
-    (void)snprintf(why, sizeof why, "the connections of %s are missing: %s: %s",
+    (void)snprintf(why, sizeof why, "cannot list the connections of %s: %s: %s",
                    node->address, hf_status_name(node->error.status),
                    node->error.sentence);
-    return tool_failed(t, why, "look at cluster status, then ask again");
+    return tool_failed(t, why, "check 'holdfast cluster status' and try again");
 }
 
 int tool_connection_list(struct tool *t)
@@ -196,7 +196,9 @@ int tool_connection_close(struct tool *t)
     int code = TOOL_DONE;
 
     if (!read_id(t->words[0], &id, &number)) {
-        return tool_usage(t, "'%s' is not a connection like 2.37: see connection list",
+        return tool_usage(t,
+                          "'%s' is not a connection ID such as 2.37 (the first "
+                          "column of 'connection list')",
                           t->words[0]);
     }
     nodes = ask_nodes(t, &count, &code);
@@ -211,8 +213,11 @@ int tool_connection_close(struct tool *t)
     if (node == NULL) {
         char why[60];
 
-        (void)snprintf(why, sizeof why, "no node %" PRIu64 " answers", id);
-        code = tool_failed(t, why, "look at cluster status");
+        (void)snprintf(why, sizeof why,
+                       "node %" PRIu64 " is unknown or does not "
+                       "respond",
+                       id);
+        code = tool_failed(t, why, "check 'holdfast cluster status'");
     } else if (hf_connection_close(tool_client(t), node->address, number, &error) !=
                HF_OK) {
         code = tool_refused(t, t->words[0], &error);

@@ -121,7 +121,7 @@ static int handle_all(struct tool *t, json_t *list)
         again = removes && page->more;
         if (!removes && page->count > 0 && !t->json) {
             printf("to remove these%s, repeat the command with --remove-dependents\n",
-                   page->more ? " and further ones" : "");
+                   page->more ? " and any others" : "");
         }
         client_answer_free(answer);
     }

@@ -223,11 +223,11 @@ static void say_units(const char *pair, int64_t number, char why[FORMAT_WHY])
         best = number % (u->factor / 1000) == 0 ? u : best;
     }
     if (best == &unit_durations[1]) {
-        snprintf(why, FORMAT_WHY, "'%.100s' has no unit: say %" PRId64 "s, or %" PRId64
-                 "ms", pair, number, number);
+        snprintf(why, FORMAT_WHY, "'%.100s' has no unit: write %" PRId64 "s or "
+                                  "%" PRId64 "ms", pair, number, number);
     } else {
-        snprintf(why, FORMAT_WHY, "'%.100s' has no unit: say %" PRId64 "s or %" PRId64
-                 "%s, or %" PRId64 "ms", pair, number, number / (best->factor / 1000),
+        snprintf(why, FORMAT_WHY, "'%.100s' has no unit: write %" PRId64 "s, "
+                                  "%" PRId64 "%s or %" PRId64 "ms", pair, number, number / (best->factor / 1000),
                  best->name, number);
     }
 }
@@ -247,7 +247,7 @@ bool format_read_setting(const char *pair, struct hf_attribute *out,
     const char *value;
 
     if (!split_pair(pair, out, &given)) {
-        return refuse_setting(pair, "is not k=v", why);
+        return refuse_setting(pair, "is not NAME=VALUE", why);
     }
     while (out->name.len > 1 && pair[out->name.len - 1] == ' ') {
         out->name.len--;
@@ -286,7 +286,8 @@ bool format_read_setting(const char *pair, struct hf_attribute *out,
         out->bytes = hf_text(waits);
     }
     return !has_bare_number(value) ||
-           refuse_setting(pair, "has a wait without a unit: say \"retry_steps=1s 10s 5m\"",
+           refuse_setting(pair, "has a duration without a unit: write "
+                                "\"retry_steps=1s 10s 5m\"",
                           why);
 }
 

@@ -63,7 +63,7 @@ static void *allocate(const struct fields *f, const char *name, size_t bytes)
     void *memory = arena_get(f->reader->arena, bytes);
 
     if (memory == NULL) {
-        (void)complain(f, name, "does not fit into memory");
+        (void)complain(f, name, "does not fit in memory");
     }
     return memory;
 }
@@ -80,7 +80,7 @@ static bool decode(const struct fields *f, const char *name, const json_t *value
     }
     if (text.data == NULL ||
         !encoding_from_base64(slice_of(text.data, text.len), bytes, &len)) {
-        return complain(f, name, "is not base64 with its padding");
+        return complain(f, name, "is not valid padded base64");
     }
     *out = hf_data(bytes, len);
     return true;
@@ -134,7 +134,7 @@ static bool read_number(const struct fields *f, const char *name, int64_t high,
     const json_t *value = field(f, name);
     char why[80];
 
-    (void)snprintf(why, sizeof why, "is not a whole number from 1 to %" PRId64, high);
+    (void)snprintf(why, sizeof why, "is not an integer from 1 to %" PRId64, high);
     return value == NULL ||
            (is_whole(value, false, out) && *out >= 1 && *out <= high) ||
            complain(f, name, why);
@@ -158,8 +158,8 @@ static bool read_duration(const struct fields *f, const char *name, int *has,
     if (*ms != 0 && !f->reader->told_ms) {
         f->reader->told_ms = true;
         (void)fprintf(stderr,
-                      "holdfast: tx: %s: \"%s\" is taken as %" PRId64
-                      " ms: for seconds write \"%" PRId64 "s\"\n",
+                      "holdfast: tx: %s: \"%s\" is read as %" PRId64 " ms: for "
+                      "seconds, write \"%" PRId64 "s\"\n",
                       f->reader->place, name, *ms, *ms);
     }
     return true;
@@ -183,7 +183,8 @@ static bool read_time(const struct fields *f, const char *name, int *has, int64_
     (void)snprintf(why, sizeof why, "is not a time: %s",
                    doubt != NULL
                        ? doubt
-                       : "write \"2031-01-01T00:00:00Z\", or Unix ms (not seconds)");
+                       : "write \"2031-01-01T00:00:00Z\" or Unix milliseconds (not "
+                         "seconds)");
     return complain(f, name, why);
 }
 
@@ -193,7 +194,7 @@ static bool read_flag(const struct fields *f, const char *name, int *out)
 
     *out = json_is_true(value);
     return value == NULL || json_is_boolean(value) ||
-           complain(f, name, "is neither true nor false");
+           complain(f, name, "must be true or false");
 }
 
 /* Of two names for one thing, the one that is used. NULL: both are. */
@@ -204,7 +205,9 @@ static const char *either(const struct fields *f, const char *name, const char *
     if (field(f, name) == NULL || field(f, other) == NULL) {
         return field(f, name) != NULL ? name : other;
     }
-    (void)snprintf(why, sizeof why, "and \"%s\" mean the same: give one of them",
+    (void)snprintf(why, sizeof why,
+                   "and \"%s\" are the same field: use only one of "
+                   "them",
                    other);
     (void)complain(f, name, why);
     return NULL;
@@ -414,11 +417,11 @@ static bool read_cancel(const struct fields *f, struct hf_tx_item *item)
     }
     item->if_version = (uint64_t)version;
     if ((id == NULL) == (item->key.data == NULL)) {
-        return complain(f, "id", "or \"key\" is needed, but not both");
+        return complain(f, "id", "or \"key\" is required, but not both");
     }
     return id == NULL ||
            (c_string(id) != NULL && format_read_id(c_string(id), &item->id)) ||
-           complain(f, "id", "is not a message id");
+           complain(f, "id", "is not a message ID");
 }
 
 /* ---- names: lists of words, each followed by a space ---- */
@@ -485,7 +488,7 @@ static bool complain_unknown(const struct fields *f, const char *name, const cha
     char why[300];
 
     simplify(name, strlen(name), simple);
-    (void)snprintf(why, sizeof why, "is not known here; use one of: %.*s",
+    (void)snprintf(why, sizeof why, "is not a known field; use one of: %.*s",
                    (int)strlen(list) - 1, list);
     for (; *list != '\0'; list += strcspn(list, " ") + 1) {
         simplify(list, strcspn(list, " "), other);

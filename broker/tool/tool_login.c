@@ -40,7 +40,8 @@ int tool_ask_secret(const struct tool *t, const char *what, char text[TOOL_SECRE
         if (tty != NULL) {
             fclose(tty);
         }
-        return tool_usage(t, "%s is needed and there is no terminal to ask: give a file",
+        return tool_usage(t, "cannot prompt for %s without a terminal: use a "
+                             "password file",
                           what);
     }
     hidden = shown;
@@ -53,7 +54,7 @@ int tool_ask_secret(const struct tool *t, const char *what, char text[TOOL_SECRE
     (void)tcsetattr(fileno(tty), TCSAFLUSH, &shown);
     fputc('\n', tty);
     fclose(tty);
-    return good ? TOOL_DONE : tool_usage(t, "%s: nothing was typed", what);
+    return good ? TOOL_DONE : tool_usage(t, "%s: nothing was entered", what);
 }
 
 /* From the environment, if it is there. */
@@ -76,7 +77,7 @@ int tool_read_login(struct tool *t)
 
     if (token_file != NULL) {
         if (user != NULL || password_file != NULL) {
-            return tool_usage(t, "--token-file says it all: leave --user out");
+            return tool_usage(t, "--token-file and --user cannot be used together");
         }
         return tool_read_secret(t, "token-file", token_file, t->token);
     }
@@ -88,7 +89,7 @@ int tool_read_login(struct tool *t)
         t->user = NULL;
         return password_file == NULL
                    ? TOOL_DONE
-                   : tool_usage(t, "--password-file needs --user or HOLDFAST_USER");
+                   : tool_usage(t, "--password-file requires --user or HOLDFAST_USER");
     }
     if (password_file != NULL) {
         return tool_read_secret(t, "password-file", password_file, t->password);

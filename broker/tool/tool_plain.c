@@ -36,7 +36,7 @@ static bool read_value(struct tool *t, struct tool_plain_argument *a)
         return read_word(t, a);
     case TOOL_PLAIN_ID:
         if (!format_read_id(a->text, &a->id)) {
-            (void)tool_usage(t, "%s is not a message id", a->text);
+            (void)tool_usage(t, "%s is not a message ID", a->text);
             return false;
         }
         return true;

@@ -69,12 +69,12 @@ static void print_stored(const struct tool *t, const struct hf_policy *policy,
     format_print(stdout, "%s %s; existing queues changed: %" PRIu64 "\n",
                  policy->pattern, outcome, changed);
     if (skipped > 0) {
-        printf("not changed: %" PRIu64 ", whose dead letters would go round in a ring, "
-               "or whose retries would have no steps\n",
+        printf("not changed: %" PRIu64 ", because the policy would create a "
+               "dead-letter cycle or leave retry_steps empty\n",
                skipped);
     }
     if (count > 0) {
-        printf("existing queues keep what the previous policy gave them:");
+        printf("existing queues keep these values from the previous policy:");
         print_settings(left, count);
         printf("\nto reset a value, set the policy with --existing and NAME=, as in "
                "%.*s=\n",
@@ -106,7 +106,7 @@ static int store(struct tool *t, struct hf_policy *policy, bool existing,
     if (changed > 0 &&
         retention_ms_of(policy->attributes, policy->attribute_count) != 0) {
         (void)fputs("warning: in the changed queues, messages older than this "
-                    "retention expire now\n",
+                    "retention expire immediately\n",
                     stderr);
     }
     print_stored(t, policy, before, outcome, changed, skipped);
@@ -129,7 +129,7 @@ int tool_policy_set(struct tool *t)
         return TOOL_USAGE;
     }
     if (t->word_count == 1 && !limited) {
-        return tool_usage(t, "say what to set: k=v, or --max-queues");
+        return tool_usage(t, "specify at least one NAME=VALUE or --max-queues");
     }
     for (unsigned i = 1; i < t->word_count; i++) {
         if (!format_read_setting(t->words[i], &attributes[i - 1], why)) {

@@ -28,7 +28,7 @@ static int read_attributes(struct tool *t, struct hf_attribute *out, size_t *cou
     *count = 0;
     while ((pair = next_pair(t, (unsigned)*count)) != NULL) {
         if (*count == ATTRIBUTES_MAX) {
-            return tool_usage(t, "more than %u attributes", ATTRIBUTES_MAX);
+            return tool_usage(t, "too many attributes (at most %u)", ATTRIBUTES_MAX);
         }
         if (!format_read_setting(pair, &out[*count], why)) {
             return tool_usage(t, "%s", why);
@@ -76,7 +76,7 @@ int tool_queue_set(struct tool *t)
         return TOOL_USAGE;
     }
     if (count == 0) {
-        return tool_usage(t, "say what to change: k=v");
+        return tool_usage(t, "specify at least one NAME=VALUE");
     }
     /* A user who may change the queue but not look at it gets no warning. */
     if ((dry_run || retention_ms_of(attributes, count) != 0) &&
@@ -413,14 +413,13 @@ int tool_queue_purge(struct tool *t)
         unsigned bit = state_bit(name);
 
         if (bit == 0) {
-            return tool_usage(t, "--state %s: give ready, scheduled, parked or acked",
+            return tool_usage(t, "--state %s is not ready, scheduled, parked or acked",
                               name);
         }
         purge.states |= bit;
     }
     if (tool_flag(t, "dry-run") != NULL) {
-        return has_before ? tool_usage(t, "what is before a time is not counted: use "
-                                          "--dry-run without --before")
+        return has_before ? tool_usage(t, "--dry-run cannot be used with --before")
                           : count_purge(t, purge.states);
     }
     rc = purge.states == 0 && !has_before
@@ -444,11 +443,10 @@ int tool_replay(struct tool *t)
         return TOOL_USAGE;
     }
     if (replay.has_id == has_from) {
-        return tool_usage(t, "give the ID of a message, or --from T for all that were "
-                             "acked since");
+        return tool_usage(t, "specify a message ID or --from TIME");
     }
     if (replay.has_id && !format_read_id(t->words[1], &replay.id)) {
-        return tool_usage(t, "%s is not the id of a message", t->words[1]);
+        return tool_usage(t, "%s is not a message ID", t->words[1]);
     }
     if (hf_replay(client, t->words[0], &replay, &count, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
@@ -467,20 +465,20 @@ int tool_reclaim(struct tool *t)
         return TOOL_USAGE;
     }
     if ((reclaim.consumer != NULL) == (t->word_count > 1)) {
-        return tool_usage(t, "give the ID of a message, or --consumer NAME for all that "
-                             "it holds: 'holdfast peek %s --state leased' shows both",
+        return tool_usage(t, "specify a message ID or --consumer NAME ('holdfast "
+                             "peek %s --state leased' shows both)",
                           t->words[0]);
     }
     if (reclaim.consumer == NULL && hf_id_parse(t->words[1], &reclaim.id) != HF_OK) {
-        return tool_usage(t, "%s is not the id of a message", t->words[1]);
+        return tool_usage(t, "%s is not a message ID", t->words[1]);
     }
     if (hf_reclaim(client, t->words[0], &reclaim, &count, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     if (count == 0 && reclaim.consumer != NULL) {
         fprintf(stderr,
-                "holdfast: reclaim: %s holds no message of %s: 'holdfast peek %s --state "
-                "leased' shows who holds what\n",
+                "holdfast: reclaim: %s holds no messages from %s: 'holdfast peek %s "
+                "--state leased' shows the current consumers\n",
                 reclaim.consumer, t->words[0], t->words[0]);
     }
     return print_count(t, "reclaimed", count);
@@ -520,12 +518,12 @@ int tool_queue_pause(struct tool *t)
         mode++;
     }
     if (mode > HF_PAUSE_BOTH) {
-        return tool_usage(t, "--mode %s: give receive, send or both", name);
+        return tool_usage(t, "--mode %s is not receive, send or both", name);
     }
     if (has_until && pause.until_ms <= clock_system()->wall_ms(clock_system()->ctx)) {
         /* The cluster would take it for the end of a pause. */
-        return tool_usage(t, "--until %s is over: give a time that comes, or use queue "
-                             "resume", tool_flag(t, "until"));
+        return tool_usage(t, "--until %s is in the past: specify a future time, or "
+                             "use 'queue resume'", tool_flag(t, "until"));
     }
     pause.has_until = has_until;
     pause.reason = hf_text(tool_flag(t, "reason"));

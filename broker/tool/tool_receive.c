@@ -84,7 +84,8 @@ static int ack_all(struct tool *t, struct hf_client *client,
     }
     results = calloc(messages->count, sizeof *results);
     if (results == NULL) {
-        return tool_failed(t, "out of memory", "nothing was acked; receive fewer");
+        return tool_failed(t, "out of memory", "nothing was acked; use a smaller "
+                                               "--max");
     }
     memset(entries, 0, sizeof entries);
     for (size_t i = 0; i < messages->count; i++) {

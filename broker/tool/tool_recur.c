@@ -34,7 +34,7 @@ static bool read_choice(const struct tool *t, const char *flag,
             return true;
         }
     }
-    (void)tool_usage(t, "--%s is %s%s%s%s%s", flag, choices[1],
+    (void)tool_usage(t, "--%s must be %s%s%s%s%s", flag, choices[1],
                      count > 3 ? ", " : " or ", choices[2], count > 3 ? " or " : "",
                      count > 3 ? choices[3] : "");
     return false;
@@ -80,15 +80,15 @@ static int read_rule(struct tool *t, struct hf_recur *rule, char cron[CRON_MAX])
     rule->has_until = until;
     rule->count = (uint64_t)count;
     if (every == (rule->cron != NULL)) {
-        return tool_usage(t, every ? "give --every or --cron, not both"
-                                   : "say when: --every D, or --cron '[second] minute "
-                                     "hour day month weekday'");
+        return tool_usage(t, every ? "--every and --cron cannot be used together"
+                                   : "specify --every DURATION or --cron '[second] "
+                                     "minute hour day month weekday'");
     }
     if (every && rule->every_ms < 1000) {
-        return tool_usage(t, "--every must be 1s or more");
+        return tool_usage(t, "--every must be at least 1s");
     }
     if (rule->zone != NULL && rule->cron == NULL) {
-        return tool_usage(t, "--zone belongs to --cron");
+        return tool_usage(t, "--zone requires --cron");
     }
     return TOOL_DONE;
 }
@@ -162,7 +162,7 @@ int tool_recur_set(struct tool *t)
         return TOOL_USAGE;
     }
     if ((file != NULL) == (t->word_count > 2)) {
-        return tool_usage(t, "give either BODY or --file");
+        return tool_usage(t, "specify either BODY or --file");
     }
     if (file != NULL) {
         rc = template_read_file(t, file, &body, &len);

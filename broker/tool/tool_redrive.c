@@ -117,12 +117,12 @@ static int follow(struct tool *t, struct hf_client *client, struct hf_redrives *
     }
     (void)print_all(t, redrives);
     if (running && !t->json && dry_run) {
-        printf("it still counts: see 'holdfast redrive status %" PRIu64 "'\n", number);
+        printf("still counting: see 'holdfast redrive status %" PRIu64 "'\n", number);
     } else if (running && !t->json) {
         (void)fflush(stdout); /* a failed write shows in ferror at the end */
         fprintf(stderr,
-                "holdfast: these counts are not final, it goes on by itself: see 'holdfast "
-                "redrive status %" PRIu64 "'\n",
+                "holdfast: these counts are not final; the move continues in the "
+                "background: see 'holdfast redrive status %" PRIu64 "'\n",
                 number);
     }
     return TOOL_DONE;
@@ -177,7 +177,8 @@ static uint64_t read_number(const struct tool *t)
 
     if (word[0] < '0' || word[0] > '9' || *end != '\0' || number == 0 ||
         number > INT64_MAX) {
-        (void)tool_usage(t, "%s is not the number of a redrive: see redrive list",
+        (void)tool_usage(t, "%s is not a redrive ID (the first column of 'redrive "
+                            "list')",
                          word);
         return 0;
     }

@@ -55,15 +55,16 @@ void retention_warn(FILE *out, const struct hf_queue *queue,
     format_span(after_ms, span);
     fprintf(out,
             "holdfast: %.*s has %" PRIu64 " ready and %" PRIu64
-            " parked: with this retention, messages older than %s are %s",
+            " parked messages: with "
+            "this retention, messages older than %s are %s",
             (int)queue->name.len, (const char *)queue->name.data, queue->ready,
             queue->parked, span, fate(queue, changes, count));
     if (queue->oldest_ready_ms >= after_ms) {
         format_span(queue->oldest_ready_ms, span);
-        fprintf(out, " AT ONCE, and the oldest is %s old", span);
+        fprintf(out, " IMMEDIATELY, and the oldest is %s old", span);
     } else if (queue->ready > 0) {
         format_span(after_ms - queue->oldest_ready_ms, span);
-        fprintf(out, ", the first ready one in %s", span);
+        fprintf(out, ", starting in %s", span);
     }
-    fputs(": retention=0 takes the limit off\n", out);
+    fputs(": set retention=0 to remove the limit\n", out);
 }

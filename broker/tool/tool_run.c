@@ -60,53 +60,55 @@ static const char *remedy(int status)
 {
     switch (status) {
     case HF_E_QUEUE_NOT_FOUND:
-        return "make it with 'holdfast queue create'";
+        return "create it with 'holdfast queue create'";
     case HF_E_QUEUE_EXISTS:
-        return "compare with 'holdfast queue show', change it with 'holdfast queue "
-               "set'";
+        return "inspect it with 'holdfast queue show', or change it with 'holdfast "
+               "queue set'";
     case HF_E_MESSAGE_NOT_FOUND:
-        return "nothing is left to do for it";
+        return "check the queue name and the message ID or key";
     case HF_E_STALE_RECEIPT:
         return "receive the message again and use the new receipt";
     case HF_E_RECEIPT_MALFORMED:
-        return "give the receipt as 'holdfast receive' printed it, with its own queue";
+        return "use the receipt exactly as 'holdfast receive' printed it, and with "
+               "the same queue";
 
     case HF_E_TOO_LARGE:
-        return "send less; the queue's max_message_bytes goes up to 4 MiB";
+        return "send a smaller message, or raise the queue's max_message_bytes (up "
+               "to 4 MiB)";
     case HF_E_QUEUE_FULL:
         return "wait until messages are acked, or raise the queue's limit";
     case HF_E_DISK_LOW:
-        return "free space on the nodes";
+        return "free disk space on the nodes";
     case HF_E_PAUSED:
         return "resume the queue, or wait";
     case HF_E_NO_LEADER:
     case HF_E_NOT_LEADER:
     case HF_E_UNAVAILABLE:
-        return "check --cluster, and that most of the nodes run";
+        return "check --cluster, and that a majority of the nodes is running";
     case HF_E_AUTH_FAILED:
         return "check --user and --password-file, or --token-file";
     case HF_E_ACCESS_DENIED:
-        return "have somebody with the right cluster grant it";
+        return "ask a user with the cluster permission to grant access";
     case HF_E_UNKNOWN_OUTCOME:
-        return "look what happened before repeating it";
+        return "check whether it took effect before you retry";
     case HF_E_QUEUE_NOT_EMPTY:
         return "purge it, or delete it with --force";
     case HF_E_NOT_FOUND:
-        return "check the name; list shows what is there";
+        return "check the name with the corresponding list command";
     case HF_E_IN_USE:
-        return "remove what needs it first, or use --force";
+        return "remove whatever depends on it first, or use --force";
     case HF_E_IN_FLIGHT:
-        return "wait until its consumer is done with it";
+        return "wait until its consumer has finished";
     case HF_E_VERSION_MISMATCH:
-        return "look at it again";
+        return "read the current version and try again";
     case HF_E_LEASE_CAP_REACHED:
-        return "finish, or give the message back";
+        return "ack or release the message";
     case HF_E_UNSUPPORTED:
     case HF_E_VERSION_UNSUPPORTED:
     case HF_E_PROTOCOL:
-        return "use a tool and nodes of the same version";
+        return "use the same version of the CLI and the nodes";
     case HF_E_INTERNAL:
-        return "look into the log of the node";
+        return "check the node's log";
     default:
         return "try again later";
     }
@@ -123,7 +125,7 @@ static const char *login_remedy(const struct tool *t)
     if (doubt == NULL) {
         return remedy(HF_E_AUTH_FAILED);
     }
-    (void)snprintf(text, sizeof text, "look at the %s: %s, which counts as a part of it",
+    (void)snprintf(text, sizeof text, "check the %s: %s, which counts as part of it",
                    secret == t->token ? "token" : "password", doubt);
     return text;
 }
@@ -141,7 +143,7 @@ static void tell_bounds(const struct hf_error *e)
              (long long)e->high);
     if (strcmp(e->element, "deliver_at") == 0) {
         format_time(e->high, latest);
-        tell(" (the latest is %s, as the queue's max_delay says)", latest);
+        tell(" (the queue's max_delay allows no later than %s)", latest);
     } else if (strstr(e->sentence, bounds) == NULL) {
         tell(" (%s: %s)", e->element, bounds);
     }
@@ -179,7 +181,7 @@ int tool_refused(const struct tool *t, const char *subject, const struct hf_erro
     }
     if (e->unreachable || strstr(e->sentence, ": ") == NULL) {
         if (e->status == HF_E_INVALID_ARGUMENT) {
-            tell(": change it, see 'holdfast %s --help'", t->command->name);
+            tell(": see 'holdfast %s --help'", t->command->name);
         } else {
             tell(": %s", e->status == HF_E_AUTH_FAILED ? login_remedy(t) : remedy(e->status));
         }
@@ -267,7 +269,8 @@ bool tool_flag_time(struct tool *t, const char *name, bool *has, int64_t *ms)
         (void)tool_usage(t, "--%s %s: %s", name, text, doubt);
         return false;
     }
-    (void)tool_usage(t, "--%s %s is not a time like 2031-01-01T00:00:00Z, nor Unix ms",
+    (void)tool_usage(t, "--%s %s is not a time like 2031-01-01T00:00:00Z or a number "
+                        "of Unix milliseconds",
                      name, text);
     return false;
 }
@@ -285,8 +288,8 @@ bool tool_flag_filter(struct tool *t, const char *name, const char **filter)
         format_print(stderr, "warning: --%s '%s': %s\n", name, *filter, warning);
         return true;
     }
-    (void)tool_usage(t, "--%s '%s' would match no message: for any of several tags say "
-                     "'a || b'", name, *filter);
+    (void)tool_usage(t, "--%s '%s' would match no message: to match any of several "
+                        "tags, write 'a || b'", name, *filter);
     return false;
 }
 
@@ -362,8 +365,8 @@ static int split_arguments(struct tool *t, int argc, char **argv)
         if (strncmp(arg, "--", 2) != 0) {
             if (arg[0] == '-' && arg[1] != '\0') {
                 return tool_usage(t,
-                                  "there is no flag %s (words that begin with - come "
-                                  "after --)",
+                                  "unknown flag %s (put -- before arguments that "
+                                  "start with -)",
                                   arg);
             }
             t->words[t->word_count++] = argv[i];
@@ -371,16 +374,16 @@ static int split_arguments(struct tool *t, int argc, char **argv)
         }
         if (!any_with_flag(name, len, &flag)) {
             (void)find_command(t); /* whose help is of use */
-            return tool_usage(t, "there is no flag %s", arg);
+            return tool_usage(t, "unknown flag %s", arg);
         }
         if (flag->value == NULL && name[len] == '=') {
-            return tool_usage(t, "--%s takes no value", flag->name);
+            return tool_usage(t, "--%s does not take a value", flag->name);
         }
         if (flag->value != NULL && name[len] == '=') {
             value = name + len + 1;
         } else if (flag->value != NULL) {
             if (++i >= argc) {
-                return tool_usage(t, "--%s needs %s", flag->name, flag->value);
+                return tool_usage(t, "--%s requires a value (%s)", flag->name, flag->value);
             }
             value = argv[i];
         }
@@ -401,11 +404,11 @@ static int check_flags(struct tool *t)
             flag = find_flag(t->command->flags, name, strlen(name));
         }
         if (flag == NULL) {
-            return tool_usage(t, "it has no flag --%s", name);
+            return tool_usage(t, "this command has no flag --%s", name);
         }
         t->given[i].flag = flag;
         if (!flag->many && tool_flag_at(t, name, 1) != NULL) {
-            return tool_usage(t, "--%s is given twice", name);
+            return tool_usage(t, "--%s is given more than once", name);
         }
     }
     return TOOL_DONE;
@@ -426,7 +429,7 @@ static int read_globals(struct tool *t)
         return TOOL_USAGE;
     }
     if (t->timeout_ms < 1 || t->timeout_ms > TIMEOUT_MAX_MS) {
-        return tool_usage(t, "--timeout must be 1ms to 1h");
+        return tool_usage(t, "--timeout must be from 1ms to 1h");
     }
     return tool_read_login(t);
 }
@@ -456,9 +459,9 @@ static int run_command(struct tool *t)
     }
     if (t->word_count < t->command->words_min ||
         t->word_count > t->command->words_max) {
-        return tool_usage(t, "it takes '%s'",
+        return tool_usage(t, "expected %s",
                           t->command->words[0] != '\0' ? t->command->words
-                                                       : "no further words");
+                                                       : "no arguments");
     }
     rc = t->command->run(t);
     if (rc == TOOL_DONE) {
@@ -466,7 +469,8 @@ static int run_command(struct tool *t)
     }
     hf_client_close(t->client);
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        return tool_failed(t, "cannot write to stdout", "check where it goes");
+        return tool_failed(t, "cannot write to stdout", "check the file or pipe that it is "
+                                                        "redirected to");
     }
     return rc;
 }
@@ -502,12 +506,11 @@ static int no_command(struct tool *t, bool help)
     }
     if (t->word_count == 1 && is_group(t->words[0])) {
         fprintf(stderr,
-                "holdfast: %s: it is the first word of several commands: see "
-                "'holdfast %s --help'\n",
+                "holdfast: %s: a subcommand is required: see 'holdfast %s --help'\n",
                 t->words[0], t->words[0]);
         return TOOL_USAGE;
     }
-    return tool_usage(t, "%s%s%s: there is no such command", t->words[0],
+    return tool_usage(t, "%s%s%s: unknown command", t->words[0],
                       t->word_count > 1 && is_group(t->words[0]) ? " " : "",
                       t->word_count > 1 && is_group(t->words[0]) ? t->words[1] : "");
 }
@@ -540,7 +543,7 @@ int tool_main(int argc, char **argv)
     t.words = words;
     t.given = given;
     if (words == NULL || given == NULL) {
-        fputs("holdfast: start: out of memory: free some\n", stderr);
+        fputs("holdfast: out of memory\n", stderr);
         rc = TOOL_REFUSED;
         goto done;
     }

@@ -168,10 +168,10 @@ int tool_schedule_count(struct tool *t)
         return TOOL_USAGE;
     }
     if (has_width && width_ms == 0) {
-        return tool_usage(t, "--bucket must be 1ms or more");
+        return tool_usage(t, "--bucket must be at least 1ms");
     }
     if (has_width && key != NULL) {
-        return tool_usage(t, "give --bucket or --key: messages of a key are few");
+        return tool_usage(t, "--bucket and --key cannot be used together");
     }
     code = key != NULL ? walk_key(t, key, &due, false, INT64_MAX, &total)
                        : count_buckets(t, &due, width_ms, &total);
@@ -195,12 +195,11 @@ static int read_target(struct tool *t, struct hf_id *id, const char **key)
     *key = tool_flag(t, "key");
     if ((*key != NULL) == (t->word_count == 2)) {
         return tool_usage(t, *key != NULL
-                                 ? "give the id of a message or --key, not both"
-                                 : "give the id of a message, or --key K for all that "
-                                   "carry the key K");
+                                 ? "specify a message ID or --key, not both"
+                                 : "specify a message ID or --key KEY");
     }
     if (*key == NULL && !format_read_id(t->words[1], id)) {
-        return tool_usage(t, "'%s' is not a message id", t->words[1]);
+        return tool_usage(t, "'%s' is not a message ID", t->words[1]);
     }
     return TOOL_DONE;
 }
@@ -336,8 +335,8 @@ int tool_schedule_reschedule(struct tool *t)
         return TOOL_USAGE;
     }
     if (has_at == has_delay) {
-        return tool_usage(t, has_at ? "give --at or --delay, not both"
-                                    : "say when: --at T or --delay D");
+        return tool_usage(t, has_at ? "--at and --delay cannot be used together"
+                                    : "specify --at TIME or --delay DURATION");
     }
     what.has_deliver_at = has_at;
     what.has_delay = has_delay;
@@ -361,7 +360,7 @@ int tool_schedule_priority(struct tool *t)
         return TOOL_USAGE;
     }
     if (!has) {
-        return tool_usage(t, "say which: --priority N, 1 to 16, 1 goes first");
+        return tool_usage(t, "specify --priority N, from 1 (highest) to 16 (lowest)");
     }
     what.priority = (unsigned)priority;
     return change(t, &what);

@@ -249,7 +249,7 @@ static void send_batch(struct lines *l)
     }
     b = malloc(sizeof *b);
     if (b == NULL) {
-        note_code(l, tool_failed(l->t, "out of memory", "free some"));
+        note_code(l, tool_failed(l->t, "out of memory", "free some memory and try again"));
         l->stopped = true;
         return;
     }
@@ -288,8 +288,9 @@ static bool name_line(struct lines *l, struct hf_send_entry *entry, bool alone)
         return true;
     }
     note_code(l, tool_usage(l->t,
-                            "--dedup-id is too long: with --lines each line adds its "
-                            "number and a checksum, and %u bytes are the limit",
+                            "--dedup-id is too long: with --lines, the line number "
+                            "and a checksum are appended, and the result must fit in "
+                            "%u bytes",
                             LIMIT_DEDUP_ID));
     l->stopped = true;
     return false;
@@ -323,7 +324,7 @@ static bool add_line(struct lines *l, const struct text_line *line)
 /* A line that no queue takes. The batch ends before it: its lines follow each other. */
 static bool leave_out(struct lines *l)
 {
-    struct hf_error error = {.status = HF_E_TOO_LARGE, .sentence = "it is above 4 MiB"};
+    struct hf_error error = {.status = HF_E_TOO_LARGE, .sentence = "the line is longer than 4 MiB"};
 
     send_batch(l);
     if (l->stopped) {
@@ -442,7 +443,7 @@ static void pump(struct lines *l)
             break;
         }
         if (hf_poll(l->client, &fd, wants ? 1 : 0, -1) != HF_OK) {
-            note_code(l, tool_failed(l->t, "waiting failed", "report it"));
+            note_code(l, tool_failed(l->t, "polling for input failed", "report this as a bug"));
             l->stopped = true;
             break;
         }
@@ -497,7 +498,7 @@ static int send_lines(struct tool *t, const struct template *m)
     int code;
 
     if (l == NULL) {
-        return tool_failed(t, "out of memory", "free some");
+        return tool_failed(t, "out of memory", "free some memory and try again");
     }
     l->t = t;
     l->template = m;
@@ -511,7 +512,7 @@ static int send_lines(struct tool *t, const struct template *m)
         print_summary(l, clock_mono_ms() - began);
     } else {
         l->code = l->client == NULL ? TOOL_USAGE
-                                    : tool_failed(t, "out of memory", "free some");
+                                    : tool_failed(t, "out of memory", "free some memory and try again");
     }
     code = l->code;
     free(l->data);
@@ -533,10 +534,10 @@ int tool_send(struct tool *t)
         return rc;
     }
     if ((word != NULL) + (file != NULL) + lines != 1) {
-        return tool_usage(t, "give either BODY, --file or --lines");
+        return tool_usage(t, "specify exactly one of BODY, --file and --lines");
     }
     if (tool_flag(t, "raw") != NULL && !lines) {
-        return tool_usage(t, "--raw belongs to --lines");
+        return tool_usage(t, "--raw requires --lines");
     }
     if (lines) {
         return send_lines(t, &m);

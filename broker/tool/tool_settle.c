@@ -160,10 +160,10 @@ int tool_kick(struct tool *t)
         return TOOL_USAGE;
     }
     if (has == (id_text != NULL)) {
-        return tool_usage(t, "give either an id or --count");
+        return tool_usage(t, "specify either a message ID or --count");
     }
     if (id_text != NULL && !format_read_id(id_text, &id)) {
-        return tool_usage(t, "'%s' is not a message id", id_text);
+        return tool_usage(t, "'%s' is not a message ID", id_text);
     }
     if (hf_kick(client, t->words[0], id_text != NULL ? &id : NULL, (unsigned)limit,
                 &count, &error) != HF_OK) {

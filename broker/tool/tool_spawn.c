@@ -312,7 +312,7 @@ static void say_reason(struct spawn *s, const char *what, int number)
 static enum hf_settle_kind verdict(struct spawn *s, int status)
 {
     if (WIFSIGNALED(status)) {
-        say_reason(s, "the command was ended by signal %d", WTERMSIG(status));
+        say_reason(s, "the command was killed by signal %d", WTERMSIG(status));
         return HF_FAIL;
     }
     switch (WEXITSTATUS(status)) {
@@ -321,10 +321,10 @@ static enum hf_settle_kind verdict(struct spawn *s, int status)
     case SPAWN_EXIT_RELEASE:
         return HF_RELEASE;
     case SPAWN_EXIT_REJECT:
-        say_reason(s, "the command rejected it (exit code %d)", SPAWN_EXIT_REJECT);
+        say_reason(s, "the command rejected the message (exit code %d)", SPAWN_EXIT_REJECT);
         return HF_REJECT;
     default:
-        say_reason(s, "the command ended with exit code %d", WEXITSTATUS(status));
+        say_reason(s, "the command failed with exit code %d", WEXITSTATUS(status));
         return HF_FAIL;
     }
 }

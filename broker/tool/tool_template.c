@@ -12,7 +12,7 @@ static int read_lists(struct tool *t, struct template *m)
 
     for (n = 0; (text = tool_flag_at(t, "key", n)) != NULL; n++) {
         if (n == TEMPLATE_KEYS) {
-            return tool_usage(t, "more than %u keys", TEMPLATE_KEYS);
+            return tool_usage(t, "too many keys (at most %u)", TEMPLATE_KEYS);
         }
         m->keys[n] = hf_text(text);
     }
@@ -20,10 +20,10 @@ static int read_lists(struct tool *t, struct template *m)
     m->entry.key_count = n;
     for (n = 0; (text = tool_flag_at(t, "attr", n)) != NULL; n++) {
         if (n == TEMPLATE_ATTRIBUTES) {
-            return tool_usage(t, "more than %u attributes", TEMPLATE_ATTRIBUTES);
+            return tool_usage(t, "too many attributes (at most %u)", TEMPLATE_ATTRIBUTES);
         }
         if (!format_read_attribute(text, &m->attributes[n])) {
-            return tool_usage(t, "--attr %s is not k=v", text);
+            return tool_usage(t, "--attr %s is not NAME=VALUE", text);
         }
     }
     m->entry.attributes = m->attributes;
@@ -47,7 +47,7 @@ int template_read(struct tool *t, struct template *m)
         return TOOL_USAGE;
     }
     if (delay && at) {
-        return tool_usage(t, "give either --delay or --at");
+        return tool_usage(t, "--delay and --at cannot be used together");
     }
     m->entry.has_delay = delay;
     m->entry.has_deliver_at = at;
@@ -65,7 +65,7 @@ static int unreadable(const struct tool *t, const char *path)
     char why[1024];
 
     snprintf(why, sizeof why, "--file %.900s: %s", path, strerror(errno));
-    return tool_failed(t, why, "give a file that can be read");
+    return tool_failed(t, why, "check the path and its permissions");
 }
 
 int template_read_file(struct tool *t, const char *path, char **body, size_t *len)
@@ -76,7 +76,7 @@ int template_read_file(struct tool *t, const char *path, char **body, size_t *le
 
     if (f == NULL || bytes == NULL) {
         rc = f == NULL ? unreadable(t, path)
-                       : tool_failed(t, "out of memory", "free some");
+                       : tool_failed(t, "out of memory", "free some memory and try again");
         goto done;
     }
     *len = fread(bytes, 1, TEMPLATE_BODY_MAX + 1, f);
@@ -84,7 +84,8 @@ int template_read_file(struct tool *t, const char *path, char **body, size_t *le
         rc = unreadable(t, path);
     } else if (*len > TEMPLATE_BODY_MAX) {
         rc =
-            tool_failed(t, "the file is above 4 MiB", "send less, or where it is kept");
+            tool_failed(t, "the file is larger than 4 MiB", "store the data elsewhere and send a "
+                                                      "reference to it");
     }
 done:
     if (f != NULL && f != stdin) {

@@ -81,7 +81,7 @@ int tool_topic_label(struct tool *t)
         const char *equals = strchr(word, '=');
 
         if (equals == NULL || equals == word) {
-            return tool_usage(t, "%s is no NAME=TEXT", word);
+            return tool_usage(t, "%s is not NAME=TEXT", word);
         }
         /* An empty text removes the label. */
         labels[i] = (struct hf_attribute){

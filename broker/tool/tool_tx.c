@@ -30,13 +30,13 @@ static int add_item(struct tx *x, const char *unit, size_t number, json_t *value
                     const char *why)
 {
     if (!json_is_object(value)) {
-        why = value != NULL ? "it is another kind of value" : why;
+        why = value != NULL ? "found another JSON type" : why;
         json_decref(value);
         return tool_usage(x->t, "%s %zu is not a JSON object: %s", unit, number, why);
     }
     if (x->count == HF_BATCH_MAX) {
         json_decref(value);
-        return tool_usage(x->t, "more than %d items", HF_BATCH_MAX);
+        return tool_usage(x->t, "too many items (at most %d)", HF_BATCH_MAX);
     }
     (void)snprintf(x->reader.place, sizeof x->reader.place, "%s %zu", unit, number);
     x->objects[x->count] = value;
@@ -54,7 +54,8 @@ static int read_document(struct tx *x, json_t *document)
     json_object_foreach(document, name, value)
     {
         if (strcmp(name, "items") != 0 && !json_is_null(value)) {
-            return tool_usage(x->t, "\"%.200s\" is not known here: give \"items\" alone", name);
+            return tool_usage(x->t, "\"%.200s\" is not a known field: the document "
+                                    "may contain only \"items\"", name);
         }
     }
     if (!json_is_array(items)) {
@@ -111,7 +112,8 @@ static int read_text(struct tx *x, const char *text, size_t len)
         rc = add_item(x, "item", 1, json_incref(whole), "");
     } else {
         rc = tool_usage(x->t,
-                        "line %d is not JSON: %s: give {\"items\": [...]}, or one item per line",
+                        "line %d is not JSON: %s: use {\"items\": [...]}, or one "
+                        "item per line",
                         why.line, why.text);
     }
     json_decref(whole);
@@ -139,7 +141,7 @@ static int read_input(struct tx *x, FILE *in)
     if (file.input.why != NULL) {
         rc = tool_usage(x->t, "%s: %s", file.input.why, file.input.remedy);
     } else if (text == NULL) {
-        rc = tool_failed(x->t, "out of memory", "free some");
+        rc = tool_failed(x->t, "out of memory", "free some memory and try again");
     } else {
         rc = read_text(x, text, used);
     }
@@ -205,7 +207,7 @@ static int run(struct tx *x)
     char subject[300];
 
     if (x->count == 0) {
-        return tool_usage(t, "no item was given");
+        return tool_usage(t, "the input has no items");
     }
     tool_name_session(t);
     client = tool_client(t);
@@ -216,7 +218,8 @@ static int run(struct tx *x)
         if (!error.has_item || error.item >= x->count) {
             return tool_refused(t, NULL, &error);
         }
-        (void)snprintf(subject, sizeof subject, "item %zu (%s %s), nothing was done",
+        (void)snprintf(subject, sizeof subject, "item %zu (%s %s), nothing was "
+                                                "applied",
                        error.item + 1, tool_item_kind(x->items[error.item].kind),
                        x->items[error.item].queue);
         return tool_refused(t, subject, &error);
@@ -242,9 +245,9 @@ int tool_tx(struct tool *t)
         char why[1024];
 
         (void)snprintf(why, sizeof why, "%.900s: %s", path, strerror(errno));
-        rc = tool_failed(t, why, "give a file that can be read");
+        rc = tool_failed(t, why, "check the path and its permissions");
     } else if (x == NULL) {
-        rc = tool_failed(t, "out of memory", "free some");
+        rc = tool_failed(t, "out of memory", "free some memory and try again");
     } else {
         x->t = t;
         x->reader = (struct item_reader){.tool = t, .arena = &x->arena};

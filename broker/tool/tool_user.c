@@ -91,8 +91,8 @@ static int new_password(struct tool *t, char text[TOOL_SECRET])
     }
     doubt = text_secret_doubt(text);
     return doubt == NULL ? TOOL_DONE
-                         : tool_usage(t, "the new password: %s, which would count as a "
-                                      "part of it: leave that out", doubt);
+                         : tool_usage(t, "the new password: %s, which would become "
+                                         "part of the password: remove it", doubt);
 }
 
 int tool_user_create(struct tool *t)
@@ -118,15 +118,17 @@ int tool_user_create(struct tool *t)
         return rc;
     }
     if (found) {
-        return tool_usage(t, "user %s exists: see 'user password', 'user grant'",
+        return tool_usage(t, "user %s already exists: use 'user password' or 'user "
+                             "grant' to change it",
                           t->words[0]);
     }
     if (hf_user_set(client, t->words[0], without ? NULL : password, 0, NULL, &error) !=
         HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return done(t, without ? "created, without a password: give it a token"
-                           : "created; it may do nothing yet: grant it rights");
+    return done(t, without ? "created, without a password: create a token with "
+                             "'holdfast user token'"
+                           : "created; add permissions with 'holdfast user grant'");
 }
 
 /* Everybody may change the own password without being allowed to see who else there
@@ -161,7 +163,7 @@ int tool_user_password(struct tool *t)
     if (hf_user_set(client, t->words[0], password, disabled, NULL, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return done(t, "has a new password; who logged in with the old one is out");
+    return done(t, "has a new password; connections that used the old one are closed");
 }
 
 static int set_disabled(struct tool *t, bool disable)
@@ -186,7 +188,7 @@ static int set_disabled(struct tool *t, bool disable)
     if (hf_user_set(client, t->words[0], NULL, disable, NULL, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return done(t, disable ? "disabled, its connections end" : "enabled");
+    return done(t, disable ? "disabled, and its connections are closed" : "enabled");
 }
 
 int tool_user_disable(struct tool *t)
@@ -211,7 +213,7 @@ int tool_user_limit(struct tool *t)
         return TOOL_USAGE;
     }
     if (!given) {
-        return tool_usage(t, "say how many: --connections N");
+        return tool_usage(t, "--connections N is required");
     }
     if (hf_user_limit(client, t->words[0], (unsigned)connections, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
@@ -230,7 +232,7 @@ int tool_user_delete(struct tool *t)
     if (hf_user_remove(client, t->words[0], &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return done(t, "deleted, with its tokens and rights");
+    return done(t, "deleted, with its tokens and permissions");
 }
 
 int tool_user_list(struct tool *t)
@@ -440,7 +442,7 @@ int tool_user_grant(struct tool *t)
                     (strcmp(t->words[1], "*") == 0 ? HF_RIGHT_CLUSTER : 0);
         }
         if (right == 0) {
-            return tool_usage(t, "'%s' is none of send, receive, manage, cluster, all",
+            return tool_usage(t, "'%s' is not send, receive, manage, cluster or all",
                               t->words[i]);
         }
         sum |= right;
@@ -452,7 +454,7 @@ int tool_user_grant(struct tool *t)
 
 int tool_user_revoke(struct tool *t)
 {
-    return set_grant(t, 0, "has no grant of this scope any more");
+    return set_grant(t, 0, "no longer has a grant for this scope");
 }
 
 /* When a token expires, by --expires or --expires-in; 0 = never. */
@@ -469,7 +471,7 @@ static int expiry_of(struct tool *t, int64_t *expires_ms)
         return TOOL_USAGE;
     }
     if (has_time && has_duration) {
-        return tool_usage(t, "--expires and --expires-in both say when: give one");
+        return tool_usage(t, "--expires and --expires-in cannot be used together");
     }
     if (has_duration) {
         (void)clock_gettime(CLOCK_REALTIME, &now);
@@ -519,7 +521,8 @@ int tool_key_create(struct tool *t)
     int rc = expiry_of(t, &expires_ms);
 
     if (path == NULL) {
-        return tool_usage(t, "--key-secret-file is needed: the file that the gateways have");
+        return tool_usage(t, "--key-secret-file is required: use the same file as "
+                             "the gateways");
     }
     if (rc == TOOL_DONE) {
         rc = tool_read_secret(t, "key-secret-file", path, key_secret);
@@ -533,7 +536,7 @@ int tool_key_create(struct tool *t)
     }
     if (!access_key_create(key_secret, slice_text(t->words[0]), slice_text(t->words[1]),
                            &key)) {
-        return tool_failed(t, "the system gives no random bytes", "try again");
+        return tool_failed(t, "cannot get random bytes from the system", "try again");
     }
     if (client_token_store(client, t->words[0], t->words[1], expires_ms, key.secret,
                            &error) != HF_OK) {
@@ -561,5 +564,5 @@ int tool_token_revoke(struct tool *t)
     if (hf_token_revoke(client, t->words[0], t->words[1], &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return done(t, "lost the token, connections that it opened end");
+    return done(t, "lost the token; connections that used it are closed");
 }

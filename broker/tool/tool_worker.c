@@ -194,7 +194,8 @@ static void end_work(struct source *source, struct work *work, enum hf_settle_ki
         if (work != NULL) { /* else it had gone back by itself */
             w->lost++;
             warn(work->id,
-                 "its lease had ended before it was settled, it may be worked on again",
+                 "its lease expired before it was settled, so it may be processed "
+                 "again",
                  error->sentence);
         }
     } else {
@@ -300,7 +301,7 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     work->next = w->first;
     w->first = work;
     if (spawn_start(&work->command, w->path, w->argv, m) != 0) {
-        warn(m->id, "cannot be worked on", work->command.line);
+        warn(m->id, "cannot be processed", work->command.line);
         settle(work, HF_FAIL);
         return HF_OUTCOME_LATER;
     }
@@ -477,10 +478,10 @@ static void on_lost(void *ctx, struct hf_id id, struct hf_bytes receipt)
     }
     work->lost = true;
     if (why != NULL) {
-        warn(id, "its lease is lost while the command runs", why->sentence);
+        warn(id, "its lease was lost while the command was running", why->sentence);
     } else {
-        warn(id, "its lease is over while the command runs",
-             "others may receive it now; see --give-up and max_lease_total");
+        warn(id, "its lease expired while the command was running",
+             "other consumers may receive it now; see --give-up and max_lease_total");
     }
 }
 
@@ -576,7 +577,7 @@ static int work_off(struct worker *w)
             (void)hf_consumer_stop(w->sources[i].consumer); /* again is without effect */
         }
         if (hf_poll(w->client, &fd, 1, keep_time(w)) != HF_OK) {
-            return tool_failed(w->t, "waiting failed", "report it");
+            return tool_failed(w->t, "polling for events failed", "report this as a bug");
         }
         if (fd.revents != 0) {
             on_events(w);
@@ -649,8 +650,8 @@ static void tell_failures(struct worker *w)
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
     format_print(stderr,
             "holdfast: worker: %s command succeeded: %" PRIu64 " failed, the last with "
-            "\"%s\": see 'holdfast stats %s' for messages that wait for a retry or were "
-            "given up\n",
+            "\"%s\": see 'holdfast stats %s' for messages that are waiting for a "
+            "retry, parked or dead-lettered\n",
             w->done[HF_ACK] + w->by_command == 0 ? "no" : "not every", count,
             w->failed_reason, w->failed_queue);
     if (check && w->code == TOOL_DONE) {
@@ -665,11 +666,11 @@ static int read_queues(struct tool *t, struct worker *w)
     w->queues[w->queue_count++] = t->words[0];
     while ((also = tool_flag_at(t, "also", w->queue_count - 1)) != NULL) {
         if (w->queue_count == QUEUES_MAX) {
-            return tool_usage(t, "a worker takes %d queues at most", QUEUES_MAX);
+            return tool_usage(t, "a worker can process at most %d queues", QUEUES_MAX);
         }
         for (unsigned i = 0; i < w->queue_count; i++) {
             if (strcmp(also, w->queues[i]) == 0) {
-                return tool_usage(t, "the queue %s is named twice", also);
+                return tool_usage(t, "queue %s is given more than once", also);
             }
         }
         w->queues[w->queue_count++] = also;
@@ -693,7 +694,8 @@ static int read_flags(struct tool *t, struct worker *w)
     }
     w->grace_ms = has_grace ? w->grace_ms : -1;
     if ((has_lease && w->lease_ms < 100) || (has_give_up && w->give_up_ms < 1)) {
-        return tool_usage(t, "--lease must be 100ms or more, --give-up 1ms or more");
+        return tool_usage(t, "--lease must be at least 100ms, and --give-up at least "
+                             "1ms");
     }
     w->concurrency = (unsigned)concurrency;
     w->until_empty = tool_flag(t, "until-empty") != NULL;
@@ -716,10 +718,10 @@ int tool_worker(struct tool *t)
     w.path = spawn_find_program(w.argv[0]);
     if (w.path == NULL && access(w.argv[0], F_OK) == 0 &&
         access(w.argv[0], X_OK) != 0) {
-        return tool_usage(t, "the file '%s' is not executable: chmod +x it", w.argv[0]);
+        return tool_usage(t, "the file '%s' is not executable: run chmod +x on it", w.argv[0]);
     }
     if (w.path == NULL) {
-        return tool_usage(t, "there is no program '%s'", w.argv[0]);
+        return tool_usage(t, "program '%s' not found", w.argv[0]);
     }
     w.client = tool_client(t);
     if (w.client == NULL) {
@@ -727,7 +729,7 @@ int tool_worker(struct tool *t)
     } else if (hf_ping(w.client, &error) != HF_OK) {
         rc = tool_refused(t, w.queues[0], &error); /* later ones are waited out */
     } else if (!open_events(&w)) {
-        rc = tool_failed(t, strerror(errno), "raise the limit of open files");
+        rc = tool_failed(t, strerror(errno), "raise the open file limit (ulimit -n)");
     } else {
         struct terminal_relay *relay = terminal_relay_open();
 

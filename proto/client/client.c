@@ -134,7 +134,7 @@ static void ground_call(struct hf_client *c, struct client_call *call, const cha
 
     if (!client_may_repeat(&call->request) && !PLANTED(client_repeats_everything)) {
         (void)client_error(&error, HF_E_UNKNOWN_OUTCOME,
-                           "the connection was lost before the answer came (%s)", why);
+                           "the connection was lost before the response arrived (%s)", why);
         client_end_failed(c, call, &error);
         return;
     }
@@ -462,7 +462,7 @@ int client_begin_for(struct hf_client *c, struct client_call *call,
 {
     if (callback == NULL) {
         client_call_free(call);
-        return client_error(error, HF_E_INVALID_ARGUMENT, "it has no callback");
+        return client_error(error, HF_E_INVALID_ARGUMENT, "a callback is required");
     }
     call->callback = callback;
     call->ctx = ctx;
@@ -538,7 +538,8 @@ static int add_nodes(struct hf_client *c, const char *cluster, struct hf_error *
 
         if (len > 0 && finder_add(&c->finder, slice_of(at, len), true) < 0) {
             return client_error(error, HF_E_INVALID_ARGUMENT,
-                                "'%.*s' is not HOST:PORT, or there are more than %u",
+                                "'%.*s' is not HOST:PORT, or there are more than %u "
+                                "addresses",
                                 (int)(len % 130), at, FINDER_NODES_MAX);
         }
         any = any || len > 0;
@@ -546,7 +547,7 @@ static int add_nodes(struct hf_client *c, const char *cluster, struct hf_error *
         at += strspn(at, BETWEEN);
     }
     if (!any) {
-        return client_error(error, HF_E_INVALID_ARGUMENT, "no node is named");
+        return client_error(error, HF_E_INVALID_ARGUMENT, "no node address was given");
     }
     return HF_OK;
 }

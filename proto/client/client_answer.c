@@ -141,8 +141,8 @@ static void end_forgotten(struct hf_client *c, struct client_call *call)
     struct hf_error unknown;
 
     (void)client_error(&unknown, HF_E_UNKNOWN_OUTCOME,
-                       "the producer session was forgotten, or taken over, while an "
-                       "answer was missing");
+                       "the producer session expired or was taken over while a "
+                       "response was outstanding");
     client_end_failed(c, call, &unknown);
 }
 

@@ -111,10 +111,11 @@ static int take_piece(struct backup *b, const struct op_backup_read_reply *reply
     b->about.digest = reply->digest;
     if (data.len == 0 || b->got + data.len > b->about.bytes) {
         return client_error(error, HF_E_PROTOCOL, "%s",
-                            "the node sent another piece than was asked for");
+                            "the node sent an unexpected part of the backup");
     }
     if (b->piece(b->ctx, data.data, data.len) != 0) {
-        return client_error(error, HF_E_CLOSED, "%s", "the caller stopped it");
+        return client_error(error, HF_E_CLOSED, "%s", "the backup was cancelled by the "
+                                                      "caller");
     }
     b->got += data.len;
     return HF_OK;
@@ -194,12 +195,12 @@ static int find_node(struct hf_client *c, uint64_t wanted, int *index,
     }
     if (wanted != 0) {
         return client_error(error, HF_E_UNAVAILABLE,
-                            "node %" PRIu64
-                            " does not answer, or is not known: see cluster status",
+                            "node %" PRIu64 " is unknown or does not respond: see "
+                            "'holdfast cluster status'",
                             wanted);
     }
     return client_error(error, HF_E_UNAVAILABLE, "%s",
-                        "no node answers that has the state");
+                        "no node with a copy of the data is reachable");
 }
 
 int hf_backup(struct hf_client *c, uint64_t node, hf_backup_fn piece, void *ctx,

@@ -125,8 +125,8 @@ void client_batch_end(struct client_call *call, const struct op_reply *reply,
 {
     if (reply != NULL && take(call, reply) != HF_OK) {
         (void)client_error(error, HF_E_UNKNOWN_OUTCOME,
-                           "the answer has not one result for each of %u messages, or "
-                           "there is no memory for them",
+                           "the response does not have one result for each of the %u "
+                           "messages, or memory ran out",
                            *count_of(call));
     }
     if (error->status == HF_OK || call->results == NULL) {

@@ -286,7 +286,7 @@ void client_end_closed(struct hf_client *c, struct client_call *call, const char
     struct hf_error error;
 
     if ((call->doubt || call->link >= 0) && !call->read) {
-        (void)client_error(&error, HF_E_UNKNOWN_OUTCOME, "%s before the answer came", why);
+        (void)client_error(&error, HF_E_UNKNOWN_OUTCOME, "%s before the response arrived", why);
     } else {
         (void)client_error(&error, HF_E_CLOSED, "%s", why);
     }
@@ -321,8 +321,8 @@ static void list_reasons(const struct hf_client *c, char *out, size_t size)
         wrote =
             snprintf(out + len, size - len, "%s%s: %s", len > 0 ? ", " : "", n->address,
                      n->why[0] != '\0' ? n->why
-                     : n->greeted      ? "it knows no leader"
-                                       : "it does not answer");
+                     : n->greeted      ? "no leader known"
+                                       : "no response");
         len += wrote > 0 ? (size_t)wrote : 0;
     }
 }
@@ -345,7 +345,8 @@ void client_end_denied(struct hf_client *c, struct client_call *call, unsigned n
 
     if (call->doubt && !call->read) {
         (void)client_error(&error, HF_E_UNKNOWN_OUTCOME,
-                           "it may or may not have happened, and cannot be asked (%s: %s)",
+                           "the request may or may not have taken effect, and cannot "
+                           "be retried (%s: %s)",
                            n->address, n->why);
         error.unreachable = 1;
     } else {
@@ -362,16 +363,17 @@ void client_end_late(struct hf_client *c, struct client_call *call)
         !PLANTED(client_timeout_is_certain)) {
         (void)client_error(
             &error, HF_E_UNKNOWN_OUTCOME,
-            "no answer came within the time limit; it may or may not have happened");
+            "timed out waiting for a response; the request may or may not have taken "
+            "effect");
         error.unreachable = 1;
     } else if (call->refusal.status != HF_OK) {
         error = call->refusal;
     } else if (call->link >= 0) {
         (void)client_error(&error, HF_E_TIMEOUT,
-                           "no answer came within the time limit");
+                           "timed out waiting for a response");
         error.unreachable = 1;
     } else if (call->node >= 0) {
-        (void)client_error(&error, HF_E_NO_LEADER, "it does not answer");
+        (void)client_error(&error, HF_E_NO_LEADER, "no response");
         error.unreachable = 1;
     } else {
         (void)client_no_leader(c, &error);

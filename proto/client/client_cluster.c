@@ -224,7 +224,7 @@ static int nobody_answered(const struct hf_client *c, const struct hf_node *node
                                 i > 0 ? ", " : "", nodes[i].address,
                                 nodes[i].error.sentence);
     }
-    (void)client_error(error, HF_E_NO_LEADER, "no node answered (%s)", reasons);
+    (void)client_error(error, HF_E_NO_LEADER, "no node responded (%s)", reasons);
     if (error != NULL) {
         error->unreachable = 1;
     }

@@ -718,7 +718,7 @@ static int check_options(const struct hf_consumer_options *o, struct hf_error *e
 {
     if (o == NULL || o->on_message == NULL) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "a consumer needs on_message");
+                            "a consumer requires on_message");
     }
     if (o->concurrency > CONCURRENCY_MAX) {
         return client_error(error, HF_E_INVALID_ARGUMENT, "concurrency must be 1..%u",
@@ -751,9 +751,9 @@ static int open_keeper(struct hf_consumer *c, struct hf_error *error)
     return c->keeper_ready
                ? HF_OK
                : client_error(error, HF_E_INVALID_ARGUMENT,
-                              "no time of the lease keeper may be below 0, min_life_ms "
-                              "and interval_ms go together, and visibility_ms must be "
-                              "more than both: a renewal would come too late");
+                              "invalid lease renewal settings: no time may be "
+                              "negative, min_life_ms and interval_ms must be set "
+                              "together, and visibility_ms must be greater than both");
 }
 
 int hf_consumer_open(struct hf_client *client, const char *queue,

@@ -22,7 +22,7 @@ struct client_answer *client_convert(struct client_answer *answer,
     if (rc == HF_OK) {
         return answer;
     }
-    (void)client_error(error, rc, "the answer cannot be read: %s", status_text(rc));
+    (void)client_error(error, rc, "cannot decode the response: %s", status_text(rc));
     client_answer_free(answer);
     return NULL;
 }

@@ -54,7 +54,8 @@ static int make(const unsigned char *session, const char *const *queues, size_t 
 
     if (session == NULL || count > LIMIT_RECEIVE_QUEUES) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "a heartbeat names a session, and at most %u queues",
+                            "a heartbeat requires a session and accepts at most %u "
+                            "queues",
                             LIMIT_RECEIVE_QUEUES);
     }
     for (size_t i = 0; i < count; i++) {

@@ -123,16 +123,17 @@ static int check_receive(const struct hf_receive *r, struct hf_error *error)
 {
     if (r->queue_count < 1 || r->queue_count > LIMIT_RECEIVE_QUEUES) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "a receive names 1..%u queues", LIMIT_RECEIVE_QUEUES);
+                            "a receive requires 1 to %u queues", LIMIT_RECEIVE_QUEUES);
     }
     for (size_t i = 0; i < r->queue_count; i++) {
         if (r->queues[i] == NULL || r->queues[i][0] == '\0') {
-            return client_error(error, HF_E_INVALID_ARGUMENT, "the queue has no name");
+            return client_error(error, HF_E_INVALID_ARGUMENT, "the queue name is missing");
         }
     }
     if ((r->wait_ms < 0 && r->wait_ms != HF_WAIT_QUEUE) || r->max > LIMIT_BATCH) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "max must be 1..%u and the wait not negative, or HF_WAIT_QUEUE", LIMIT_BATCH);
+                            "max must be from 1 to %u, and the wait must be at least "
+                            "0 or HF_WAIT_QUEUE", LIMIT_BATCH);
     }
     return HF_OK;
 }
@@ -261,7 +262,7 @@ int hf_peek(struct hf_client *c, const char *queue, int state, struct hf_bytes c
     }
     if (state < HF_MESSAGE_READY || state > HF_MESSAGE_ACKED) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "there is no such message state");
+                            "unknown message state");
     }
     return peek(c, queue, (enum message_state)state, NULL, cursor, limit, out, error);
 }

@@ -24,7 +24,7 @@ int hf_recur_set(struct hf_client *c, const char *queue, const struct hf_recur *
         rc = client_check_entries(&recur->message, 1, error);
     }
     if (rc == HF_OK && recur->key == NULL) {
-        rc = client_error(error, HF_E_INVALID_ARGUMENT, "a rule needs a key");
+        rc = client_error(error, HF_E_INVALID_ARGUMENT, "a rule requires a key");
     }
     if (rc != HF_OK) {
         return rc;

@@ -66,7 +66,8 @@ static int begin(struct hf_client *c, const struct hf_redrive_start *start, bool
     }
     if (rc == HF_OK && start->rate > LIMIT_RATE) {
         rc = client_error(error, HF_E_INVALID_ARGUMENT,
-                          "a rate is 1..%u messages a second, or 0 for no limit",
+                          "the rate must be from 1 to %u messages per second, or 0 "
+                          "for no limit",
                           LIMIT_RATE);
     }
     if (rc != HF_OK) {
@@ -109,7 +110,7 @@ static int control(struct hf_client *c, uint64_t number, enum redrive_control ki
 
     if (number == 0) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "redrives are numbered from 1");
+                            "a redrive ID must be at least 1");
     }
     call = client_call_new(OP_REDRIVE_CONTROL);
     if (call == NULL) {

@@ -117,7 +117,7 @@ int hf_change(struct hf_client *c, const char *queue, const struct hf_change *ch
     if (rc == HF_OK &&
         (change->kind < HF_CHANGE_CANCEL || change->kind > HF_CHANGE_PRIORITY)) {
         rc = client_error(error, HF_E_INVALID_ARGUMENT,
-                          "there is no such kind of change");
+                          "unknown kind of change");
     }
     if (rc != HF_OK) {
         return rc;

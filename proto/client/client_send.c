@@ -66,13 +66,13 @@ int client_check_entries(const struct hf_send_entry *entries, size_t count,
             entries[i].key_count > LIMIT_KEYS ||
             entries[i].retry_count > LIMIT_ATTRIBUTES) {
             return client_error(error, HF_E_INVALID_ARGUMENT,
-                                "a message has at most %u attributes and %u keys",
+                                "a message can have at most %u attributes and %u keys",
                                 LIMIT_ATTRIBUTES, LIMIT_KEYS);
         }
         total += client_entry_size(&entries[i], true);
         if (entries[i].body.len > LIMIT_FRAME_BYTES || total > LIMIT_FRAME_BYTES) {
             return client_error(error, HF_E_TOO_LARGE,
-                                "the message or batch is above %u bytes",
+                                "the message or batch is larger than %u bytes",
                                 LIMIT_FRAME_BYTES);
         }
     }

@@ -74,7 +74,7 @@ static void on_settled(struct client_call *call, const struct hf_error *error,
     count = reply->settle.count;
     if (count != call->request.settle.count) {
         (void)client_error(&failed, HF_E_UNKNOWN_OUTCOME,
-                           "the answer has %u results for %u receipts", count,
+                           "the response has %u results for %u receipts", count,
                            call->request.settle.count);
         end_settle(call, &failed, NULL, 0);
         return;
@@ -82,7 +82,7 @@ static void on_settled(struct client_call *call, const struct hf_error *error,
     results = calloc(count, sizeof *results);
     if (results == NULL) {
         (void)client_error(&failed, HF_E_UNKNOWN_OUTCOME,
-                           "out of memory while reading the answer");
+                           "out of memory while reading the response");
         end_settle(call, &failed, NULL, 0);
         return;
     }
@@ -114,7 +114,7 @@ static int make_settle(const char *queue, enum hf_settle_kind kind,
         if (entries[i].receipt.data == NULL || entries[i].receipt.len < 1 ||
             entries[i].receipt.len > RECEIPT_MAX) {
             return client_error(error, HF_E_RECEIPT_MALFORMED,
-                                "a receipt has 1..%u bytes", RECEIPT_MAX);
+                                "a receipt must be 1 to %u bytes long", RECEIPT_MAX);
         }
     }
     call = prepare_settle(queue, kind, entries, count, copy);
@@ -285,7 +285,7 @@ static int make_noop(const void *body, size_t len, struct client_call **out,
     struct client_call *call;
 
     if (len > LIMIT_MESSAGE_BYTES) {
-        return client_error(error, HF_E_TOO_LARGE, "the body is above %u bytes",
+        return client_error(error, HF_E_TOO_LARGE, "the body is larger than %u bytes",
                             LIMIT_MESSAGE_BYTES);
     }
     call = client_call_new(OP_NOOP);

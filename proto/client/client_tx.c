@@ -23,18 +23,18 @@ static int check_item(const struct hf_tx_item *item, struct hf_error *error)
                        item->settle.receipt.len <= LIMIT_RECEIPT
                    ? HF_OK
                    : client_error(error, HF_E_RECEIPT_MALFORMED,
-                                  "a receipt has 1..%u bytes", LIMIT_RECEIPT);
+                                  "a receipt must be 1 to %u bytes long", LIMIT_RECEIPT);
     }
     if (item->kind == HF_TX_SEND) {
         return client_check_entries(&item->send, 1, error);
     }
     if (item->kind != HF_TX_CANCEL) {
-        return client_error(error, HF_E_INVALID_ARGUMENT, "there is no kind %d of item",
+        return client_error(error, HF_E_INVALID_ARGUMENT, "unknown item kind %d",
                             item->kind);
     }
     if ((item->id.high == 0 && item->id.low == 0) == (item->key.data == NULL)) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "a cancel names either an id or a key");
+                            "a cancel requires either an ID or a key");
     }
     return HF_OK;
 }
@@ -44,7 +44,7 @@ static int check_items(const struct hf_tx_item *items, size_t count,
 {
     if (count < 1 || count > HF_BATCH_MAX) {
         return client_error(error, HF_E_INVALID_ARGUMENT,
-                            "a transaction has 1..%d items", HF_BATCH_MAX);
+                            "a transaction must have 1 to %d items", HF_BATCH_MAX);
     }
     for (size_t i = 0; i < count; i++) {
         int rc = check_item(&items[i], error);
@@ -196,8 +196,8 @@ static void on_done(struct client_call *call, const struct hf_error *error,
     results = count == call->request.tx.count ? calloc(count, sizeof *results) : NULL;
     if (results == NULL) {
         (void)client_error(&failed, HF_E_UNKNOWN_OUTCOME,
-                           "the answer has %u results for %u items, or there is no "
-                           "memory for them",
+                           "the response has %u results for %u items, or memory ran "
+                           "out",
                            count, call->request.tx.count);
         end_tx(call, &failed, NULL, 0);
         return;

@@ -217,7 +217,7 @@ int hf_token_create(struct hf_client *c, const char *user, const char *name,
                     struct hf_error *error)
 {
     if (!draw_token(token)) {
-        return client_error(error, HF_E_IO, "the system gives no random bytes");
+        return client_error(error, HF_E_IO, "cannot get random bytes from the system");
     }
     return client_token_store(c, user, name, expires_ms, token, error);
 }

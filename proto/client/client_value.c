@@ -55,7 +55,7 @@ int client_out_of_memory(struct hf_error *error)
 int client_check_name(const char *queue, struct hf_error *error)
 {
     if (queue == NULL || queue[0] == '\0') {
-        return client_error(error, HF_E_INVALID_ARGUMENT, "the queue has no name");
+        return client_error(error, HF_E_INVALID_ARGUMENT, "the queue name is missing");
     }
     return HF_OK;
 }
@@ -63,7 +63,7 @@ int client_check_name(const char *queue, struct hf_error *error)
 int client_check_batch(const char *queue, size_t count, struct hf_error *error)
 {
     if (count < 1 || count > LIMIT_BATCH) {
-        return client_error(error, HF_E_INVALID_ARGUMENT, "a batch has 1..%u entries",
+        return client_error(error, HF_E_INVALID_ARGUMENT, "a batch must have 1 to %u entries",
                             LIMIT_BATCH);
     }
     return client_check_name(queue, error);

@@ -223,7 +223,7 @@ static void claim(struct finder *f, unsigned node, uint64_t term, int64_t now_ms
         /* One that is asked itself may lead another cluster, and has to answer for it. */
         if (f->nodes[f->leader].wanted == 0) {
             finder_lose(f, (unsigned)f->leader, now_ms,
-                        "another node leads in a higher term");
+                        "another node is the leader in a higher term");
         }
         follow(f, node, term, now_ms);
     }
@@ -390,7 +390,7 @@ static void watch_leader(struct finder *f, const struct finder_want *want,
         }
     }
     if (now_ms - n->ping_ms >= FINDER_GIVE_UP_MS) {
-        finder_lose(f, leader, now_ms, "it does not answer");
+        finder_lose(f, leader, now_ms, "no response");
         return;
     }
     /* A leader that answers other clients is only busy. */
@@ -424,7 +424,7 @@ static void step_node(struct finder *f, unsigned i, bool needed, bool search,
     }
     if (!n->greeted || (n->status_id != 0 && f->leader != (int)i)) {
         if (now_ms - n->asked_ms >= FINDER_HELLO_MS) {
-            finder_lose(f, i, now_ms, "it does not answer");
+            finder_lose(f, i, now_ms, "no response");
             wake_by(f, n->try_ms);
             return;
         }
@@ -614,7 +614,7 @@ static void on_login(struct finder *f, unsigned node, struct slice message,
 
     arena_reset(&f->arena);
     if (op_decode_reply(message, n->login->op, &f->arena, &reply) != HF_OK) {
-        finder_lose(f, node, now_ms, "it does not speak this protocol");
+        finder_lose(f, node, now_ms, "the server does not speak the Holdfast protocol");
         return;
     }
     if (reply.error.status != HF_OK && reply.error.status != HF_E_AUTH_FAILED) {
@@ -642,7 +642,8 @@ static void on_hello(struct finder *f, unsigned node, const struct op_reply *rep
     }
     if (f->login_as->demanded) {
         deny(f, node, true, HF_E_AUTH_FAILED,
-             "it takes everybody, so a login proves nothing: set auth on all nodes",
+             "the node does not require authentication, so the login cannot be "
+             "verified: set auth on all nodes",
              now_ms);
         return;
     }
@@ -677,7 +678,7 @@ static void on_last_word(struct finder *f, unsigned node, struct slice message,
     /* A PING has no content, so that any refusal can be read as the answer to one. */
     if (op_decode_reply(message, OP_PING, &f->arena, &reply) != HF_OK ||
         reply.error.status == HF_OK) {
-        finder_lose(f, node, now_ms, "it does not speak this protocol");
+        finder_lose(f, node, now_ms, "the server does not speak the Holdfast protocol");
         return;
     }
     snprintf(why, sizeof why, "%.*s", (int)reply.error.message.len,
@@ -719,7 +720,7 @@ bool finder_on_message(struct finder *f, unsigned node, uint64_t id,
     }
     arena_reset(&f->arena);
     if (op_decode_reply(message, op, &f->arena, &reply) != HF_OK) {
-        finder_lose(f, node, now_ms, "it does not speak this protocol");
+        finder_lose(f, node, now_ms, "the server does not speak the Holdfast protocol");
         return true;
     }
     if (op == OP_HELLO) {

@@ -85,7 +85,7 @@ static struct addrinfo *look_up(const char *host, uint16_t port, char *why,
         rc = getaddrinfo(host, service, &hints, &list);
     }
     if (rc != 0) {
-        snprintf(why, size, "cannot look up '%.80s': %s", host, gai_strerror(rc));
+        snprintf(why, size, "cannot resolve '%.80s': %s", host, gai_strerror(rc));
         return NULL;
     }
     return list;

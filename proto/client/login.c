@@ -19,22 +19,23 @@ int login_init(struct login *l, const char *user, const char *password,
 {
     memset(l, 0, sizeof *l);
     if ((user != NULL) != (password != NULL)) {
-        snprintf(why, size, "a user and a password belong together: give both");
+        snprintf(why, size, "the user or the password is missing: specify both");
         return HF_E_INVALID_ARGUMENT;
     }
     if (user != NULL && token != NULL) {
-        snprintf(why, size, "a password and a token are given: give one of them");
+        snprintf(why, size, "both a password and a token were given: use only one");
         return HF_E_INVALID_ARGUMENT;
     }
     if (user != NULL &&
         (strlen(user) > LIMIT_USER || !op_queue_name_valid(slice_text(user)))) {
         snprintf(why, size,
-                 "'%.64s' is no name of a user: 1 to %u letters, digits and _ . - : /",
+                 "'%.64s' is not a valid user name: use 1 to %u letters, digits and "
+                 "_ . - : /",
                  user, LIMIT_USER);
         return HF_E_INVALID_ARGUMENT;
     }
     if (token != NULL && (strlen(token) < LIMIT_TOKEN_MIN || strlen(token) > LIMIT_TOKEN)) {
-        snprintf(why, size, "a token has %u to %u characters", LIMIT_TOKEN_MIN,
+        snprintf(why, size, "a token must be %u to %u characters long", LIMIT_TOKEN_MIN,
                  LIMIT_TOKEN);
         return HF_E_INVALID_ARGUMENT;
     }
@@ -92,11 +93,12 @@ enum login_result login_begin(struct login *l, struct login_exchange *x,
     memset(request, 0, sizeof *request);
     if (l->user == NULL && l->token == NULL) {
         snprintf(why, size,
-                 "the cluster wants a login: give a user and password, or a token");
+                 "the cluster requires a login: specify a user and password, or a "
+                 "token");
         return LOGIN_FAILED;
     }
     if (!offers(mechanisms, l->token != NULL ? "TOKEN" : SCRAM_MECHANISM)) {
-        snprintf(why, size, "the node takes no %s, but %.*s",
+        snprintf(why, size, "the node does not accept %s, only %.*s",
                  l->token != NULL ? "tokens" : SCRAM_MECHANISM, (int)mechanisms.len,
                  (const char *)mechanisms.data);
         return LOGIN_FAILED;
@@ -104,7 +106,7 @@ enum login_result login_begin(struct login *l, struct login_exchange *x,
     if (l->token != NULL) {
         if (!private) {
             snprintf(why, size,
-                     "a token is not shown over a connection that others can listen to: "
+                     "a token cannot be sent over an unencrypted network connection: "
                      "use TLS");
             return LOGIN_FAILED;
         }
@@ -114,7 +116,7 @@ enum login_result login_begin(struct login *l, struct login_exchange *x,
         x->op = OP_AUTH_START;
         len = scram_client_first(&x->scram, slice_text(l->user), x->out);
         if (len == 0) {
-            snprintf(why, size, "the system gives no random bytes");
+            snprintf(why, size, "cannot get random bytes from the system");
             return LOGIN_FAILED;
         }
         request->auth_start.mechanism = slice_text(SCRAM_MECHANISM);
@@ -131,7 +133,7 @@ static enum login_result await_keys(struct login *l, struct login_exchange *x,
 {
     if (!l->deriving && !x->with_leader && l->keys.verifier.iterations != 0) {
         snprintf(why, size,
-                 "the user does not exist, may not log in, or has another password");
+                 "wrong password, or the user is unknown or disabled");
         return LOGIN_FAILED;
     }
     memmove(x->challenge, challenge.data, challenge.len); /* scram has checked its length */
@@ -194,8 +196,8 @@ enum login_result login_step(struct login *l, struct login_exchange *x,
         if (!reply->auth.done || (!scram_client_verify(&x->scram, reply->auth.payload) &&
                                   !PLANTED(client_skips_server_proof))) {
             snprintf(why, size,
-                     "the node cannot prove that it knows the password: is it one of "
-                     "yours?");
+                     "the node could not prove that it knows the password: check "
+                     "that the address belongs to your cluster");
             return LOGIN_FAILED;
         }
         return LOGIN_DONE;

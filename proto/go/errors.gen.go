@@ -4,26 +4,26 @@ package holdfast
 
 import "holdfast.example/proto/go/wire"
 
-// ErrQueueNotFound matches the status QueueNotFound: there is no queue of this name.
-var ErrQueueNotFound error = &Error{Status: wire.StatusQueueNotFound, ErrorDetail: detail("there is no queue of this name")}
+// ErrQueueNotFound matches the status QueueNotFound: the queue does not exist.
+var ErrQueueNotFound error = &Error{Status: wire.StatusQueueNotFound, ErrorDetail: detail("the queue does not exist")}
 
-// ErrQueueExists matches the status QueueExists: a queue of this name exists with other attributes.
-var ErrQueueExists error = &Error{Status: wire.StatusQueueExists, ErrorDetail: detail("a queue of this name exists with other attributes")}
+// ErrQueueExists matches the status QueueExists: the queue already exists with different attributes.
+var ErrQueueExists error = &Error{Status: wire.StatusQueueExists, ErrorDetail: detail("the queue already exists with different attributes")}
 
-// ErrMessageNotFound matches the status MessageNotFound: the message is gone.
-var ErrMessageNotFound error = &Error{Status: wire.StatusMessageNotFound, ErrorDetail: detail("the message is gone")}
+// ErrMessageNotFound matches the status MessageNotFound: the message does not exist.
+var ErrMessageNotFound error = &Error{Status: wire.StatusMessageNotFound, ErrorDetail: detail("the message does not exist")}
 
-// ErrStaleReceipt matches the status StaleReceipt: the receipt no longer holds the message.
-var ErrStaleReceipt error = &Error{Status: wire.StatusStaleReceipt, ErrorDetail: detail("the receipt no longer holds the message")}
+// ErrStaleReceipt matches the status StaleReceipt: the receipt is no longer valid.
+var ErrStaleReceipt error = &Error{Status: wire.StatusStaleReceipt, ErrorDetail: detail("the receipt is no longer valid")}
 
-// ErrReceiptMalformed matches the status ReceiptMalformed: this is not a receipt of this queue.
-var ErrReceiptMalformed error = &Error{Status: wire.StatusReceiptMalformed, ErrorDetail: detail("this is not a receipt of this queue")}
+// ErrReceiptMalformed matches the status ReceiptMalformed: the receipt is malformed or belongs to another queue.
+var ErrReceiptMalformed error = &Error{Status: wire.StatusReceiptMalformed, ErrorDetail: detail("the receipt is malformed or belongs to another queue")}
 
 // ErrInFlight matches the status InFlight: a consumer holds the message.
 var ErrInFlight error = &Error{Status: wire.StatusInFlight, ErrorDetail: detail("a consumer holds the message")}
 
-// ErrInvalidArgument matches the status InvalidArgument: an argument is out of its bounds.
-var ErrInvalidArgument error = &Error{Status: wire.StatusInvalidArgument, ErrorDetail: detail("an argument is out of its bounds")}
+// ErrInvalidArgument matches the status InvalidArgument: an argument is invalid.
+var ErrInvalidArgument error = &Error{Status: wire.StatusInvalidArgument, ErrorDetail: detail("an argument is invalid")}
 
 // ErrTooLarge matches the status TooLarge: the message or batch is too large.
 var ErrTooLarge error = &Error{Status: wire.StatusTooLarge, ErrorDetail: detail("the message or batch is too large")}
@@ -34,11 +34,11 @@ var ErrQueueFull error = &Error{Status: wire.StatusQueueFull, ErrorDetail: detai
 // ErrTooManyWaiters matches the status TooManyWaiters: too many receives are waiting.
 var ErrTooManyWaiters error = &Error{Status: wire.StatusTooManyWaiters, ErrorDetail: detail("too many receives are waiting")}
 
-// ErrRateLimited matches the status RateLimited: more requests than this node takes on.
-var ErrRateLimited error = &Error{Status: wire.StatusRateLimited, ErrorDetail: detail("more requests than this node takes on")}
+// ErrRateLimited matches the status RateLimited: the request rate limit was exceeded.
+var ErrRateLimited error = &Error{Status: wire.StatusRateLimited, ErrorDetail: detail("the request rate limit was exceeded")}
 
-// ErrDiskLow matches the status DiskLow: the disk is nearly full; sends are refused.
-var ErrDiskLow error = &Error{Status: wire.StatusDiskLow, ErrorDetail: detail("the disk is nearly full; sends are refused")}
+// ErrDiskLow matches the status DiskLow: the disk is nearly full; sends are rejected.
+var ErrDiskLow error = &Error{Status: wire.StatusDiskLow, ErrorDetail: detail("the disk is nearly full; sends are rejected")}
 
 // ErrMemoryLow matches the status MemoryLow: out of memory.
 var ErrMemoryLow error = &Error{Status: wire.StatusMemoryLow, ErrorDetail: detail("out of memory")}
@@ -52,14 +52,14 @@ var ErrNoLeader error = &Error{Status: wire.StatusNoLeader, ErrorDetail: detail(
 // ErrUnavailable matches the status Unavailable: the node is starting or stopping.
 var ErrUnavailable error = &Error{Status: wire.StatusUnavailable, ErrorDetail: detail("the node is starting or stopping")}
 
-// ErrSequenceTooOld matches the status SequenceTooOld: the producer session no longer remembers this number.
-var ErrSequenceTooOld error = &Error{Status: wire.StatusSequenceTooOld, ErrorDetail: detail("the producer session no longer remembers this number")}
+// ErrSequenceTooOld matches the status SequenceTooOld: the producer session no longer remembers this sequence number.
+var ErrSequenceTooOld error = &Error{Status: wire.StatusSequenceTooOld, ErrorDetail: detail("the producer session no longer remembers this sequence number")}
 
 // ErrAuthFailed matches the status AuthFailed: authentication failed.
 var ErrAuthFailed error = &Error{Status: wire.StatusAuthFailed, ErrorDetail: detail("authentication failed")}
 
-// ErrAccessDenied matches the status AccessDenied: no permission.
-var ErrAccessDenied error = &Error{Status: wire.StatusAccessDenied, ErrorDetail: detail("no permission")}
+// ErrAccessDenied matches the status AccessDenied: permission denied.
+var ErrAccessDenied error = &Error{Status: wire.StatusAccessDenied, ErrorDetail: detail("permission denied")}
 
 // ErrVersionUnsupported matches the status VersionUnsupported: no protocol version in common.
 var ErrVersionUnsupported error = &Error{Status: wire.StatusVersionUnsupported, ErrorDetail: detail("no protocol version in common")}
@@ -82,14 +82,14 @@ var ErrQueueNotEmpty error = &Error{Status: wire.StatusQueueNotEmpty, ErrorDetai
 // ErrConflict matches the status Conflict: another change is in progress.
 var ErrConflict error = &Error{Status: wire.StatusConflict, ErrorDetail: detail("another change is in progress")}
 
-// ErrProtocolError matches the status ProtocolError: the bytes are not this protocol.
-var ErrProtocolError error = &Error{Status: wire.StatusProtocolError, ErrorDetail: detail("the bytes are not this protocol")}
+// ErrProtocolError matches the status ProtocolError: the data violates the protocol.
+var ErrProtocolError error = &Error{Status: wire.StatusProtocolError, ErrorDetail: detail("the data violates the protocol")}
 
 // ErrUnsupported matches the status Unsupported: this node does not know the operation.
 var ErrUnsupported error = &Error{Status: wire.StatusUnsupported, ErrorDetail: detail("this node does not know the operation")}
 
-// ErrTimeout matches the status Timeout: no answer within the time limit.
-var ErrTimeout error = &Error{Status: wire.StatusTimeout, ErrorDetail: detail("no answer within the time limit")}
+// ErrTimeout matches the status Timeout: timed out waiting for a response.
+var ErrTimeout error = &Error{Status: wire.StatusTimeout, ErrorDetail: detail("timed out waiting for a response")}
 
 // ErrClosed matches the status Closed: the connection or handle is closed.
 var ErrClosed error = &Error{Status: wire.StatusClosed, ErrorDetail: detail("the connection or handle is closed")}
@@ -103,11 +103,11 @@ var ErrCorrupt error = &Error{Status: wire.StatusCorrupt, ErrorDetail: detail("s
 // ErrNoSpace matches the status NoSpace: no space left on the device.
 var ErrNoSpace error = &Error{Status: wire.StatusNoSpace, ErrorDetail: detail("no space left on the device")}
 
-// ErrNotFound matches the status NotFound: there is nothing of this name.
-var ErrNotFound error = &Error{Status: wire.StatusNotFound, ErrorDetail: detail("there is nothing of this name")}
+// ErrNotFound matches the status NotFound: not found.
+var ErrNotFound error = &Error{Status: wire.StatusNotFound, ErrorDetail: detail("not found")}
 
-// ErrVersionMismatch matches the status VersionMismatch: it has changed since that version.
-var ErrVersionMismatch error = &Error{Status: wire.StatusVersionMismatch, ErrorDetail: detail("it has changed since that version")}
+// ErrVersionMismatch matches the status VersionMismatch: the version does not match.
+var ErrVersionMismatch error = &Error{Status: wire.StatusVersionMismatch, ErrorDetail: detail("the version does not match")}
 
-// ErrInUse matches the status InUse: something else still needs it.
-var ErrInUse error = &Error{Status: wire.StatusInUse, ErrorDetail: detail("something else still needs it")}
+// ErrInUse matches the status InUse: still in use.
+var ErrInUse error = &Error{Status: wire.StatusInUse, ErrorDetail: detail("still in use")}

@@ -274,7 +274,7 @@ class Prune(Case):
         tool("send q x")
         tool("park q", rows("receive q")[0]["receipt"])
         policy = {"pattern": "*", "override": True, "attributes": {"retention": "1m"}}
-        self.rejects({"policies": [policy]}, "queue q: the lower retention can delete")
+        self.rejects({"policies": [policy]}, "queue q: lowering retention can delete")
         self.assertEqual(changes(EMPTY, "--prune --force"), ["delete queue q"])
 
     def test_a_queue_that_is_still_named_stays(self):
@@ -406,7 +406,7 @@ class Input(Case):
             ("topics", subscribed(filter="a ||"), "filter", "tag"),
             ("topics", subscribed(fallback="yes"), "fallback", "true or false"),
             ("recurring", rule(cron="61 * * * *"), "cron", "minute"),
-            ("recurring", rule(cron="0 0 30 2 *"), "cron", "no such day"),
+            ("recurring", rule(cron="0 0 30 2 *"), "cron", "matches no date"),
             ("recurring", rule(cron="@daily", zone="Europe/Atlantis"), "zone", "no time zone"),
             ("recurring", rule(every="10ms"), "every", "every"),
             ("recurring", rule(every="1h", until=1900000000), "until", "Unix seconds"),

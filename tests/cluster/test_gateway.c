@@ -84,7 +84,8 @@ static void a_cluster_without_logins_is_refused(void **state)
     assert_int_equal(probe_http(strict.port, "/queues", body, sizeof body), 400);
     assert_non_null(strstr(body, "MissingAuthorizationHeader"));
     strict.token = "0123456789abcdef";
-    gateway_expect(&strict, "stats", "{}", 401, "it takes everybody");
+    gateway_expect(&strict, "stats", "{}", 401,
+                   "the node does not require authentication");
     gateway_kill(&strict);
     cluster_agree(*state);
 }

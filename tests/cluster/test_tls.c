@@ -220,11 +220,11 @@ static void a_node_that_does_not_fit_is_named(void **state)
     snprintf(line, sizeof line, "stats --timeout 1m --tls-ca %s",
              authority_file(pki.strangers));
     expect(cluster_addresses(c), 1,
-           "its certificate (CN=port) is from an authority that is not trusted here "
+           "the peer's certificate (CN=port) was issued by an untrusted CA "
            "(CN=clients)",
            line);
     expect(cluster_addresses(c), 1,
-           "its certificate (CN=port) is not for other.example but for localhost, "
+           "the peer's certificate (CN=port) is not valid for other.example, only for localhost, "
            "127.0.0.1",
            "stats --timeout 1m --tls-server-name other.example");
     assert_true(probe_mono_ms() - begin < 60000);
@@ -290,7 +290,7 @@ static void an_expired_node_is_named(void **state)
     struct lone l = lone_start(flags);
 
     (void)state;
-    expect(address_of(l.port), 1, "its certificate (CN=old) expired on 20",
+    expect(address_of(l.port), 1, "the peer's certificate (CN=old) expired on 20",
            "stats --timeout 1m");
     expect(address_of(l.port), 0, "", "stats --tls-insecure");
     lone_stop(&l);
@@ -303,7 +303,7 @@ static void tls_and_plain_text_tell_each_other(void **state)
     struct cluster *c = *state;
     struct lone l = lone_start(none);
 
-    expect(address_of(l.port), 1, "it does not speak TLS on this port",
+    expect(address_of(l.port), 1, "the peer does not use TLS on this port",
            "stats --timeout 1m");
     unsetenv("HOLDFAST_TLS_CA");
     expect(cluster_addresses(c), 1, "ProtocolError, 127.0.0.1:", "stats --timeout 1m");
@@ -332,12 +332,12 @@ static void clients_show_certificates(void **state)
     char line[2048];
 
     (void)state;
-    expect(address_of(l.port), 1, "it requires a certificate from this end",
+    expect(address_of(l.port), 1, "the peer requires a certificate",
            "stats --timeout 1m");
     snprintf(line, sizeof line, "stats --timeout 1m --tls-cert %s --tls-key %s",
              odd.cert, odd.key);
     expect(address_of(l.port), 1,
-           "it does not trust the authority of this end's certificate", line);
+           "the peer does not trust the CA of our certificate", line);
     snprintf(line, sizeof line, "queue create q --tls-cert %s --tls-key %s",
              pki.client.cert, pki.client.key);
     expect(address_of(l.port), 0, "q created", line);
@@ -431,14 +431,13 @@ static void a_node_of_another_authority_stays_out(void **state)
     int64_t end = probe_mono_ms() + LOG_MS;
 
     node_start(c, STRANGER);
-    wait_log(c, STRANGER, "does not trust the authority of this end's certificate");
+    wait_log(c, STRANGER, "does not trust the CA of our certificate");
     while (!named) {
         for (int i = 1; i <= c->count; i++) {
             named =
                 named || node_log_contains(
                              c, i,
-                             "its certificate (CN=odd) is from an authority that is "
-                             "not trusted here (CN=strangers)");
+                             "the peer's certificate (CN=odd) was issued by an untrusted CA (CN=strangers)");
         }
         assert_true(probe_mono_ms() < end);
         probe_pause(10);
@@ -510,7 +509,7 @@ static void certificates_are_renewed_under_load(void **state)
     cluster_caller(c, &k, "tls");
     assert_status(queue_create(&k, "renewal", ""), HF_OK);
     caller_done(&k);
-    expect(cluster_addresses(c), 1, "is not for new.example", fresh_name);
+    expect(cluster_addresses(c), 1, "is not valid for new.example", fresh_name);
     w = wire_open(c->ports[leader - 1], "open before");
     assert_non_null(w);
     l = load_start(c, &o);
@@ -535,7 +534,7 @@ static void certificates_are_renewed_under_load(void **state)
     wait_log(c, leader, "the certificates in use stay: TLS for clients");
     (void)authority_issue(pki.clients, "port", &old);
     kill(c->node[leader].pid, SIGHUP);
-    wait_log(c, leader, "a new certificate has expired already");
+    wait_log(c, leader, "a new certificate has already expired");
     expect(address_of(c->ports[leader - 1]), 0, "renewal", fresh_name);
 
     (void)authority_issue(pki.clients, "port", NULL);

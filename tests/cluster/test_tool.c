@@ -785,7 +785,7 @@ static void repeats_and_transactions(void **state)
     json_decref(m);
     tool_input(c, &r, input, strlen(input), "tx");
     assert_int_equal(r.exit_code, 1);
-    assert_non_null(strstr(r.err, "item 3 (send out), nothing was done"));
+    assert_non_null(strstr(r.err, "item 3 (send out), nothing was applied"));
     run_done(&r);
     tool(c, 0, "queue set out max_messages=0");
     tool_input(c, &r, input, strlen(input), "--json tx");
@@ -897,7 +897,7 @@ static void a_backup_says_what_it_does_to_files(void **state)
     snprintf(line, sizeof line, "cluster backup %s/no/backup", c->dir);
     tool_input(c, &r, "", 0, line);
     assert_int_equal(r.exit_code, 1);
-    assert_non_null(strstr(r.err, "make its folder first"));
+    assert_non_null(strstr(r.err, "create its directory first"));
     run_done(&r);
     snprintf(line, sizeof line, "cluster backup %s/backup", c->dir);
     for (int i = 0; i < 2; i++) {
@@ -951,7 +951,7 @@ static void connections_are_seen_and_closed(void **state)
     node_kill(c, node);
     tool_input(c, &r, "", 0, "connection list");
     assert_int_equal(r.exit_code, 1);
-    assert_non_null(strstr(r.err, "are missing"));
+    assert_non_null(strstr(r.err, "cannot list the connections"));
     run_done(&r);
     node_start(c, node);
     cluster_agree(c);

@@ -87,7 +87,7 @@ static void redrives_are_managed_by_commands(void **state)
     tool(c, 0, "", "send tool-dead direct --tag direct");
     tool(c, 0, "moved 0, failed 1  last error: a message was sent to tool-dead itself",
          "redrive start tool-dead --filter direct --wait 50s");
-    tool(c, 2, "is not the number", "redrive cancel x");
+    tool(c, 2, "is not a redrive ID", "redrive cancel x");
     tool(c, 2, "", "redrive start tool-dead --rate 0");
     caller_done(&k);
     cluster_agree(c);

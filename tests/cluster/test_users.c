@@ -98,11 +98,11 @@ static void who_does_not_log_in_gets_one_sentence(void **state)
 
     make_user(c, "eve");
     as_nobody();
-    expect(c, 1, "wants a login", "queue create q1");
+    expect(c, 1, "requires a login", "queue create q1");
     as_user("eve", "wrong");
-    expect(c, 1, "has another password", "queue create q1");
+    expect(c, 1, "wrong password", "queue create q1");
     as_user("nobody", "secret");
-    expect(c, 1, "has another password", "queue create q1");
+    expect(c, 1, "wrong password", "queue create q1");
     setenv("HOLDFAST_TOKEN", "this-is-no-token-0", 1);
     unsetenv("HOLDFAST_USER");
     expect(c, 1, "unknown, expired or revoked", "queue create q1");
@@ -190,7 +190,7 @@ static void one_changes_the_own_password(void **state)
     snprintf(line, sizeof line, "user password pat --new-password-file %s",
              password_file);
     expect(c, 0, "new password", line);
-    expect(c, 1, "has another password", "queue create pats");
+    expect(c, 1, "wrong password", "queue create pats");
     as_user("pat", "another");
     expect(c, 0, "", "queue create pats");
     snprintf(line, sizeof line, "user password ann --new-password-file %s",
@@ -336,7 +336,7 @@ static void users_survive(void **state)
     as_root();
     expect(c, 0, "", "user disable sam");
     as_user("sam", "secret");
-    expect(c, 1, "has another password", "send sams x");
+    expect(c, 1, "wrong password", "send sams x");
     as_root();
     expect(c, 0, "", "user enable sam");
     as_user("sam", "secret");

@@ -182,8 +182,8 @@ static void exit_codes_decide(void **state)
         const struct op_message *m = &a.reply.receive.messages[i];
         static const char *const bodies[] = {"never\n", "bad\n", "quiet\n", "dead\n"};
         static const char *const reasons[] = {
-            "the command rejected it (exit code 65)", "the reason",
-            "the command ended with exit code 9", "the command was ended by signal 9"};
+            "the command rejected the message (exit code 65)", "the reason",
+            "the command failed with exit code 9", "the command was killed by signal 9"};
 
         for (unsigned b = 0; b < 4; b++) {
             if (slice_equal(m->body, slice_text(bodies[b]))) {
@@ -408,7 +408,7 @@ static void a_command_that_is_stopped_alone_has_failed(void **state)
     until(&k, "alone", 0, 1);
     assert_status(queue_peek(&k, "alone", MESSAGE_PARKED, 1, &a), HF_OK);
     assert_true(slice_equal(a.reply.receive.messages[0].last_error,
-                            slice_text("the command was ended by signal 15")));
+                            slice_text("the command was killed by signal 15")));
     stop_worker(worker);
     answer_done(&a);
     caller_done(&k);

@@ -180,7 +180,7 @@ int auth_continue(struct auth *a, struct machine *m, const struct op_auth_contin
         memcmp(&verifier.stored_key, a->exchange->verifier.stored_key,
                sizeof verifier.stored_key) != 0) {
         return fail(a, reply,
-                    "the user does not exist, may not log in, or has another password");
+                    "wrong password, or the user is unknown or disabled");
     }
     a->by_sign_in = false;
     become_by_password(a, m, &found, reply);

@@ -114,8 +114,8 @@ static bool look_at_nodes(struct bench *b, struct scrape *looks)
 
     for (unsigned n = 0; (address = tool_flag_at(b->t, "http", n)) != NULL; n++) {
         if (n == NODES_MAX || !scrape_read(address, &looks[n], why, sizeof why)) {
-            (void)tool_failed(b->t, n == NODES_MAX ? "too many --http" : why,
-                              "give --http the http-listen address of each node");
+            (void)tool_failed(b->t, n == NODES_MAX ? "too many --http flags" : why,
+                              "pass each node's http-listen address to --http");
             return false;
         }
     }
@@ -605,7 +605,7 @@ static int read_flags(struct tool *t, struct bench *b)
         s++;
     }
     if (s->name == NULL) {
-        return tool_usage(t, "there is no scenario '%s'", name);
+        return tool_usage(t, "unknown scenario '%s'", name);
     }
     b->scenario = s->name;
     b->producers = s->producers;
@@ -626,16 +626,17 @@ static int read_flags(struct tool *t, struct bench *b)
         return TOOL_USAGE;
     }
     if (b->load.rate > 0 && s->count > 0) {
-        return tool_usage(t, "%s takes no --rate: it sends its --count at once", s->name);
+        return tool_usage(t, "%s does not accept --rate: it sends all --count "
+                             "messages at once", s->name);
     }
     if (b->duration_ms < 1 || b->duration_ms > 86400000) {
         return tool_usage(t, "--duration must be from 1ms to 24h");
     }
     if (b->batch > 1 && b->batch * b->size > 1 << 20) {
-        return tool_usage(t, "--batch times --size is above the 1 MiB of one batch");
+        return tool_usage(t, "--batch times --size exceeds the batch limit of 1 MiB");
     }
     if (b->size < (int64_t)LOAD_STAMP_BYTES && s->count > 0) {
-        return tool_usage(t, "--size must be %u or more for %s", LOAD_STAMP_BYTES,
+        return tool_usage(t, "--size must be at least %u for %s", LOAD_STAMP_BYTES,
                           s->name);
     }
     return TOOL_DONE;
@@ -665,7 +666,7 @@ int tool_bench(struct tool *t)
     int rc;
 
     if (b == NULL) {
-        return tool_failed(t, "out of memory", "free some");
+        return tool_failed(t, "out of memory", "free some memory and try again");
     }
     b->t = t;
     rc = read_flags(t, b);

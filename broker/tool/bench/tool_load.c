@@ -479,7 +479,7 @@ static bool start(struct load *load, unsigned count, bool sender)
             pthread_create(&load->threads[load->thread_count], NULL, run, r) != 0) {
             runner_free(r);
             (void)tool_failed(load->t, "a thread or client could not be started",
-                              "use fewer, or free memory");
+                              "use fewer producers and consumers, or free some memory");
             return false;
         }
         load->thread_count++;

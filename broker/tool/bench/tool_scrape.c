@@ -115,7 +115,7 @@ bool scrape_read(const char *address, struct scrape *out, char *why, size_t size
     bool fine;
 
     if (page == NULL) {
-        snprintf(why, size, "%s does not answer GET /metrics", address);
+        snprintf(why, size, "%s does not respond to GET /metrics", address);
         return false;
     }
     out->has_costs = read_counter(page, "cpu_microseconds", &out->cpu_us) &&
@@ -125,7 +125,7 @@ bool scrape_read(const char *address, struct scrape *out, char *why, size_t size
            read_histogram(page, "loop_turn_seconds", &out->turn) &&
            read_histogram(page, "loop_turn_cpu_seconds", &out->turn_cpu);
     if (!fine) {
-        snprintf(why, size, "what %s answers is not the metrics of a node", address);
+        snprintf(why, size, "the response from %s does not contain a node's metrics", address);
     }
     free(page);
     return fine;

@@ -240,7 +240,7 @@ static int report_failure(struct definitions *d, size_t done)
         arena_print(&d->arena, "%s (%s %s)", place_of(d, line), o->kind->name, o->id),
         &d->error);
     format_print(stderr,
-                 "holdfast: apply: stopped after %zu of %zu changes: remove the cause "
+                 "holdfast: apply: stopped after %zu of %zu changes: fix the error "
                  "and apply the file again\n",
                  done, d->change_count);
     return rc;

@@ -78,8 +78,7 @@ int tool_export(struct tool *t)
 
     if (t->word_count > 0 && t->words[0][0] != '\0' &&
         !op_queue_name_valid(slice_text(t->words[0]))) {
-        return tool_usage(t, "%s is not the beginning of a name, such as shop/",
-                          t->words[0]);
+        return tool_usage(t, "%s is not a name prefix such as shop/", t->words[0]);
     }
     if (tool_client(t) == NULL) {
         return TOOL_USAGE;

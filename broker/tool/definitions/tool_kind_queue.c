@@ -482,8 +482,7 @@ static void check_losses(struct definitions *d, const struct change *c,
     if (cause != NULL && !d->force) {
         object_problem(
             d, &c->object, cause,
-            "the lower %s can delete messages that the queue holds: add --force "
-            "to accept that",
+            "lowering %s can delete messages in the queue: add --force to accept that",
             cause);
     }
 }

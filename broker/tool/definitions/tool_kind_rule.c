@@ -310,7 +310,9 @@ static void check_times(struct definitions *d, const struct object *o,
                         &calendar, why)) {
         object_problem(d, o, "cron", "%s", why);
     } else if (calendar_next(&calendar, &utc, now_ms) == 0) {
-        object_problem(d, o, "cron", "there is no such day in the next nine years");
+        object_problem(d, o, "cron",
+                       "the schedule matches no date in the next nine "
+                       "years");
     }
     if (set->zone.len > 0) {
         check_zone(d, o, set->zone);
@@ -347,7 +349,8 @@ static void check_message(struct definitions *d, const struct change *c,
     }
     if (others >= LIMIT_KEYS) {
         object_problem(d, &c->object, "keys",
-                       "give at most %u keys besides that of the rule", LIMIT_KEYS - 1);
+                       "at most %u keys are allowed in addition to the rule's key",
+                       LIMIT_KEYS - 1);
     }
     if (message->retry.data != NULL &&
         retry_parse(message->retry, &d->arena, &config, &error) != HF_OK) {

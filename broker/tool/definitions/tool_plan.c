@@ -122,9 +122,8 @@ static void check_header(struct definitions *d, json_t *root)
     if (prefix != NULL &&
         (!json_is_string(prefix) ||
          (d->prefix[0] != '\0' && !op_queue_name_valid(slice_text(d->prefix))))) {
-        definitions_problem(
-            d, root, "prefix",
-            "\"prefix\" must be the beginning of a name, as in \"shop/\"");
+        definitions_problem(d, root, "prefix",
+                            "\"prefix\" must be a name prefix such as \"shop/\"");
     }
 }
 

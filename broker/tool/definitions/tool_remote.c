@@ -184,7 +184,8 @@ static bool learn_caller(struct definitions *d)
     d->user = arena_print(&d->arena, "%s", user);
     if ((rights & (RIGHT_MANAGE | RIGHT_CLUSTER)) == 0) {
         (void)client_error(&d->error, HF_E_ACCESS_DENIED,
-                           "user %s manages no names: ask for the permission manage",
+                           "user %s cannot manage any queue or topic: ask for the "
+                           "manage permission",
                            user);
         return false;
     }

@@ -314,19 +314,19 @@ type Status uint32
 const (
 	// StatusOK: success.
 	StatusOK Status = 0
-	// StatusQueueNotFound: there is no queue of this name.
+	// StatusQueueNotFound: the queue does not exist.
 	StatusQueueNotFound Status = 1
-	// StatusQueueExists: a queue of this name exists with other attributes.
+	// StatusQueueExists: the queue already exists with different attributes.
 	StatusQueueExists Status = 2
-	// StatusMessageNotFound: the message is gone.
+	// StatusMessageNotFound: the message does not exist.
 	StatusMessageNotFound Status = 3
-	// StatusStaleReceipt: the receipt no longer holds the message.
+	// StatusStaleReceipt: the receipt is no longer valid.
 	StatusStaleReceipt Status = 4
-	// StatusReceiptMalformed: this is not a receipt of this queue.
+	// StatusReceiptMalformed: the receipt is malformed or belongs to another queue.
 	StatusReceiptMalformed Status = 5
 	// StatusInFlight: a consumer holds the message.
 	StatusInFlight Status = 6
-	// StatusInvalidArgument: an argument is out of its bounds.
+	// StatusInvalidArgument: an argument is invalid.
 	StatusInvalidArgument Status = 7
 	// StatusTooLarge: the message or batch is too large.
 	StatusTooLarge Status = 8
@@ -334,9 +334,9 @@ const (
 	StatusQueueFull Status = 9
 	// StatusTooManyWaiters: too many receives are waiting.
 	StatusTooManyWaiters Status = 10
-	// StatusRateLimited: more requests than this node takes on.
+	// StatusRateLimited: the request rate limit was exceeded.
 	StatusRateLimited Status = 11
-	// StatusDiskLow: the disk is nearly full; sends are refused.
+	// StatusDiskLow: the disk is nearly full; sends are rejected.
 	StatusDiskLow Status = 12
 	// StatusMemoryLow: out of memory.
 	StatusMemoryLow Status = 13
@@ -346,11 +346,11 @@ const (
 	StatusNoLeader Status = 15
 	// StatusUnavailable: the node is starting or stopping.
 	StatusUnavailable Status = 16
-	// StatusSequenceTooOld: the producer session no longer remembers this number.
+	// StatusSequenceTooOld: the producer session no longer remembers this sequence number.
 	StatusSequenceTooOld Status = 17
 	// StatusAuthFailed: authentication failed.
 	StatusAuthFailed Status = 18
-	// StatusAccessDenied: no permission.
+	// StatusAccessDenied: permission denied.
 	StatusAccessDenied Status = 19
 	// StatusVersionUnsupported: no protocol version in common.
 	StatusVersionUnsupported Status = 20
@@ -366,11 +366,11 @@ const (
 	StatusQueueNotEmpty Status = 25
 	// StatusConflict: another change is in progress.
 	StatusConflict Status = 26
-	// StatusProtocolError: the bytes are not this protocol.
+	// StatusProtocolError: the data violates the protocol.
 	StatusProtocolError Status = 27
 	// StatusUnsupported: this node does not know the operation.
 	StatusUnsupported Status = 28
-	// StatusTimeout: no answer within the time limit.
+	// StatusTimeout: timed out waiting for a response.
 	StatusTimeout Status = 29
 	// StatusClosed: the connection or handle is closed.
 	StatusClosed Status = 30
@@ -380,11 +380,11 @@ const (
 	StatusCorrupt Status = 32
 	// StatusNoSpace: no space left on the device.
 	StatusNoSpace Status = 33
-	// StatusNotFound: there is nothing of this name.
+	// StatusNotFound: not found.
 	StatusNotFound Status = 34
-	// StatusVersionMismatch: it has changed since that version.
+	// StatusVersionMismatch: the version does not match.
 	StatusVersionMismatch Status = 35
-	// StatusInUse: something else still needs it.
+	// StatusInUse: still in use.
 	StatusInUse Status = 36
 )
 

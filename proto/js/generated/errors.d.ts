@@ -2,27 +2,27 @@
 
 import { HoldfastError } from "../types/error.js";
 
-/** There is no queue of this name. */
+/** The queue does not exist. */
 export class QueueNotFound extends HoldfastError {
   readonly status: "QueueNotFound";
 }
 
-/** A queue of this name exists with other attributes. */
+/** The queue already exists with different attributes. */
 export class QueueExists extends HoldfastError {
   readonly status: "QueueExists";
 }
 
-/** The message is gone. */
+/** The message does not exist. */
 export class MessageNotFound extends HoldfastError {
   readonly status: "MessageNotFound";
 }
 
-/** The receipt no longer holds the message. */
+/** The receipt is no longer valid. */
 export class StaleReceipt extends HoldfastError {
   readonly status: "StaleReceipt";
 }
 
-/** This is not a receipt of this queue. */
+/** The receipt is malformed or belongs to another queue. */
 export class ReceiptMalformed extends HoldfastError {
   readonly status: "ReceiptMalformed";
 }
@@ -32,7 +32,7 @@ export class InFlight extends HoldfastError {
   readonly status: "InFlight";
 }
 
-/** An argument is out of its bounds. */
+/** An argument is invalid. */
 export class InvalidArgument extends HoldfastError {
   readonly status: "InvalidArgument";
 }
@@ -52,12 +52,12 @@ export class TooManyWaiters extends HoldfastError {
   readonly status: "TooManyWaiters";
 }
 
-/** More requests than this node takes on. */
+/** The request rate limit was exceeded. */
 export class RateLimited extends HoldfastError {
   readonly status: "RateLimited";
 }
 
-/** The disk is nearly full; sends are refused. */
+/** The disk is nearly full; sends are rejected. */
 export class DiskLow extends HoldfastError {
   readonly status: "DiskLow";
 }
@@ -82,7 +82,7 @@ export class Unavailable extends HoldfastError {
   readonly status: "Unavailable";
 }
 
-/** The producer session no longer remembers this number. */
+/** The producer session no longer remembers this sequence number. */
 export class SequenceTooOld extends HoldfastError {
   readonly status: "SequenceTooOld";
 }
@@ -92,7 +92,7 @@ export class AuthFailed extends HoldfastError {
   readonly status: "AuthFailed";
 }
 
-/** No permission. */
+/** Permission denied. */
 export class AccessDenied extends HoldfastError {
   readonly status: "AccessDenied";
 }
@@ -132,7 +132,7 @@ export class Conflict extends HoldfastError {
   readonly status: "Conflict";
 }
 
-/** The bytes are not this protocol. */
+/** The data violates the protocol. */
 export class ProtocolError extends HoldfastError {
   readonly status: "ProtocolError";
 }
@@ -142,7 +142,7 @@ export class Unsupported extends HoldfastError {
   readonly status: "Unsupported";
 }
 
-/** No answer within the time limit. */
+/** Timed out waiting for a response. */
 export class Timeout extends HoldfastError {
   readonly status: "Timeout";
 }
@@ -167,17 +167,17 @@ export class NoSpace extends HoldfastError {
   readonly status: "NoSpace";
 }
 
-/** There is nothing of this name. */
+/** Not found. */
 export class NotFound extends HoldfastError {
   readonly status: "NotFound";
 }
 
-/** It has changed since that version. */
+/** The version does not match. */
 export class VersionMismatch extends HoldfastError {
   readonly status: "VersionMismatch";
 }
 
-/** Something else still needs it. */
+/** Still in use. */
 export class InUse extends HoldfastError {
   readonly status: "InUse";
 }

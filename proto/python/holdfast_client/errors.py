@@ -6,23 +6,23 @@ from ._error import HoldfastError as HoldfastError
 
 
 class QueueNotFound(HoldfastError, code=1, category="client"):
-    """There is no queue of this name."""
+    """The queue does not exist."""
 
 
 class QueueExists(HoldfastError, code=2, category="client"):
-    """A queue of this name exists with other attributes."""
+    """The queue already exists with different attributes."""
 
 
 class MessageNotFound(HoldfastError, code=3, category="client"):
-    """The message is gone."""
+    """The message does not exist."""
 
 
 class StaleReceipt(HoldfastError, code=4, category="client"):
-    """The receipt no longer holds the message."""
+    """The receipt is no longer valid."""
 
 
 class ReceiptMalformed(HoldfastError, code=5, category="client"):
-    """This is not a receipt of this queue."""
+    """The receipt is malformed or belongs to another queue."""
 
 
 class InFlight(HoldfastError, code=6, category="client"):
@@ -30,7 +30,7 @@ class InFlight(HoldfastError, code=6, category="client"):
 
 
 class InvalidArgument(HoldfastError, code=7, category="client"):
-    """An argument is out of its bounds."""
+    """An argument is invalid."""
 
 
 class TooLarge(HoldfastError, code=8, category="client"):
@@ -46,11 +46,11 @@ class TooManyWaiters(HoldfastError, code=10, category="retriable"):
 
 
 class RateLimited(HoldfastError, code=11, category="retriable"):
-    """More requests than this node takes on."""
+    """The request rate limit was exceeded."""
 
 
 class DiskLow(HoldfastError, code=12, category="retriable"):
-    """The disk is nearly full; sends are refused."""
+    """The disk is nearly full; sends are rejected."""
 
 
 class MemoryLow(HoldfastError, code=13, category="retriable"):
@@ -70,7 +70,7 @@ class Unavailable(HoldfastError, code=16, category="retriable"):
 
 
 class SequenceTooOld(HoldfastError, code=17, category="client"):
-    """The producer session no longer remembers this number."""
+    """The producer session no longer remembers this sequence number."""
 
 
 class AuthFailed(HoldfastError, code=18, category="client"):
@@ -78,7 +78,7 @@ class AuthFailed(HoldfastError, code=18, category="client"):
 
 
 class AccessDenied(HoldfastError, code=19, category="client"):
-    """No permission."""
+    """Permission denied."""
 
 
 class VersionUnsupported(HoldfastError, code=20, category="fatal"):
@@ -110,7 +110,7 @@ class Conflict(HoldfastError, code=26, category="retriable"):
 
 
 class ProtocolError(HoldfastError, code=27, category="fatal"):
-    """The bytes are not this protocol."""
+    """The data violates the protocol."""
 
 
 class Unsupported(HoldfastError, code=28, category="client"):
@@ -118,7 +118,7 @@ class Unsupported(HoldfastError, code=28, category="client"):
 
 
 class Timeout(HoldfastError, code=29, category="retriable"):
-    """No answer within the time limit."""
+    """Timed out waiting for a response."""
 
 
 class Closed(HoldfastError, code=30, category="fatal"):
@@ -138,12 +138,12 @@ class NoSpace(HoldfastError, code=33, category="fatal"):
 
 
 class NotFound(HoldfastError, code=34, category="client"):
-    """There is nothing of this name."""
+    """Not found."""
 
 
 class VersionMismatch(HoldfastError, code=35, category="client"):
-    """It has changed since that version."""
+    """The version does not match."""
 
 
 class InUse(HoldfastError, code=36, category="client"):
-    """Something else still needs it."""
+    """Still in use."""

@@ -136,7 +136,7 @@ class Times(unittest.TestCase):
                 for name, request in requests_with_a_time(document, schema_of(operation["requestBody"]), value):
                     code, body, _ = post(path.removeprefix("/v1/"), **request)
                     self.assertEqual((code, body.get("element")), (400, name), (path, request, body))
-                    self.assertIn("looks like Unix seconds: say 1924992000000", body["message"])
+                    self.assertIn("looks like Unix seconds: write 1924992000000", body["message"])
                     seen.add(path.removeprefix("/v1/"))
         self.assertLessEqual({"send", "publish", "modify", "tx", "pause", "recur-set", "token-create", "peek"}, seen)
 

@@ -14,13 +14,13 @@ import schemathesis
 # JSON Schema cannot state these rules. Any other 400 for a request that the document allows is a failure.
 UNSTATED_RULES = [
     # Its lengths count characters, not bytes, and it has none for the names in a map.
-    r"has \d+ bytes and (may have at most|must have)",
-    r"holds a (name|text) of \d+ bytes",
+    r"has \d+ bytes but (may have at most|must have)",
+    r"has a (name|string) of \d+ bytes",
     r"NUL byte in object key",
     # Strings with a syntax of their own.
     r"^(filter|cron|zone|retry_steps|retry|pattern|cursor)$",
     # Relations between values, and between query parameters.
-    r"must be later than from|give it with the scope \*",
+    r"must be later than from|grant it with the scope \*",
     r"delete_unused_after must be at least|retention must be from",
     # What the cluster or the queue allows at the moment.
     r"^node \d+ |no member can take over|^(dead_letter|on_expire|on_full|target|redrive|epoch|sequence)$",
@@ -28,7 +28,7 @@ UNSTATED_RULES = [
     # An error of one entry, which need not fail the request.
     r"a topic has no window of dedup ids",
 ]
-QUERY_RULES = r"stands beside|name the message by its id or by a key|reschedule needs it|attribute .* is given twice"
+QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice"
 BOUND = r"must be \d+ to \d+|is longer than the maximum|must be from|must be an integer from"
 
 # These would remove the seeded objects, or stream without end. They get names with a prefix.

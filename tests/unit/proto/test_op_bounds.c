@@ -1737,8 +1737,7 @@ static void a_refusal_reads_well(void **state)
     refuses(x, send_of(entries, 4), HF_E_INVALID_ARGUMENT, "entries[3].delay");
     assert_true(
         slice_equal(x->error.message,
-                    slice_text("entries[3].delay is -5 and must be 0 to 315360000000: "
-                               "choose a value in these bounds")));
+                    slice_text("entries[3].delay is -5 but must be 0 to 315360000000: use a value in this range")));
 }
 
 #define WITH_FIXTURE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)

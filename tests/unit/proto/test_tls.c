@@ -265,10 +265,9 @@ static void another_authority_is_refused(void **state)
 
     assert_says(
         &p->client, HF_E_AUTH_FAILED,
-        "its certificate (CN=stranger) is from an authority that is not trusted "
-        "here (CN=others)");
+        "the peer's certificate (CN=stranger) was issued by an untrusted CA (CN=others)");
     assert_says(&p->server, HF_E_AUTH_FAILED,
-                "does not trust the authority of this end's certificate");
+                "does not trust the CA of our certificate");
     assert_false(tls_established(p->client.tls));
     assert_int_equal(p->client.got.len, 0);
     pair_free(p);
@@ -280,8 +279,8 @@ static void an_expired_certificate_is_refused(void **state)
     struct pair *p = meet(f, &f->expired, "localhost");
 
     assert_says(&p->client, HF_E_AUTH_FAILED,
-                "its certificate (CN=expired) expired on 2");
-    assert_says(&p->server, HF_E_AUTH_FAILED, "this end's certificate has expired");
+                "the peer's certificate (CN=expired) expired on 2");
+    assert_says(&p->server, HF_E_AUTH_FAILED, "our certificate has expired");
     pair_free(p);
 }
 
@@ -292,7 +291,7 @@ static void a_certificate_of_the_future_is_refused(void **state)
     struct certificate_files early = authority_issue(f->ours, "early", &wish);
     struct pair *p = meet(f, &early, "localhost");
 
-    assert_says(&p->client, HF_E_AUTH_FAILED, "(CN=early) is valid only from 2");
+    assert_says(&p->client, HF_E_AUTH_FAILED, "(CN=early) is not valid until 2");
     pair_free(p);
 }
 
@@ -319,7 +318,7 @@ static void a_certificate_is_for_its_names_only(void **state)
 
             (void)snprintf(
                 text, sizeof text,
-                "its certificate (CN=named) is not for %s but for a.example, "
+                "the peer's certificate (CN=named) is not valid for %s, only for a.example, "
                 "*.w.example, 10.0.0.1, fd00::1",
                 cases[i].name);
             assert_says(&p->client, HF_E_AUTH_FAILED, text);
@@ -335,7 +334,7 @@ static void a_certificate_of_a_client_is_none_of_a_server(void **state)
     struct certificate_files only = authority_issue(f->ours, "only", &wish);
     struct pair *p = meet(f, &only, "localhost");
 
-    assert_says(&p->client, HF_E_AUTH_FAILED, "(CN=only) may not be used by a server");
+    assert_says(&p->client, HF_E_AUTH_FAILED, "(CN=only) cannot be used by a server");
     pair_free(p);
 }
 
@@ -388,12 +387,12 @@ static void a_client_certificate_is_verified(void **state)
         const char *server_says;
         const char *client_says;
     } cases[] = {
-        {NULL, "it shows no certificate, and one is required",
-         "it requires a certificate from this end"},
-        {&f->stranger, "(CN=stranger) is from an authority that is not trusted here",
-         "it does not trust the authority of this end's certificate"},
+        {NULL, "the peer did not present the required certificate",
+         "the peer requires a certificate"},
+        {&f->stranger, "(CN=stranger) was issued by an untrusted CA",
+         "the peer does not trust the CA of our certificate"},
         {&f->expired, "(CN=expired) expired on", "certificate has expired"},
-        {&only, "(CN=only) may not be used by a client", "may not be used for that"},
+        {&only, "(CN=only) cannot be used by a client", "for this purpose"},
     };
     struct pair *p = visit(f, &f->client, TLS_DEMAND_ALWAYS);
 
@@ -435,10 +434,10 @@ static void plain_text_is_told_apart(void **state)
                              context_of(&f->node, f->ours, TLS_DEMAND_NONE), NULL);
 
     give(&p->server, "\0\0\0\x09whatever", 12);
-    assert_says(&p->server, HF_E_PROTOCOL, "it does not speak TLS, as this port does");
+    assert_says(&p->server, HF_E_PROTOCOL, "the peer does not use TLS, which this port requires");
     assert_true(tls_is_plain(p->server.tls));
     give(&p->client, "HFN1", 4);
-    assert_says(&p->client, HF_E_PROTOCOL, "it does not speak TLS on this port");
+    assert_says(&p->client, HF_E_PROTOCOL, "the peer does not use TLS on this port");
     assert_true(tls_is_plain(p->client.tls));
     pair_free(p);
 }
@@ -670,7 +669,7 @@ static void changes_of_keys_are_bounded(void **state)
         updates++;
     }
     assert_int_equal(updates, TLS_KEY_UPDATES + 1);
-    assert_says(&r.server, HF_E_PROTOCOL, "it changes its keys too often");
+    assert_says(&r.server, HF_E_PROTOCOL, "the peer updates its keys too often");
     assert_true(fed > 1000);
     assert_true(tls_out(r.server.tls)->len > said); /* it does answer */
     assert_true(tls_out(r.server.tls)->len - said <= fed);
@@ -725,8 +724,8 @@ static void bad_files_are_told(void **state)
                     "key /none/x.key: No such file");
     assert_unusable(&(struct tls_options){.cert = node, .key = key, .ca = "/none/ca"},
                     "authorities /none/ca: No such file");
-    assert_unusable(&(struct tls_options){.cert = node}, "name both");
-    assert_unusable(&(struct tls_options){.key = key}, "name both");
+    assert_unusable(&(struct tls_options){.cert = node}, "specify both");
+    assert_unusable(&(struct tls_options){.key = key}, "specify both");
     assert_unusable(&(struct tls_options){.cert = empty, .key = key}, "not in PEM");
     assert_unusable(&(struct tls_options){.cert = key, .key = key}, "not in PEM");
     file = fopen(empty, "w");
@@ -738,11 +737,11 @@ static void bad_files_are_told(void **state)
     assert_unusable(&(struct tls_options){.cert = node, .key = node},
                     "private key in PEM");
     assert_unusable(&(struct tls_options){.cert = node, .key = key, .ca = empty},
-                    "holds no certificate");
+                    "contains no PEM certificate");
     assert_unusable(&(struct tls_options){.cert = node, .key = f->client.key},
-                    "does not belong to the certificate");
+                    "does not match the certificate");
     assert_unusable(&(struct tls_options){.cert = locked.cert, .key = locked.key},
-                    "without a passphrase");
+                    "not an unencrypted private key");
 }
 
 /* New files count for new connections; the old ones go on. */

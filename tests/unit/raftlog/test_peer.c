@@ -720,9 +720,8 @@ static void another_authority_is_refused(void **state)
     t = dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
     wait_for(f, f->a.notes > 0 && f->b.notes > 0);
     assert_non_null(strstr(f->b.note, "peer connection from 127.0.0.1:"));
-    assert_non_null(strstr(f->b.note, "its certificate (CN=odd) is from an authority "
-                                      "that is not trusted here (CN=strangers)"));
-    assert_non_null(strstr(f->a.note, "does not trust the authority"));
+    assert_non_null(strstr(f->b.note, "the peer's certificate (CN=odd) was issued by an untrusted CA (CN=strangers)"));
+    assert_non_null(strstr(f->a.note, "does not trust the CA"));
     assert_int_equal(f->a.opened + f->b.opened, 0);
     peer_target_drop(t);
     peer_net_set_tls(f->a.net, tls);
@@ -737,7 +736,7 @@ static void plain_text_and_tls_do_not_meet(void **state)
 
     peer_net_set_tls(f->a.net, NULL);
     t = dial(&f->b, &f->a, PURPOSE_RAFT, 1, 1001);
-    wait_for(f, strstr(f->b.note, "it does not speak TLS on this port") != NULL);
+    wait_for(f, strstr(f->b.note, "the peer does not use TLS on this port") != NULL);
     peer_target_drop(t);
     (void)dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
     wait_for(f, strstr(f->a.note, "speaks TLS, which this node does not") != NULL);

@@ -321,7 +321,7 @@ static void lines_of_old_macs_are_refused(void **state)
 
     (void)state;
     assert_int_equal(SEND("", "ann\rbob\r"), TOOL_REFUSED);
-    expect_said("its lines end with CR alone");
+    expect_said("its lines end with CR only");
     assert_int_equal(SEND("", "MSH|a\rPID|b\n"), TOOL_DONE);
     expect_bodies(segments, 1);
     assert_int_equal(SEND(" --raw", "MSH|a\rPID|b"), TOOL_DONE);
@@ -445,7 +445,7 @@ static void a_number_in_tx_is_told_to_be_ms(void **state)
     assert_int_equal(
         TX("\n{\"do\":\"send\",\"queue\":\"q\",\"body\":\"b\",\"delay\":300}\n"),
         TOOL_DONE);
-    expect_said("line 2: \"delay\" is taken as 300 ms: for seconds write \"300s\"");
+    expect_said("line 2: \"delay\" is read as 300 ms: for seconds, write \"300s\"");
     assert_int_equal(cluster.items[0].send.delay_ms, 300);
     assert_int_equal(TX("{\"do\":\"send\",\"queue\":\"q\",\"delay_ms\":300}\n"),
                      TOOL_USAGE);
@@ -453,7 +453,7 @@ static void a_number_in_tx_is_told_to_be_ms(void **state)
     assert_int_equal(TX("{\"do\":\"send\",\"queue\":\"q\",\"body\":\"\",\"delay\":0,"
                         "\"ttl\":\"5m\"}\n"),
                      TOOL_DONE);
-    assert_null(strstr(said, "is taken as"));
+    assert_null(strstr(said, "is read as"));
     assert_int_equal(cluster.items[0].send.ttl_ms, 300000);
 }
 
@@ -476,24 +476,24 @@ static void a_received_message_can_be_made_an_item(void **state)
 static void tx_rejects_what_it_would_leave_out(void **state)
 {
     static const char *const cases[][2] = {
-        {ITEM("\"body\":\"x\",\"dealy\":\"1h\""), "\"dealy\" is not known"},
-        {ITEM("\"body\":\"x\",\"key\":\"k\""), "\"key\" is not known"},
-        {ITEM("\"body\":\"x\",\"lease\":\"1h\""), "\"lease\" is not known"},
-        {ITEM("\"body\":\"x\",\"retry\":\"fixed\""), "\"retry\" is not known"},
+        {ITEM("\"body\":\"x\",\"dealy\":\"1h\""), "\"dealy\" is not a known field"},
+        {ITEM("\"body\":\"x\",\"key\":\"k\""), "\"key\" is not a known field"},
+        {ITEM("\"body\":\"x\",\"lease\":\"1h\""), "\"lease\" is not a known field"},
+        {ITEM("\"body\":\"x\",\"retry\":\"fixed\""), "\"retry\" is not a known field"},
         {ITEM("\"body\":\"x\",\"deliverAt\":0"), "is called \"deliver_at\""},
-        {ITEM("\"body\":\"x\",\"at\":0,\"deliver_at\":0"), "give one of them"},
+        {ITEM("\"body\":\"x\",\"at\":0,\"deliver_at\":0"), "use only one of them"},
         {ITEM("\"body\":\"x\",\"deliver_at\":1924992000.5"), "not seconds"},
         {ITEM("\"body\":\"x\",\"delay\":\"3651d\""), "3650d"},
         {ITEM("\"body\":\"x\",\"priority\":3.5"), "from 1 to 16"},
         {ITEM("\"body\":\"x\",\"attributes\":{\"a\":[]}"), "\"a\" is not a string"},
         {ITEM("\"body\":null"), "\"body\" is missing"},
-        {ITEM("\"body_base64\":\"abc\""), "is not base64"},
+        {ITEM("\"body_base64\":\"abc\""), "is not valid padded base64"},
         {"{\"do\":\"send\",\"queue\":\"q\\u0000x\",\"body\":\"\"}", "not a queue name"},
         {"{\"do\":\"cancel\",\"queue\":\"q\",\"key\":\"k\",\"ttl\":1}",
          "\"ttl\" is not"},
         {"{\"items\":[{\"kind\":\"send\",\"queue\":\"q\",\"body\":\"x\"}]}",
-         "item 1: \"body\" is not known"},
-        {"{\"items\":[],\"sequence\":1}", "\"sequence\" is not known"},
+         "item 1: \"body\" is not a known field"},
+        {"{\"items\":[],\"sequence\":1}", "\"sequence\" is not a known field"},
         {"{\n\"items\": [\n{},]}", "line 3 is not JSON"}};
 
     (void)state;
@@ -683,7 +683,7 @@ static void other_encodings_are_named(void **state)
     assert_int_equal(configure("d\0a\0t\0a\0=\0b\0\n\0", 14), HF_E_INVALID_ARGUMENT);
     expect_said("the text is UTF-16");
     assert_int_equal(CONFIGURE("log_level = info\n"), HF_E_INVALID_ARGUMENT);
-    expect_said("option log_level: there is no such option: write log-level");
+    expect_said("option log_level: unknown option: use log-level");
     assert_int_equal(run("send q a --delay 5\xc2\xa0m\r", "", 0), TOOL_USAGE);
     expect_said("--delay 5\\u00a0m\\r is not a duration");
 }
@@ -809,7 +809,7 @@ static const struct change {
     unsigned kinds;
 } changes[] = {
     {REPLACE, "\n", "\r\n", NULL, FILES | SECRETS},
-    {REPLACE, "\n", "\r", "CR alone", FILES | SECRETS | LAST},
+    {REPLACE, "\n", "\r", "CR only", FILES | SECRETS | LAST},
     {BEGIN, "\xef\xbb\xbf", NULL, NULL, FILES | LAST},
     {BEGIN, "\xef\xbb\xbf", NULL, "byte order mark", SECRETS},
     {ENCODE, "UTF-16", NULL, "UTF-16", FILES | SECRETS | LAST},
@@ -843,8 +843,8 @@ static const struct change {
     {REPLACE, " = ", "=", NULL, 1u << CONF},
     {REPLACE, " = ", ": ", "name = value", 1u << CONF},
     {REPLACE, ",", ", ", NULL, 1u << CONF},
-    {REPLACE, "log-level", "log_level", "write log-level", 1u << CONF},
-    {REPLACE, "node-id", "Node-ID", "write node-id", 1u << CONF},
+    {REPLACE, "log-level", "log_level", "use log-level", 1u << CONF},
+    {REPLACE, "node-id", "Node-ID", "use node-id", 1u << CONF},
     {REPLACE, "warn", "WARN", "debug, info, warn, error", 1u << CONF},
     {REPLACE, "yes", "Yes", "yes or no", 1u << CONF},
     {REPLACE, "256MiB", "256mib", NULL, 1u << CONF},
@@ -854,7 +854,7 @@ static const struct change {
     {REPLACE, "256MiB", "256 megabytes", "a size like", 1u << CONF},
     {REPLACE, "2s", "2 S", NULL, 1u << CONF},
     {REPLACE, "2s", "2000", NULL, 1u << CONF},
-    {REPLACE, "2s", "2 seconds", "a time like", 1u << CONF},
+    {REPLACE, "2s", "2 seconds", "a duration like", 1u << CONF},
     {REPLACE, "\"10s\"", "10000", NULL, 1u << TX_ITEMS},
     {REPLACE, "\"10s\"", "\"10\"", "is not a duration", 1u << TX_ITEMS},
     {REPLACE, "\"10s\"", "\"10 S\"", NULL, 1u << TX_ITEMS},

@@ -81,60 +81,59 @@ static void wrong_usage_is_told(void **state)
 {
     (void)state;
     expect("", TOOL_USAGE, "usage: holdfast");
-    expect("frob", TOOL_USAGE, "holdfast: frob: there is no such command: see 'holdfast --help'");
-    expect("queue frob", TOOL_USAGE, "holdfast: queue frob: there is no such command");
+    expect("frob", TOOL_USAGE, "holdfast: frob: unknown command: see 'holdfast --help'");
+    expect("queue frob", TOOL_USAGE, "holdfast: queue frob: unknown command");
     expect(
         "queue", TOOL_USAGE,
-        "queue: it is the first word of several commands: see 'holdfast queue --help'");
+        "queue: a subcommand is required: see 'holdfast queue --help'");
     expect("send", TOOL_USAGE,
-           "holdfast: send: it takes 'QUEUE [BODY]': see 'holdfast send --help'");
-    expect("send q a b", TOOL_USAGE, "it takes 'QUEUE [BODY]'");
-    expect("send q", TOOL_USAGE, "give either BODY, --file or --lines");
-    expect("send q body --lines", TOOL_USAGE, "give either BODY, --file or --lines");
+           "holdfast: send: expected QUEUE [BODY]: see 'holdfast send --help'");
+    expect("send q a b", TOOL_USAGE, "expected QUEUE [BODY]");
+    expect("send q", TOOL_USAGE, "exactly one of BODY, --file and --lines");
+    expect("send q body --lines", TOOL_USAGE, "exactly one of BODY, --file and --lines");
     expect("send q body --delay 10", TOOL_USAGE, "--delay 10 is not a duration");
-    expect("send q body --delay 1s --at 0", TOOL_USAGE, "either --delay or --at");
+    expect("send q body --delay 1s --at 0", TOOL_USAGE, "--delay and --at cannot be used together");
     expect("send q body --at never", TOOL_USAGE, "--at never is not a time");
     expect("send q body --priority 17", TOOL_USAGE, "not a number from 1 to 16");
-    expect("send q body --delay", TOOL_USAGE, "--delay needs DURATION");
-    expect("send q body --attr novalue", TOOL_USAGE, "is not k=v");
-    expect("send q body --force", TOOL_USAGE, "it has no flag --force");
+    expect("send q body --delay", TOOL_USAGE, "--delay requires a value (DURATION)");
+    expect("send q body --attr novalue", TOOL_USAGE, "is not NAME=VALUE");
+    expect("send q body --force", TOOL_USAGE, "has no flag --force");
     expect("send q body --dely 5s", TOOL_USAGE,
-           "there is no flag --dely: see 'holdfast send --help'");
+           "unknown flag --dely: see 'holdfast send --help'");
     expect("send q body --at 1797577200", TOOL_USAGE,
-           "looks like Unix seconds: say 1797577200000");
+           "looks like Unix seconds: write 1797577200000");
     expect("queue create q --set retention=345600", TOOL_USAGE,
-           "has no unit: say 345600s or 4d, or 345600ms");
-    expect("queue set q delay=10", TOOL_USAGE, "has no unit: say 10s");
-    expect("queue create q lease=30", TOOL_USAGE, "has no unit: say 30s");
-    expect("topic subscribe t q --filter a|b", TOOL_USAGE, "say 'a || b'");
-    expect("redrive start q --filter a&&b", TOOL_USAGE, "say 'a || b'");
-    expect("receive q --tag a|b", TOOL_USAGE, "say 'a || b'");
-    expect("send q -body", TOOL_USAGE, "words that begin with - come after --");
-    expect("send q body --tag a --tag b", TOOL_USAGE, "--tag is given twice");
-    expect("queue delete q --force=yes", TOOL_USAGE, "--force takes no value");
-    expect("queue pause q --until 2020-01-01T00:00:00Z", TOOL_USAGE, "is over");
+           "has no unit: write 345600s, 4d or 345600ms");
+    expect("queue set q delay=10", TOOL_USAGE, "has no unit: write 10s");
+    expect("queue create q lease=30", TOOL_USAGE, "has no unit: write 30s");
+    expect("topic subscribe t q --filter a|b", TOOL_USAGE, "write 'a || b'");
+    expect("redrive start q --filter a&&b", TOOL_USAGE, "write 'a || b'");
+    expect("receive q --tag a|b", TOOL_USAGE, "write 'a || b'");
+    expect("send q -body", TOOL_USAGE, "put -- before arguments that start with -");
+    expect("send q body --tag a --tag b", TOOL_USAGE, "--tag is given more than once");
+    expect("queue delete q --force=yes", TOOL_USAGE, "--force does not take a value");
+    expect("queue pause q --until 2020-01-01T00:00:00Z", TOOL_USAGE, "is in the past");
     expect("receive q --max 257", TOOL_USAGE, "not a number from 1 to 256");
-    expect("ack q", TOOL_USAGE, "it takes 'QUEUE RECEIPT...'");
+    expect("ack q", TOOL_USAGE, "expected QUEUE RECEIPT...");
     expect("ack q xyz", TOOL_USAGE, "'xyz' is not a receipt of 62 hex digits");
     expect("extend q 00 10", TOOL_USAGE, "10 is not a duration");
-    expect("kick q", TOOL_USAGE, "give either an id or --count");
-    expect("kick q 5 --count 2", TOOL_USAGE, "give either an id or --count");
+    expect("kick q", TOOL_USAGE, "specify either a message ID or --count");
+    expect("kick q 5 --count 2", TOOL_USAGE, "specify either a message ID or --count");
     expect("peek q --state gone", TOOL_USAGE, "--state gone is not ready");
-    expect("worker q", TOOL_USAGE, "it takes 'QUEUE -- COMMAND ARG...'");
-    expect("worker q -- /no/such/program", TOOL_USAGE, "there is no program");
+    expect("worker q", TOOL_USAGE, "expected QUEUE -- COMMAND ARG...");
+    expect("worker q -- /no/such/program", TOOL_USAGE, "program '/no/such/program' not found");
     expect("worker q -- /dev/null", TOOL_USAGE, "'/dev/null' is not executable");
-    expect("cluster add x", TOOL_USAGE, "'x' is not a node id");
-    expect("bench --scenario frob", TOOL_USAGE, "there is no scenario 'frob'");
+    expect("cluster add x", TOOL_USAGE, "'x' is not a node ID");
+    expect("bench --scenario frob", TOOL_USAGE, "unknown scenario 'frob'");
     expect("stats --timeout 0", TOOL_USAGE, "--timeout must be");
     expect("stats --cluster host:port", TOOL_USAGE, "'host:port' is not HOST:PORT");
     expect("stats --cluster host:0", TOOL_USAGE, "'host:0' is not HOST:PORT");
     expect("stats --cluster host:99999", TOOL_USAGE, "'host:99999' is not HOST:PORT");
     expect("bench --duration 0", TOOL_USAGE, "--duration must be from 1ms to 24h");
-    expect_once("stats --cluster ,,", "no node is named");
+    expect_once("stats --cluster ,,", "no node address was given");
     expect("send q --file /no/such/file", TOOL_REFUSED,
-           "holdfast: send: --file /no/such/file: No such file or directory: give a "
-           "file that can be read");
-    expect("queue set q novalue", TOOL_USAGE, "'novalue' is not k=v");
+           "holdfast: send: --file /no/such/file: No such file or directory: check the path and its permissions");
+    expect("queue set q novalue", TOOL_USAGE, "'novalue' is not NAME=VALUE");
 }
 
 /* Every command explains itself, whatever else is on the line, without a cluster. */
@@ -157,7 +156,7 @@ static void every_command_has_help(void **state)
     expect("help send", TOOL_DONE, "usage: holdfast send");
     expect("help queue create", TOOL_DONE, "usage: holdfast queue create");
     expect("help queue", TOOL_DONE, "holdfast queue purge QUEUE");
-    expect("help frob", TOOL_USAGE, "frob: there is no such command");
+    expect("help frob", TOOL_USAGE, "frob: unknown command");
     expect("--version", TOOL_DONE, "holdfast " HOLDFAST_VERSION);
     expect("completion tcsh", TOOL_USAGE, "unknown shell 'tcsh'");
     expect("queue --help", TOOL_DONE, "holdfast queue purge QUEUE");
@@ -221,19 +220,18 @@ static void bounds_are_told_once(void **state)
     snprintf(error.element, sizeof error.element, "delay");
     snprintf(error.sentence, sizeof error.sentence, "delay must be from 0 to 10");
     expect_refused(&error, "holdfast: queue create q: InvalidArgument, delay must be "
-                           "from 0 to 10: change it, see 'holdfast queue create "
+                           "from 0 to 10: see 'holdfast queue create "
                            "--help'\n");
     snprintf(error.sentence, sizeof error.sentence, "delay is too long");
     expect_refused(&error, "holdfast: queue create q: InvalidArgument, delay is too "
-                           "long (delay: 0 to 10): change it, see 'holdfast queue "
+                           "long (delay: 0 to 10): see 'holdfast queue "
                            "create --help'\n");
     error.high = 1827634373065;
     snprintf(error.element, sizeof error.element, "deliver_at");
     snprintf(error.sentence, sizeof error.sentence, "deliver_at is too late");
     expect_refused(&error,
                    "holdfast: queue create q: InvalidArgument, deliver_at is too late "
-                   "(the latest is 2027-12-01T04:12:53.065Z, as the queue's max_delay "
-                   "says): change it, see 'holdfast queue create --help'\n");
+                   "(the queue's max_delay allows no later than 2027-12-01T04:12:53.065Z): see 'holdfast queue create --help'\n");
     error = (struct hf_error){.status = HF_E_IN_USE};
     snprintf(error.sentence, sizeof error.sentence,
              "2 queues subscribe: unsubscribe them, or delete it with force");
@@ -251,7 +249,7 @@ static void no_leader_ends_with_three(void **state)
            "refused): check --cluster");
     expect("cluster status --timeout 200ms --cluster 127.0.0.1:1,127.0.0.1:2",
            TOOL_UNREACHABLE,
-           "holdfast: cluster status: NoLeader, no node answered (127.0.0.1:1: "
+           "holdfast: cluster status: NoLeader, no node responded (127.0.0.1:1: "
            "Connection refused, 127.0.0.1:2: Connection refused): check --cluster");
 }
 

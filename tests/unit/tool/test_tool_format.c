@@ -166,7 +166,7 @@ static void what_a_time_lacks_is_told(void **state)
     assert_non_null(strstr(unit_time_doubt("2026-12-24T08:00:00"), "it has no time zone"));
     assert_non_null(
         strstr(unit_time_doubt("2026-12-24 08:00 Europe/Berlin"), "must be Z for UTC"));
-    assert_non_null(strstr(unit_time_doubt("2031-02-29T00:00:00Z"), "no such day"));
+    assert_non_null(strstr(unit_time_doubt("2031-02-29T00:00:00Z"), "date does not exist"));
     assert_null(unit_time_doubt("tomorrow"));
 }
 
@@ -248,7 +248,7 @@ static void attributes_are_read_by_shape(void **state)
     assert_true(format_read_setting("dead_letter=", &a, why));
     assert_int_equal(a.type, HF_NIL);
     assert_false(format_read_setting("lease", &a, why));
-    assert_string_equal(why, "'lease' is not k=v");
+    assert_string_equal(why, "'lease' is not NAME=VALUE");
     assert_false(format_read_setting("=5", &a, why));
 }
 
@@ -269,10 +269,10 @@ static void durations_of_a_queue_want_a_unit(void **state)
     char why[FORMAT_WHY];
 
     (void)state;
-    expect_no_unit("retention=345600", "say 345600s or 4d, or 345600ms");
-    expect_no_unit("delay=10", "say 10s, or 10ms");
-    expect_no_unit("retry_steps=10", "a wait without a unit");
-    expect_no_unit("retry_steps=1s 60 5m", "a wait without a unit");
+    expect_no_unit("retention=345600", "write 345600s, 4d or 345600ms");
+    expect_no_unit("delay=10", "write 10s or 10ms");
+    expect_no_unit("retry_steps=10", "a duration without a unit");
+    expect_no_unit("retry_steps=1s 60 5m", "a duration without a unit");
     assert_true(format_read_setting("retry_steps=1s 0 5m", &a, why));
     assert_true(format_read_setting("delay=0", &a, why));
     assert_int_equal(a.integer, 0);

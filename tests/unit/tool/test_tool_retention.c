@@ -36,14 +36,14 @@ static void older_messages_are_said_to_go_at_once(void **state)
 {
     (void)state;
     assert_non_null(
-        strstr(warning(7, 0, HOUR_MS), "deleted AT ONCE, and the oldest is 3 h"));
-    assert_non_null(strstr(warning(7, 9 * HOUR_MS, 3 * HOUR_MS), "AT ONCE"));
+        strstr(warning(7, 0, HOUR_MS), "deleted IMMEDIATELY, and the oldest is 3 h"));
+    assert_non_null(strstr(warning(7, 9 * HOUR_MS, 3 * HOUR_MS), "IMMEDIATELY"));
 }
 
 static void younger_messages_are_said_to_have_time(void **state)
 {
     (void)state;
-    assert_non_null(strstr(warning(7, 0, 5 * HOUR_MS), "the first ready one in 2 h"));
+    assert_non_null(strstr(warning(7, 0, 5 * HOUR_MS), "starting in 2 h"));
 }
 
 static void a_harmless_change_gets_no_warning(void **state)

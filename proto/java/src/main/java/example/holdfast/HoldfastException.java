@@ -67,31 +67,31 @@ public class HoldfastException extends RuntimeException {
         };
     }
 
-    /** There is no queue of this name. */
+    /** The queue does not exist. */
     public static final class QueueNotFound extends HoldfastException {
         private static final long serialVersionUID = 1;
         QueueNotFound(Wire.ErrorDetail detail) { super(Wire.Status.QUEUE_NOT_FOUND, detail); }
     }
 
-    /** A queue of this name exists with other attributes. */
+    /** The queue already exists with different attributes. */
     public static final class QueueExists extends HoldfastException {
         private static final long serialVersionUID = 1;
         QueueExists(Wire.ErrorDetail detail) { super(Wire.Status.QUEUE_EXISTS, detail); }
     }
 
-    /** The message is gone. */
+    /** The message does not exist. */
     public static final class MessageNotFound extends HoldfastException {
         private static final long serialVersionUID = 1;
         MessageNotFound(Wire.ErrorDetail detail) { super(Wire.Status.MESSAGE_NOT_FOUND, detail); }
     }
 
-    /** The receipt no longer holds the message. */
+    /** The receipt is no longer valid. */
     public static final class StaleReceipt extends HoldfastException {
         private static final long serialVersionUID = 1;
         StaleReceipt(Wire.ErrorDetail detail) { super(Wire.Status.STALE_RECEIPT, detail); }
     }
 
-    /** This is not a receipt of this queue. */
+    /** The receipt is malformed or belongs to another queue. */
     public static final class ReceiptMalformed extends HoldfastException {
         private static final long serialVersionUID = 1;
         ReceiptMalformed(Wire.ErrorDetail detail) { super(Wire.Status.RECEIPT_MALFORMED, detail); }
@@ -103,7 +103,7 @@ public class HoldfastException extends RuntimeException {
         InFlight(Wire.ErrorDetail detail) { super(Wire.Status.IN_FLIGHT, detail); }
     }
 
-    /** An argument is out of its bounds. */
+    /** An argument is invalid. */
     public static final class InvalidArgument extends HoldfastException {
         private static final long serialVersionUID = 1;
         InvalidArgument(Wire.ErrorDetail detail) { super(Wire.Status.INVALID_ARGUMENT, detail); }
@@ -127,13 +127,13 @@ public class HoldfastException extends RuntimeException {
         TooManyWaiters(Wire.ErrorDetail detail) { super(Wire.Status.TOO_MANY_WAITERS, detail); }
     }
 
-    /** More requests than this node takes on. */
+    /** The request rate limit was exceeded. */
     public static final class RateLimited extends HoldfastException {
         private static final long serialVersionUID = 1;
         RateLimited(Wire.ErrorDetail detail) { super(Wire.Status.RATE_LIMITED, detail); }
     }
 
-    /** The disk is nearly full; sends are refused. */
+    /** The disk is nearly full; sends are rejected. */
     public static final class DiskLow extends HoldfastException {
         private static final long serialVersionUID = 1;
         DiskLow(Wire.ErrorDetail detail) { super(Wire.Status.DISK_LOW, detail); }
@@ -163,7 +163,7 @@ public class HoldfastException extends RuntimeException {
         Unavailable(Wire.ErrorDetail detail) { super(Wire.Status.UNAVAILABLE, detail); }
     }
 
-    /** The producer session no longer remembers this number. */
+    /** The producer session no longer remembers this sequence number. */
     public static final class SequenceTooOld extends HoldfastException {
         private static final long serialVersionUID = 1;
         SequenceTooOld(Wire.ErrorDetail detail) { super(Wire.Status.SEQUENCE_TOO_OLD, detail); }
@@ -175,7 +175,7 @@ public class HoldfastException extends RuntimeException {
         AuthFailed(Wire.ErrorDetail detail) { super(Wire.Status.AUTH_FAILED, detail); }
     }
 
-    /** No permission. */
+    /** Permission denied. */
     public static final class AccessDenied extends HoldfastException {
         private static final long serialVersionUID = 1;
         AccessDenied(Wire.ErrorDetail detail) { super(Wire.Status.ACCESS_DENIED, detail); }
@@ -223,7 +223,7 @@ public class HoldfastException extends RuntimeException {
         Conflict(Wire.ErrorDetail detail) { super(Wire.Status.CONFLICT, detail); }
     }
 
-    /** The bytes are not this protocol. */
+    /** The data violates the protocol. */
     public static final class ProtocolError extends HoldfastException {
         private static final long serialVersionUID = 1;
         ProtocolError(Wire.ErrorDetail detail) { super(Wire.Status.PROTOCOL_ERROR, detail); }
@@ -235,7 +235,7 @@ public class HoldfastException extends RuntimeException {
         Unsupported(Wire.ErrorDetail detail) { super(Wire.Status.UNSUPPORTED, detail); }
     }
 
-    /** No answer within the time limit. */
+    /** Timed out waiting for a response. */
     public static final class Timeout extends HoldfastException {
         private static final long serialVersionUID = 1;
         Timeout(Wire.ErrorDetail detail) { super(Wire.Status.TIMEOUT, detail); }
@@ -265,19 +265,19 @@ public class HoldfastException extends RuntimeException {
         NoSpace(Wire.ErrorDetail detail) { super(Wire.Status.NO_SPACE, detail); }
     }
 
-    /** There is nothing of this name. */
+    /** Not found. */
     public static final class NotFound extends HoldfastException {
         private static final long serialVersionUID = 1;
         NotFound(Wire.ErrorDetail detail) { super(Wire.Status.NOT_FOUND, detail); }
     }
 
-    /** It has changed since that version. */
+    /** The version does not match. */
     public static final class VersionMismatch extends HoldfastException {
         private static final long serialVersionUID = 1;
         VersionMismatch(Wire.ErrorDetail detail) { super(Wire.Status.VERSION_MISMATCH, detail); }
     }
 
-    /** Something else still needs it. */
+    /** Still in use. */
     public static final class InUse extends HoldfastException {
         private static final long serialVersionUID = 1;
         InUse(Wire.ErrorDetail detail) { super(Wire.Status.IN_USE, detail); }

@@ -26,19 +26,19 @@ public final class Wire {
     public enum Status {
         /** Success. */
         OK(0, "OK"),
-        /** There is no queue of this name. */
+        /** The queue does not exist. */
         QUEUE_NOT_FOUND(1, "QueueNotFound"),
-        /** A queue of this name exists with other attributes. */
+        /** The queue already exists with different attributes. */
         QUEUE_EXISTS(2, "QueueExists"),
-        /** The message is gone. */
+        /** The message does not exist. */
         MESSAGE_NOT_FOUND(3, "MessageNotFound"),
-        /** The receipt no longer holds the message. */
+        /** The receipt is no longer valid. */
         STALE_RECEIPT(4, "StaleReceipt"),
-        /** This is not a receipt of this queue. */
+        /** The receipt is malformed or belongs to another queue. */
         RECEIPT_MALFORMED(5, "ReceiptMalformed"),
         /** A consumer holds the message. */
         IN_FLIGHT(6, "InFlight"),
-        /** An argument is out of its bounds. */
+        /** An argument is invalid. */
         INVALID_ARGUMENT(7, "InvalidArgument"),
         /** The message or batch is too large. */
         TOO_LARGE(8, "TooLarge"),
@@ -46,9 +46,9 @@ public final class Wire {
         QUEUE_FULL(9, "QueueFull"),
         /** Too many receives are waiting. */
         TOO_MANY_WAITERS(10, "TooManyWaiters"),
-        /** More requests than this node takes on. */
+        /** The request rate limit was exceeded. */
         RATE_LIMITED(11, "RateLimited"),
-        /** The disk is nearly full; sends are refused. */
+        /** The disk is nearly full; sends are rejected. */
         DISK_LOW(12, "DiskLow"),
         /** Out of memory. */
         MEMORY_LOW(13, "MemoryLow"),
@@ -58,11 +58,11 @@ public final class Wire {
         NO_LEADER(15, "NoLeader"),
         /** The node is starting or stopping. */
         UNAVAILABLE(16, "Unavailable"),
-        /** The producer session no longer remembers this number. */
+        /** The producer session no longer remembers this sequence number. */
         SEQUENCE_TOO_OLD(17, "SequenceTooOld"),
         /** Authentication failed. */
         AUTH_FAILED(18, "AuthFailed"),
-        /** No permission. */
+        /** Permission denied. */
         ACCESS_DENIED(19, "AccessDenied"),
         /** No protocol version in common. */
         VERSION_UNSUPPORTED(20, "VersionUnsupported"),
@@ -78,11 +78,11 @@ public final class Wire {
         QUEUE_NOT_EMPTY(25, "QueueNotEmpty"),
         /** Another change is in progress. */
         CONFLICT(26, "Conflict"),
-        /** The bytes are not this protocol. */
+        /** The data violates the protocol. */
         PROTOCOL_ERROR(27, "ProtocolError"),
         /** This node does not know the operation. */
         UNSUPPORTED(28, "Unsupported"),
-        /** No answer within the time limit. */
+        /** Timed out waiting for a response. */
         TIMEOUT(29, "Timeout"),
         /** The connection or handle is closed. */
         CLOSED(30, "Closed"),
@@ -92,11 +92,11 @@ public final class Wire {
         CORRUPT(32, "Corrupt"),
         /** No space left on the device. */
         NO_SPACE(33, "NoSpace"),
-        /** There is nothing of this name. */
+        /** Not found. */
         NOT_FOUND(34, "NotFound"),
-        /** It has changed since that version. */
+        /** The version does not match. */
         VERSION_MISMATCH(35, "VersionMismatch"),
-        /** Something else still needs it. */
+        /** Still in use. */
         IN_USE(36, "InUse"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
