@@ -86,6 +86,7 @@ void judge_sessions(const struct bench *b);
 void judge_credit(const struct bench *b);
 void judge_rules(const struct bench *b);
 void judge_pauses(const struct bench *b);
+void judge_limits(const struct bench *b);
 /* What was asked then may have been refused because this queue took nothing in. */
 bool may_have_refused(const struct bench *b, uint8_t queue, int64_t asked_ms);
 

@@ -271,6 +271,7 @@ void judge(const struct history *h, const struct judge_options *o,
     judge_credit(&b);
     judge_rules(&b);
     judge_pauses(&b);
+    judge_limits(&b);
     judge_hidden(&b);
     free(b.windows);
     free(b.reigns);

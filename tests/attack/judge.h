@@ -35,6 +35,8 @@
  *   replays: they bring back what was acked, and nothing else does.
  *   credit: a subscription is sent no more than it asked for.
  *   pauses: nothing is handed out, or stored, meanwhile.
+ *   limits: no span has more deliveries than `rate` or `group_rate` promises; with
+ *       `lease_backoff`, an expired lease is followed by a wait.
  *   rules: so many messages as it was to send, the n-th not before its time.
  *   I8 a body is stored under one id; what was refused is never seen; a batch whose
  *      outcome is unknown is there as a whole or not at all. */
@@ -70,6 +72,12 @@ enum judge_rule {
     RULE_AGAIN = 512   /* acked messages come again when they are replayed */
 };
 
+struct judge_limits {
+    int64_t rate, group_rate; /* a second; 0 = none */
+    int64_t burst;
+    int64_t backoff_ms; /* the shortest wait after an expired lease */
+};
+
 struct judge_options {
     int64_t start_ms;             /* times are printed relative to it */
     int64_t calm_from_ms;         /* no faults from then on; 0 = never calm */
@@ -78,6 +86,7 @@ struct judge_options {
     /* Labels are groups, of which so many messages may be leased at once; 0 = they are
      * not. */
     uint8_t group_leases[JUDGE_QUEUES];
+    struct judge_limits limits[JUDGE_QUEUES];
     bool skewed; /* wall clocks jump: this machine's clock proves nothing */
 };
 

@@ -193,6 +193,7 @@ static void judge_round(struct attack *a, int64_t calm_from_ms)
         o.rules[i] =
             workload_queues[i].rules & (SANITIZED ? ~(unsigned)RULE_WAKE : ~0u);
         o.group_leases[i] = workload_queues[i].group_leases;
+        o.limits[i] = queues_limits(a->w, i);
     }
     workload_counts(a->w, sent);
     judge(a->h, &o, sent, WORKLOAD_ACTORS, a->v, counts);

@@ -11,7 +11,7 @@ const struct workload_queue workload_queues[WORKLOAD_QUEUES] = {
     [QUEUE_PLAIN] = {"plain", RETRY_SLOW, 0},
     [QUEUE_STRICT] = {"strict", "strict_receipts=true " RETRY_FAST, RULE_STRICT},
     [QUEUE_PARK] = {"park", "max_failures=3 " RETRY_FAST, RULE_KICK},
-    [QUEUE_CAP] = {"cap", "max_inflight=40 " RETRY_FAST, 0},
+    [QUEUE_CAP] = {"cap", "max_inflight=40 lease_backoff=true " RETRY_FAST, 0},
     [QUEUE_LOOSE] = {"loose", RETRY_SLOW, RULE_LOOSE},
     [QUEUE_WAKE] = {"wake", "", RULE_WAKE},
     [QUEUE_ORDERS] = {"orders", RETRY_SLOW, 0},
@@ -82,10 +82,27 @@ static void topic_delete(struct workload *w, struct caller *k)
     answer_done(&a);
 }
 
+/* The rates delay batches and the backlog after a fault, but let the queues drain. */
+struct judge_limits queues_limits(const struct workload *w, int queue)
+{
+    struct judge_limits limits = {.burst = 1 + (int64_t)(w->o.seed % 4)};
+
+    if (queue == QUEUE_CAP || queue == QUEUE_PUSH) {
+        limits.rate = w->o.rate;
+    }
+    if (queue == QUEUE_GROUPS || queue == QUEUE_PAIRS) {
+        limits.group_rate = 1 + w->o.rate / 4;
+    }
+    limits.backoff_ms = queue == QUEUE_CAP ? 80 : 0; /* RETRY_FAST, less its jitter */
+    return limits;
+}
+
 /* Dead letters go to a queue of the same round, which is made before. */
 static int make(struct workload *w, struct caller *k, int i)
 {
+    struct judge_limits limits = queues_limits(w, i);
     char attributes[256];
+    size_t len;
 
     snprintf(w->queues[i], sizeof w->queues[i], "%s-%u", workload_queues[i].name,
              w->o.round);
@@ -93,6 +110,12 @@ static int make(struct workload *w, struct caller *k, int i)
     if ((workload_queues[i].rules & RULE_LETTERS) != 0) {
         snprintf(attributes, sizeof attributes, "%s dead_letter=%s",
                  workload_queues[i].attributes, w->queues[QUEUE_GRAVE]);
+    }
+    len = strlen(attributes);
+    if (limits.rate != 0 || limits.group_rate != 0) {
+        snprintf(attributes + len, sizeof attributes - len,
+                 " rate=%lld group_rate=%lld rate_burst=%lld", (long long)limits.rate,
+                 (long long)limits.group_rate, (long long)limits.burst);
     }
     return queue_create(k, w->queues[i], attributes);
 }

@@ -1617,6 +1617,47 @@ static void acked_and_replayed(void **state)
     }
 }
 
+/* ---- limits ---- */
+
+/* Two messages, of one group or of two, and a limit of one a second. */
+static void delivered_faster_than_the_rate(void **state)
+{
+    struct court *c = *state;
+
+    for (unsigned way = 0; way < 8; way++) {
+        bool early = way & 1, by_group = way & 2, same_group = way & 4;
+
+        c->o.limits[GROUPS] = (struct judge_limits){!by_group, by_group, 1, 0};
+        for (uint32_t n = 0; n < 2; n++) {
+            struct event send = a_send(n, 0, HF_OK);
+            int64_t ms = 100 + n * (early ? 979 : 980);
+
+            send.label = same_group ? 1 : 1 + n;
+            add_in(c, send, GROUPS);
+            add_in(c, a_delivery(n, ms, 1, 1, 500), GROUPS);
+            add_in(c, a_settle(EVENT_ACK, n, ms + 10, 1, HF_OK), GROUPS);
+        }
+        assert_int_equal(found(c), early && (same_group || !by_group));
+    }
+}
+
+static void delivered_again_without_backoff(void **state)
+{
+    struct court *c = *state;
+
+    c->o.limits[0].backoff_ms = 80;
+    for (int64_t ms = 1179; ms <= 1180; ms++) {
+        struct event again = a_delivery(0, ms, 2, 2, 1000);
+
+        again.failures = 1;
+        add(c, a_send(0, 0, HF_OK));
+        add(c, a_delivery(0, 100, 1, 1, 1000));
+        add(c, again);
+        ack(c, 0, 1200, 2);
+        assert_int_equal(found(c), ms == 1179);
+    }
+}
+
 /* ---- pauses ---- */
 
 static void handed_out_or_stored_while_paused(void **state)
@@ -1813,6 +1854,8 @@ int main(void)
         judge_test(lost_and_then_honoured),
         judge_test(more_than_the_credit),
         judge_test(acked_and_replayed),
+        judge_test(delivered_faster_than_the_rate),
+        judge_test(delivered_again_without_backoff),
         judge_test(handed_out_or_stored_while_paused),
         judge_test(stored_late_after_a_pause),
         judge_test(rule_that_fires_wrongly),

@@ -263,6 +263,11 @@ if [ "$level" -ge 2 ]; then
         hf send fifo b1 --group b
         hf queue set fifo delay=0
         api send '{"queue": "fifo", "in_order": true, "entries": [{"body": "b2", "group": "b"}]}'
+        # A queue and a group at their rate limits.
+        hf queue create paced --set lease=12h --set lease_backoff=true --set rate=1 --set group_rate=1 \
+            --set rate_period=1d
+        for i in 1 2; do hf send paced "a$i" --group a; done
+        api receive '{"queues": ["paced"]}'
     fi
     end 4 -TERM
 fi

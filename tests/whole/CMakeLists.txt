@@ -31,6 +31,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some six times slower
 endif()
 whole_test(whole_three_nodes --seeds ${seeds})
 whole_test(whole_five_nodes --seeds ${seeds_five} --nodes 5)
+whole_test(whole_rates --rates --speed usual --seeds 2)
 # On four, five and three nodes. One run is half an hour on the clock, or more.
 whole_test(whole_clocks --clocks --seeds 3)
 whole_test(whole_clocks_long --clocks --seeds 150)

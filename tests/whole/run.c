@@ -8,6 +8,7 @@
 #include "tests/whole/host.h"
 #include "tests/whole/net.h"
 #include "tests/whole/posix.h"
+#include "tests/whole/rates.h"
 
 #include "broker/base/log.h"
 #include "proto/check.h"
@@ -87,6 +88,7 @@ static void judge_run(int64_t calm_from_ms)
     for (int i = 0; i < WORKLOAD_QUEUES; i++) {
         o.rules[i] = workload_queues[i].rules;
         o.group_leases[i] = workload_queues[i].group_leases;
+        o.limits[i] = queues_limits(run.workload, i);
     }
     workload_counts(run.workload, sent);
     judge(run.history, &o, sent, WORKLOAD_ACTORS, run.verdict, counts);
@@ -152,6 +154,10 @@ static void conduct(void *ctx)
         if (wait_well()) {
             clocks_conduct(&run.cluster, run.verdict, run.speed->late_ms,
                            run.options.seed);
+        }
+    } else if (run.options.rates) {
+        if (wait_well()) {
+            rates_conduct(&run.cluster, run.verdict, run.speed->late_ms);
         }
     } else if (wait_well() && work_in_trouble()) {
         work_in_peace();

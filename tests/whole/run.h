@@ -36,6 +36,7 @@ struct run_options {
     uint32_t without_faults;  /* bits of enum trouble */
     uint64_t without_clients; /* bits: which of the workload's */
     bool clocks;              /* instead of trouble: clocks.h */
+    bool rates;               /* or rates.h */
     bool verbose;
     const char *dir; /* empty; for the states of the nodes */
     FILE *out;       /* violations, with the histories of their messages */

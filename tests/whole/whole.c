@@ -3,7 +3,7 @@
  *
  *     whole [--seeds N] [--from K] [--nodes N] [--jobs N] [--seconds N]
  *           [--trouble MS] [--faults N] [--without KIND]... [--without-clients HEX]
- *           [--speed fast|usual|slow] [--clocks] [--as-it-is] [--expect-found]
+ *           [--speed fast|usual|slow] [--clocks] [--rates] [--as-it-is] [--expect-found]
  *           [--verbose]
  *
  * --trouble: how long faults may begin; --faults: at most so many; --without: none of
@@ -11,6 +11,7 @@
  * workload that are left out. --speed: of all machines (speed.h), else by seed.
  * --seconds: of real time, as many seeds as fit. --clocks: instead of clients and faults
  * by chance the wrong clocks of clocks.h, on three to five nodes by seed.
+ * --rates: instead of those, the rate limits of rates.h.
  * --as-it-is: a failing seed is not made smaller. --expect-found: success is a
  * violation. Exit code 1: one was found. */
 #include "tests/whole/shrink.h"
@@ -54,7 +55,7 @@ static _Noreturn void usage(void)
             "usage: whole [--seeds N] [--from K] [--nodes N] [--jobs N] [--seconds N]\n"
             "             [--trouble MS] [--faults N] [--without KIND]...\n"
             "             [--without-clients HEX] [--speed fast|usual|slow]\n"
-            "             [--clocks] [--as-it-is] [--expect-found] [--verbose]\n"
+            "             [--clocks] [--rates] [--as-it-is] [--expect-found] [--verbose]\n"
             "kinds of faults:");
     for (int i = 1; i < TROUBLES; i++) {
         fprintf(stderr, " %s", kinds[i]);
@@ -126,6 +127,9 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--clocks") == 0) {
             arguments.options.clocks = true;
             arguments.as_it_is = true; /* nothing can be left out */
+        } else if (strcmp(argv[i], "--rates") == 0) {
+            arguments.options.rates = true;
+            arguments.as_it_is = true;
         } else if (strcmp(argv[i], "--as-it-is") == 0) {
             arguments.as_it_is = true;
         } else if (strcmp(argv[i], "--expect-found") == 0) {
@@ -165,7 +169,7 @@ static void print_again(const struct run_options *o)
     if (o->without_clients != 0) {
         printf(" --without-clients %" PRIx64, o->without_clients);
     }
-    printf("%s --as-it-is\n", o->clocks ? " --clocks" : "");
+    printf("%s%s --as-it-is\n", o->clocks ? " --clocks" : "", o->rates ? " --rates" : "");
 }
 
 static void report(const struct trial *failed)
