@@ -768,7 +768,8 @@ struct op_subscribe {
 
 struct op_credit {
     uint64_t subscription; /* request id of the SUBSCRIBE */
-    uint32_t credit; /* so many messages more; 1..LIMIT_CREDIT */
+    /* the number of further messages that the node may deliver; 1..LIMIT_CREDIT */
+    uint32_t credit;
 };
 
 struct op_unsubscribe {

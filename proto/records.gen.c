@@ -782,7 +782,7 @@ static const struct field op_credit_fields[] = {
      .meaning = "request id of the SUBSCRIBE"},
     {.number = FIELD_CREDIT, .kind = KIND_U32, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_credit, credit), .low = 1, .high = LIMIT_CREDIT,
-     .meaning = "so many messages more"},
+     .meaning = "the number of further messages that the node may deliver"},
 };
 
 static const struct field op_unsubscribe_fields[] = {

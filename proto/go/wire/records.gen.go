@@ -1989,7 +1989,7 @@ func (r *SubscribeRequest) decode(d *decoder) {
 type CreditRequest struct {
 	// Subscription: request id of the SUBSCRIBE.
 	Subscription uint64
-	// Credit: so many messages more.
+	// Credit: the number of further messages that the node may deliver.
 	Credit uint32
 }
 

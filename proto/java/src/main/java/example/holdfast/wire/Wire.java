@@ -2691,7 +2691,7 @@ public final class Wire {
         public CreditRequest subscription(long value) { subscription = value; return this; }
 
         Long credit;
-        /** So many messages more. */
+        /** The number of further messages that the node may deliver. */
         public long credit() { return credit == null ? 0 : credit; }
         public CreditRequest credit(long value) { credit = value; return this; }
 
