@@ -461,6 +461,18 @@ static bool ready_keeper(struct hf_consumer *c, int64_t lease_ms)
     return c->keeper_ready;
 }
 
+/* The queue's max_lease_total may grant less than min_life. Every message would then be
+ * released unstarted, for ever. */
+static void fit_min_life(struct hf_consumer *c, const struct hf_message *m)
+{
+    struct keeper_options *o = &c->keeper.options;
+    int64_t granted_ms = m->next_visible_at - m->leased_since;
+
+    if (granted_ms < c->options.visibility_ms && granted_ms / 2 < o->min_life_ms) {
+        o->min_life_ms = granted_ms / 2;
+    }
+}
+
 /* The listener may have settled it itself. */
 static bool is_held(const struct hf_consumer *c, const struct held *wanted)
 {
@@ -559,6 +571,7 @@ static struct held *take(struct hf_consumer *c, struct answer *answer,
     if (m->follows) {
         run_follow(&h->run, &before->run);
     }
+    fit_min_life(c, m);
     /* One that is not kept is released when its turn comes. */
     if (ready_keeper(c, lease_ms) &&
         keeper_add(&c->keeper, &h->lease, local_ms(c->client, m->next_visible_at), now_ms)) {
