@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import time
@@ -51,6 +52,12 @@ class Cluster:
         process = self.processes.pop(node)
         process.kill()
         process.wait()
+
+    def replace(self, node):
+        """Like a new machine, which takes over the node's id with an empty disk."""
+        self.kill(node)
+        shutil.rmtree(self.folder / f"n{node}")
+        self.start(node)
 
     def freeze(self, node):
         self.frozen.add(node)

@@ -24,9 +24,9 @@ class Context:
         self.folder.mkdir()
         self.drivers, self.own_clusters = [], []
 
-    def use_own_node(self, flags, token=None):
-        """Replace the shared cluster by a single node with these flags."""
-        self.cluster = Cluster(self.folder / "cluster", 1, flags, token)
+    def use_own_cluster(self, **options):
+        """Replace the shared cluster by one with these options of `Cluster`."""
+        self.cluster = Cluster(self.folder / "cluster", **options)
         self.network = self.cluster.network
         self.own_clusters.append(self.cluster)
 

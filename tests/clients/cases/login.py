@@ -19,7 +19,7 @@ def node_with_logins(t):
     file = t.folder / "root-token"
     file.write_text(root + "\n")
     file.chmod(0o600)
-    t.use_own_node(["--auth", "--root-token-file", file], root)
+    t.use_own_cluster(size=1, flags=["--auth", "--root-token-file", file], token=root)
     t.cluster.heal()
     t.create()
     salt = secrets.token_bytes(16)
@@ -115,7 +115,7 @@ def tls_name_of_a_learned_address(t):
 @case()
 def plain_text_on_a_tls_port(t):
     files = certificate(t, "node", "IP:127.0.0.1")
-    t.use_own_node(["--tls-cert", files[0], "--tls-key", files[1]])
+    t.use_own_cluster(size=1, flags=["--tls-cert", files[0], "--tls-key", files[1]])
     t.cluster.start(1)
     error = rejected(t, t.driver())
     assert error["status"] == "ProtocolError" and "TLS" in error["message"], error
