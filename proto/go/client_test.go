@@ -188,13 +188,6 @@ func TestCloseStopsWorkersFirst(t *testing.T) {
 	}
 }
 
-func TestALeaseAboveTheQueuesCap(t *testing.T) {
-	server, queue := start(t, holdfast.WithLease(time.Minute), holdfast.WithMaxLeaseTotal(time.Minute))
-	_, err := queue.Send(ctx, nil)
-	check(t, err)
-	server.Drain("jobs", func(context.Context, *holdfast.Message) error { return nil }, holdfast.Lease(time.Hour))
-}
-
 func TestInvalidOptions(t *testing.T) {
 	for _, cluster := range []string{",", "localhost", "127.0.0.1:http", "http://127.0.0.1:7400"} {
 		if _, err := holdfast.New(holdfast.Options{Cluster: cluster}); !errors.Is(err, holdfast.ErrInvalidArgument) {

@@ -12,7 +12,8 @@ import (
 // A Handler processes one message. Returning nil acks it. An error or a panic counts as a failure, and
 // the queue's retry policy applies; [Retry], [Later] and [Reject] ask for something else.
 //
-// The context is cancelled with the cause [ErrLeaseLost], [ErrGaveUp] or [ErrStopped].
+// The context is cancelled with the cause [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What the handler
+// returns after that is ignored, even nil: the message fails after ErrGaveUp, and is otherwise released.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.
@@ -88,7 +89,7 @@ func Renewal(interval, minLife time.Duration) WorkOption {
 	return func(o *workOptions) { o.interval, o.minLife = interval, minLife }
 }
 
-// GiveUpAfter cancels a handler that has run for d, and stops extending its lease. The default is 12 hours.
+// GiveUpAfter cancels a handler that has run for d, and fails its message. The default is 12 hours.
 func GiveUpAfter(d time.Duration) WorkOption { return func(o *workOptions) { o.giveUpAfter = d } }
 
 func newWorkOptions(options []WorkOption) (workOptions, error) {

@@ -57,11 +57,28 @@ func (q *Queue) Stats(ctx context.Context) (*wire.QueueInfo, error) {
 	return &reply.QueueInfos[0], nil
 }
 
-// Cancel removes the messages that were sent with a key and are scheduled, parked, or ready but never
-// delivered. It returns [ErrMessageNotFound] if no message has the key, [ErrInFlight] if a consumer holds
-// it, and [ErrInvalidArgument] if it is ready again after a delivery.
-func (q *Queue) Cancel(ctx context.Context, key string) error {
-	return q.modify(ctx, wire.ModifyRequest{Kind: wire.ModifyCancel, Key: key, IncludeReady: true})
+// A CancelOption makes [Queue.Cancel] remove more than scheduled messages.
+type CancelOption func(*wire.Cancel)
+
+// IncludeReady also removes messages that are parked, or due but never delivered.
+func IncludeReady() CancelOption { return func(c *wire.Cancel) { c.IncludeReady = true } }
+
+// Revoke also removes messages that a consumer holds.
+func Revoke() CancelOption { return func(c *wire.Cancel) { c.Revoke = true } }
+
+func newCancel(key string, options []CancelOption) *wire.Cancel {
+	c := &wire.Cancel{Key: key}
+	for _, option := range options {
+		option(c)
+	}
+	return c
+}
+
+// Cancel removes the scheduled messages that were sent with a key. It returns [ErrMessageNotFound],
+// [ErrInFlight] or [ErrInvalidArgument] if the message is gone, leased or ready.
+func (q *Queue) Cancel(ctx context.Context, key string, options ...CancelOption) error {
+	c := newCancel(key, options)
+	return q.modify(ctx, wire.ModifyRequest{Kind: wire.ModifyCancel, Key: key, IncludeReady: c.IncludeReady, Revoke: c.Revoke})
 }
 
 // Reschedule makes the scheduled messages with a key ready after delay. It returns
@@ -116,8 +133,8 @@ func (q *Queue) Recur(ctx context.Context, key string, when Schedule, body []byt
 	return err
 }
 
-// RemoveRecur removes the rule named key.
-func (q *Queue) RemoveRecur(ctx context.Context, key string) error {
+// RemoveRecurring removes the rule named key.
+func (q *Queue) RemoveRecurring(ctx context.Context, key string) error {
 	return q.client.Ops.RecurRemove(ctx, wire.RecurRemoveRequest{Queue: q.name, Key: key})
 }
 

@@ -19,8 +19,8 @@ func (q *Queue) TxSend(body []byte, options ...SendOption) TxItem {
 }
 
 // TxCancel is the step that cancels the messages with a key, like [Queue.Cancel].
-func (q *Queue) TxCancel(key string) TxItem {
-	return TxItem{item: wire.TxItem{Queue: q.name, Kind: wire.TxCancel, Cancel: &wire.Cancel{Key: key, IncludeReady: true}}}
+func (q *Queue) TxCancel(key string, options ...CancelOption) TxItem {
+	return TxItem{item: wire.TxItem{Queue: q.name, Kind: wire.TxCancel, Cancel: newCancel(key, options)}}
 }
 
 // TxAck is the step that acks the message.

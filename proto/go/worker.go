@@ -147,10 +147,15 @@ func (w *worker) handle(j *job) outcome {
 		return notStarted
 	}
 	err := w.invoke(j)
-	o, chosen := outcomeOf(err)
-	if !chosen && context.Cause(j.ctx) == ErrStopped {
+	// A cancelled handler may have returned before its work was done, so its result does not count.
+	if cause := context.Cause(j.ctx); cause != nil {
+		w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cause, "error", err)
+		if cause == ErrGaveUp {
+			return outcome{kind: wire.SettleFail, reason: cause.Error()}
+		}
 		return outcome{kind: wire.SettleRelease}
 	}
+	o, chosen := outcomeOf(err)
 	if !chosen {
 		w.log.Warn("holdfast: the handler failed", "id", j.message.ID.String(), "error", err)
 	}

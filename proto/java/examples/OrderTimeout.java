@@ -1,3 +1,4 @@
+import example.holdfast.CancelOption;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
 import example.holdfast.Outgoing;
@@ -29,7 +30,7 @@ public class OrderTimeout {
 
     static void pay(Holdfast.Queue timeouts, String order) {
         try {
-            timeouts.cancel(order);
+            timeouts.cancel(order, CancelOption.INCLUDE_READY);
             System.out.println(order + " paid");
         } catch (HoldfastException.InFlight | HoldfastException.MessageNotFound e) {
             System.out.println(order + " paid too late");

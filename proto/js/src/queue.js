@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { ModifyKind, RecurCatchUp, RecurOverlap } from "../generated/enums.js";
+import { UnknownOutcome } from "../generated/errors.js";
 import { durationAttributes, Op } from "../generated/spec.js";
 import { HoldfastError } from "./error.js";
 import { Message } from "./message.js";
@@ -146,11 +147,21 @@ export class Queue {
     }
     let count = 0;
     let cursor;
-    do {
-      const reply = await this.#call(Op.MODIFY, { ...target, kind, cursor });
-      count += reply.count;
-      cursor = reply.more ? reply.cursor : undefined;
-    } while (cursor);
+    try {
+      do {
+        const reply = await this.#call(Op.MODIFY, { ...target, kind, cursor });
+        count += reply.count;
+        cursor = reply.more ? reply.cursor : undefined;
+      } while (cursor);
+    } catch (error) {
+      if (count === 0 || !(error instanceof HoldfastError)) {
+        throw error;
+      }
+      // These only say that the last page had nothing to change.
+      if (!["MessageNotFound", "InFlight", "InvalidArgument"].includes(error.status)) {
+        throw new UnknownOutcome(`only some of the messages were changed: ${error.message}`, { cause: error });
+      }
+    }
     return count;
   }
 }

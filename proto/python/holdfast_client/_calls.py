@@ -13,6 +13,7 @@ from ._plan import Caller, Plan
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import DURATION_ATTRIBUTES, Field, Op
 from ._values import Duration, Fields, milliseconds, pack, unix_ms
+from .errors import InFlight, InvalidArgument, MessageNotFound, UnknownOutcome
 from .records import (
     ModifyKind,
     PublishResult,
@@ -119,7 +120,14 @@ def _modify(self: Named, kind: ModifyKind, key: str | None, id: str | None, fiel
     fields |= {Field.KEY: key} if id is None else {Field.ID: bytes.fromhex(id)}
     count = 0
     while True:
-        reply = (yield Request(Op.MODIFY, fields)).fields
+        try:
+            reply = (yield Request(Op.MODIFY, fields)).fields
+        except HoldfastError as error:
+            if count == 0:
+                raise
+            if isinstance(error, MessageNotFound | InFlight | InvalidArgument):
+                return count  # only the last page had nothing to change
+            raise UnknownOutcome(f"only some of the messages were changed: {error}") from error
         count += int(reply.get(Field.COUNT, 0))
         if not reply.get(Field.MORE):
             return count

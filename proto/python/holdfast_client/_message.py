@@ -175,24 +175,27 @@ def tx(
     ack: Iterable[BaseMessage] = (),
     send: Iterable[Outgoing] = (),
     cancel: Iterable[tuple[str, str]] = (),
+    include_ready: bool = False,
 ) -> Plan[list[records.TxResult]]:
     """Ack, cancel and send messages atomically, and return their results in this order.
 
-    `cancel` has pairs of a queue and a key. Each message of `send` must name its queue.
+    `cancel` has pairs of a queue and a key, and `include_ready` applies to all of them. Each message of `send` must
+    name its queue.
     """
     sends = [(outgoing.queue or "", outgoing) for outgoing in send]
     if not all(queue for queue, _ in sends):
         raise ValueError("each message of a transaction needs queue=")
-    return _transact(self, list(ack), sends, cancel)
+    cancels = [(queue, {Field.KEY: key, Field.INCLUDE_READY: include_ready}) for queue, key in cancel]
+    return _transact(self, list(ack), sends, cancels)
 
 
 def _transact(
-    caller: Caller, acks: list[BaseMessage], sends: list[tuple[str, Outgoing]], cancels: Iterable[tuple[str, str]]
+    caller: Caller, acks: list[BaseMessage], sends: list[tuple[str, Outgoing]], cancels: Iterable[tuple[str, Fields]]
 ) -> Plan[list[records.TxResult]]:
     items: list[Fields] = [
         {Field.QUEUE: m.queue, Field.KIND: TxKind.ACK, Field.SETTLE: {Field.RECEIPT: m.receipt}} for m in acks
     ]
-    items += ({Field.QUEUE: queue, Field.KIND: TxKind.CANCEL, Field.CANCEL: {Field.KEY: key}} for queue, key in cancels)
+    items += ({Field.QUEUE: queue, Field.KIND: TxKind.CANCEL, Field.CANCEL: target} for queue, target in cancels)
     hooks = caller._runner.settings.hooks
     results: list[Fields] = []
     with ExitStack() as stack:

@@ -53,6 +53,26 @@ def reschedule_and_cancel_by_key(t):
 
 
 @case()
+def cancel_takes_a_due_message_only_on_request(t):
+    t.create()
+    t.put("due", keys=["k"])
+    client = t.driver()
+    assert client.error("cancel", queue=t.queue, key="k")["status"] == "InvalidArgument"
+    client.do("cancel", queue=t.queue, key="k", include_ready=True)
+    t.expect_stats(ready=0)
+
+
+@case()
+def cancel_of_a_key_with_several_pages(t):
+    """The node rejects a last page on which it can change nothing, but the call has had an effect by then."""
+    t.create()
+    for fields in ({"delay": DAY}, {"delay": DAY}, {}, {}):
+        t.put(*["x"] * 200, keys=["k"], **fields)
+    t.driver().do("cancel", queue=t.queue, key="k")
+    t.expect_stats(scheduled=0, ready=400)
+
+
+@case()
 def recurring_rule(t):
     t.create()
     client = t.driver()

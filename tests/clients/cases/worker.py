@@ -145,6 +145,35 @@ def give_up_after(t):
     assert client.begun()["deliveries"] == 2
 
 
+@case("cancels")
+def handler_that_returns_after_give_up_after_has_failed(t):
+    t.create(retry="fixed", retry_initial=HOUR, retry_max=HOUR)
+    t.put("ack", "later", "reject")
+    client = worker(t, 3, give_up_after_ms=1000)
+    running = [client.begun() for _ in range(3)]
+    for _ in running:
+        client.next("cancelled")
+    for received in running:
+        client.finish(received, body_of(received), reason="cancelled", delay_ms=HOUR)
+    t.await_stats(leased=0)
+    t.expect_stats(acked_total=0, scheduled=3, failed=3)
+
+
+@case()
+def lease_above_the_limit_of_the_queue(t):
+    """The node grants less than the worker asked for, which is too little by the worker's own `min_life`."""
+    t.create(lease=LEASE_MS, max_lease_total=2 * LEASE_MS, retry_initial=HOUR, retry_max=HOUR)
+    t.put("short", "too long")
+    client = worker(t, lease_ms=HOUR)
+    client.finish(client.begun())
+    received = client.begun()
+    assert client.next("cancelled")["receipt"] == received["receipt"]
+    t.await_stats(acked_total=1)
+    assert {request.fields["lease"] for request in t.network.requests("SUBSCRIBE")} == {HOUR}
+    renewals = [request for request in t.network.requests("SETTLE") if request.fields["kind"] == 2]
+    assert len(renewals) <= 2, "a renewal that cannot succeed is repeated"
+
+
 @case()
 def run_whose_second_message_fails(t):
     t.create(retry_initial=0)

@@ -9,7 +9,6 @@ import example.holdfast.HoldfastException;
 import example.holdfast.Outgoing;
 import example.holdfast.QueueOptions;
 import example.holdfast.SendResult;
-import example.holdfast.Worker;
 import example.holdfast.testing.HoldfastServer;
 import example.holdfast.testing.TestNode;
 import java.time.Duration;
@@ -20,7 +19,6 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -66,33 +64,6 @@ class ClientTest {
         assertNull(results.get(0).error());
         assertThrows(HoldfastException.InvalidArgument.class, results.get(1)::orThrow);
         assertThrows(HoldfastException.InvalidArgument.class, results.get(2)::orThrow);
-    }
-
-    @Test
-    void aCancelledHandlerThatReturnsIsNotAcked(Holdfast client) throws InterruptedException {
-        Holdfast.Queue queue = create(client);
-        queue.send(Outgoing.text("long"));
-        CountDownLatch begun = new CountDownLatch(1);
-        Worker worker = queue.worker(message -> {
-            begun.countDown();
-            while (!message.isCancelled()) {
-                Thread.yield();
-            }
-        }).grace(Duration.ZERO).start();
-        begun.await();
-        worker.close();
-        assertEquals(1, queue.stats().ready());
-        assertEquals(0, queue.receive(1, Duration.ZERO).get(0).failures());
-    }
-
-    @Test
-    void aLeaseAboveTheQueuesLimitStillWorks(Holdfast client) throws InterruptedException {
-        Holdfast.Queue queue = client.queue("q");
-        queue.create(new QueueOptions().maxLeaseTotal(Duration.ofSeconds(30)));
-        queue.send(Outgoing.text("x"));
-        CountDownLatch begun = new CountDownLatch(1);
-        queue.worker(message -> begun.countDown()).lease(Duration.ofHours(1)).start();
-        begun.await();
     }
 
     @Test

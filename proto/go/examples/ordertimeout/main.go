@@ -59,7 +59,7 @@ func run(ctx context.Context) error {
 }
 
 func pay(ctx context.Context, timeouts *holdfast.Queue, id string) error {
-	switch err := timeouts.Cancel(ctx, id); {
+	switch err := timeouts.Cancel(ctx, id, holdfast.IncludeReady()); {
 	case err == nil:
 		fmt.Println(id, "paid")
 	case errors.Is(err, holdfast.ErrInFlight), errors.Is(err, holdfast.ErrMessageNotFound):

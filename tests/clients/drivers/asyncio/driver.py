@@ -79,7 +79,7 @@ async def run(command):
         case "reschedule":
             await target.reschedule(key=command["key"], delay=ms(command["delay_ms"]))
         case "cancel":
-            await target.cancel(key=command["key"])
+            await target.cancel(key=command["key"], include_ready=command.get("include_ready", False))
         case "recur":
             await target.recur(outgoing(command["message"]), key=command["key"], every=ms(command["every_ms"]))
         case "work":

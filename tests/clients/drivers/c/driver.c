@@ -212,11 +212,12 @@ static json_t *call(const char *name, const json_t *command,
         (void)hf_recur_set(client, queue, &rule, NULL, NULL, error);
     } else {
         bool cancels = strcmp(name, "cancel") == 0;
-        const struct hf_change change = {.kind = cancels ? HF_CHANGE_CANCEL
-                                                         : HF_CHANGE_RESCHEDULE,
-                                         .key = text_in(command, "key"),
-                                         .has_delay = !cancels,
-                                         .delay_ms = number_in(command, "delay_ms")};
+        const struct hf_change change = {
+            .kind = cancels ? HF_CHANGE_CANCEL : HF_CHANGE_RESCHEDULE,
+            .key = text_in(command, "key"),
+            .include_ready = json_is_true(json_object_get(command, "include_ready")),
+            .has_delay = !cancels,
+            .delay_ms = number_in(command, "delay_ms")};
 
         CHECK(cancels || strcmp(name, "reschedule") == 0);
         (void)hf_change(client, queue, &change, NULL, error);

@@ -63,6 +63,7 @@ void worker_start(struct hf_client *client, const json_t *command)
 {
     const struct hf_consumer_options options = {
         .concurrency = (unsigned)number_in(command, "concurrency"),
+        .visibility_ms = number_in(command, "lease_ms"),
         .give_up_after_ms = number_in(command, "give_up_after_ms"),
         .on_message = on_message,
         .on_lost = on_lost,

@@ -132,7 +132,11 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 	case "reschedule":
 		err = queue.Reschedule(ctx, c.Key, c.Delay.duration())
 	case "cancel":
-		err = queue.Cancel(ctx, c.Key)
+		var options []holdfast.CancelOption
+		if c.IncludeReady {
+			options = append(options, holdfast.IncludeReady())
+		}
+		err = queue.Cancel(ctx, c.Key, options...)
 	case "recur":
 		err = queue.Recur(ctx, c.Key, holdfast.Schedule{Every: c.Every.duration()}, c.Message.body(), c.Message.options()...)
 	case "work":
@@ -217,6 +221,9 @@ func (d *driver) work(queue *holdfast.Queue, c command) error {
 	d.workers.RLock()
 	defer d.workers.RUnlock()
 	options := []holdfast.WorkOption{holdfast.Concurrency(c.Concurrency)}
+	if c.Lease > 0 {
+		options = append(options, holdfast.Lease(c.Lease.duration()))
+	}
 	if c.Grace > 0 {
 		options = append(options, holdfast.Grace(c.Grace.duration()))
 	}

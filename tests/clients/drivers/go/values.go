@@ -25,6 +25,8 @@ type command struct {
 	Message                                             message
 	Messages                                            []message
 
+	IncludeReady bool `json:"include_ready"`
+
 	MaxFailures int64  `json:"max_failures"`
 	Lease       millis `json:"lease_ms"`
 	Wait        millis `json:"wait_ms"`

@@ -1,6 +1,7 @@
 import com.google.gson.Gson;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import example.holdfast.CancelOption;
 import example.holdfast.Handler;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
@@ -142,7 +143,8 @@ public final class Driver {
             case "ack" -> received.get(receipt).ack();
             case "tx" -> client.tx(received.get(receipt).txAck(), forward(c));
             case "reschedule" -> queue.reschedule(key, Values.millis(c, "delay_ms"));
-            case "cancel" -> queue.cancel(key);
+            case "cancel" -> queue.cancel(key, Values.flag(c, "include_ready")
+                    ? new CancelOption[] {CancelOption.INCLUDE_READY} : new CancelOption[0]);
             case "recur" -> queue.recur(key, Schedule.every(Values.millis(c, "every_ms")), message);
             case "work" -> work(queue, c);
             case "finish" -> orders.get(receipt).complete(c);
@@ -197,6 +199,9 @@ public final class Driver {
         traceHandlers = Values.flag(c, "trace");
         WorkerBuilder builder = queue.worker(message -> handle(message, Values.flag(c, "auto")))
                 .concurrency(Values.number(c, "concurrency")).stopOnShutdown();
+        if (c.has("lease_ms")) {
+            builder.lease(Values.millis(c, "lease_ms"));
+        }
         if (c.has("grace_ms")) {
             builder.grace(Values.millis(c, "grace_ms"));
         }

@@ -142,12 +142,13 @@ async function run(command) {
     case "reschedule":
       return void (await queue.reschedule({ key: command.key, delay: command.delay_ms }));
     case "cancel":
-      return void (await queue.cancel({ key: command.key }));
+      return void (await queue.cancel({ key: command.key, includeReady: command.include_ready }));
     case "recur":
       return queue.recur({ body, ...options }, { key: command.key, every: command.every_ms });
     case "work":
       worker = queue.work((message) => handle(message, command.auto, traceId), {
         concurrency: command.concurrency,
+        lease: command.lease_ms,
         grace: command.grace_ms,
         giveUpAfter: command.give_up_after_ms,
         onError: (error) => console.error(String(error)),

@@ -72,7 +72,8 @@ def describe_batch(results):
 
 
 def work_options(command):
-    durations = {name: ms(command[name + "_ms"]) for name in ("grace", "give_up_after") if name + "_ms" in command}
+    names = ("grace", "give_up_after", "lease")
+    durations = {name: ms(command[name + "_ms"]) for name in names if name + "_ms" in command}
     return durations | {"concurrency": command["concurrency"]}
 
 

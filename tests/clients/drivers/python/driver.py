@@ -91,7 +91,7 @@ def run(command):
         case "reschedule":
             target.reschedule(key=command["key"], delay=ms(command["delay_ms"]))
         case "cancel":
-            target.cancel(key=command["key"])
+            target.cancel(key=command["key"], include_ready=command.get("include_ready", False))
         case "recur":
             target.recur(outgoing(command["message"]), key=command["key"], every=ms(command["every_ms"]))
         case "work":

@@ -159,11 +159,14 @@ public final class Holdfast implements AutoCloseable {
         }
 
         /**
-         * Removes the messages with a key that are scheduled, parked, or ready but never delivered. Throws
-         * MessageNotFound if no message has the key, and InFlight if a consumer holds it.
+         * Removes the scheduled messages with a key. Throws MessageNotFound, InFlight or InvalidArgument if the
+         * message is gone, leased or ready.
          */
-        public void cancel(String key) {
-            modify(new Wire.ModifyRequest().kind(Wire.ModifyKind.CANCEL).key(key).includeReady(true));
+        public void cancel(String key, CancelOption... options) {
+            List<CancelOption> chosen = List.of(options);
+            modify(new Wire.ModifyRequest().kind(Wire.ModifyKind.CANCEL).key(key)
+                    .includeReady(chosen.contains(CancelOption.INCLUDE_READY))
+                    .revoke(chosen.contains(CancelOption.REVOKE)));
         }
 
         /**
@@ -206,7 +209,7 @@ public final class Holdfast implements AutoCloseable {
         }
 
         /** Removes the rule with this key. */
-        public void removeRecur(String key) {
+        public void removeRecurring(String key) {
             ops.recurRemove(new Wire.RecurRemoveRequest().queue(name).key(key));
         }
 
@@ -231,8 +234,10 @@ public final class Holdfast implements AutoCloseable {
         }
 
         /** The step of a transaction that cancels the messages with a key. */
-        public TxStep txCancel(String key) {
-            var cancel = new Wire.Cancel().key(key).includeReady(true);
+        public TxStep txCancel(String key, CancelOption... options) {
+            List<CancelOption> chosen = List.of(options);
+            var cancel = new Wire.Cancel().key(key).includeReady(chosen.contains(CancelOption.INCLUDE_READY))
+                    .revoke(chosen.contains(CancelOption.REVOKE));
             return new TxStep(() -> new Wire.TxItem().queue(name).kind(Wire.TxKind.CANCEL).cancel(cancel), null);
         }
     }

@@ -109,7 +109,7 @@ final class Jobs {
                 outcome = job.message.cancelled ? cancelled(job) : Outcome.ACK;
             }
         } catch (Verdict verdict) {
-            outcome = verdict.outcome;
+            outcome = job.message.cancelled ? cancelled(job) : verdict.outcome;
         } catch (Throwable e) {
             if (job.message.cancelled) {
                 outcome = cancelled(job);

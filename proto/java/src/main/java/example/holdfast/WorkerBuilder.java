@@ -55,7 +55,7 @@ public final class WorkerBuilder {
         return this;
     }
 
-    /** Cancels a handler that has run this long, and stops extending its lease. The default is 12 hours. */
+    /** Cancels a handler that has run this long, and fails its message. The default is 12 hours. */
     public WorkerBuilder giveUpAfter(Duration time) {
         giveUpAfter = positive(time, "giveUpAfter");
         return this;
