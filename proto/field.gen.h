@@ -269,6 +269,25 @@
     X(DEPENDENTS, 342, "dependents", "maps") \
     X(CREDENTIAL, 360, "credential", "bytes") \
     X(PARTIAL, 370, "partial", "bool") \
+    X(PUSH_VERSION, 400, "push_version", "uint") \
+    X(PROBE, 401, "probe", "bool") \
+    X(ROTATE, 402, "rotate", "bool") \
+    X(CHANGED, 403, "changed", "bool") \
+    X(HTTP_STATUS, 404, "http_status", "uint") \
+    X(GATEWAY, 405, "gateway", "text") \
+    X(TARGETS, 406, "targets", "maps") \
+    X(UNCHANGED, 407, "unchanged", "bool") \
+    X(PREVIOUS_SALT, 408, "previous_salt", "bytes") \
+    X(PREVIOUS_UNTIL, 409, "previous_until", "int") \
+    X(MAX_INFLIGHT, 410, "max_inflight", "uint") \
+    X(SINCE, 411, "since", "int") \
+    X(HOLDS, 412, "holds", "uint") \
+    X(WINDOW, 413, "window", "uint") \
+    X(LAST_ERROR_AT, 414, "last_error_at", "int") \
+    X(SERVED_BY, 415, "served_by", "uint") \
+    X(GATEWAYS, 416, "gateways", "maps") \
+    X(SECRET, 417, "secret", "text") \
+    X(REPORTS, 418, "reports", "maps") \
     X(RATE_LIMITED_UNTIL, 440, "rate_limited_until", "int") \
     X(RATE_LIMITED_MS, 441, "rate_limited_ms", "uint") \
     X(RATE_LIMITED_GROUPS, 442, "rate_limited_groups", "uint")

@@ -88,7 +88,8 @@ enum hf_status {
     HF_E_NO_SPACE = -33,
     HF_E_NOT_FOUND = -34,
     HF_E_VERSION_MISMATCH = -35,
-    HF_E_IN_USE = -36
+    HF_E_IN_USE = -36,
+    HF_E_PUSH_TARGET_CHANGED = -37
 };
 /* END statuses */
 #endif
@@ -1250,6 +1251,74 @@ HF_API size_t hf_pending(const struct hf_client *client);
 struct pollfd;
 HF_API int hf_poll(struct hf_client *client, struct pollfd *fds, size_t count,
                    int64_t timeout_ms);
+
+/* ---- push targets: gateways deliver a queue to a URL (docs/push.md) ---- */
+
+#define HF_PUSH_SECRET_BYTES 51 /* "whsec_...", with its terminating zero */
+
+enum hf_push_state {
+    HF_PUSH_ACTIVE = 1,
+    HF_PUSH_HELD = 2,   /* by the circuit breaker, until until_ms */
+    HF_PUSH_TRYING = 3, /* one message at a time tests the endpoint */
+    HF_PUSH_STOPPED = 4
+};
+
+struct hf_push_gateway {
+    struct hf_bytes name;
+    int active;             /* it delivers this version of the target */
+    struct hf_bytes reason; /* why not; empty = it has not seen this version yet */
+    struct hf_bytes secret; /* only from a development gateway, without authentication */
+};
+
+struct hf_push_target {
+    struct hf_bytes queue;
+    uint64_t version;
+    const struct hf_attribute *settings; /* all of them */
+    size_t setting_count;
+    struct hf_bytes salt;
+    int64_t previous_until_ms; /* the previous secret signs too until then; 0 = it does not */
+    uint64_t max_inflight;     /* of the queue */
+    int state;                 /* enum hf_push_state */
+    int64_t until_ms;
+    int64_t since_ms; /* since when it is not active */
+    unsigned holds;   /* consecutive */
+    uint64_t window;  /* leases allowed so far after a hold; 0 = max_inflight applies */
+    struct hf_bytes last_error, last_error_gateway;
+    int64_t last_error_ms, created_ms, changed_ms;
+    unsigned served_by;                     /* number of gateways that deliver it */
+    const struct hf_push_gateway *gateways; /* only from hf_push_show */
+    size_t gateway_count;
+};
+
+struct hf_push_targets {
+    const struct hf_push_target *items; /* ordered by queue */
+    size_t count;
+    int more; /* there is another page: ask again after the last queue */
+};
+
+/* Create or change the queue's target. Settings that are left out keep their values, and a new
+ * target needs `url`. `changed` may be NULL. */
+HF_API int hf_push_set(struct hf_client *client, const char *queue,
+                       const struct hf_attribute *settings, size_t count, int *changed,
+                       struct hf_error *error);
+/* `existed` may be NULL. */
+HF_API int hf_push_remove(struct hf_client *client, const char *queue, int *existed,
+                          struct hf_error *error);
+/* These three fail with HF_E_NOT_FOUND if the queue has no target. After a rotation, the
+ * previous secret signs too for a day. A resume also ends a hold. */
+HF_API int hf_push_rotate(struct hf_client *client, const char *queue, struct hf_error *error);
+HF_API int hf_push_stop(struct hf_client *client, const char *queue, struct hf_error *error);
+HF_API int hf_push_resume(struct hf_client *client, const char *queue, struct hf_error *error);
+/* Gives one page: hf_push_targets_free. `prefix` and `after` may be NULL. */
+HF_API int hf_push_list(struct hf_client *client, const char *prefix, const char *after,
+                        struct hf_push_targets **out, struct hf_error *error);
+/* Gives a list of one target, with its gateways: hf_push_targets_free. HF_E_NOT_FOUND. */
+HF_API int hf_push_show(struct hf_client *client, const char *queue,
+                        struct hf_push_targets **out, struct hf_error *error);
+HF_API void hf_push_targets_free(struct hf_push_targets *targets);
+/* The secret for verifying the target's signatures, from the gateways' key secret. */
+HF_API void hf_push_secret(const struct hf_push_target *target, const char *key_secret,
+                           char out[HF_PUSH_SECRET_BYTES]);
 
 /* ---- users: who may do what, in a cluster whose nodes run with auth = yes ---- */
 

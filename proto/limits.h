@@ -48,6 +48,10 @@
 #define LIMIT_SALT 64u
 #define LIMIT_ITERATIONS_MIN 4096u
 #define LIMIT_ITERATIONS 10000000u
+#define LIMIT_PUSH_URL 2048u
+#define LIMIT_PUSH_TEXT 128u            /* content_type and reject_on of a push target */
+#define LIMIT_PUSH_REASON 1024u         /* why a gateway does not deliver a target */
+#define LIMIT_PUSH_GATEWAYS 64u         /* listed for one target */
 #define LIMIT_BUCKETS 1000u             /* of one SCHEDULE_COUNT answer */
 #define LIMIT_SUBSCRIPTIONS 256u        /* queues of one topic: a publish is one command */
 #define LIMIT_COPIES 16384u             /* messages times subscriptions of one publish */
@@ -102,6 +106,7 @@
 #define LIMIT_CONSUMERS 100000u         /* consumer sessions */
 #define LIMIT_HEARTBEAT 1000u           /* leases that one heartbeat looks at */
 #define LIMIT_TOPICS 100000u
+#define LIMIT_PUSH_TARGETS 10000u
 #define LIMIT_USERS 10000u
 #define LIMIT_TOKENS_PER_USER 100u
 #define LIMIT_SIGN_INS_PER_USER 64u

@@ -79,7 +79,12 @@
     X(USER_LIMIT, 78, LOGGED) \
     X(GRANT_DEPENDENTS, 79, READ) \
     X(TOPIC_RECALL, 80, OTHER) \
-    X(SIGN_IN_SET, 81, LOGGED)
+    X(SIGN_IN_SET, 81, LOGGED) \
+    X(PUSH_SET, 82, LOGGED) \
+    X(PUSH_REMOVE, 83, LOGGED) \
+    X(PUSH_CONTROL, 84, LOGGED) \
+    X(PUSH_LIST, 85, READ) \
+    X(PUSH_REPORT, 86, OTHER)
 
 #define OP_AUDITED_MAP(X) \
     X(CONNECTION_CLOSE) \
@@ -115,7 +120,9 @@
     X(GRANT_SET) \
     X(USER_LIMIT) \
     X(TOPIC_RECALL) \
-    X(SIGN_IN_SET)
+    X(SIGN_IN_SET) \
+    X(PUSH_SET) \
+    X(PUSH_REMOVE)
 
 /* Where a message stands. DELETED never appears in a listing; it is the answer to an
  * ack. */
@@ -241,6 +248,22 @@ enum dependent_kind {
     DEPENDENT_SUBSCRIPTION = 1,
     DEPENDENT_DEAD_LETTER = 2,
     DEPENDENT_REDRIVE = 3,
+    DEPENDENT_PUSH_TARGET = 4,
+};
+
+enum push_state {
+    PUSH_ACTIVE = 1,
+    PUSH_HELD = 2,
+    PUSH_TRYING = 3, /* one message at a time tests the endpoint */
+    PUSH_STOPPED = 4,
+};
+
+enum push_control {
+    PUSH_CONTROL_HOLD = 1,
+    PUSH_CONTROL_RECOVER = 2,
+    PUSH_CONTROL_NOTE = 3,
+    PUSH_CONTROL_STOP = 4,
+    PUSH_CONTROL_RESUME = 5,
 };
 
 /* The detail of a status other than OK, of a reply or of one entry. Absent fields
@@ -524,6 +547,9 @@ struct op_receive {
     /* a repeat of `attempt` returns those of its messages that are still leased, up
      * to `max`, and releases the rest. Implied by `session` */
     bool partial;
+    /* for gateways: receive for this version of the queue's push target, as its
+     * circuit breaker allows. Fails with PushTargetChanged if the version is stale */
+    uint64_t push_version;
 };
 
 struct op_settle_entry {
@@ -764,6 +790,7 @@ struct op_subscribe {
      * ends. The value is the concatenated receipts of earlier leases to report as
      * well; each takes one of `credit`; 0..LIMIT_WATCH_BYTES bytes */
     struct slice watch;
+    uint64_t push_version; /* as in RECEIVE. A stale version ends the subscription */
 };
 
 struct op_credit {
@@ -1089,6 +1116,75 @@ struct op_sign_in_set {
      * this connection logged in with; 32 bytes */
     struct slice credential;
     int64_t ttl_ms; /* ms from now until it expires; 0 ends it; 0..LIMIT_SIGN_IN_MS */
+};
+
+struct op_push_set {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    /* settings by name; nil restores the default. `url` (required for a new target),
+     * `timeout` (ms; 30000), `format` (`raw`, `cloudevents`, `mns_xml`, `mns_json`,
+     * `mns_simplified`), `content_type`, `reject_on` (statuses, such as `400,422`),
+     * `breaker` (true), `unsigned` (false); raw msgpack; 0..LIMIT_ATTRIBUTES */
+    struct slice attributes;
+    /* change the signing secret. Requests carry signatures of both secrets for a day */
+    bool rotate;
+    /* only in the log: the user who asked, for GRANT_DEPENDENTS; 1..LIMIT_USER bytes */
+    struct slice user;
+};
+
+struct op_push_remove {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+};
+
+struct op_push_control {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    enum push_control kind; /* 1 hold, 2 recover, 3 note, 4 stop, 5 resume; 1..5 */
+    /* fail with PushTargetChanged unless the target has this version; absent = any */
+    uint64_t version;
+    bool has_id;
+    struct message_id id; /* hold, recover: the message that was the probe */
+    /* hold: status of the endpoint's last response; 0 = none; 0..999 */
+    uint32_t http_status;
+    /* hold: number of consecutive responses with that status. Five times 410 stop
+     * the target; 1..UINT32_MAX; default 1 */
+    uint32_t count;
+    /* hold: its length in ms, limited to between a second and an hour; absent = 1 s,
+     * doubled each time up to 60 s; 0..LIMIT_DELAY_HARD_MS */
+    int64_t retry_after_ms;
+    struct slice reason; /* becomes the target's `last_error`; 0..LIMIT_REASON bytes */
+    /* name of the gateway that saw the error; 0..LIMIT_ADDRESS bytes */
+    struct slice gateway;
+};
+
+struct op_push_list {
+    /* only the target of this queue, with `gateways`. The list is empty if it has
+     * none; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice queue;
+    struct slice prefix; /* only queues with this prefix; 0..LIMIT_QUEUE_NAME bytes */
+    /* start after this queue: the last one of the previous page; 0..LIMIT_QUEUE_NAME
+     * bytes */
+    struct slice after;
+    /* maximum number of results; 1..LIMIT_BATCH; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+    uint64_t if_version; /* return no targets if `version` still has this value */
+    struct slice viewer; /* set by the daemon: list only what this user may see */
+};
+
+struct op_push_report_entry {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    uint64_t version; /* the target's version; 1..INT64_MAX */
+    /* why the gateway does not deliver it; absent = it does; 0..LIMIT_PUSH_REASON
+     * bytes */
+    struct slice reason;
+    /* the signing secret; only from a development gateway; 0..LIMIT_TOKEN bytes */
+    struct slice secret;
+};
+
+struct op_push_report {
+    struct slice gateway; /* name of the gateway; 1..LIMIT_ADDRESS bytes */
+    /* why it does not deliver targets that have no entry; 0..LIMIT_PUSH_REASON bytes */
+    struct slice reason;
+    struct op_push_report_entry *reports; /* new or changed entries; 0..LIMIT_BATCH */
+    uint32_t count;
 };
 
 struct op_hello_reply {
@@ -1438,6 +1534,8 @@ struct op_receive_reply {
     /* PEEK and GET only: pass it to get the next page; absent on the last page;
      * 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+    /* with `push_version`: the message is a probe, whose result PUSH_CONTROL reports */
+    bool probe;
 };
 
 struct op_settle_result {
@@ -1563,6 +1661,8 @@ struct op_subscribe_reply {
     /* with `watch`: the concatenated receipts of leases that have ended, for any
      * reason. Empty in the first reply; 0..LIMIT_WATCH_BYTES bytes */
     struct slice ended;
+    /* with `push_version`: the message is a probe, whose result PUSH_CONTROL reports */
+    bool probe;
 };
 
 struct op_backup_reply {
@@ -1736,9 +1836,12 @@ struct op_grant_list_reply {
 };
 
 struct op_dependent {
-    enum dependent_kind kind; /* 1 subscription, 2 dead-letter target, 3 redrive */
+    /* 1 subscription, 2 dead-letter target, 3 redrive, 4 push target */
+    enum dependent_kind kind;
     struct slice source; /* the topic or queue that the messages come from */
-    struct slice target; /* the queue that they go to */
+    /* the queue that they go to, or the start of a push target's URL without its
+     * query */
+    struct slice target;
     uint64_t redrive; /* number of the redrive */
 };
 
@@ -1746,6 +1849,68 @@ struct op_grant_dependents_reply {
     struct op_dependent *dependents; /* in no particular order; 0..LIMIT_LIST */
     uint32_t count;
     bool more; /* there are further ones, which are listed once these are removed */
+};
+
+struct op_push_set_reply {
+    uint64_t version; /* the target's version */
+    bool existed; /* the queue had a target already */
+    bool changed; /* this request changed the target */
+    struct slice salt; /* the salt from which the signing secret is derived */
+};
+
+struct op_push_control_reply {
+    enum push_state state; /* the new state: 1 active, 2 held, 3 trying, 4 stopped */
+    int64_t until; /* Unix ms when the hold ends; only if the target is held */
+};
+
+struct op_push_gateway {
+    struct slice name; /* name of the gateway */
+    bool active; /* it delivers this version of the target */
+    /* why it does not; absent = it has not seen this version yet */
+    struct slice reason;
+    /* the signing secret, if a development gateway reported it and the cluster has
+     * no authentication */
+    struct slice secret;
+};
+
+struct op_push_target {
+    struct slice queue; /* name of the queue */
+    uint64_t version; /* changes with the settings and the secret; never reused */
+    struct slice attributes; /* all settings; raw msgpack; 0..LIMIT_ATTRIBUTES */
+    /* the signing secret is derived from the key secret, the queue's name and this
+     * salt */
+    struct slice salt;
+    /* the salt before the last rotation, while it is still used */
+    struct slice previous_salt;
+    int64_t previous_until; /* Unix ms until which `previous_salt` is used */
+    uint64_t max_inflight; /* the queue's `max_inflight` */
+    enum push_state state; /* 1 active, 2 held, 3 trying, 4 stopped */
+    int64_t until; /* Unix ms when the hold ends; only if the target is held */
+    int64_t since; /* Unix ms since when the target is not active */
+    uint32_t holds; /* number of consecutive holds */
+    /* after a hold: the number of leases allowed so far; 0 = `max_inflight` applies */
+    uint64_t window;
+    struct slice last_error; /* the last error that a gateway recorded */
+    int64_t last_error_at; /* Unix ms of that error */
+    struct slice gateway; /* the gateway that recorded it */
+    int64_t created_at; /* Unix ms when the target was created */
+    int64_t changed_at; /* Unix ms when it got its version */
+    /* number of gateways that deliver this version. Only the leader knows it */
+    uint32_t served_by;
+    /* only if the request has `queue`: the gateways that report to the leader;
+     * 0..LIMIT_PUSH_GATEWAYS */
+    struct op_push_gateway *gateways;
+    uint32_t gateway_count;
+};
+
+struct op_push_list_reply {
+    struct op_push_target *targets; /* ordered by queue; 0..LIMIT_BATCH */
+    uint32_t count;
+    bool more; /* there is another page */
+    /* changes when a target is set or removed, and with its queue's `max_inflight`
+     * and with permissions, but not with a target's `state` */
+    uint64_t version;
+    bool unchanged; /* `version` equals `if_version` */
 };
 
 #define OP_REQUEST_MEMBERS \
@@ -1819,7 +1984,12 @@ struct op_grant_dependents_reply {
     struct op_user_limit user_limit; \
     struct op_grant_dependents grant_dependents; \
     struct op_topic_recall topic_recall; \
-    struct op_sign_in_set sign_in_set;
+    struct op_sign_in_set sign_in_set; \
+    struct op_push_set push_set; \
+    struct op_push_remove push_remove; \
+    struct op_push_control push_control; \
+    struct op_push_list push_list; \
+    struct op_push_report push_report;
 
 #define OP_REPLY_MEMBERS \
     struct op_hello_reply hello; /* HELLO */ \
@@ -1843,7 +2013,7 @@ struct op_grant_dependents_reply {
     struct op_subscribe_reply subscribe; /* SUBSCRIBE */ \
     struct op_backup_reply backup; /* BACKUP */ \
     struct op_backup_read_reply backup_read; /* BACKUP_READ */ \
-    struct op_existed_reply existed; /* TOPIC_CREATE, TOPIC_SUBSCRIBE, USER_SET */ \
+    struct op_existed_reply existed; /* TOPIC_CREATE, TOPIC_SUBSCRIBE, USER_SET, PUSH_REMOVE, PUSH_REPORT */ \
     struct op_topic_list_reply topic_list; /* TOPIC_SHOW, TOPIC_LIST */ \
     struct op_redrive_list_reply redrive_list; /* REDRIVE_START, REDRIVE_CONTROL, REDRIVE_LIST */ \
     struct op_recur_set_reply recur_set; /* RECUR_SET */ \
@@ -1853,6 +2023,9 @@ struct op_grant_dependents_reply {
     struct op_user_list_reply user_list; /* USER_LIST */ \
     struct op_token_list_reply token_list; /* TOKEN_LIST */ \
     struct op_grant_list_reply grant_list; /* GRANT_LIST */ \
-    struct op_grant_dependents_reply grant_dependents; /* GRANT_DEPENDENTS */
+    struct op_grant_dependents_reply grant_dependents; /* GRANT_DEPENDENTS */ \
+    struct op_push_set_reply push_set; /* PUSH_SET */ \
+    struct op_push_control_reply push_control; /* PUSH_CONTROL */ \
+    struct op_push_list_reply push_list; /* PUSH_LIST */
 
 #endif

@@ -21,6 +21,8 @@ _Static_assert(sizeof(enum right) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum redrive_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum node_role) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum dependent_kind) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum push_state) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
 
 static const struct enumeration message_state_names = {"message_state",
                                                        "deleted|ready|leased|scheduled|parked|acked"};
@@ -43,12 +45,16 @@ static const struct enumeration redrive_control_names = {"redrive_control",
 static const struct enumeration recur_catch_up_names = {"recur_catch_up",
                                                         "|skip|one|all"};
 static const struct enumeration recur_overlap_names = {"recur_overlap", "|allow|skip"};
+static const struct enumeration push_control_names = {"push_control",
+                                                      "|hold|recover|note|stop|resume"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration redrive_state_names = {"redrive_state",
                                                        "|running|paused|done|cancelled|failed"};
 static const struct enumeration dependent_kind_names = {"dependent_kind",
-                                                        "|subscription|dead_letter|redrive"};
+                                                        "|subscription|dead_letter|redrive|push_target"};
+static const struct enumeration push_state_names = {"push_state",
+                                                    "|active|held|trying|stopped"};
 
 #define RECORD(s) \
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \
@@ -446,6 +452,10 @@ static const struct field op_receive_fields[] = {
     {.number = FIELD_PARTIAL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_receive, partial), .high = 1,
      .meaning = "a repeat of `attempt` returns those of its messages that are still leased, up to `max`, and releases the rest. Implied by `session`"},
+    {.number = FIELD_PUSH_VERSION, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_receive, push_version),
+     .meaning = "for gateways: receive for this version of the queue's push target, as its circuit breaker allows. Fails with PushTargetChanged if the version is stale"},
 };
 
 static const struct field op_settle_entry_fields[] = {
@@ -773,6 +783,9 @@ static const struct field op_subscribe_fields[] = {
     {.number = FIELD_WATCH, .kind = KIND_BYTES, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_subscribe, watch), .high = LIMIT_WATCH_BYTES,
      .meaning = "if present, even empty: report in `ended` when a lease of this subscription ends. The value is the concatenated receipts of earlier leases to report as well; each takes one of `credit`"},
+    {.number = FIELD_PUSH_VERSION, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_subscribe, push_version),
+     .meaning = "as in RECEIVE. A stale version ends the subscription"},
 };
 
 static const struct field op_credit_fields[] = {
@@ -1263,6 +1276,116 @@ static const struct field op_sign_in_set_fields[] = {
     {.number = FIELD_TTL, .kind = KIND_I64,
      .offset = offsetof(struct op_sign_in_set, ttl_ms), .high = LIMIT_SIGN_IN_MS,
      .meaning = "ms from now until it expires; 0 ends it"},
+};
+
+static const struct field op_push_set_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_push_set, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the queue"},
+    {.number = FIELD_ATTRIBUTES, .kind = KIND_MAP,
+     .offset = offsetof(struct op_push_set, attributes), .high = LIMIT_ATTRIBUTES,
+     .types = 1u << PACK_NIL | 1u << PACK_BOOL | 1u << PACK_INT | 1u << PACK_TEXT,
+     .meaning = "settings by name; nil restores the default. `url` (required for a new target), `timeout` (ms; 30000), `format` (`raw`, `cloudevents`, `mns_xml`, `mns_json`, `mns_simplified`), `content_type`, `reject_on` (statuses, such as `400,422`), `breaker` (true), `unsigned` (false)"},
+    {.number = FIELD_ROTATE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_set, rotate), .high = 1,
+     .meaning = "change the signing secret. Requests carry signatures of both secrets for a day"},
+    {.number = FIELD_USER, .kind = KIND_TEXT, .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
+     .offset = offsetof(struct op_push_set, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the user who asked, for GRANT_DEPENDENTS"},
+};
+
+static const struct field op_push_remove_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_push_remove, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+};
+
+static const struct field op_push_control_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_push_control, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_push_control, kind), .low = 1, .high = 5,
+     .words = "hold|recover|note|stop|resume", .enumeration = &push_control_names,
+     .meaning = "1 hold, 2 recover, 3 note, 4 stop, 5 resume"},
+    {.number = FIELD_VERSION, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_push_control, version),
+     .meaning = "fail with PushTargetChanged unless the target has this version; absent = any"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_push_control, id),
+     .offset_more = offsetof(struct op_push_control, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "hold, recover: the message that was the probe"},
+    {.number = FIELD_HTTP_STATUS, .kind = KIND_U32,
+     .offset = offsetof(struct op_push_control, http_status), .high = 999,
+     .meaning = "hold: status of the endpoint's last response; 0 = none"},
+    {.number = FIELD_COUNT, .kind = KIND_U32,
+     .offset = offsetof(struct op_push_control, count), .low = 1, .high = UINT32_MAX,
+     .absent = 1,
+     .meaning = "hold: number of consecutive responses with that status. Five times 410 stop the target"},
+    {.number = FIELD_RETRY_AFTER, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_control, retry_after_ms),
+     .high = LIMIT_DELAY_HARD_MS,
+     .meaning = "hold: its length in ms, limited to between a second and an hour; absent = 1 s, doubled each time up to 60 s"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT,
+     .offset = offsetof(struct op_push_control, reason), .high = LIMIT_REASON,
+     .meaning = "becomes the target's `last_error`"},
+    {.number = FIELD_GATEWAY, .kind = KIND_TEXT, .flags = FIELD_CUT,
+     .offset = offsetof(struct op_push_control, gateway), .high = LIMIT_ADDRESS,
+     .meaning = "name of the gateway that saw the error"},
+};
+
+static const struct field op_push_list_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_push_list, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME,
+     .meaning = "only the target of this queue, with `gateways`. The list is empty if it has none"},
+    {.number = FIELD_PREFIX, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_list, prefix), .high = LIMIT_QUEUE_NAME,
+     .meaning = "only queues with this prefix"},
+    {.number = FIELD_AFTER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_list, after), .high = LIMIT_QUEUE_NAME,
+     .meaning = "start after this queue: the last one of the previous page"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_push_list, limit), .low = 1, .high = LIMIT_BATCH,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+    {.number = FIELD_IF_VERSION, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_push_list, if_version),
+     .meaning = "return no targets if `version` still has this value"},
+};
+
+static const struct field op_push_report_entry_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_push_report_entry, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_VERSION, .kind = KIND_U64, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_push_report_entry, version), .low = 1,
+     .high = INT64_MAX, .meaning = "the target's version"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT,
+     .offset = offsetof(struct op_push_report_entry, reason),
+     .high = LIMIT_PUSH_REASON,
+     .meaning = "why the gateway does not deliver it; absent = it does"},
+    {.number = FIELD_SECRET, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_report_entry, secret), .high = LIMIT_TOKEN,
+     .meaning = "the signing secret; only from a development gateway"},
+};
+
+static const struct record op_push_report_entry_record = RECORD(op_push_report_entry);
+
+static const struct field op_push_report_fields[] = {
+    {.number = FIELD_GATEWAY, .kind = KIND_TEXT, .flags = FIELD_REQUIRED | FIELD_CUT,
+     .offset = offsetof(struct op_push_report, gateway), .low = 1,
+     .high = LIMIT_ADDRESS, .meaning = "name of the gateway"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT,
+     .offset = offsetof(struct op_push_report, reason), .high = LIMIT_PUSH_REASON,
+     .meaning = "why it does not deliver targets that have no entry"},
+    {.number = FIELD_REPORTS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_push_report, reports),
+     .offset_more = offsetof(struct op_push_report, count), .high = LIMIT_BATCH,
+     .record = &op_push_report_entry_record, .meaning = "new or changed entries"},
 };
 
 static const struct field op_hello_reply_fields[] = {
@@ -2003,6 +2126,9 @@ static const struct field op_receive_reply_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_receive_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "PEEK and GET only: pass it to get the next page; absent on the last page"},
+    {.number = FIELD_PROBE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_receive_reply, probe), .high = 1,
+     .meaning = "with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"},
 };
 
 static const struct field op_settle_result_fields[] = {
@@ -2301,6 +2427,9 @@ static const struct field op_subscribe_reply_fields[] = {
     {.number = FIELD_ENDED, .kind = KIND_BYTES,
      .offset = offsetof(struct op_subscribe_reply, ended), .high = LIMIT_WATCH_BYTES,
      .meaning = "with `watch`: the concatenated receipts of leases that have ended, for any reason. Empty in the first reply"},
+    {.number = FIELD_PROBE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_subscribe_reply, probe), .high = 1,
+     .meaning = "with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"},
 };
 
 static const struct field op_backup_reply_fields[] = {
@@ -2646,13 +2775,13 @@ static const struct field op_dependent_fields[] = {
     {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_dependent, kind), .high = UINT32_MAX,
      .enumeration = &dependent_kind_names,
-     .meaning = "1 subscription, 2 dead-letter target, 3 redrive"},
+     .meaning = "1 subscription, 2 dead-letter target, 3 redrive, 4 push target"},
     {.number = FIELD_SOURCE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_dependent, source), .high = LIMIT_FRAME_BYTES,
      .meaning = "the topic or queue that the messages come from"},
     {.number = FIELD_TARGET, .kind = KIND_TEXT,
      .offset = offsetof(struct op_dependent, target), .high = LIMIT_FRAME_BYTES,
-     .meaning = "the queue that they go to"},
+     .meaning = "the queue that they go to, or the start of a push target's URL without its query"},
     {.number = FIELD_REDRIVE, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_dependent, redrive),
      .meaning = "number of the redrive"},
@@ -2669,6 +2798,134 @@ static const struct field op_grant_dependents_reply_fields[] = {
     {.number = FIELD_MORE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_grant_dependents_reply, more), .high = 1,
      .meaning = "there are further ones, which are listed once these are removed"},
+};
+
+static const struct field op_push_set_reply_fields[] = {
+    {.number = FIELD_VERSION, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_set_reply, version),
+     .meaning = "the target's version"},
+    {.number = FIELD_EXISTED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_set_reply, existed), .high = 1,
+     .meaning = "the queue had a target already"},
+    {.number = FIELD_CHANGED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_set_reply, changed), .high = 1,
+     .meaning = "this request changed the target"},
+    {.number = FIELD_SALT, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_push_set_reply, salt), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the salt from which the signing secret is derived"},
+};
+
+static const struct field op_push_control_reply_fields[] = {
+    {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_control_reply, state), .high = UINT32_MAX,
+     .enumeration = &push_state_names,
+     .meaning = "the new state: 1 active, 2 held, 3 trying, 4 stopped"},
+    {.number = FIELD_UNTIL, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_control_reply, until), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when the hold ends; only if the target is held"},
+};
+
+static const struct field op_push_gateway_fields[] = {
+    {.number = FIELD_NAME, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_gateway, name), .high = LIMIT_FRAME_BYTES,
+     .meaning = "name of the gateway"},
+    {.number = FIELD_ACTIVE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_gateway, active), .high = 1,
+     .meaning = "it delivers this version of the target"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_gateway, reason), .high = LIMIT_FRAME_BYTES,
+     .meaning = "why it does not; absent = it has not seen this version yet"},
+    {.number = FIELD_SECRET, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_gateway, secret), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the signing secret, if a development gateway reported it and the cluster has no authentication"},
+};
+
+static const struct record op_push_gateway_record = RECORD(op_push_gateway);
+
+static const struct field op_push_target_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, queue), .high = LIMIT_FRAME_BYTES,
+     .meaning = "name of the queue"},
+    {.number = FIELD_VERSION, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, version),
+     .meaning = "changes with the settings and the secret; never reused"},
+    {.number = FIELD_ATTRIBUTES, .kind = KIND_MAP,
+     .offset = offsetof(struct op_push_target, attributes), .high = LIMIT_ATTRIBUTES,
+     .types = 1u << PACK_NIL | 1u << PACK_BOOL | 1u << PACK_INT | 1u << PACK_TEXT,
+     .meaning = "all settings"},
+    {.number = FIELD_SALT, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_push_target, salt), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the signing secret is derived from the key secret, the queue's name and this salt"},
+    {.number = FIELD_PREVIOUS_SALT, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_push_target, previous_salt),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "the salt before the last rotation, while it is still used"},
+    {.number = FIELD_PREVIOUS_UNTIL, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_target, previous_until), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms until which `previous_salt` is used"},
+    {.number = FIELD_MAX_INFLIGHT, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, max_inflight),
+     .meaning = "the queue's `max_inflight`"},
+    {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, state), .high = UINT32_MAX,
+     .enumeration = &push_state_names,
+     .meaning = "1 active, 2 held, 3 trying, 4 stopped"},
+    {.number = FIELD_UNTIL, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_target, until), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when the hold ends; only if the target is held"},
+    {.number = FIELD_SINCE, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_target, since), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms since when the target is not active"},
+    {.number = FIELD_HOLDS, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, holds), .high = UINT32_MAX,
+     .meaning = "number of consecutive holds"},
+    {.number = FIELD_WINDOW, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, window),
+     .meaning = "after a hold: the number of leases allowed so far; 0 = `max_inflight` applies"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_target, last_error), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the last error that a gateway recorded"},
+    {.number = FIELD_LAST_ERROR_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_target, last_error_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms of that error"},
+    {.number = FIELD_GATEWAY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_push_target, gateway), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the gateway that recorded it"},
+    {.number = FIELD_CREATED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_target, created_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms when the target was created"},
+    {.number = FIELD_CHANGED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_push_target, changed_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms when it got its version"},
+    {.number = FIELD_SERVED_BY, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_target, served_by), .high = UINT32_MAX,
+     .meaning = "number of gateways that deliver this version. Only the leader knows it"},
+    {.number = FIELD_GATEWAYS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_push_target, gateways),
+     .offset_more = offsetof(struct op_push_target, gateway_count),
+     .high = LIMIT_PUSH_GATEWAYS, .record = &op_push_gateway_record,
+     .meaning = "only if the request has `queue`: the gateways that report to the leader"},
+};
+
+static const struct record op_push_target_record = RECORD(op_push_target);
+
+static const struct field op_push_list_reply_fields[] = {
+    {.number = FIELD_TARGETS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_push_list_reply, targets),
+     .offset_more = offsetof(struct op_push_list_reply, count), .high = LIMIT_BATCH,
+     .record = &op_push_target_record, .meaning = "ordered by queue"},
+    {.number = FIELD_MORE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_list_reply, more), .high = 1,
+     .meaning = "there is another page"},
+    {.number = FIELD_VERSION, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_push_list_reply, version),
+     .meaning = "changes when a target is set or removed, and with its queue's `max_inflight` and with permissions, but not with a target's `state`"},
+    {.number = FIELD_UNCHANGED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_list_reply, unchanged), .high = 1,
+     .meaning = "`version` equals `if_version`"},
 };
 
 static const struct record requests[OP_NUMBERS] = {
@@ -2745,6 +3002,11 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents),
     [OP_TOPIC_RECALL] = RECORD(op_topic_recall),
     [OP_SIGN_IN_SET] = RECORD(op_sign_in_set),
+    [OP_PUSH_SET] = RECORD(op_push_set),
+    [OP_PUSH_REMOVE] = RECORD(op_push_remove),
+    [OP_PUSH_CONTROL] = RECORD(op_push_control),
+    [OP_PUSH_LIST] = RECORD(op_push_list),
+    [OP_PUSH_REPORT] = RECORD(op_push_report),
 };
 
 static const struct record replies[OP_NUMBERS] = {
@@ -2821,6 +3083,11 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents_reply),
     [OP_TOPIC_RECALL] = RECORD(op_count_reply),
     [OP_SIGN_IN_SET] = {.name = "nothing"},
+    [OP_PUSH_SET] = RECORD(op_push_set_reply),
+    [OP_PUSH_REMOVE] = RECORD(op_existed_reply),
+    [OP_PUSH_CONTROL] = RECORD(op_push_control_reply),
+    [OP_PUSH_LIST] = RECORD(op_push_list_reply),
+    [OP_PUSH_REPORT] = RECORD(op_existed_reply),
 };
 
 const struct record *record_of_request(unsigned op)

@@ -41,6 +41,7 @@
     X(HF_E_NO_SPACE, -33, "NoSpace", FATAL, "no space left on the device") \
     X(HF_E_NOT_FOUND, -34, "NotFound", CLIENT, "not found") \
     X(HF_E_VERSION_MISMATCH, -35, "VersionMismatch", CLIENT, "the version does not match") \
-    X(HF_E_IN_USE, -36, "InUse", CLIENT, "still in use")
+    X(HF_E_IN_USE, -36, "InUse", CLIENT, "still in use") \
+    X(HF_E_PUSH_TARGET_CHANGED, -37, "PushTargetChanged", CLIENT, "the push target was changed or removed")
 
 #endif

@@ -40,7 +40,10 @@
     X(TOKEN_REVOKE, token_revoke, 1, false) \
     X(GRANT_SET, grant_set, 1, true) \
     X(USER_LIMIT, user_limit, 1, false) \
-    X(SIGN_IN_SET, sign_in_set, 1, false)
+    X(SIGN_IN_SET, sign_in_set, 1, false) \
+    X(PUSH_SET, push_set, 1, true) \
+    X(PUSH_REMOVE, push_remove, 1, false) \
+    X(PUSH_CONTROL, push_control, 1, false)
 
 /* The highest level that any operation or field needs. */
 #define COMMAND_LEVEL_NEEDED 4u

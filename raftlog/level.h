@@ -44,6 +44,7 @@
  *      a redriven message remembers when; a send may give `counted_bytes`
  *      the queue attributes `lease_backoff`, `rate`, `rate_period`, `rate_burst` and `group_rate`
  *      the command SIGN_IN_SET
+ *      push targets: the commands PUSH_SET, PUSH_REMOVE and PUSH_CONTROL; a receive with `push_version`
  *      an index by age: `on_full` and `retention` find the oldest message among any number of ranks
  *      the command RECEIVE_CANCEL; a receive with `partial` or a session repeats what is left of its attempt
  *      the command SESSION_CLOSE; the first epoch of a producer session is its internal number

@@ -13,6 +13,8 @@ bool audit_covers(const struct op_request *request)
         OP_AUDITED_MAP(X)
 #undef X
         return true;
+    case OP_PUSH_CONTROL:
+        return request->push_control.kind >= PUSH_CONTROL_STOP;
     case OP_TX:
         for (uint32_t i = 0; i < request->tx.count; i++) {
             if (request->tx.items[i].cancel != NULL) {

@@ -40,6 +40,9 @@ static int remove_one(struct hf_client *client, const struct dependent *d,
     if (d->kind == DEPENDENT_DEAD_LETTER) {
         return hf_queue_set(client, d->source, &none, 1, error);
     }
+    if (d->kind == DEPENDENT_PUSH_TARGET) {
+        return hf_push_remove(client, d->source, NULL, error);
+    }
     rc = hf_redrive_cancel(client, d->redrive, &redrives, error);
     if (rc == HF_OK) {
         hf_redrives_free(redrives);
@@ -53,6 +56,7 @@ static void show(const struct tool *t, const struct dependent *d, bool removed,
     const char *state = removed ? "removed" : "still active";
     const char *kind = d->kind == DEPENDENT_SUBSCRIPTION  ? "subscription"
                        : d->kind == DEPENDENT_DEAD_LETTER ? "dead_letter"
+                       : d->kind == DEPENDENT_PUSH_TARGET ? "push_target"
                                                           : "redrive";
 
     if (t->json) {
@@ -68,6 +72,8 @@ static void show(const struct tool *t, const struct dependent *d, bool removed,
     } else if (d->kind == DEPENDENT_DEAD_LETTER) {
         printf("  %s: dead-letter target %s of queue %s\n", state, d->target,
                d->source);
+    } else if (d->kind == DEPENDENT_PUSH_TARGET) {
+        printf("  %s: push target %s of queue %s\n", state, d->target, d->source);
     } else {
         printf("  %s: redrive %" PRIu64 " from %s to %s\n", state, d->redrive,
                d->source, d->target);

@@ -56,6 +56,7 @@ struct client_answer {
         struct hf_tokens tokens;
         struct hf_grants grants;
         struct hf_policies policies;
+        struct hf_push_targets push_targets;
         struct hf_connections connections;
     };
     struct op_reply reply; /* as it came */
@@ -197,6 +198,7 @@ struct client_subscription {
     void *ctx;
     struct slice session; /* consumer session of its leases; absent = none */
     struct slice consumer; /* who holds its leases; absent = the name of the client */
+    uint64_t push_version; /* as in SUBSCRIBE */
     bool kept;            /* client_subscription_step is called by the client itself, ... */
     uint32_t keep;        /* ... with this */
     /* ---- */
@@ -204,6 +206,7 @@ struct client_subscription {
     enum subscription_state state;
     bool wanted; /* it is off and should not be */
     bool watched; /* the node that accepted it last reports the end of leases */
+    bool probe;   /* of the reply that on_messages gets */
     uint32_t listed; /* receipts in its SUBSCRIBE */
     uint64_t id; /* of its request, 0 while it is off */
     unsigned node;

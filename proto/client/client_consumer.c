@@ -18,6 +18,7 @@
  * I2: the consumer lives until its last call has ended (calls).
  * I3: what was begun and is being settled keeps its place for what follows it. */
 #include "proto/client/client.h"
+#include "proto/client/client_push.h"
 #include "proto/client/keeper.h"
 #include "proto/client/run.h"
 
@@ -57,6 +58,7 @@ struct held {
     int64_t taken_ms;
     bool hands_over; /* it is being settled, and its place is for what follows it */
     bool plainly;    /* it was not begun, and is released as if it had been */
+    bool probe;      /* client_push.h */
     enum hf_outcome outcome;
     struct hf_id id;
     uint8_t receipt_len;
@@ -88,6 +90,7 @@ struct hf_consumer {
     struct client_subscription subscription;
     int watched; /* a descriptor of its owner, or -1 */
     void (*on_ready)(void *ctx, struct hf_consumer *consumer);
+    bool in_probe; /* on_message is called for one */
     bool closing;
     bool closed; /* by its owner: to be freed */
 };
@@ -498,6 +501,7 @@ static void begin(struct held *h)
     c->count[h->state]--;
     h->state = HELD_BEGUN;
     c->count[h->state]++;
+    c->in_probe = h->probe;
     outcome = call_on_message(c, h->message);
     if (outcome != HF_OUTCOME_LATER && is_held(c, h)) {
         settle(h, outcome, NULL);
@@ -558,6 +562,7 @@ static struct held *take(struct hf_consumer *c, struct answer *answer,
     answer->users++;
     h->message = m;
     h->id = m->id;
+    h->probe = c->subscription.probe;
     h->receipt_len = (uint8_t)m->receipt.len;
     memcpy(h->receipt, m->receipt.data, m->receipt.len);
     h->taken_ms = now_ms;
@@ -964,4 +969,14 @@ int hf_consumer_close(struct hf_consumer *c, int64_t timeout_ms)
     c->closed = true;
     let_go(c);
     return rc;
+}
+
+void client_consumer_push(struct hf_consumer *c, uint64_t version)
+{
+    c->subscription.push_version = version;
+}
+
+bool client_consumer_is_probe(const struct hf_consumer *c)
+{
+    return c->in_probe;
 }

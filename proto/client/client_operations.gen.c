@@ -54,6 +54,10 @@ bool client_may_repeat(const struct op_request *r)
     case OP_USER_LIMIT:
     case OP_GRANT_DEPENDENTS:
     case OP_SIGN_IN_SET:
+    case OP_PUSH_REMOVE:
+    case OP_PUSH_CONTROL:
+    case OP_PUSH_LIST:
+    case OP_PUSH_REPORT:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||
@@ -73,6 +77,8 @@ bool client_may_repeat(const struct op_request *r)
         return !r->reclaim.has_id;
     case OP_TRANSFER:
         return r->transfer.node != 0;
+    case OP_PUSH_SET:
+        return r->push_set.rotate == 0;
     default:
         return false;
     }
@@ -330,5 +336,28 @@ int hf_user_limit(struct hf_client *client, const char *user, unsigned connectio
     call->request.user_limit.user = slice_text(user);
     call->request.user_limit.connections = connections;
     rc = client_ask_numbers(client, call, &reply, error);
+    return rc;
+}
+
+int hf_push_remove(struct hf_client *client, const char *queue, int *existed,
+                   struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc;
+
+    rc = client_check_name(queue, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_PUSH_REMOVE);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request.push_remove.queue = slice_text(queue);
+    rc = client_ask_numbers(client, call, &reply, error);
+    if (rc == HF_OK && existed != NULL) {
+        *existed = reply.existed.existed;
+    }
     return rc;
 }

@@ -94,6 +94,7 @@ static void subscribe(struct hf_client *c, struct client_subscription *s,
         request.subscribe.filter = slice_text(s->filter);
     }
     request.subscribe.consumer = s->consumer;
+    request.subscribe.push_version = s->push_version;
     if (s->list_held != NULL) {
         s->list_held(s->ctx, &held);
         s->listed = (uint32_t)(held.len / RECEIPT_BYTES);
@@ -219,6 +220,7 @@ static int on_pushed(struct client_subscription *s, struct client_answer *kept)
     }
     s->credit -= count;
     next_attempt(s);
+    s->probe = kept->reply.subscribe.probe;
     s->on_messages(s->ctx, &kept->messages);
     return HF_OK;
 }

@@ -111,3 +111,6 @@ var ErrVersionMismatch error = &Error{Status: wire.StatusVersionMismatch, ErrorD
 
 // ErrInUse matches the status InUse: still in use.
 var ErrInUse error = &Error{Status: wire.StatusInUse, ErrorDetail: detail("still in use")}
+
+// ErrPushTargetChanged matches the status PushTargetChanged: the push target was changed or removed.
+var ErrPushTargetChanged error = &Error{Status: wire.StatusPushTargetChanged, ErrorDetail: detail("the push target was changed or removed")}

@@ -409,7 +409,7 @@ func (o Ops) UserLimit(ctx context.Context, request wire.UserLimitRequest) error
 // GrantDependents: List what a user could have set up with a grant that it has lost. These are the
 // subscriptions, dead-letter targets and unfinished redrives with one end in scope, where the user lacks the
 // permission to set them up, and the other end among the user's own names. The cluster does not record who set
-// them up.
+// them up. The list also has the push targets in scope whose URL this user set, if the user lacks manage there.
 func (o Ops) GrantDependents(ctx context.Context, request wire.GrantDependentsRequest) (*wire.GrantDependentsReply, error) {
 	return ask[wire.GrantDependentsReply](ctx, o.client, &request)
 }
@@ -427,4 +427,36 @@ func (o Ops) TopicRecall(ctx context.Context, request wire.TopicRecallRequest) (
 // the password or token that created it, as long as that credential is valid.
 func (o Ops) SignInSet(ctx context.Context, request wire.SignInSetRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
+}
+
+// PushSet: Create or change the push target of a queue. Gateways deliver the queue's messages to its URL.
+// Settings that are not given keep their values. A change also turns the queue's max_inflight of 0 into 16, and
+// a new url ends a hold.
+func (o Ops) PushSet(ctx context.Context, request wire.PushSetRequest) (*wire.PushSetReply, error) {
+	return ask[wire.PushSetReply](ctx, o.client, &request)
+}
+
+// PushRemove: Remove the push target of a queue. The messages stay, and requests that are open may finish.
+func (o Ops) PushRemove(ctx context.Context, request wire.PushRemoveRequest) (*wire.ExistedReply, error) {
+	return ask[wire.ExistedReply](ctx, o.client, &request)
+}
+
+// PushControl: Stop or resume a push target, or move its circuit breaker. Fails with NotFound if the queue has
+// no target.
+func (o Ops) PushControl(ctx context.Context, request wire.PushControlRequest) (*wire.PushControlReply, error) {
+	return ask[wire.PushControlReply](ctx, o.client, &request)
+}
+
+// PushList: List push targets. They are ordered by queue, and returned in pages. The list includes only queues
+// that the caller may receive from.
+func (o Ops) PushList(ctx context.Context, request wire.PushListRequest) (*wire.PushListReply, error) {
+	return ask[wire.PushListReply](ctx, o.client, &request)
+}
+
+// PushReport: Tell the leader which push targets a gateway delivers. Nothing is logged. The leader adds up the
+// reports of a connection, and forgets them when it closes or has not reported for 15 s. A response without
+// existed means that the leader has no earlier reports: send them again. Entries for queues without the receive
+// permission are ignored.
+func (o Ops) PushReport(ctx context.Context, request wire.PushReportRequest) (*wire.ExistedReply, error) {
+	return ask[wire.ExistedReply](ctx, o.client, &request)
 }

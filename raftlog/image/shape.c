@@ -14,6 +14,7 @@
 #include "raftlog/machine/policy.h"
 #include "raftlog/machine/schedule/plan.h"
 #include "raftlog/machine/queue.h"
+#include "raftlog/machine/push/target.h"
 #include "raftlog/machine/schedule/recur.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/topic.h"
@@ -72,6 +73,7 @@ static const struct {
     [TREE_GRANT] = {1 + 1 + 1, LIMIT_USER + 1 + LIMIT_QUEUE_NAME, 4, 4},
     [TREE_GROUP_RATE] = {5 + 1, GROUP_RATE_TIMER_BYTES + LIMIT_GROUP, 1,
                          GROUP_RATE_RECORD_BYTES},
+    [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
     [TREE_AGE] = {AGE_KEY_BYTES, AGE_KEY_BYTES, 4, 4},
     [TREE_SIGN_IN] = {1 + 1 + USER_HASH_BYTES, LIMIT_USER + 1 + USER_HASH_BYTES,
                       SIGN_IN_RECORD_BYTES, SIGN_IN_RECORD_BYTES},
@@ -177,6 +179,8 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return is_pair(key, 0);
     case TREE_SIGN_IN:
         return is_pair(key, USER_HASH_BYTES) && is_time(value.data);
+    case TREE_PUSH:
+        return target_is_sound(value);
     case TREE_THASH:
         return is_pair(value, 0);
     default:

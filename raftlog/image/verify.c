@@ -9,6 +9,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/push/target.h"
 #include "raftlog/machine/schedule/recur.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/image/shape.h"
@@ -995,6 +996,9 @@ int machine_verify(struct machine *m, char *why, size_t size)
     }
     if (rc == HF_OK) {
         rc = once_verify(m, v.view, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = target_verify(m, v.view, why, size);
     }
     if (rc == HF_OK) {
         rc = redrive_verify(m, why, size);

@@ -13,6 +13,7 @@
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/policy.h"
 #include "raftlog/machine/purge.h"
+#include "raftlog/machine/push/target.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/sweep.h"
 #include "raftlog/machine/unused.h"
@@ -183,6 +184,10 @@ void admin_configure(struct machine *m, struct queue *q, const struct queue_conf
          q->config.value[QUEUE_fair] != config->value[QUEUE_fair] ||
          q->config.value[QUEUE_on_group_dead] != config->value[QUEUE_on_group_dead]);
     single = q->config.value[QUEUE_single_active_consumer] != 0;
+    if (q->push_version != 0 &&
+        q->config.value[QUEUE_max_inflight] != config->value[QUEUE_max_inflight]) {
+        (void)target_set_advance(m); /* gateways size their consumers by it */
+    }
     group_delay_configure(m, q, config);
     rate_configure(m, q, config);
     group_rate_configure(m, q, config);
@@ -324,6 +329,7 @@ void apply_queue_delete(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
+    target_forget(m, q);
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);
     pause_forget(m, q);

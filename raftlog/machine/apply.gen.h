@@ -159,4 +159,22 @@ int check_sign_in_set(struct machine *m, const struct op_sign_in_set *op,
                       struct op_error *error);
 void apply_sign_in_set(struct machine *m, const struct apply *a);
 
+int check_push_set(struct machine *m, const struct op_push_set *op,
+                   struct op_error *error);
+void apply_push_set(struct machine *m, const struct apply *a);
+
+static inline int check_push_remove(struct machine *m, const struct op_push_remove *op,
+                                    struct op_error *error)
+{
+    if (queue_find(&m->queues, op->queue) == NULL) {
+        return refuse_queue(&m->arena, error, op->queue);
+    }
+    return HF_OK;
+}
+void apply_push_remove(struct machine *m, const struct apply *a);
+
+int check_push_control(struct machine *m, const struct op_push_control *op,
+                       struct op_error *error);
+void apply_push_control(struct machine *m, const struct apply *a);
+
 #endif

@@ -233,6 +233,54 @@ bool line_next(struct line *l, struct spot *out)
     return best.found && store_status(l->m->store) == HF_OK;
 }
 
+/* The greatest key of the queue in `tree` that is less than `bound`. The store has no cursor
+ * that goes back, so this finds the key bit by bit. */
+static bool key_before(struct store *s, enum store_tree tree,
+                       const uint8_t bound[READY_KEY_BYTES], uint8_t found[READY_KEY_BYTES])
+{
+    uint8_t from[READY_KEY_BYTES] = {0};
+    struct slice key;
+    struct slice value;
+    bool any = false;
+
+    memcpy(from, bound, 4);
+    for (unsigned bit = 4 * 8; bit < READY_KEY_BYTES * 8; bit++) {
+        const uint8_t mask = (uint8_t)(0x80u >> bit % 8);
+
+        from[bit / 8] |= mask;
+        if (store_seek(s, tree, slice_of(from, sizeof from), &key, &value) &&
+            key.len == READY_KEY_BYTES && memcmp(key.data, bound, READY_KEY_BYTES) < 0) {
+            any = true;
+        } else {
+            from[bit / 8] &= (uint8_t)~mask;
+        }
+    }
+    memcpy(found, from, sizeof from);
+    return any;
+}
+
+bool line_before(struct line *l, const struct spot *bound, struct spot *out)
+{
+    const struct spot end = {.priority = UINT32_MAX, .at = INT64_MAX, .id = UINT64_MAX};
+    uint8_t limit[READY_KEY_BYTES];
+    uint8_t plain[READY_KEY_BYTES];
+    uint8_t head[READY_KEY_BYTES];
+    const uint8_t *key;
+
+    bound = bound != NULL ? bound : &end;
+    (void)ready_key(limit, l->q->number, bound->priority, bound->at, bound->id);
+    out->found = key_before(l->m->store, TREE_READY, limit, plain);
+    out->is_head = key_before(l->m->store, TREE_HEAD, limit, head) &&
+                   (!out->found || memcmp(head, plain, sizeof head) > 0);
+    out->found = out->found || out->is_head;
+    key = out->is_head ? head : plain;
+    out->priority = bytes_get_u32(key + 4);
+    out->at = bytes_get_i64(key + 8);
+    out->id = bytes_get_u64(key + 16);
+    l->last = l->parts; /* for line_drop: no part has a tag */
+    return out->found && store_status(l->m->store) == HF_OK;
+}
+
 void line_moved(struct line *l, struct slice group)
 {
     uint8_t copy[LIMIT_TAG];

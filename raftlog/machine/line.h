@@ -38,6 +38,9 @@ bool line_open(struct line *l, struct machine *m, const struct queue *q,
 /* The first one. What the call before gave has been taken or removed meanwhile, and of
  * the rest nothing has changed but what line_moved was told. False: nobody is left. */
 bool line_next(struct line *l, struct spot *out);
+/* The last one before `bound` by priority, place and id, or with NULL the last of all. The
+ * line has no filter. False: there is none. It takes a few hundred seeks. */
+bool line_before(struct line *l, const struct spot *bound, struct spot *out);
 /* Something of this group was taken or removed: it has another head, or none. */
 void line_moved(struct line *l, struct slice group);
 /* The head that was given last is left over from before a purge: remove it. */

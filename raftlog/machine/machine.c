@@ -16,6 +16,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/push/target.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/machine/refuse.h"
@@ -209,6 +210,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
     }
     if (rc == HF_OK) {
         rc = pause_load(m);
+    }
+    if (rc == HF_OK) {
+        rc = target_load(m);
     }
     if (rc == HF_OK) {
         redrive_load(m);

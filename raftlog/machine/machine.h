@@ -211,6 +211,25 @@ void machine_topic_list(struct machine *m, const struct op_topic_list *op,
 int machine_check(struct machine *m, const struct op_request *request,
                   struct op_error *error);
 
+/* ---- push targets ---- */
+
+struct machine_push_target {
+    uint32_t queue;
+    uint64_t version;
+    enum push_state state;
+};
+
+void machine_push_list(struct machine *m, const struct op_push_list *op, int64_t now_ms,
+                       struct arena *arena, struct op_reply *reply);
+/* False: there is no such queue, or it has no target. */
+bool machine_find_push_target(struct machine *m, struct slice queue,
+                              struct machine_push_target *out);
+/* 0: the queue has no target. */
+uint64_t machine_push_version(const struct machine *m, uint32_t queue);
+/* False: the circuit breaker gives nothing to a receive with this `push_version` now, so it
+ * need not be logged. The queue is touched when that changes. */
+bool machine_may_push(struct machine *m, uint32_t queue, uint64_t version);
+
 /* ---- users ---- */
 
 struct machine_user {

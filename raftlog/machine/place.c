@@ -201,6 +201,7 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         --*counter;
     }
     if (state == MESSAGE_LEASED && (q->config.value[QUEUE_max_inflight] != 0 ||
+                                    q->push_version != 0 ||
                                     q->config.value[QUEUE_single_active_consumer] != 0)) {
         queue_touch(&m->queues, q);
     }

@@ -96,6 +96,9 @@ struct queue {
     uint16_t pause_reason_len;
     uint8_t pause_reason[LIMIT_REASON];
 
+    uint64_t push_version;      /* push/target.h; 0 = it has no target */
+    int64_t push_held_until_ms; /* 0 = the target is not held */
+
     /* Memory only. */
     bool dirty;
     bool touched;

@@ -785,6 +785,7 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         ROW(TOKEN_LIST, machine_token_list, &request->token_list);
         ROW(GRANT_LIST, machine_grant_list, &request->grant_list);
         ROW(GRANT_DEPENDENTS, machine_grant_dependents, &request->grant_dependents);
+        ROW(PUSH_LIST, machine_push_list, &request->push_list, now_ms);
 #undef ROW
     case OP_POLICY_LIST:
         machine_policy_list(m, &request->policy_list, arena, reply);

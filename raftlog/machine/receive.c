@@ -12,6 +12,7 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/line.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/push/breaker.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/group_rate.h"
@@ -47,6 +48,9 @@ int check_receive(struct machine *m, const struct op_receive *op,
     if (op->session.data != NULL && !consumer_is_id(op->session)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "session",
                       "a session id is 16 random bytes, not all zero");
+    }
+    if (op->push_version != 0) {
+        return breaker_check_receive(m, op, error);
     }
     return filter_check(arena, op->filter, error);
 }
@@ -229,6 +233,43 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     line_moved(line, name);
 }
 
+/* A message of the line, or a run of its group. False: stop taking. */
+static bool take_spot(struct taking *t, struct queue *q, struct line *line,
+                      const struct spot *spot, uint64_t limit)
+{
+    uint8_t at[READY_KEY_BYTES];
+    struct slice key;
+    struct slice value;
+
+    if (spot->is_head) {
+        take_run(t, q, line, spot, limit);
+        return true;
+    }
+    if (!store_seek(t->m->store, TREE_READY,
+                    ready_key(at, q->number, spot->priority, spot->at, spot->id), &key,
+                    &value) ||
+        !slice_equal(key, slice_of(at, sizeof at))) {
+        store_fail(t->m->store, HF_E_CORRUPT);
+        return false;
+    }
+    return take_here(t, q, key, value);
+}
+
+/* The one message that tests a push target (push/breaker.h). */
+static void take_probe(struct taking *t, struct queue *q)
+{
+    struct line line;
+    struct spot spot;
+    bool more = line_open(&line, t->m, q, (struct slice){0}, false);
+
+    while (more && may_go_on(t) && t->count == 0) {
+        more = breaker_next_probe(t->m, q, &line, &spot) && take_spot(t, q, &line, &spot, 1);
+    }
+    if (t->count > 0) {
+        breaker_note_probe(t->m, &spot, t->claims);
+    }
+}
+
 /* One after the other, groups and others by whose turn it is. */
 static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
 {
@@ -241,25 +282,13 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
         return;
     }
     while (may_go_on(t) && t->count - begin < limit) {
-        uint8_t at[READY_KEY_BYTES];
-        struct slice key;
-        struct slice value;
-
         if (!line_next(&line, &first)) {
             /* I1. A filter leaves some of them out. */
             store_expect(t->m->store,
                          !filter_is_open(filter) || queue_available(q) == 0);
             return;
         }
-        if (first.is_head) {
-            take_run(t, q, &line, &first, limit - (t->count - begin));
-        } else if (!store_seek(
-                       t->m->store, TREE_READY,
-                       ready_key(at, q->number, first.priority, first.at, first.id),
-                       &key, &value) ||
-                   !slice_equal(key, slice_of(at, sizeof at))) {
-            store_fail(t->m->store, HF_E_CORRUPT);
-        } else if (!take_here(t, q, key, value)) {
+        if (!take_spot(t, q, &line, &first, limit - (t->count - begin))) {
             return;
         }
     }
@@ -269,12 +298,20 @@ static void take(struct taking *t, struct queue *q)
 {
     uint64_t limit = free_leases(q);
     uint64_t rate = rate_room(t->m, q);
+    bool probes = false;
 
     limit = rate < limit ? rate : limit;
+    if (t->a->request->receive.push_version != 0) {
+        uint64_t room = breaker_room(t->m, q, &probes);
+
+        limit = room < limit ? room : limit;
+    }
     if (pause_holds(t->m, q, PAUSE_RECEIVE) || !active_admits(q, t->consumer)) {
         limit = 0;
     }
-    if (q->groups == 0 && q->config.value[QUEUE_priority_aging] == 0 &&
+    if (probes && limit > 0) {
+        take_probe(t, q);
+    } else if (q->groups == 0 && q->config.value[QUEUE_priority_aging] == 0 &&
         filter_is_open(t->a->request->receive.filter)) {
         take_plain(t, q, limit);
     } else {
@@ -379,6 +416,8 @@ void apply_receive(struct machine *m, const struct apply *a)
     }
     if (a->wanted) {
         answer(m, claims, count, &a->reply->receive);
+        a->reply->receive.probe =
+            op->push_version != 0 && count == 1 && breaker_is_probe(m, claims);
     }
 }
 

@@ -21,6 +21,7 @@
  *   136  u32 buckets of attempts begun early   140  u32 the present one   144  u64 its bytes
  *   152  8 bytes reserved (0)
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
+ * `meta`, key 'H': push/target.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c). */
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H

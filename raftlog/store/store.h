@@ -92,6 +92,7 @@
     X(AGE, age, 20)                                                                    \
     X(SIGN_IN, sign_in, 1)                                                             \
     X(GROUP_RATE, group_rate, 5)                                                       \
+    X(PUSH, push, 1)                                                                   \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

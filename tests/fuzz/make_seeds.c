@@ -258,6 +258,22 @@ static void make_sign_in(struct state_seeds *seeds)
     rig_done(&r);
 }
 
+static void make_push_target(struct state_seeds *seeds)
+{
+    const struct op_request q = {
+        .op = OP_PUSH_SET,
+        .push_set = {.queue = slice_text("q0"),
+                     .attributes = slice_text("\x81\xa3url\xabhttp://host")}};
+    struct rig r;
+
+    rig_open(&r);
+    rig_level(&r, 4);
+    CHECK(rig_create(&r, "q0") == HF_OK);
+    CHECK(rig_apply(&r, &q)->error.status == HF_OK);
+    look_at_state(&r, seeds);
+    rig_done(&r);
+}
+
 /* The payload of the message in `from` becomes its only part. The target sets the
  * checksum right. */
 static void cut_message(const struct op_buffer *from, struct op_buffer *out)
@@ -313,6 +329,7 @@ static void make_states(const char *dir)
     }
     make_copies(&seeds);
     make_sign_in(&seeds);
+    make_push_target(&seeds);
     seeds.best[TREE_BLOB].len = 0;
     cut_message(&seeds.best[TREE_MSG], &seeds.best[TREE_BLOB]);
     for (int tree = 0; tree < STORE_TREES; tree++) {

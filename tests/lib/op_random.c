@@ -517,6 +517,9 @@ static void make_consistent(struct dice *r, struct arena *arena,
     case OP_TOKEN_CREATE:
         request->token_create.parent = (struct slice){0}; /* the same */
         break;
+    case OP_PUSH_SET:
+        request->push_set.user = (struct slice){0}; /* the same */
+        break;
     case OP_RECUR_SET:
         make_recur(&request->recur_set);
         break;

@@ -45,6 +45,15 @@ static bool compare_recurs(struct episode *e, int queue)
            episode_fail(e, "recurring messages");
 }
 
+static bool compare_push(struct episode *e)
+{
+    struct op_reply reply = {.op = OP_PUSH_LIST};
+
+    machine_push_list(e->rig.machine, &(struct op_push_list){0}, e->model.now_ms,
+                      &e->rig.arena, &reply);
+    return model_check_push(&e->model, &reply.push_list) || episode_fail(e, "push targets");
+}
+
 static bool compare_tasks(struct episode *e)
 {
     struct op_redrive_list redrives = {.redrive = 0};
@@ -54,7 +63,8 @@ static bool compare_tasks(struct episode *e)
     CHECK(reply != NULL);
     machine_redrive_list(e->rig.machine, &redrives, &e->rig.arena, &reply[0]);
     machine_topic_list(e->rig.machine, &topics, &e->rig.arena, &reply[1]);
-    return (model_check_redrives(&e->model, &reply[0].redrive_list) ||
+    return compare_push(e) &&
+           (model_check_redrives(&e->model, &reply[0].redrive_list) ||
             episode_fail(e, "redrives")) &&
            (model_check_topics(&e->model, &reply[1].topic_list) ||
             episode_fail(e, "topics"));

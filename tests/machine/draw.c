@@ -167,7 +167,7 @@ struct slice draw_filter(struct episode *e)
     return slice_text(model_filters[below(e, one_in(e, 6) ? MODEL_FILTERS : 7)].text);
 }
 
-static void draw_receive(struct episode *e, struct op_request *q)
+void draw_receive(struct episode *e, struct op_request *q)
 {
     struct op_receive *op = &q->receive;
 
@@ -516,6 +516,8 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
     }
     if (e->model.level >= 4 && one_in(e, 8)) {
         draw_group(e, q, config);
+    } else if (e->model.level >= 4 && one_in(e, 8)) {
+        draw_push(e, q);
     } else if (dice < 25) {
         draw_heartbeat(e, q);
     } else if (dice < 60) {

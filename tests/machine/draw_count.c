@@ -25,6 +25,7 @@ static const struct {
     {OP_SETTLE, {NULL, "ack", "extend", "release", "fail", "reject", "park"}},
     {OP_MODIFY, {NULL, "cancel", "reschedule", "fire_now", "set_priority", "take"}},
     {OP_REDRIVE_CONTROL, {NULL, "pause", "resume", "cancel"}},
+    {OP_PUSH_CONTROL, {NULL, "hold", "recover", "note", "stop", "resume"}},
     {OP_TX,
      {NULL, "ack", "extend", "release", "fail", "reject", "park", "send", "cancel"}},
 };
@@ -138,6 +139,7 @@ void draw_count(struct draw_counts *c, const struct op_request *q,
                      q->op == OP_SETTLE            ? q->settle.kind
                      : q->op == OP_MODIFY          ? q->modify.kind
                      : q->op == OP_REDRIVE_CONTROL ? q->redrive_control.kind
+                     : q->op == OP_PUSH_CONTROL    ? q->push_control.kind
                                                    : 0,
                      status);
         return;

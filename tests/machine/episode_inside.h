@@ -5,6 +5,7 @@
  *   draw.c        requests about messages
  *   draw_queue.c  attributes, and requests about queues
  *   draw_group.c  requests that concentrate on one group
+ *   draw_push.c   push targets, and receives for them
  *   draw_task.c   topics, redrives, recurring messages
  *   draw_user.c   users, tokens, rights
  *   draw_count.c  counts of all that */
@@ -80,8 +81,10 @@ void draw_policy(struct episode *e, struct op_request *q, struct model_config *c
 bool attributes_match(struct episode *e, const struct model_config *config,
                       struct slice shown);
 void draw_send(struct episode *e, struct op_request *q);
+void draw_receive(struct episode *e, struct op_request *q);
 /* Only from level 4 on. */
 void draw_group(struct episode *e, struct op_request *q, struct model_config *config);
+void draw_push(struct episode *e, struct op_request *q);
 void draw_pause(struct episode *e, struct op_request *q);
 void draw_purge(struct episode *e, struct op_request *q);
 void draw_topic(struct episode *e, struct op_request *q);

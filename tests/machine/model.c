@@ -295,6 +295,10 @@ bool model_apply(struct model *m, const struct op_request *request,
         return model_user(m, request, reply);
     case OP_RECUR_REMOVE:
         return model_recur_remove(m, &request->recur_remove, reply);
+    case OP_PUSH_SET:
+    case OP_PUSH_REMOVE:
+    case OP_PUSH_CONTROL:
+        return model_push(m, request, reply);
     case OP_MODIFY:
         return model_modify(m, &request->modify, reply);
     default:

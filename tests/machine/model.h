@@ -132,7 +132,26 @@ struct model_gone {
     int64_t at_ms;
 };
 
+/* A place in the line of a queue. */
+struct model_spot {
+    uint32_t priority;
+    int64_t at;
+    uint64_t id;
+};
+
+struct model_push {
+    uint64_t version; /* 0 = the queue has no target */
+    int url;
+    bool breaker, stopped;
+    uint32_t holds, gone;
+    int64_t until_ms;
+    uint64_t window, settled;
+    struct model_spot probe;
+    uint32_t probe_epoch; /* 0 = no probe waits for its result */
+};
+
 struct model_queue {
+    struct model_push push;
     bool of_policy;
     bool unparking; /* the next FIRE moves its stranded dead letters on */
     bool exists;
@@ -316,6 +335,7 @@ struct model {
     struct model_redrive *redrives;
     uint32_t redrive_count;
     struct model_user users[MODEL_USERS];
+    uint64_t push_version; /* of the set of all targets */
     uint64_t next_id;
     uint32_t next_queue;
     int64_t now_ms;
@@ -363,6 +383,7 @@ bool model_check_recurs(struct model *m, int queue,
 /* Redrives that are due: FIRE of queue 0 does this after the recurring messages. */
 void model_redrive_fire(struct model *m);
 bool model_check_redrives(struct model *m, const struct op_redrive_list_reply *page);
+bool model_check_push(struct model *m, const struct op_push_list_reply *page);
 bool model_check_topics(struct model *m, const struct op_topic_list_reply *page);
 bool model_check_topic(struct model *m, int topic, const struct op_reply *reply);
 bool model_check_names(struct model *m, const struct op_queue_list *op,

@@ -213,6 +213,20 @@ struct model_message *model_line_first(struct model *m, int queue, uint32_t tags
     return best;
 }
 
+bool model_line_spot(struct model *m, const struct model_message *msg,
+                     struct model_spot *spot)
+{
+    const struct model_queue *q = &m->queues[msg->queue];
+
+    *spot = (struct model_spot){msg->priority, waits_since(q, msg), msg->id};
+    if (msg->group != 0 && q->config.fair != 0) {
+        spot->at = (int64_t)q->groups[msg->group].turn;
+    }
+    return msg->state == MESSAGE_READY &&
+           (msg->group == 0 ||
+            (q->groups[msg->group].open && head_of(m, msg->queue, msg->group) == msg));
+}
+
 /* ---- runs ---- */
 
 void model_run_begin(struct model *m, const struct model_message *head, bool independent,

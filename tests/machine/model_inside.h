@@ -13,6 +13,7 @@
  *   model_recur.c   recurring messages
  *   model_topic.c   topics, publishes
  *   model_redrive.c redrives
+ *   model_push.c    push targets
  *   model_pause.c   queues that rest
  *   model_acked.c   messages that are kept after their ack
  *   model_expire.c  what is over its time, what is purged
@@ -93,6 +94,9 @@ void model_groups_changed(struct model *m, int queue, bool fair_now);
  * head of one that is open. */
 struct model_message *model_line_first(struct model *m, int queue, uint32_t tags,
                                        uint32_t group_tags);
+/* False: the message is not in the line. */
+bool model_line_spot(struct model *m, const struct model_message *msg,
+                     struct model_spot *spot);
 /* A run of one group that a receive takes. */
 struct model_run {
     int group;
@@ -185,6 +189,19 @@ bool model_replay(struct model *m, const struct op_replay *op,
 void model_fire_times(struct model *m, int queue);
 void model_fire_retention(struct model *m, int queue);
 uint64_t model_purge_some(struct model *m, int queue, const struct op_queue_purge *op);
+
+bool model_push(struct model *m, const struct op_request *q, const struct op_reply *reply);
+void model_push_drop(struct model *m, int queue);
+/* The status of a receive with `push_version` whose queues exist. */
+int model_push_verdict(const struct model *m, const struct op_receive *op);
+/* May such a receive take one more message, and would that be a probe? */
+bool model_push_admits(struct model *m, int queue);
+bool model_push_probes(const struct model *m, int queue);
+struct model_message *model_push_next_probe(struct model *m, int queue,
+                                            struct model_spot *spot);
+void model_push_probed(struct model *m, const struct model_message *msg,
+                       struct model_spot spot);
+bool model_push_is_probe(const struct model *m, const struct model_message *msg);
 
 bool model_paused(const struct model *m, int queue, enum pause_mode what);
 void model_pause_end(struct model_queue *q);

@@ -196,6 +196,8 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
         m->queues[i].old_delay_until_ms = m->now_ms + m->queues[i].config.delay;
     }
     model_rate_configure(m, i, config);
+    m->push_version += m->queues[i].push.version != 0 &&
+                       m->queues[i].config.max_inflight != config->max_inflight;
     m->queues[i].config = *config;
     model_groups_changed(m, i, fair);
     return model_same_status(m, reply->error.status, HF_OK);
@@ -257,7 +259,7 @@ static bool may_go_unused(const struct model *m, int queue)
         temporary = temporary && m->topics[k].filter[queue] == 0;
     }
     return (q->config.unused_after != 0 || (temporary && held == 0)) && q->paused == PAUSE_NONE &&
-           model_count_state(m, queue, MESSAGE_LEASED) == 0 &&
+           q->push.version == 0 && model_count_state(m, queue, MESSAGE_LEASED) == 0 &&
            (held == 0 || q->config.unused_with_messages != 0);
 }
 
@@ -290,6 +292,7 @@ bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
     model_once_drop(m, i);
     m->queues[i].exists = false;
     model_pause_end(&m->queues[i]);
+    model_push_drop(m, i);
     model_recur_drop(m, i);
     model_topic_drop_queue(m, i);
     return model_same_status(m, reply->error.status, HF_OK) &&

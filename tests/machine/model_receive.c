@@ -170,6 +170,8 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     struct model_run run = {.left = 0};
     struct model_message *msg;
     int consumer = consumer_of(op);
+    const bool probes = op->push_version != 0 && model_push_probes(m, queue);
+    struct model_spot spot = {0};
 
     if (q->config.single && model_count_state(m, queue, MESSAGE_LEASED) > 0 &&
         (consumer == 0 || consumer != q->active)) {
@@ -182,6 +184,9 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
                 (uint64_t)q->config.max_inflight) {
             break;
         }
+        if (op->push_version != 0 && !model_push_admits(m, queue)) {
+            break;
+        }
         msg = model_run_next(m, queue, &run);
         if (msg != NULL && !model_is_expired(m, msg) &&
             (group_tags & 1u << msg->tag) == 0) {
@@ -189,7 +194,8 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             msg = NULL;
         }
         if (msg == NULL) {
-            msg = model_line_first(m, queue, tags, group_tags);
+            msg = probes ? model_push_next_probe(m, queue, &spot)
+                         : model_line_first(m, queue, tags, group_tags);
             if (msg == NULL) {
                 break;
             }
@@ -213,6 +219,9 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
         msg->independent = op->independent && msg->group != 0;
         model_lease(m, msg, lease);
         model_served(m, msg, &run);
+        if (probes) {
+            model_push_probed(m, msg, spot);
+        }
         if (*n >= got->count) {
             return model_differ(m, "message %llu was not received",
                                 (unsigned long long)msg->id);
@@ -238,6 +247,9 @@ bool model_receive(struct model *m, const struct op_receive *op,
         if (model_queue_of(m, op->queues[i]) < 0) {
             return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
         }
+    }
+    if (op->push_version != 0 && model_push_verdict(m, op) != HF_OK) {
+        return model_same_status(m, reply->error.status, model_push_verdict(m, op));
     }
     if (model_filter_of(op->filter)->refused) {
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
@@ -266,6 +278,10 @@ bool model_receive(struct model *m, const struct op_receive *op,
     }
     if (n != got->count) {
         return model_differ(m, "%u messages received, should be %u", got->count, n);
+    }
+    if (got->probe != (op->push_version != 0 && n == 1 &&
+                       model_push_is_probe(m, model_find(m, got->messages[0].id.low)))) {
+        return model_differ(m, "the mark of a probe is wrong");
     }
     if (op->attempt.data != NULL && n > 0) {
         keep_attempt(m, op, number, got);

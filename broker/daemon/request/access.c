@@ -369,6 +369,12 @@ static int content_needs(const struct asking *q, const struct op_request *r)
         return redrive_needs(q, &r->redrive_start);
     case OP_REDRIVE_CONTROL:
         return redrive_control_needs(q, &r->redrive_control);
+    case OP_PUSH_REPORT:
+        return needs_some_of(q, slice_text(""));
+    case OP_PUSH_CONTROL:
+        return r->push_control.kind >= PUSH_CONTROL_STOP
+                   ? needs(q, RIGHT_MANAGE, r->push_control.queue)
+                   : HF_OK;
     case OP_SIGN_IN_SET:
         return sign_in_needs(q, &r->sign_in_set);
     case OP_REDRIVE_LIST:
@@ -408,6 +414,9 @@ void access_narrow(struct slice viewer, struct op_request *r)
         break;
     case OP_STATS:
         r->stats.viewer = viewer;
+        break;
+    case OP_PUSH_LIST:
+        r->push_list.viewer = viewer;
         break;
     case OP_TOPIC_LIST:
         r->topic_list.viewer = viewer;

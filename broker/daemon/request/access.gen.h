@@ -77,6 +77,11 @@
     [OP_USER_LIMIT] = {.needs = RIGHT_CLUSTER, .name = OF(user_limit.user)}, \
     [OP_GRANT_DEPENDENTS] = {.needs = RIGHT_CLUSTER, .name = OF(grant_dependents.user)}, \
     [OP_TOPIC_RECALL] = {.needs = RIGHT_SEND, .name = OF(topic_recall.topic)}, \
-    [OP_SIGN_IN_SET] = {.needs = ANYBODY, .name = OF(sign_in_set.user)},
+    [OP_SIGN_IN_SET] = {.needs = ANYBODY, .name = OF(sign_in_set.user)}, \
+    [OP_PUSH_SET] = {.needs = RIGHT_MANAGE, .name = OF(push_set.queue)}, \
+    [OP_PUSH_REMOVE] = {.needs = RIGHT_MANAGE, .name = OF(push_remove.queue)}, \
+    [OP_PUSH_CONTROL] = {.needs = RIGHT_RECEIVE, .name = OF(push_control.queue)}, \
+    [OP_PUSH_LIST] = {.needs = RIGHT_RECEIVE | OR_ALL, .name = OF(push_list.queue)}, \
+    [OP_PUSH_REPORT] = {.needs = ANYBODY},
 
 #endif

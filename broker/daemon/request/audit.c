@@ -3,6 +3,8 @@
 
 #include "broker/daemon/request/access.h"
 #include "proto/pack.h"
+#include "proto/push_settings.h"
+#include "proto/push_url.h"
 #include "proto/receipt.h"
 
 #include <inttypes.h>
@@ -155,6 +157,37 @@ static void put_cancel(struct words *w, const struct op_cancel *cancel)
     put_text(w, "key=", cancel->key);
 }
 
+/* A URL may hold a secret in its query, and a rejected request anywhere. So only the names of
+ * settings are written, the values that are not text, and a valid URL without its query. */
+static void put_push_set(struct words *w, const struct op_push_set *op)
+{
+    struct pack_reader r;
+    struct slice name;
+    struct pack_scalar value;
+    uint32_t count;
+
+    put_flag(w, "rotate", op->rotate);
+    pack_reader_init(&r, op->attributes);
+    if (op->attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
+        return;
+    }
+    for (uint32_t i = 0; i < count && pack_read_bytes(&r, &name) == HF_OK &&
+                         pack_read_scalar(&r, &value) == HF_OK;
+         i++) {
+        const enum push_setting setting = push_setting_find(name);
+
+        next(w, setting < PUSH_SETTINGS ? push_setting_info(setting)->name : "unknown");
+        if (value.type != PACK_TEXT) {
+            put(w, "=");
+            put_scalar(w, &value);
+        } else if (setting == PUSH_SETTING_url &&
+                   push_url_problem(value.bytes) == NULL) {
+            put(w, "=");
+            put_bytes(w, slice_of(value.bytes.data, push_url_public_len(value.bytes)));
+        }
+    }
+}
+
 void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
 {
     static const char *const pauses[] = {"resume", "receive", "send", "both"};
@@ -175,6 +208,12 @@ void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
         if (r->policy_set.override || r->policy_set.existing) {
             next(&w, r->policy_set.override ? "override" : "existing");
         }
+        break;
+    case OP_PUSH_SET:
+        put_push_set(&w, &r->push_set);
+        break;
+    case OP_PUSH_CONTROL:
+        put(&w, r->push_control.kind == PUSH_CONTROL_STOP ? "stop" : "resume");
         break;
     case OP_USER_LIMIT:
         put_number(&w, "limit=", r->user_limit.connections);

@@ -846,6 +846,17 @@ static void propose_token(struct dispatch *d, struct dispatch_session *s,
     propose_anew(d, s, &own, start_ns);
 }
 
+static void propose_push_set(struct dispatch *d, struct dispatch_session *s,
+                             const struct op_request *request, uint64_t start_ns)
+{
+    struct op_request own = *request;
+
+    if (s->auth.known && !s->auth.root) {
+        own.push_set.user = slice_text(s->auth.user);
+    }
+    propose_anew(d, s, &own, start_ns);
+}
+
 /* ---- one request ---- */
 
 bool dispatch_is_for_leader(const struct dispatch *d, const struct dispatch_session *s,
@@ -937,6 +948,12 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         break;
     case OP_TOKEN_CREATE:
         propose_token(d, s, request, start_ns);
+        break;
+    case OP_PUSH_SET:
+        propose_push_set(d, s, request, start_ns);
+        break;
+    case OP_PUSH_REPORT:
+        push_reports_answer(d, s, request, start_ns);
         break;
     case OP_SETTLE:
         propose_settle(d, s, request, fields, start_ns);
@@ -1101,6 +1118,7 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
 
     backup_close(s);
     connections_leave(d, s);
+    push_reports_forget(d, s);
     usage_done(&s->usage);
     r = s->requests;
     while (r != NULL) {

@@ -30,6 +30,7 @@
 
 struct backup;
 struct dispatch;
+struct push_reporter;
 struct request;
 
 struct dispatch_config {
@@ -80,6 +81,7 @@ struct dispatch_session {
     struct quota_entry *of_user;
     char peer[64]; /* where it comes from, for people; set by the owner, may be empty */
     struct backup *backup; /* that it takes; NULL = none */
+    struct push_reporter *push_reporter; /* its reports as a gateway; NULL = none */
     struct held held; /* leases to release on close; unused without release_on_close */
     /* Of a connection: what CONNECTION_LIST shows of it. */
     struct dispatch_session *listed_prev; /* the next younger */
@@ -105,6 +107,10 @@ void dispatch_close(struct dispatch *d);
 uint64_t dispatch_sample(struct dispatch *d);
 /* Whom a sample asks for the memory that the buffers of connections take. */
 void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void *ctx);
+
+/* The number of gateways that have reported to this node that they deliver the target. */
+uint32_t dispatch_push_gateways(const struct dispatch *d,
+                                const struct machine_push_target *target);
 
 /* To be given to leader_open, with the dispatch as its ctx. */
 extern const struct leader_callbacks dispatch_leader_callbacks;

@@ -49,6 +49,7 @@ struct receive {
     bool checks_attempt; /* once more, when its wait is over */
     bool repeat;        /* its attempt is known: to be claimed whatever is ready */
     bool whole;         /* as in op_receive */
+    uint64_t push_version;
     struct slice filter; /* behind the fields; absent: every message */
     struct slice consumer; /* behind the fields; empty: the actor of the session */
     uint32_t fields_len;
@@ -78,6 +79,8 @@ struct dispatch {
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
     struct lease_watches watches;
+    struct push_reporter *push_reporters;
+    size_t push_report_bytes;
     uint64_t opened_ns;
     struct queue_history *history;
     struct queue_history *day_history;
@@ -196,6 +199,15 @@ void handover_seek(struct request *r, uint64_t after_term);
 void handover_go_on(struct dispatch *d);
 /* No session is open any more. */
 void handover_forget(struct dispatch *d);
+
+/* ---- push_reports.c ---- */
+
+void push_reports_answer(struct dispatch *d, struct dispatch_session *s,
+                         const struct op_request *request, uint64_t start_ns);
+/* Add what the gateways have reported to the targets of a list. HF_E_MEMORY_LOW. */
+int push_reports_add(struct dispatch *d, const struct op_push_list *op,
+                     struct op_push_list_reply *list);
+void push_reports_forget(struct dispatch *d, struct dispatch_session *s);
 
 /* ---- recall.c ---- */
 

@@ -22,6 +22,9 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
     access_narrow(gate_viewer(d, s), &narrowed);
     machine_read(raftlog_machine(d->log), &narrowed, reply->stamp.cluster_ms, &d->arena,
                  reply);
+    if (request->op == OP_PUSH_LIST && reply->error.status == HF_OK) {
+        reply->error.status = push_reports_add(d, &request->push_list, &reply->push_list);
+    }
     reply->id = request->id;
     reply->op = request->op;
     if (reply->error.status != HF_OK) {

@@ -131,7 +131,9 @@ static bool receive_could_take(struct dispatch *d, const struct receive *r)
 {
     for (uint32_t i = 0; i < r->waiter.want_count; i++) {
         if (machine_may_receive(raftlog_machine(d->log), r->waiter.wants[i].queue,
-                                r->filter, r->whole)) {
+                                r->filter, r->whole) &&
+            machine_may_push(raftlog_machine(d->log), r->waiter.wants[i].queue,
+                             r->push_version)) {
             return true;
         }
     }
@@ -298,7 +300,7 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
-    if (op->filter.data != NULL) {
+    if (op->filter.data != NULL || op->push_version != 0) {
         rc = machine_check(raftlog_machine(d->log), request, &error);
         if (rc != HF_OK) {
             session_refuse(d, s, request, rc, &error, start_ns);
@@ -314,6 +316,7 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
     memcpy(r->fields, fields.data, fields.len);
     r->fields_len = fields.len;
     r->whole = op->whole;
+    r->push_version = op->push_version;
     r->filter = receive_keep(r->fields + fields.len, op->filter);
     r->consumer = receive_keep(r->fields + fields.len + op->filter.len, op->consumer);
     rc = receive_resolve(d, op, r, &wait_ms, &error);

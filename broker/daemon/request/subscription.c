@@ -64,7 +64,8 @@ static struct op_receive receive_of(const struct op_subscribe *op, struct slice 
                                .lease = op->lease,
                                .filter = op->filter,
                                .session = op->session,
-                               .attempt = op->attempt};
+                               .attempt = op->attempt,
+                               .push_version = op->push_version};
 }
 
 static bool has_level_4(const struct subscription *sub)
@@ -274,6 +275,7 @@ static void send_messages(struct subscription *sub, const struct op_receive_repl
     if (got != NULL) {
         reply.subscribe.messages = got->messages;
         reply.subscribe.count = got->count;
+        reply.subscribe.probe = got->probe;
     } else if (sub->watch.all != NULL) {
         reply.subscribe.ended = slice_text("");
     }
@@ -355,6 +357,16 @@ static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
     join(sub);
 }
 
+/* A claim that would bring nothing is not logged. */
+static bool could_take(const struct subscription *sub)
+{
+    struct machine *m = raftlog_machine(dispatch_of(sub)->log);
+    const uint32_t queue = sub->waiter.wants[0].queue;
+
+    return machine_may_receive(m, queue, sub->wanted.filter, false) &&
+           machine_may_push(m, queue, sub->wanted.push_version);
+}
+
 void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
 {
     struct subscription *sub = SUBSCRIPTION_OF(w);
@@ -364,9 +376,7 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
 
     CHECK(!sub->claiming);
     sub->in_line = false;
-    if (!is_repeat(sub) &&
-        !machine_may_receive(raftlog_machine(d->log), w->wants[0].queue,
-                             sub->wanted.filter, false)) {
+    if (!is_repeat(sub) && !could_take(sub)) {
         leader_claimed(d->leader, w);
         sub->in_line = true; /* unless a callback says otherwise */
         leader_return(d->leader, w, false);
@@ -486,6 +496,7 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
     sub->wanted.session = keep(sub, &at, op->session);
     sub->wanted.consumer = keep(sub, &at, op->consumer);
     sub->wanted.lease = op->lease;
+    sub->wanted.push_version = op->push_version;
     sub->credit = op->credit - op->watch.len / RECEIPT_BYTES;
     sub->resuming = op->attempt.data != NULL;
     sub->waiter.wants[0].queue = q.number;

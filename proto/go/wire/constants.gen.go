@@ -154,6 +154,16 @@ const (
 	OpTopicRecall Op = 80
 	// OpSignInSet: SIGN_IN_SET.
 	OpSignInSet Op = 81
+	// OpPushSet: PUSH_SET.
+	OpPushSet Op = 82
+	// OpPushRemove: PUSH_REMOVE.
+	OpPushRemove Op = 83
+	// OpPushControl: PUSH_CONTROL.
+	OpPushControl Op = 84
+	// OpPushList: PUSH_LIST.
+	OpPushList Op = 85
+	// OpPushReport: PUSH_REPORT.
+	OpPushReport Op = 86
 )
 
 func (v Op) String() string {
@@ -304,6 +314,16 @@ func (v Op) String() string {
 		return "TOPIC_RECALL"
 	case OpSignInSet:
 		return "SIGN_IN_SET"
+	case OpPushSet:
+		return "PUSH_SET"
+	case OpPushRemove:
+		return "PUSH_REMOVE"
+	case OpPushControl:
+		return "PUSH_CONTROL"
+	case OpPushList:
+		return "PUSH_LIST"
+	case OpPushReport:
+		return "PUSH_REPORT"
 	}
 	return fmt.Sprintf("Op(%d)", uint32(v))
 }
@@ -386,6 +406,8 @@ const (
 	StatusVersionMismatch Status = 35
 	// StatusInUse: still in use.
 	StatusInUse Status = 36
+	// StatusPushTargetChanged: the push target was changed or removed.
+	StatusPushTargetChanged Status = 37
 )
 
 func (v Status) String() string {
@@ -464,6 +486,8 @@ func (v Status) String() string {
 		return "VersionMismatch"
 	case StatusInUse:
 		return "InUse"
+	case StatusPushTargetChanged:
+		return "PushTargetChanged"
 	}
 	return fmt.Sprintf("Status(%d)", uint32(v))
 }
@@ -544,6 +568,8 @@ func (v Status) Class() Class {
 	case StatusVersionMismatch:
 		return ClassClient
 	case StatusInUse:
+		return ClassClient
+	case StatusPushTargetChanged:
 		return ClassClient
 	}
 	return ClassFatal
@@ -1007,6 +1033,8 @@ const (
 	DependentDeadLetter DependentKind = 2
 	// DependentRedrive: redrive.
 	DependentRedrive DependentKind = 3
+	// DependentPushTarget: push_target.
+	DependentPushTarget DependentKind = 4
 )
 
 func (v DependentKind) String() string {
@@ -1017,8 +1045,70 @@ func (v DependentKind) String() string {
 		return "dead_letter"
 	case DependentRedrive:
 		return "redrive"
+	case DependentPushTarget:
+		return "push_target"
 	}
 	return fmt.Sprintf("DependentKind(%d)", uint32(v))
+}
+
+// PushState: the values of a field.
+type PushState uint32
+
+const (
+	// PushActive: active.
+	PushActive PushState = 1
+	// PushHeld: held.
+	PushHeld PushState = 2
+	// PushTrying: one message at a time tests the endpoint.
+	PushTrying PushState = 3
+	// PushStopped: stopped.
+	PushStopped PushState = 4
+)
+
+func (v PushState) String() string {
+	switch v {
+	case PushActive:
+		return "active"
+	case PushHeld:
+		return "held"
+	case PushTrying:
+		return "trying"
+	case PushStopped:
+		return "stopped"
+	}
+	return fmt.Sprintf("PushState(%d)", uint32(v))
+}
+
+// PushControl: the values of a field.
+type PushControl uint32
+
+const (
+	// PushControlHold: hold.
+	PushControlHold PushControl = 1
+	// PushControlRecover: recover.
+	PushControlRecover PushControl = 2
+	// PushControlNote: note.
+	PushControlNote PushControl = 3
+	// PushControlStop: stop.
+	PushControlStop PushControl = 4
+	// PushControlResume: resume.
+	PushControlResume PushControl = 5
+)
+
+func (v PushControl) String() string {
+	switch v {
+	case PushControlHold:
+		return "hold"
+	case PushControlRecover:
+		return "recover"
+	case PushControlNote:
+		return "note"
+	case PushControlStop:
+		return "stop"
+	case PushControlResume:
+		return "resume"
+	}
+	return fmt.Sprintf("PushControl(%d)", uint32(v))
 }
 
 // LimitFrameBytes is LIMIT_FRAME_BYTES of limits.h.

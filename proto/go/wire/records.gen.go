@@ -1034,6 +1034,9 @@ type ReceiveRequest struct {
 	// Partial: a repeat of attempt returns those of its messages that are still leased, up to max, and releases the
 	// rest. Implied by session.
 	Partial bool
+	// PushVersion: for gateways: receive for this version of the queue's push target, as its circuit breaker allows.
+	// Fails with PushTargetChanged if the version is stale.
+	PushVersion uint64
 }
 
 func (r *ReceiveRequest) encode(e *encoder) {
@@ -1080,6 +1083,10 @@ func (r *ReceiveRequest) encode(e *encoder) {
 		e.field(&m, 370)
 		e.bool(r.Partial)
 	}
+	if r.PushVersion != 0 {
+		e.field(&m, 400)
+		e.uint(r.PushVersion)
+	}
 	e.endRecord(m)
 }
 
@@ -1108,6 +1115,8 @@ func (r *ReceiveRequest) decode(d *decoder) {
 			r.Independent = d.bool()
 		case 370:
 			r.Partial = d.bool()
+		case 400:
+			r.PushVersion = d.uint()
 		default:
 			d.skip()
 		}
@@ -1925,6 +1934,8 @@ type SubscribeRequest struct {
 	// Watch: if present, even empty: report in ended when a lease of this subscription ends. The value is the
 	// concatenated receipts of earlier leases to report as well; each takes one of credit.
 	Watch []byte
+	// PushVersion: as in RECEIVE. A stale version ends the subscription.
+	PushVersion uint64
 }
 
 func (r *SubscribeRequest) encode(e *encoder) {
@@ -1957,6 +1968,10 @@ func (r *SubscribeRequest) encode(e *encoder) {
 		e.field(&m, 280)
 		e.bytes(r.Watch)
 	}
+	if r.PushVersion != 0 {
+		e.field(&m, 400)
+		e.uint(r.PushVersion)
+	}
 	e.endRecord(m)
 }
 
@@ -1979,6 +1994,8 @@ func (r *SubscribeRequest) decode(d *decoder) {
 			r.Consumer = d.text()
 		case 280:
 			r.Watch = d.bytes()
+		case 400:
+			r.PushVersion = d.uint()
 		default:
 			d.skip()
 		}
@@ -3430,6 +3447,303 @@ func (r *SignInSetRequest) decode(d *decoder) {
 			r.Credential = d.bytes()
 		case 13:
 			r.TTL = d.duration()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushSetRequest is the protocol's record push_set.
+type PushSetRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Attributes: settings by name; nil restores the default. url (required for a new target), timeout (ms; 30000),
+	// format (raw, cloudevents, mns_xml, mns_json, mns_simplified), content_type, reject_on (statuses, such as
+	// 400,422), breaker (true), unsigned (false).
+	Attributes map[string]any
+	// Rotate: change the signing secret. Requests carry signatures of both secrets for a day.
+	Rotate bool
+}
+
+func (r *PushSetRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.Attributes != nil {
+		e.field(&m, 4)
+		e.values(r.Attributes)
+	}
+	if r.Rotate {
+		e.field(&m, 402)
+		e.bool(r.Rotate)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushSetRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 4:
+			r.Attributes = d.values()
+		case 402:
+			r.Rotate = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushRemoveRequest is the protocol's record push_remove.
+type PushRemoveRequest struct {
+	// Queue: name of the queue.
+	Queue string
+}
+
+func (r *PushRemoveRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.endRecord(m)
+}
+
+func (r *PushRemoveRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushControlRequest is the protocol's record push_control.
+type PushControlRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Kind: 1 hold, 2 recover, 3 note, 4 stop, 5 resume.
+	Kind PushControl
+	// Version: fail with PushTargetChanged unless the target has this version; absent = any.
+	Version uint64
+	// ID: hold, recover: the message that was the probe.
+	ID *ID
+	// HttpStatus: hold: status of the endpoint's last response; 0 = none.
+	HttpStatus uint32
+	// Count: hold: number of consecutive responses with that status. Five times 410 stop the target. Default: 1.
+	Count uint32
+	// RetryAfter: hold: its length in ms, limited to between a second and an hour; absent = 1 s, doubled each time
+	// up to 60 s.
+	RetryAfter time.Duration
+	// Reason: becomes the target's last_error.
+	Reason string
+	// Gateway: name of the gateway that saw the error.
+	Gateway string
+}
+
+func (r *PushControlRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 23)
+	e.uint(uint64(r.Kind))
+	if r.Version != 0 {
+		e.field(&m, 64)
+		e.uint(r.Version)
+	}
+	if r.ID != nil {
+		e.field(&m, 27)
+		e.id(*r.ID)
+	}
+	if r.HttpStatus != 0 {
+		e.field(&m, 404)
+		e.uint(uint64(r.HttpStatus))
+	}
+	if r.Count != 0 {
+		e.field(&m, 28)
+		e.uint(uint64(r.Count))
+	}
+	if r.RetryAfter != 0 {
+		e.field(&m, 53)
+		e.duration(r.RetryAfter)
+	}
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	if r.Gateway != "" {
+		e.field(&m, 405)
+		e.text(r.Gateway)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushControlRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 23:
+			r.Kind = PushControl(d.uint())
+		case 64:
+			r.Version = d.uint()
+		case 27:
+			r.ID = Ptr(d.id())
+		case 404:
+			r.HttpStatus = uint32(d.uint())
+		case 28:
+			r.Count = uint32(d.uint())
+		case 53:
+			r.RetryAfter = d.duration()
+		case 25:
+			r.Reason = d.text()
+		case 405:
+			r.Gateway = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushListRequest is the protocol's record push_list.
+type PushListRequest struct {
+	// Queue: only the target of this queue, with gateways. The list is empty if it has none.
+	Queue string
+	// Prefix: only queues with this prefix.
+	Prefix string
+	// After: start after this queue: the last one of the previous page.
+	After string
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+	// IfVersion: return no targets if version still has this value.
+	IfVersion uint64
+}
+
+func (r *PushListRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.Prefix != "" {
+		e.field(&m, 32)
+		e.text(r.Prefix)
+	}
+	if r.After != "" {
+		e.field(&m, 33)
+		e.text(r.After)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	if r.IfVersion != 0 {
+		e.field(&m, 42)
+		e.uint(r.IfVersion)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushListRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 32:
+			r.Prefix = d.text()
+		case 33:
+			r.After = d.text()
+		case 31:
+			r.Limit = uint32(d.uint())
+		case 42:
+			r.IfVersion = d.uint()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushReportEntry is the protocol's record push_report_entry.
+type PushReportEntry struct {
+	// Queue: name of the queue.
+	Queue string
+	// Version: the target's version.
+	Version uint64
+	// Reason: why the gateway does not deliver it; absent = it does.
+	Reason string
+	// Secret: the signing secret; only from a development gateway.
+	Secret string
+}
+
+func (r *PushReportEntry) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 64)
+	e.uint(r.Version)
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	if r.Secret != "" {
+		e.field(&m, 417)
+		e.text(r.Secret)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushReportEntry) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 64:
+			r.Version = d.uint()
+		case 25:
+			r.Reason = d.text()
+		case 417:
+			r.Secret = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushReportRequest is the protocol's record push_report.
+type PushReportRequest struct {
+	// Gateway: name of the gateway.
+	Gateway string
+	// Reason: why it does not deliver targets that have no entry.
+	Reason string
+	// Reports: new or changed entries.
+	Reports []PushReportEntry
+}
+
+func (r *PushReportRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 405)
+	e.text(r.Gateway)
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	if len(r.Reports) > 0 {
+		e.field(&m, 418)
+		encodeList(e, r.Reports)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushReportRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 405:
+			r.Gateway = d.text()
+		case 25:
+			r.Reason = d.text()
+		case 418:
+			r.Reports = decodeList[PushReportEntry](d)
 		default:
 			d.skip()
 		}
@@ -5405,6 +5719,8 @@ type ReceiveReply struct {
 	Messages []Message
 	// Cursor: PEEK and GET only: pass it to get the next page; absent on the last page.
 	Cursor []byte
+	// Probe: with push_version: the message is a probe, whose result PUSH_CONTROL reports.
+	Probe bool
 }
 
 func (r *ReceiveReply) encode(e *encoder) {
@@ -5417,6 +5733,10 @@ func (r *ReceiveReply) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if r.Probe {
+		e.field(&m, 401)
+		e.bool(r.Probe)
+	}
 	e.endRecord(m)
 }
 
@@ -5427,6 +5747,8 @@ func (r *ReceiveReply) decode(d *decoder) {
 			r.Messages = decodeList[Message](d)
 		case 30:
 			r.Cursor = d.bytes()
+		case 401:
+			r.Probe = d.bool()
 		default:
 			d.skip()
 		}
@@ -6153,6 +6475,8 @@ type SubscribeReply struct {
 	// Ended: with watch: the concatenated receipts of leases that have ended, for any reason. Empty in the first
 	// reply.
 	Ended []byte
+	// Probe: with push_version: the message is a probe, whose result PUSH_CONTROL reports.
+	Probe bool
 }
 
 func (r *SubscribeReply) encode(e *encoder) {
@@ -6169,6 +6493,10 @@ func (r *SubscribeReply) encode(e *encoder) {
 		e.field(&m, 281)
 		e.bytes(r.Ended)
 	}
+	if r.Probe {
+		e.field(&m, 401)
+		e.bool(r.Probe)
+	}
 	e.endRecord(m)
 }
 
@@ -6181,6 +6509,8 @@ func (r *SubscribeReply) decode(d *decoder) {
 			r.More = d.bool()
 		case 281:
 			r.Ended = d.bytes()
+		case 401:
+			r.Probe = d.bool()
 		default:
 			d.skip()
 		}
@@ -7205,11 +7535,11 @@ func (r *GrantListReply) decode(d *decoder) {
 
 // Dependent is the protocol's record dependent.
 type Dependent struct {
-	// Kind: 1 subscription, 2 dead-letter target, 3 redrive.
+	// Kind: 1 subscription, 2 dead-letter target, 3 redrive, 4 push target.
 	Kind DependentKind
 	// Source: the topic or queue that the messages come from.
 	Source string
-	// Target: the queue that they go to.
+	// Target: the queue that they go to, or the start of a push target's URL without its query.
 	Target string
 	// Redrive: number of the redrive.
 	Redrive uint64
@@ -7281,6 +7611,361 @@ func (r *GrantDependentsReply) decode(d *decoder) {
 			r.Dependents = decodeList[Dependent](d)
 		case 84:
 			r.More = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushSetReply is the protocol's record push_set_reply.
+type PushSetReply struct {
+	// Version: the target's version.
+	Version uint64
+	// Existed: the queue had a target already.
+	Existed bool
+	// Changed: this request changed the target.
+	Changed bool
+	// Salt: the salt from which the signing secret is derived.
+	Salt []byte
+}
+
+func (r *PushSetReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Version != 0 {
+		e.field(&m, 64)
+		e.uint(r.Version)
+	}
+	if r.Existed {
+		e.field(&m, 68)
+		e.bool(r.Existed)
+	}
+	if r.Changed {
+		e.field(&m, 403)
+		e.bool(r.Changed)
+	}
+	if r.Salt != nil {
+		e.field(&m, 174)
+		e.bytes(r.Salt)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushSetReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 64:
+			r.Version = d.uint()
+		case 68:
+			r.Existed = d.bool()
+		case 403:
+			r.Changed = d.bool()
+		case 174:
+			r.Salt = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushControlReply is the protocol's record push_control_reply.
+type PushControlReply struct {
+	// State: the new state: 1 active, 2 held, 3 trying, 4 stopped.
+	State PushState
+	// Until: Unix ms when the hold ends; only if the target is held.
+	Until time.Time
+}
+
+func (r *PushControlReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.State != 0 {
+		e.field(&m, 29)
+		e.uint(uint64(r.State))
+	}
+	if !r.Until.IsZero() {
+		e.field(&m, 134)
+		e.time(r.Until)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushControlReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 29:
+			r.State = PushState(d.uint())
+		case 134:
+			r.Until = d.time()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushGateway is the protocol's record push_gateway.
+type PushGateway struct {
+	// Name: name of the gateway.
+	Name string
+	// Active: it delivers this version of the target.
+	Active bool
+	// Reason: why it does not; absent = it has not seen this version yet.
+	Reason string
+	// Secret: the signing secret, if a development gateway reported it and the cluster has no authentication.
+	Secret string
+}
+
+func (r *PushGateway) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Name != "" {
+		e.field(&m, 70)
+		e.text(r.Name)
+	}
+	if r.Active {
+		e.field(&m, 199)
+		e.bool(r.Active)
+	}
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	if r.Secret != "" {
+		e.field(&m, 417)
+		e.text(r.Secret)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushGateway) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 70:
+			r.Name = d.text()
+		case 199:
+			r.Active = d.bool()
+		case 25:
+			r.Reason = d.text()
+		case 417:
+			r.Secret = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushTarget is the protocol's record push_target.
+type PushTarget struct {
+	// Queue: name of the queue.
+	Queue string
+	// Version: changes with the settings and the secret; never reused.
+	Version uint64
+	// Attributes: all settings.
+	Attributes map[string]any
+	// Salt: the signing secret is derived from the key secret, the queue's name and this salt.
+	Salt []byte
+	// PreviousSalt: the salt before the last rotation, while it is still used.
+	PreviousSalt []byte
+	// PreviousUntil: Unix ms until which previous_salt is used.
+	PreviousUntil time.Time
+	// MaxInflight: the queue's max_inflight.
+	MaxInflight uint64
+	// State: 1 active, 2 held, 3 trying, 4 stopped.
+	State PushState
+	// Until: Unix ms when the hold ends; only if the target is held.
+	Until time.Time
+	// Since: Unix ms since when the target is not active.
+	Since time.Time
+	// Holds: number of consecutive holds.
+	Holds uint32
+	// Window: after a hold: the number of leases allowed so far; 0 = max_inflight applies.
+	Window uint64
+	// LastError: the last error that a gateway recorded.
+	LastError string
+	// LastErrorAt: Unix ms of that error.
+	LastErrorAt time.Time
+	// Gateway: the gateway that recorded it.
+	Gateway string
+	// CreatedAt: Unix ms when the target was created.
+	CreatedAt time.Time
+	// ChangedAt: Unix ms when it got its version.
+	ChangedAt time.Time
+	// ServedBy: number of gateways that deliver this version. Only the leader knows it.
+	ServedBy uint32
+	// Gateways: only if the request has queue: the gateways that report to the leader.
+	Gateways []PushGateway
+}
+
+func (r *PushTarget) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.Version != 0 {
+		e.field(&m, 64)
+		e.uint(r.Version)
+	}
+	if r.Attributes != nil {
+		e.field(&m, 4)
+		e.values(r.Attributes)
+	}
+	if r.Salt != nil {
+		e.field(&m, 174)
+		e.bytes(r.Salt)
+	}
+	if r.PreviousSalt != nil {
+		e.field(&m, 408)
+		e.bytes(r.PreviousSalt)
+	}
+	if !r.PreviousUntil.IsZero() {
+		e.field(&m, 409)
+		e.time(r.PreviousUntil)
+	}
+	if r.MaxInflight != 0 {
+		e.field(&m, 410)
+		e.uint(r.MaxInflight)
+	}
+	if r.State != 0 {
+		e.field(&m, 29)
+		e.uint(uint64(r.State))
+	}
+	if !r.Until.IsZero() {
+		e.field(&m, 134)
+		e.time(r.Until)
+	}
+	if !r.Since.IsZero() {
+		e.field(&m, 411)
+		e.time(r.Since)
+	}
+	if r.Holds != 0 {
+		e.field(&m, 412)
+		e.uint(uint64(r.Holds))
+	}
+	if r.Window != 0 {
+		e.field(&m, 413)
+		e.uint(r.Window)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if !r.LastErrorAt.IsZero() {
+		e.field(&m, 414)
+		e.time(r.LastErrorAt)
+	}
+	if r.Gateway != "" {
+		e.field(&m, 405)
+		e.text(r.Gateway)
+	}
+	if !r.CreatedAt.IsZero() {
+		e.field(&m, 144)
+		e.time(r.CreatedAt)
+	}
+	if !r.ChangedAt.IsZero() {
+		e.field(&m, 231)
+		e.time(r.ChangedAt)
+	}
+	if r.ServedBy != 0 {
+		e.field(&m, 415)
+		e.uint(uint64(r.ServedBy))
+	}
+	if len(r.Gateways) > 0 {
+		e.field(&m, 416)
+		encodeList(e, r.Gateways)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushTarget) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 64:
+			r.Version = d.uint()
+		case 4:
+			r.Attributes = d.values()
+		case 174:
+			r.Salt = d.bytes()
+		case 408:
+			r.PreviousSalt = d.bytes()
+		case 409:
+			r.PreviousUntil = d.time()
+		case 410:
+			r.MaxInflight = d.uint()
+		case 29:
+			r.State = PushState(d.uint())
+		case 134:
+			r.Until = d.time()
+		case 411:
+			r.Since = d.time()
+		case 412:
+			r.Holds = uint32(d.uint())
+		case 413:
+			r.Window = d.uint()
+		case 98:
+			r.LastError = d.text()
+		case 414:
+			r.LastErrorAt = d.time()
+		case 405:
+			r.Gateway = d.text()
+		case 144:
+			r.CreatedAt = d.time()
+		case 231:
+			r.ChangedAt = d.time()
+		case 415:
+			r.ServedBy = uint32(d.uint())
+		case 416:
+			r.Gateways = decodeList[PushGateway](d)
+		default:
+			d.skip()
+		}
+	}
+}
+
+// PushListReply is the protocol's record push_list_reply.
+type PushListReply struct {
+	// Targets: ordered by queue.
+	Targets []PushTarget
+	// More: there is another page.
+	More bool
+	// Version: changes when a target is set or removed, and with its queue's max_inflight and with permissions, but
+	// not with a target's state.
+	Version uint64
+	// Unchanged: version equals if_version.
+	Unchanged bool
+}
+
+func (r *PushListReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Targets) > 0 {
+		e.field(&m, 406)
+		encodeList(e, r.Targets)
+	}
+	if r.More {
+		e.field(&m, 84)
+		e.bool(r.More)
+	}
+	if r.Version != 0 {
+		e.field(&m, 64)
+		e.uint(r.Version)
+	}
+	if r.Unchanged {
+		e.field(&m, 407)
+		e.bool(r.Unchanged)
+	}
+	e.endRecord(m)
+}
+
+func (r *PushListReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 406:
+			r.Targets = decodeList[PushTarget](d)
+		case 84:
+			r.More = d.bool()
+		case 64:
+			r.Version = d.uint()
+		case 407:
+			r.Unchanged = d.bool()
 		default:
 			d.skip()
 		}

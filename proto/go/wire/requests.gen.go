@@ -151,6 +151,16 @@ func Records(op Op) (Request, Record) {
 		return &TopicRecallRequest{}, &CountReply{}
 	case OpSignInSet:
 		return &SignInSetRequest{}, &Empty{}
+	case OpPushSet:
+		return &PushSetRequest{}, &PushSetReply{}
+	case OpPushRemove:
+		return &PushRemoveRequest{}, &ExistedReply{}
+	case OpPushControl:
+		return &PushControlRequest{}, &PushControlReply{}
+	case OpPushList:
+		return &PushListRequest{}, &PushListReply{}
+	case OpPushReport:
+		return &PushReportRequest{}, &ExistedReply{}
 	}
 	return nil, nil
 }
@@ -1254,4 +1264,79 @@ func (r *SignInSetRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *SignInSetRequest) ReadOnly() bool {
 	return false
+}
+
+// Op returns OpPushSet.
+func (r *PushSetRequest) Op() Op {
+	return OpPushSet
+}
+
+// Repeatable implements [Request].
+func (r *PushSetRequest) Repeatable() bool {
+	return !(r.Rotate)
+}
+
+// ReadOnly implements [Request].
+func (r *PushSetRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpPushRemove.
+func (r *PushRemoveRequest) Op() Op {
+	return OpPushRemove
+}
+
+// Repeatable implements [Request].
+func (r *PushRemoveRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *PushRemoveRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpPushControl.
+func (r *PushControlRequest) Op() Op {
+	return OpPushControl
+}
+
+// Repeatable implements [Request].
+func (r *PushControlRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *PushControlRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpPushList.
+func (r *PushListRequest) Op() Op {
+	return OpPushList
+}
+
+// Repeatable implements [Request].
+func (r *PushListRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *PushListRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpPushReport.
+func (r *PushReportRequest) Op() Op {
+	return OpPushReport
+}
+
+// Repeatable implements [Request].
+func (r *PushReportRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *PushReportRequest) ReadOnly() bool {
+	return true
 }

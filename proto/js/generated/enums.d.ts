@@ -129,4 +129,21 @@ export const DependentKind: {
   readonly SUBSCRIPTION: 1;
   readonly DEAD_LETTER: 2;
   readonly REDRIVE: 3;
+  readonly PUSH_TARGET: 4;
+};
+
+export const PushState: {
+  readonly ACTIVE: 1;
+  readonly HELD: 2;
+  /** one message at a time tests the endpoint */
+  readonly TRYING: 3;
+  readonly STOPPED: 4;
+};
+
+export const PushControl: {
+  readonly HOLD: 1;
+  readonly RECOVER: 2;
+  readonly NOTE: 3;
+  readonly STOP: 4;
+  readonly RESUME: 5;
 };

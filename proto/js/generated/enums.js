@@ -116,4 +116,20 @@ export const DependentKind = Object.freeze({
   SUBSCRIPTION: 1,
   DEAD_LETTER: 2,
   REDRIVE: 3,
+  PUSH_TARGET: 4,
+});
+
+export const PushState = Object.freeze({
+  ACTIVE: 1,
+  HELD: 2,
+  TRYING: 3,
+  STOPPED: 4,
+});
+
+export const PushControl = Object.freeze({
+  HOLD: 1,
+  RECOVER: 2,
+  NOTE: 3,
+  STOP: 4,
+  RESUME: 5,
 });

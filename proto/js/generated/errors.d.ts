@@ -181,3 +181,8 @@ export class VersionMismatch extends HoldfastError {
 export class InUse extends HoldfastError {
   readonly status: "InUse";
 }
+
+/** The push target was changed or removed. */
+export class PushTargetChanged extends HoldfastError {
+  readonly status: "PushTargetChanged";
+}

@@ -217,3 +217,9 @@ export class InUse extends HoldfastError {
   static status = "InUse";
   static category = "client";
 }
+
+export class PushTargetChanged extends HoldfastError {
+  static code = 37;
+  static status = "PushTargetChanged";
+  static category = "client";
+}

@@ -316,6 +316,11 @@ export interface ReceiveInput {
    * Implied by `session`
    */
   partial?: boolean;
+  /**
+   * for gateways: receive for this version of the queue's push target, as its circuit breaker allows. Fails with
+   * PushTargetChanged if the version is stale
+   */
+  pushVersion?: number | bigint;
 }
 
 export interface SettleEntryInput {
@@ -834,6 +839,78 @@ export interface SignInSetInput {
   ttl?: Duration;
 }
 
+export interface PushSetInput {
+  /** name of the queue */
+  queue: string;
+  /**
+   * settings by name; nil restores the default. `url` (required for a new target), `timeout` (ms; 30000), `format`
+   * (`raw`, `cloudevents`, `mns_xml`, `mns_json`, `mns_simplified`), `content_type`, `reject_on` (statuses, such
+   * as `400,422`), `breaker` (true), `unsigned` (false)
+   */
+  attributes?: Readonly<Record<string, unknown>>;
+  /** change the signing secret. Requests carry signatures of both secrets for a day */
+  rotate?: boolean;
+}
+
+export interface PushRemoveInput {
+  /** name of the queue */
+  queue: string;
+}
+
+export interface PushControlInput {
+  /** name of the queue */
+  queue: string;
+  /** 1 hold, 2 recover, 3 note, 4 stop, 5 resume (see `PushControl`) */
+  kind: number | bigint;
+  /** fail with PushTargetChanged unless the target has this version; absent = any */
+  version?: number | bigint;
+  /** hold, recover: the message that was the probe */
+  id?: string;
+  /** hold: status of the endpoint's last response; 0 = none */
+  httpStatus?: number | bigint;
+  /** hold: number of consecutive responses with that status. Five times 410 stop the target */
+  count?: number | bigint;
+  /** hold: its length in ms, limited to between a second and an hour; absent = 1 s, doubled each time up to 60 s */
+  retryAfter?: Duration;
+  /** becomes the target's `last_error` */
+  reason?: string;
+  /** name of the gateway that saw the error */
+  gateway?: string;
+}
+
+export interface PushListInput {
+  /** only the target of this queue, with `gateways`. The list is empty if it has none */
+  queue?: string;
+  /** only queues with this prefix */
+  prefix?: string;
+  /** start after this queue: the last one of the previous page */
+  after?: string;
+  /** maximum number of results */
+  limit?: number | bigint;
+  /** return no targets if `version` still has this value */
+  ifVersion?: number | bigint;
+}
+
+export interface PushReportEntryInput {
+  /** name of the queue */
+  queue: string;
+  /** the target's version */
+  version: number | bigint;
+  /** why the gateway does not deliver it; absent = it does */
+  reason?: string;
+  /** the signing secret; only from a development gateway */
+  secret?: string;
+}
+
+export interface PushReportInput {
+  /** name of the gateway */
+  gateway: string;
+  /** why it does not deliver targets that have no entry */
+  reason?: string;
+  /** new or changed entries */
+  reports?: PushReportEntryInput[];
+}
+
 export interface ErrorDetails {
   /** a sentence that describes the error */
   message: string;
@@ -1305,6 +1382,8 @@ export interface ReceiveReply {
   messages: Message[];
   /** PEEK and GET only: pass it to get the next page; absent on the last page */
   cursor: Buffer;
+  /** with `push_version`: the message is a probe, whose result PUSH_CONTROL reports */
+  probe: boolean;
 }
 
 export interface SettleResult {
@@ -1742,11 +1821,11 @@ export interface GrantListReply {
 }
 
 export interface Dependent {
-  /** 1 subscription, 2 dead-letter target, 3 redrive (see `DependentKind`) */
+  /** 1 subscription, 2 dead-letter target, 3 redrive, 4 push target (see `DependentKind`) */
   kind: number;
   /** the topic or queue that the messages come from */
   source: string;
-  /** the queue that they go to */
+  /** the queue that they go to, or the start of a push target's URL without its query */
   target: string;
   /** number of the redrive */
   redrive: number;
@@ -1757,6 +1836,90 @@ export interface GrantDependentsReply {
   dependents: Dependent[];
   /** there are further ones, which are listed once these are removed */
   more: boolean;
+}
+
+export interface PushSetReply {
+  /** the target's version */
+  version: number;
+  /** the queue had a target already */
+  existed: boolean;
+  /** this request changed the target */
+  changed: boolean;
+  /** the salt from which the signing secret is derived */
+  salt: Buffer;
+}
+
+export interface PushControlReply {
+  /** the new state: 1 active, 2 held, 3 trying, 4 stopped (see `PushState`) */
+  state: number;
+  /** Unix ms when the hold ends; only if the target is held */
+  until?: Date;
+}
+
+export interface PushGateway {
+  /** name of the gateway */
+  name: string;
+  /** it delivers this version of the target */
+  active: boolean;
+  /** why it does not; absent = it has not seen this version yet */
+  reason: string;
+  /** the signing secret, if a development gateway reported it and the cluster has no authentication */
+  secret: string;
+}
+
+export interface PushTarget {
+  /** name of the queue */
+  queue: string;
+  /** changes with the settings and the secret; never reused */
+  version: number;
+  /** all settings */
+  attributes: Attributes;
+  /** the signing secret is derived from the key secret, the queue's name and this salt */
+  salt: Buffer;
+  /** the salt before the last rotation, while it is still used */
+  previousSalt: Buffer;
+  /** Unix ms until which `previous_salt` is used */
+  previousUntil?: Date;
+  /** the queue's `max_inflight` */
+  maxInflight: number;
+  /** 1 active, 2 held, 3 trying, 4 stopped (see `PushState`) */
+  state: number;
+  /** Unix ms when the hold ends; only if the target is held */
+  until?: Date;
+  /** Unix ms since when the target is not active */
+  since?: Date;
+  /** number of consecutive holds */
+  holds: number;
+  /** after a hold: the number of leases allowed so far; 0 = `max_inflight` applies */
+  window: number;
+  /** the last error that a gateway recorded */
+  lastError: string;
+  /** Unix ms of that error */
+  lastErrorAt?: Date;
+  /** the gateway that recorded it */
+  gateway: string;
+  /** Unix ms when the target was created */
+  createdAt?: Date;
+  /** Unix ms when it got its version */
+  changedAt?: Date;
+  /** number of gateways that deliver this version. Only the leader knows it */
+  servedBy: number;
+  /** only if the request has `queue`: the gateways that report to the leader */
+  gateways: PushGateway[];
+}
+
+export interface PushListReply {
+  /** ordered by queue */
+  targets: PushTarget[];
+  /** there is another page */
+  more: boolean;
+  /**
+   * changes when a target is set or removed, and with its queue's `max_inflight` and with permissions, but not
+   * with a target's `state`
+   */
+  version: number;
+  /** `version` equals `if_version` */
+  unchanged: boolean;
 }
 
 export interface Ops {
@@ -2056,7 +2219,8 @@ export interface Ops {
   /**
    * List what a user could have set up with a grant that it has lost. These are the subscriptions, dead-letter
    * targets and unfinished redrives with one end in `scope`, where the user lacks the permission to set them up,
-   * and the other end among the user's own names. The cluster does not record who set them up.
+   * and the other end among the user's own names. The cluster does not record who set them up. The list also has
+   * the push targets in `scope` whose URL this user set, if the user lacks `manage` there.
    */
   grantDependents(request: GrantDependentsInput): Promise<GrantDependentsReply>;
   /**
@@ -2072,4 +2236,26 @@ export interface Ops {
    * password or token that created it, as long as that credential is valid.
    */
   signInSet(request: SignInSetInput): Promise<unknown>;
+  /**
+   * Create or change the push target of a queue. Gateways deliver the queue's messages to its URL. Settings that
+   * are not given keep their values. A change also turns the queue's `max_inflight` of 0 into 16, and a new `url`
+   * ends a hold.
+   */
+  pushSet(request: PushSetInput): Promise<PushSetReply>;
+  /** Remove the push target of a queue. The messages stay, and requests that are open may finish. */
+  pushRemove(request: PushRemoveInput): Promise<ExistedReply>;
+  /** Stop or resume a push target, or move its circuit breaker. Fails with NotFound if the queue has no target. */
+  pushControl(request: PushControlInput): Promise<PushControlReply>;
+  /**
+   * List push targets. They are ordered by queue, and returned in pages. The list includes only queues that the
+   * caller may receive from.
+   */
+  pushList(request?: PushListInput): Promise<PushListReply>;
+  /**
+   * Tell the leader which push targets a gateway delivers. Nothing is logged. The leader adds up the reports of a
+   * connection, and forgets them when it closes or has not reported for 15 s. A response without `existed` means
+   * that the leader has no earlier reports: send them again. Entries for queues without the `receive` permission
+   * are ignored.
+   */
+  pushReport(request: PushReportInput): Promise<ExistedReply>;
 }

@@ -186,6 +186,7 @@ export const receiveRecord = {
   consumer: { number: 97, type: "text" },
   independent: { number: 261, type: "bool" },
   partial: { number: 370, type: "bool" },
+  pushVersion: { number: 400, type: "uint" },
 };
 
 /** @type {Table} */
@@ -325,6 +326,7 @@ export const subscribeRecord = {
   attempt: { number: 21, type: "bytes" },
   consumer: { number: 97, type: "text" },
   watch: { number: 280, type: "bytes" },
+  pushVersion: { number: 400, type: "uint" },
 };
 
 /** @type {Table} */
@@ -587,6 +589,55 @@ export const signInSetRecord = {
   hash: { number: 181, type: "bytes" },
   credential: { number: 360, type: "bytes" },
   ttl: { number: 13, type: "duration" },
+};
+
+/** @type {Table} */
+export const pushSetRecord = {
+  queue: { number: 1, type: "text" },
+  attributes: { number: 4, type: "map" },
+  rotate: { number: 402, type: "bool" },
+};
+
+/** @type {Table} */
+export const pushRemoveRecord = {
+  queue: { number: 1, type: "text" },
+};
+
+/** @type {Table} */
+export const pushControlRecord = {
+  queue: { number: 1, type: "text" },
+  kind: { number: 23, type: "uint" },
+  version: { number: 64, type: "uint" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  httpStatus: { number: 404, type: "uint" },
+  count: { number: 28, type: "uint" },
+  retryAfter: { number: 53, type: "duration" },
+  reason: { number: 25, type: "text" },
+  gateway: { number: 405, type: "text" },
+};
+
+/** @type {Table} */
+export const pushListRecord = {
+  queue: { number: 1, type: "text" },
+  prefix: { number: 32, type: "text" },
+  after: { number: 33, type: "text" },
+  limit: { number: 31, type: "uint" },
+  ifVersion: { number: 42, type: "uint" },
+};
+
+/** @type {Table} */
+export const pushReportEntryRecord = {
+  queue: { number: 1, type: "text" },
+  version: { number: 64, type: "uint" },
+  reason: { number: 25, type: "text" },
+  secret: { number: 417, type: "text" },
+};
+
+/** @type {Table} */
+export const pushReportRecord = {
+  gateway: { number: 405, type: "text" },
+  reason: { number: 25, type: "text" },
+  reports: { number: 418, type: "maps", record: pushReportEntryRecord },
 };
 
 /** @type {Table} */
@@ -877,6 +928,7 @@ export const messageRecord = {
 export const receiveReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   cursor: { number: 30, type: "bytes" },
+  probe: { number: 401, type: "bool" },
 };
 
 /** @type {Table} */
@@ -997,6 +1049,7 @@ export const subscribeReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   more: { number: 84, type: "bool" },
   ended: { number: 281, type: "bytes" },
+  probe: { number: 401, type: "bool" },
 };
 
 /** @type {Table} */
@@ -1173,6 +1226,59 @@ export const dependentRecord = {
 export const grantDependentsReplyRecord = {
   dependents: { number: 342, type: "maps", record: dependentRecord },
   more: { number: 84, type: "bool" },
+};
+
+/** @type {Table} */
+export const pushSetReplyRecord = {
+  version: { number: 64, type: "uint" },
+  existed: { number: 68, type: "bool" },
+  changed: { number: 403, type: "bool" },
+  salt: { number: 174, type: "bytes" },
+};
+
+/** @type {Table} */
+export const pushControlReplyRecord = {
+  state: { number: 29, type: "uint" },
+  until: { number: 134, type: "time", staysAbsent: true },
+};
+
+/** @type {Table} */
+export const pushGatewayRecord = {
+  name: { number: 70, type: "text" },
+  active: { number: 199, type: "bool" },
+  reason: { number: 25, type: "text" },
+  secret: { number: 417, type: "text" },
+};
+
+/** @type {Table} */
+export const pushTargetRecord = {
+  queue: { number: 1, type: "text" },
+  version: { number: 64, type: "uint" },
+  attributes: { number: 4, type: "map" },
+  salt: { number: 174, type: "bytes" },
+  previousSalt: { number: 408, type: "bytes" },
+  previousUntil: { number: 409, type: "time", staysAbsent: true },
+  maxInflight: { number: 410, type: "uint" },
+  state: { number: 29, type: "uint" },
+  until: { number: 134, type: "time", staysAbsent: true },
+  since: { number: 411, type: "time", staysAbsent: true },
+  holds: { number: 412, type: "uint" },
+  window: { number: 413, type: "uint" },
+  lastError: { number: 98, type: "text" },
+  lastErrorAt: { number: 414, type: "time", staysAbsent: true },
+  gateway: { number: 405, type: "text" },
+  createdAt: { number: 144, type: "time", staysAbsent: true },
+  changedAt: { number: 231, type: "time", staysAbsent: true },
+  servedBy: { number: 415, type: "uint" },
+  gateways: { number: 416, type: "maps", record: pushGatewayRecord },
+};
+
+/** @type {Table} */
+export const pushListReplyRecord = {
+  targets: { number: 406, type: "maps", record: pushTargetRecord },
+  more: { number: 84, type: "bool" },
+  version: { number: 64, type: "uint" },
+  unchanged: { number: 407, type: "bool" },
 };
 
 export const Op = {
@@ -1687,6 +1793,41 @@ export const Op = {
     reply: noFields,
     mayRepeat: () => true,
   },
+  PUSH_SET: {
+    number: 82,
+    kind: "logged",
+    request: pushSetRecord,
+    reply: pushSetReplyRecord,
+    mayRepeat: (/** @type {Fields} */ fields) => !present(fields.rotate),
+  },
+  PUSH_REMOVE: {
+    number: 83,
+    kind: "logged",
+    request: pushRemoveRecord,
+    reply: existedReplyRecord,
+    mayRepeat: () => true,
+  },
+  PUSH_CONTROL: {
+    number: 84,
+    kind: "logged",
+    request: pushControlRecord,
+    reply: pushControlReplyRecord,
+    mayRepeat: () => true,
+  },
+  PUSH_LIST: {
+    number: 85,
+    kind: "read",
+    request: pushListRecord,
+    reply: pushListReplyRecord,
+    mayRepeat: () => true,
+  },
+  PUSH_REPORT: {
+    number: 86,
+    kind: "other",
+    request: pushReportRecord,
+    reply: existedReplyRecord,
+    mayRepeat: () => true,
+  },
 };
 
 export const publicOperations = {
@@ -1756,6 +1897,11 @@ export const publicOperations = {
   grantDependents: Op.GRANT_DEPENDENTS,
   topicRecall: Op.TOPIC_RECALL,
   signInSet: Op.SIGN_IN_SET,
+  pushSet: Op.PUSH_SET,
+  pushRemove: Op.PUSH_REMOVE,
+  pushControl: Op.PUSH_CONTROL,
+  pushList: Op.PUSH_LIST,
+  pushReport: Op.PUSH_REPORT,
 };
 
 export const Limit = {

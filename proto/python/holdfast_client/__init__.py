@@ -51,6 +51,7 @@ from .errors import (
     NotFound,
     VersionMismatch,
     InUse,
+    PushTargetChanged,
 )
 
 # END imported errors
@@ -116,5 +117,6 @@ __all__ = [
     "NotFound",
     "VersionMismatch",
     "InUse",
+    "PushTargetChanged",
     # END exported errors
 ]

@@ -330,6 +330,7 @@ def receive(
     consumer: str | None = None,
     independent: bool | None = None,
     partial: bool | None = None,
+    push_version: int | None = None,
 ) -> Plan[records.ReceiveReply]:
     """Receive and lease a batch of messages. The response comes when a majority of the nodes has stored the leases.
     With `wait`, it comes when a message is ready or the time is up; other requests on the connection are served
@@ -357,6 +358,8 @@ def receive(
         fields[261] = independent
     if partial is not None:
         fields[370] = partial
+    if push_version is not None:
+        fields[400] = push_version
     return records.ReceiveReply.decode((yield Request(Op.RECEIVE, fields)).fields)
 
 
@@ -1288,7 +1291,8 @@ def grant_dependents(
 ) -> Plan[records.GrantDependentsReply]:
     """List what a user could have set up with a grant that it has lost. These are the subscriptions, dead-letter
     targets and unfinished redrives with one end in `scope`, where the user lacks the permission to set them up, and the
-    other end among the user's own names. The cluster does not record who set them up."""
+    other end among the user's own names. The cluster does not record who set them up. The list also has the push
+    targets in `scope` whose URL this user set, if the user lacks `manage` there."""
     fields: Fields = {}
     fields[172] = user
     fields[182] = scope
@@ -1331,6 +1335,120 @@ def sign_in_set(
     if ttl is not None:
         fields[13] = milliseconds(ttl)
     yield Request(Op.SIGN_IN_SET, fields)
+
+
+def push_set(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    attributes: dict[str, Any] | None = None,
+    rotate: bool | None = None,
+) -> Plan[records.PushSetReply]:
+    """Create or change the push target of a queue. Gateways deliver the queue's messages to its URL. Settings that are
+    not given keep their values. A change also turns the queue's `max_inflight` of 0 into 16, and a new `url` ends a
+    hold."""
+    fields: Fields = {}
+    fields[1] = queue
+    if attributes is not None:
+        fields[4] = attributes
+    if rotate is not None:
+        fields[402] = rotate
+    return records.PushSetReply.decode((yield Request(Op.PUSH_SET, fields)).fields)
+
+
+def push_remove(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+) -> Plan[records.ExistedReply]:
+    """Remove the push target of a queue. The messages stay, and requests that are open may finish."""
+    fields: Fields = {}
+    fields[1] = queue
+    return records.ExistedReply.decode((yield Request(Op.PUSH_REMOVE, fields)).fields)
+
+
+def push_control(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    kind: records.PushControl,
+    version: int | None = None,
+    id: str | None = None,
+    http_status: int | None = None,
+    count: int | None = None,
+    retry_after: timedelta | None = None,
+    reason: str | None = None,
+    gateway: str | None = None,
+) -> Plan[records.PushControlReply]:
+    """Stop or resume a push target, or move its circuit breaker. Fails with NotFound if the queue has no target."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[23] = kind
+    if version is not None:
+        fields[64] = version
+    if id is not None:
+        fields[27] = bytes.fromhex(id)
+    if http_status is not None:
+        fields[404] = http_status
+    if count is not None:
+        fields[28] = count
+    if retry_after is not None:
+        fields[53] = milliseconds(retry_after)
+    if reason is not None:
+        fields[25] = reason
+    if gateway is not None:
+        fields[405] = gateway
+    return records.PushControlReply.decode((yield Request(Op.PUSH_CONTROL, fields)).fields)
+
+
+def push_list(
+    _: Caller,
+    /,
+    *,
+    queue: str | None = None,
+    prefix: str | None = None,
+    after: str | None = None,
+    limit: int | None = None,
+    if_version: int | None = None,
+) -> Plan[records.PushListReply]:
+    """List push targets. They are ordered by queue, and returned in pages. The list includes only queues that the
+    caller may receive from."""
+    fields: Fields = {}
+    if queue is not None:
+        fields[1] = queue
+    if prefix is not None:
+        fields[32] = prefix
+    if after is not None:
+        fields[33] = after
+    if limit is not None:
+        fields[31] = limit
+    if if_version is not None:
+        fields[42] = if_version
+    return records.PushListReply.decode((yield Request(Op.PUSH_LIST, fields)).fields)
+
+
+def push_report(
+    _: Caller,
+    /,
+    *,
+    gateway: str,
+    reason: str | None = None,
+    reports: list[records.PushReportEntry] | None = None,
+) -> Plan[records.ExistedReply]:
+    """Tell the leader which push targets a gateway delivers. Nothing is logged. The leader adds up the reports of a
+    connection, and forgets them when it closes or has not reported for 15 s. A response without `existed` means that
+    the leader has no earlier reports: send them again. Entries for queues without the `receive` permission are
+    ignored."""
+    fields: Fields = {}
+    fields[405] = gateway
+    if reason is not None:
+        fields[25] = reason
+    if reports is not None:
+        fields[418] = [item.encode() for item in reports]
+    return records.ExistedReply.decode((yield Request(Op.PUSH_REPORT, fields)).fields)
 
 
 class Ops(SyncCaller):
@@ -1401,6 +1519,11 @@ class Ops(SyncCaller):
     grant_dependents = blocking(grant_dependents)
     topic_recall = blocking(topic_recall)
     sign_in_set = blocking(sign_in_set)
+    push_set = blocking(push_set)
+    push_remove = blocking(push_remove)
+    push_control = blocking(push_control)
+    push_list = blocking(push_list)
+    push_report = blocking(push_report)
 
 
 class AsyncOps(AsyncCaller):
@@ -1471,3 +1594,8 @@ class AsyncOps(AsyncCaller):
     grant_dependents = awaitable(grant_dependents)
     topic_recall = awaitable(topic_recall)
     sign_in_set = awaitable(sign_in_set)
+    push_set = awaitable(push_set)
+    push_remove = awaitable(push_remove)
+    push_control = awaitable(push_control)
+    push_list = awaitable(push_list)
+    push_report = awaitable(push_report)

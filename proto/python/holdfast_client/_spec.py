@@ -81,6 +81,11 @@ class Op:
     GRANT_DEPENDENTS: Final = 79
     TOPIC_RECALL: Final = 80
     SIGN_IN_SET: Final = 81
+    PUSH_SET: Final = 82
+    PUSH_REMOVE: Final = 83
+    PUSH_CONTROL: Final = 84
+    PUSH_LIST: Final = 85
+    PUSH_REPORT: Final = 86
 
 
 class Field:
@@ -348,6 +353,25 @@ class Field:
     DEPENDENTS: Final = 342
     CREDENTIAL: Final = 360
     PARTIAL: Final = 370
+    PUSH_VERSION: Final = 400
+    PROBE: Final = 401
+    ROTATE: Final = 402
+    CHANGED: Final = 403
+    HTTP_STATUS: Final = 404
+    GATEWAY: Final = 405
+    TARGETS: Final = 406
+    UNCHANGED: Final = 407
+    PREVIOUS_SALT: Final = 408
+    PREVIOUS_UNTIL: Final = 409
+    MAX_INFLIGHT: Final = 410
+    SINCE: Final = 411
+    HOLDS: Final = 412
+    WINDOW: Final = 413
+    LAST_ERROR_AT: Final = 414
+    SERVED_BY: Final = 415
+    GATEWAYS: Final = 416
+    SECRET: Final = 417
+    REPORTS: Final = 418
     RATE_LIMITED_UNTIL: Final = 440
     RATE_LIMITED_MS: Final = 441
     RATE_LIMITED_GROUPS: Final = 442
@@ -369,7 +393,7 @@ class Limit:
 READS: Final = frozenset({
     Op.QUEUE_SHOW, Op.QUEUE_LIST, Op.QUEUE_CONTENTS, Op.PEEK, Op.STATS, Op.GET, Op.SCHEDULE_COUNT, Op.TOPIC_SHOW,
     Op.TOPIC_LIST, Op.REDRIVE_LIST, Op.RECUR_LIST, Op.POLICY_LIST, Op.USER_LIST, Op.TOKEN_LIST, Op.GRANT_LIST,
-    Op.GRANT_DEPENDENTS
+    Op.GRANT_DEPENDENTS, Op.PUSH_LIST
 })
 
 
@@ -380,7 +404,8 @@ REPEATABLE: Final = frozenset({
     Op.TOPIC_SHOW, Op.TOPIC_LIST, Op.TOPIC_SUBSCRIBE, Op.TOPIC_UNSUBSCRIBE, Op.REDRIVE_CONTROL, Op.REDRIVE_LIST,
     Op.TOPIC_LABEL, Op.RECUR_SET, Op.RECUR_REMOVE, Op.RECUR_LIST, Op.POLICY_SET, Op.POLICY_LIST, Op.SESSION_CLOSE,
     Op.RECEIVE_CANCEL, Op.USER_SET, Op.USER_REMOVE, Op.USER_LIST, Op.TOKEN_CREATE, Op.TOKEN_REVOKE, Op.TOKEN_LIST,
-    Op.GRANT_SET, Op.GRANT_LIST, Op.USER_LIMIT, Op.GRANT_DEPENDENTS, Op.SIGN_IN_SET
+    Op.GRANT_SET, Op.GRANT_LIST, Op.USER_LIMIT, Op.GRANT_DEPENDENTS, Op.SIGN_IN_SET, Op.PUSH_REMOVE, Op.PUSH_CONTROL,
+    Op.PUSH_LIST, Op.PUSH_REPORT
 })
 
 
@@ -408,4 +433,6 @@ def may_repeat(op: int, fields: Fields) -> bool:
         return not fields.get(Field.ID)
     if op == Op.TRANSFER:
         return bool(fields.get(Field.NODE))
+    if op == Op.PUSH_SET:
+        return not fields.get(Field.ROTATE)
     return op in REPEATABLE

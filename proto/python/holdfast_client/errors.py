@@ -147,3 +147,7 @@ class VersionMismatch(HoldfastError, code=35, category="client"):
 
 class InUse(HoldfastError, code=36, category="client"):
     """Still in use."""
+
+
+class PushTargetChanged(HoldfastError, code=37, category="client"):
+    """The push target was changed or removed."""

@@ -139,6 +139,23 @@ class DependentKind(OpenEnum):
     SUBSCRIPTION = 1
     DEAD_LETTER = 2
     REDRIVE = 3
+    PUSH_TARGET = 4
+
+
+class PushState(OpenEnum):
+    ACTIVE = 1
+    HELD = 2
+    TRYING = 3
+    """one message at a time tests the endpoint"""
+    STOPPED = 4
+
+
+class PushControl(OpenEnum):
+    HOLD = 1
+    RECOVER = 2
+    NOTE = 3
+    STOP = 4
+    RESUME = 5
 
 
 class QueueAttributes(TypedDict, total=False):
@@ -458,6 +475,37 @@ class TxItem:
             fields[123] = self.send.encode()
         if self.cancel is not None:
             fields[124] = self.cancel.encode()
+        return fields
+
+
+@dataclass(slots=True, kw_only=True)
+class PushReportEntry:
+    queue: str
+    """name of the queue"""
+    version: int
+    """the target's version"""
+    reason: str | None = None
+    """why the gateway does not deliver it; absent = it does"""
+    secret: str | None = None
+    """the signing secret; only from a development gateway"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            queue=fields.get(1, ""),
+            version=fields.get(64, 0),
+            reason=fields.get(25),
+            secret=fields.get(417),
+        )
+
+    def encode(self) -> Fields:
+        fields: Fields = {}
+        fields[1] = self.queue
+        fields[64] = self.version
+        if self.reason is not None:
+            fields[25] = self.reason
+        if self.secret is not None:
+            fields[417] = self.secret
         return fields
 
 
@@ -1258,12 +1306,15 @@ class ReceiveReply:
     """absent or empty if there are none"""
     cursor: bytes
     """PEEK and GET only: pass it to get the next page; absent on the last page"""
+    probe: bool
+    """with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
         return cls(
             messages=[Message.decode(item) for item in fields.get(89, [])],
             cursor=fields.get(30, b""),
+            probe=fields.get(401, False),
         )
 
 
@@ -1582,6 +1633,8 @@ class SubscribeReply:
     """further replies follow; without it this is the last"""
     ended: bytes
     """with `watch`: the concatenated receipts of leases that have ended, for any reason. Empty in the first reply"""
+    probe: bool
+    """with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1589,6 +1642,7 @@ class SubscribeReply:
             messages=[Message.decode(item) for item in fields.get(89, [])],
             more=fields.get(84, False),
             ended=fields.get(281, b""),
+            probe=fields.get(401, False),
         )
 
 
@@ -2021,11 +2075,11 @@ class GrantListReply:
 @dataclass(slots=True, kw_only=True)
 class Dependent:
     kind: DependentKind
-    """1 subscription, 2 dead-letter target, 3 redrive"""
+    """1 subscription, 2 dead-letter target, 3 redrive, 4 push target"""
     source: str
     """the topic or queue that the messages come from"""
     target: str
-    """the queue that they go to"""
+    """the queue that they go to, or the start of a push target's URL without its query"""
     redrive: int
     """number of the redrive"""
 
@@ -2051,4 +2105,149 @@ class GrantDependentsReply:
         return cls(
             dependents=[Dependent.decode(item) for item in fields.get(342, [])],
             more=fields.get(84, False),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class PushSetReply:
+    version: int
+    """the target's version"""
+    existed: bool
+    """the queue had a target already"""
+    changed: bool
+    """this request changed the target"""
+    salt: bytes
+    """the salt from which the signing secret is derived"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            version=fields.get(64, 0),
+            existed=fields.get(68, False),
+            changed=fields.get(403, False),
+            salt=fields.get(174, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class PushControlReply:
+    state: PushState
+    """the new state: 1 active, 2 held, 3 trying, 4 stopped"""
+    until: datetime | None
+    """Unix ms when the hold ends; only if the target is held"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            state=PushState(fields.get(29, 0)),
+            until=to_datetime(fields[134]) if fields.get(134) else None,
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class PushGateway:
+    name: str
+    """name of the gateway"""
+    active: bool
+    """it delivers this version of the target"""
+    reason: str
+    """why it does not; absent = it has not seen this version yet"""
+    secret: str
+    """the signing secret, if a development gateway reported it and the cluster has no authentication"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            name=fields.get(70, ""),
+            active=fields.get(199, False),
+            reason=fields.get(25, ""),
+            secret=fields.get(417, ""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class PushTarget:
+    queue: str
+    """name of the queue"""
+    version: int
+    """changes with the settings and the secret; never reused"""
+    attributes: dict[str, Any]
+    """all settings"""
+    salt: bytes
+    """the signing secret is derived from the key secret, the queue's name and this salt"""
+    previous_salt: bytes
+    """the salt before the last rotation, while it is still used"""
+    previous_until: datetime | None
+    """Unix ms until which `previous_salt` is used"""
+    max_inflight: int
+    """the queue's `max_inflight`"""
+    state: PushState
+    """1 active, 2 held, 3 trying, 4 stopped"""
+    until: datetime | None
+    """Unix ms when the hold ends; only if the target is held"""
+    since: datetime | None
+    """Unix ms since when the target is not active"""
+    holds: int
+    """number of consecutive holds"""
+    window: int
+    """after a hold: the number of leases allowed so far; 0 = `max_inflight` applies"""
+    last_error: str
+    """the last error that a gateway recorded"""
+    last_error_at: datetime | None
+    """Unix ms of that error"""
+    gateway: str
+    """the gateway that recorded it"""
+    created_at: datetime | None
+    """Unix ms when the target was created"""
+    changed_at: datetime | None
+    """Unix ms when it got its version"""
+    served_by: int
+    """number of gateways that deliver this version. Only the leader knows it"""
+    gateways: list[PushGateway]
+    """only if the request has `queue`: the gateways that report to the leader"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            queue=fields.get(1, ""),
+            version=fields.get(64, 0),
+            attributes=fields.get(4, {}),
+            salt=fields.get(174, b""),
+            previous_salt=fields.get(408, b""),
+            previous_until=to_datetime(fields[409]) if fields.get(409) else None,
+            max_inflight=fields.get(410, 0),
+            state=PushState(fields.get(29, 0)),
+            until=to_datetime(fields[134]) if fields.get(134) else None,
+            since=to_datetime(fields[411]) if fields.get(411) else None,
+            holds=fields.get(412, 0),
+            window=fields.get(413, 0),
+            last_error=fields.get(98, ""),
+            last_error_at=to_datetime(fields[414]) if fields.get(414) else None,
+            gateway=fields.get(405, ""),
+            created_at=to_datetime(fields[144]) if fields.get(144) else None,
+            changed_at=to_datetime(fields[231]) if fields.get(231) else None,
+            served_by=fields.get(415, 0),
+            gateways=[PushGateway.decode(item) for item in fields.get(416, [])],
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class PushListReply:
+    targets: list[PushTarget]
+    """ordered by queue"""
+    more: bool
+    """there is another page"""
+    version: int
+    """changes when a target is set or removed, and with its queue's `max_inflight` and with permissions, but not with a
+    target's `state`"""
+    unchanged: bool
+    """`version` equals `if_version`"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            targets=[PushTarget.decode(item) for item in fields.get(406, [])],
+            more=fields.get(84, False),
+            version=fields.get(64, 0),
+            unchanged=fields.get(407, False),
         )

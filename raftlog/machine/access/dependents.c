@@ -2,9 +2,13 @@
  *
  * Nothing records who set up a route, so the answer follows from the grants that are left. It
  * is the same for routes of every release, and when it is asked again later. A route with
- * both ends in the lost scope gives the user no access, and is not listed. */
+ * both ends in the lost scope gives the user no access, and is not listed.
+ *
+ * A push target is the exception: its other end is outside, so it records who set its URL. */
 #include "proto/bytes.h"
+#include "proto/push_url.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/push/target.h"
 #include "raftlog/machine/refuse.h"
 
 struct search {
@@ -30,6 +34,9 @@ static bool depends(const struct search *s, const struct op_dependent *d)
 {
     bool subscribes = d->kind == DEPENDENT_SUBSCRIPTION;
 
+    if (d->kind == DEPENDENT_PUSH_TARGET) {
+        return has_lost(s, RIGHT_MANAGE, d->source);
+    }
     return (has_lost(s, subscribes ? RIGHT_MANAGE : RIGHT_SEND, d->target) &&
             has(s, RIGHT_MANAGE, d->source)) ||
            (has_lost(s, RIGHT_MANAGE, d->source) &&
@@ -113,6 +120,27 @@ static void consider_redrives(const struct search *s)
     }
 }
 
+static void consider_push_targets(const struct search *s)
+{
+    for (uint32_t i = 0; i < s->m->queues.count; i++) {
+        const struct queue *q = s->m->queues.all[i];
+        struct push_settings settings;
+        struct target t;
+        size_t len;
+
+        if (!target_get(s->m, q, &t) ||
+            !slice_equal(slice_of(t.user, t.user_len), s->op->user)) {
+            continue;
+        }
+        target_settings(&t, &settings);
+        len = push_url_public_len(slice_text(settings.url));
+        len = len < LIMIT_QUEUE_NAME ? len : LIMIT_QUEUE_NAME;
+        consider(s, (struct op_dependent){.kind = DEPENDENT_PUSH_TARGET,
+                                          .source = slice_of(q->name, q->name_len),
+                                          .target = slice_of(settings.url, len)});
+    }
+}
+
 void machine_grant_dependents(struct machine *m, const struct op_grant_dependents *op,
                               struct arena *arena, struct op_reply *reply)
 {
@@ -138,4 +166,5 @@ void machine_grant_dependents(struct machine *m, const struct op_grant_dependent
     consider_subscriptions(&s);
     consider_dead_letters(&s);
     consider_redrives(&s);
+    consider_push_targets(&s);
 }

@@ -15,6 +15,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/push/breaker.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/schedule/recur.h"
 #include "raftlog/machine/lease/redrive.h"
@@ -177,6 +178,7 @@ static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
     }
     pause_sweep(m, q);
     (void)group_rate_fire(m, q, budget); /* the rest stays due */
+    breaker_sweep(m, q);
     if (age_is_due(m, q)) {
         age_begin(m, q);
     }

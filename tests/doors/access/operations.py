@@ -22,6 +22,7 @@ SAMPLES = {
     "hash": lambda f: hashlib.sha256(f.new.encode()).digest(),
     "name": "n",
     "key": "k",
+    "gateway": "g",
     "kind": 1,
     "mode": 1,
     "rights": 1,
@@ -89,6 +90,8 @@ FURTHER = {
     ],
     "REDRIVE_CONTROL": [(control(1), {"queue": MANAGE}), (control(2), {"queue": MANAGE, "other": SEND})],
     "REDRIVE_LIST": [(lambda f: {"queue": None, "redrive": f.redrive}, {"queue": RECEIVE})],
+    "PUSH_CONTROL": [(lambda f: {"kind": 4}, {"queue": MANAGE}), (lambda f: {"kind": 5}, {"queue": MANAGE})],
+    "PUSH_REPORT": [(lambda f: {}, {"queue": ANY})],
     "USER_SET": [(lambda f: {"disabled": True}, {"everything": CLUSTER})],
     "SIGN_IN_SET": [(own_sign_in, {})],
     "TOKEN_CREATE": [],  # tenants.py

@@ -233,6 +233,7 @@ bool api_has(enum op_code op)
     case OP_AUTH_CONTINUE:
     case OP_AUTH_TOKEN:
     case OP_SIGN_IN_SET:
+    case OP_PUSH_REPORT:
     case OP_CREDIT:
     case OP_UNSUBSCRIBE:
     case OP_BACKUP:

@@ -645,7 +645,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "List what a user could have set up with a grant that it has lost",
         "These are the subscriptions, dead-letter targets and\n"
         "unfinished redrives with one end in `scope`, where the user lacks the permission to set them up, and the other end\n"
-        "among the user's own names. The cluster does not record who set them up.\n"
+        "among the user's own names. The cluster does not record who set them up. The list also has the push targets in\n"
+        "`scope` whose URL this user set, if the user lacks `manage` there.\n"
         "\n"
         "Permission: `cluster`.\n",
     },
@@ -669,5 +670,48 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "setting a password, ends all of them. Extending an unknown or expired sign-in fails with NotFound.\n"
         "\n"
         "Permission: the connection must be logged in as `user` with `credential`, or with the sign-in itself.\n",
+    },
+    [OP_PUSH_SET] = {
+        "Push",
+        "Create or change the push target of a queue",
+        "Gateways deliver the queue's messages to its URL. Settings that are not\n"
+        "given keep their values. A change also turns the queue's `max_inflight` of 0 into 16, and a new `url` ends a hold.\n"
+        "\n"
+        "Permission: `manage` on `queue`.\n",
+    },
+    [OP_PUSH_REMOVE] = {
+        "Push",
+        "Remove the push target of a queue",
+        "The messages stay, and requests that are open may finish.\n"
+        "\n"
+        "Permission: `manage` on `queue`.\n",
+    },
+    [OP_PUSH_CONTROL] = {
+        "Push",
+        "Stop or resume a push target, or move its circuit breaker",
+        "Fails with NotFound if the queue has no target.\n"
+        "\n"
+        "An operator sends `stop` and `resume`; `resume` also ends a hold early. Both are audited. Gateways send the other\n"
+        "kinds. `hold` without `id` holds an active target. `hold` and `recover` with the `id` of the current probe begin the\n"
+        "next hold or make the target active. `note` only records an error. In any other state these change nothing.\n"
+        "\n"
+        "Permission: `receive` on `queue`; also `manage` to stop or resume.\n",
+    },
+    [OP_PUSH_LIST] = {
+        "Push",
+        "List push targets",
+        "They are ordered by queue, and returned in pages. The list includes only queues that the caller may\n"
+        "receive from.\n"
+        "\n"
+        "Permission: `receive` on `queue`; without `queue`, any on some name, and other names are left out.\n",
+    },
+    [OP_PUSH_REPORT] = {
+        "Push",
+        "Tell the leader which push targets a gateway delivers",
+        "Nothing is logged. The leader adds up the reports of a\n"
+        "connection, and forgets them when it closes or has not reported for 15 s. A response without `existed` means that the\n"
+        "leader has no earlier reports: send them again. Entries for queues without the `receive` permission are ignored.\n"
+        "\n"
+        "Permission: any permission on some name.\n",
     },
 };

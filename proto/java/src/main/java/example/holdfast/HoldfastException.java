@@ -63,6 +63,7 @@ public class HoldfastException extends RuntimeException {
             case NOT_FOUND -> new NotFound(detail);
             case VERSION_MISMATCH -> new VersionMismatch(detail);
             case IN_USE -> new InUse(detail);
+            case PUSH_TARGET_CHANGED -> new PushTargetChanged(detail);
             default -> new HoldfastException(status, detail);
         };
     }
@@ -281,5 +282,11 @@ public class HoldfastException extends RuntimeException {
     public static final class InUse extends HoldfastException {
         private static final long serialVersionUID = 1;
         InUse(Wire.ErrorDetail detail) { super(Wire.Status.IN_USE, detail); }
+    }
+
+    /** The push target was changed or removed. */
+    public static final class PushTargetChanged extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        PushTargetChanged(Wire.ErrorDetail detail) { super(Wire.Status.PUSH_TARGET_CHANGED, detail); }
     }
 }

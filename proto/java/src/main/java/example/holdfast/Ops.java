@@ -504,7 +504,7 @@ public final class Ops {
      * List what a user could have set up with a grant that it has lost. These are the subscriptions,
      * dead-letter targets and unfinished redrives with one end in scope, where the user lacks the permission
      * to set them up, and the other end among the user's own names. The cluster does not record who set them
-     * up.
+     * up. The list also has the push targets in scope whose URL this user set, if the user lacks manage there.
      */
     public Wire.GrantDependentsReply grantDependents(Wire.GrantDependentsRequest request) {
         return caller.call(request);
@@ -527,5 +527,45 @@ public final class Ops {
      */
     public void signInSet(Wire.SignInSetRequest request) {
         caller.call(request);
+    }
+
+    /**
+     * Create or change the push target of a queue. Gateways deliver the queue's messages to its URL. Settings
+     * that are not given keep their values. A change also turns the queue's max_inflight of 0 into 16, and a
+     * new url ends a hold.
+     */
+    public Wire.PushSetReply pushSet(Wire.PushSetRequest request) {
+        return caller.call(request);
+    }
+
+    /** Remove the push target of a queue. The messages stay, and requests that are open may finish. */
+    public Wire.ExistedReply pushRemove(Wire.PushRemoveRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Stop or resume a push target, or move its circuit breaker. Fails with NotFound if the queue has no
+     * target.
+     */
+    public Wire.PushControlReply pushControl(Wire.PushControlRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * List push targets. They are ordered by queue, and returned in pages. The list includes only queues that
+     * the caller may receive from.
+     */
+    public Wire.PushListReply pushList(Wire.PushListRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Tell the leader which push targets a gateway delivers. Nothing is logged. The leader adds up the reports
+     * of a connection, and forgets them when it closes or has not reported for 15 s. A response without
+     * existed means that the leader has no earlier reports: send them again. Entries for queues without the
+     * receive permission are ignored.
+     */
+    public Wire.ExistedReply pushReport(Wire.PushReportRequest request) {
+        return caller.call(request);
     }
 }

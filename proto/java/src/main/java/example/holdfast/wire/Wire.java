@@ -98,6 +98,8 @@ public final class Wire {
         VERSION_MISMATCH(35, "VersionMismatch"),
         /** Still in use. */
         IN_USE(36, "InUse"),
+        /** The push target was changed or removed. */
+        PUSH_TARGET_CHANGED(37, "PushTargetChanged"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -148,6 +150,7 @@ public final class Wire {
                 case 34 -> NOT_FOUND;
                 case 35 -> VERSION_MISMATCH;
                 case 36 -> IN_USE;
+                case 37 -> PUSH_TARGET_CHANGED;
                 default -> UNRECOGNIZED;
             };
         }
@@ -684,6 +687,8 @@ public final class Wire {
         DEAD_LETTER(2, "dead_letter"),
         /** Redrive. */
         REDRIVE(3, "redrive"),
+        /** Push_target. */
+        PUSH_TARGET(4, "push_target"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -700,6 +705,74 @@ public final class Wire {
                 case 1 -> SUBSCRIPTION;
                 case 2 -> DEAD_LETTER;
                 case 3 -> REDRIVE;
+                case 4 -> PUSH_TARGET;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** The values of a field. */
+    public enum PushState {
+        /** Active. */
+        ACTIVE(1, "active"),
+        /** Held. */
+        HELD(2, "held"),
+        /** One message at a time tests the endpoint. */
+        TRYING(3, "trying"),
+        /** Stopped. */
+        STOPPED(4, "stopped"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        PushState(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static PushState of(long number) {
+            return switch ((int) number) {
+                case 1 -> ACTIVE;
+                case 2 -> HELD;
+                case 3 -> TRYING;
+                case 4 -> STOPPED;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** The values of a field. */
+    public enum PushControl {
+        /** Hold. */
+        HOLD(1, "hold"),
+        /** Recover. */
+        RECOVER(2, "recover"),
+        /** Note. */
+        NOTE(3, "note"),
+        /** Stop. */
+        STOP(4, "stop"),
+        /** Resume. */
+        RESUME(5, "resume"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        PushControl(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static PushControl of(long number) {
+            return switch ((int) number) {
+                case 1 -> HOLD;
+                case 2 -> RECOVER;
+                case 3 -> NOTE;
+                case 4 -> STOP;
+                case 5 -> RESUME;
                 default -> UNRECOGNIZED;
             };
         }
@@ -1787,6 +1860,14 @@ public final class Wire {
         public boolean partial() { return partial == null ? false : partial; }
         public ReceiveRequest partial(boolean value) { partial = value; return this; }
 
+        Long pushVersion;
+        /**
+         * For gateways: receive for this version of the queue's push target, as its circuit breaker allows. Fails
+         * with PushTargetChanged if the version is stale.
+         */
+        public long pushVersion() { return pushVersion == null ? 0 : pushVersion; }
+        public ReceiveRequest pushVersion(long value) { pushVersion = value; return this; }
+
         @Override public int operation() { return 22; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1796,7 +1877,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queues, max, waitTime, lease, attempt, filter, session, whole, consumer,
-                independent, partial});
+                independent, partial, pushVersion});
             out.texts(17, queues);
             out.unsigned(18, max);
             out.duration(19, waitTime);
@@ -1808,6 +1889,7 @@ public final class Wire {
             out.text(97, consumer);
             out.bool(261, independent);
             out.bool(370, partial);
+            out.unsigned(400, pushVersion);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1823,6 +1905,7 @@ public final class Wire {
                 case 97 -> consumer = in.text();
                 case 261 -> independent = in.bool();
                 case 370 -> partial = in.bool();
+                case 400 -> pushVersion = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -2649,6 +2732,11 @@ public final class Wire {
         public byte[] watch() { return watch == null ? new byte[0] : watch; }
         public SubscribeRequest watch(byte[] value) { watch = value; return this; }
 
+        Long pushVersion;
+        /** As in RECEIVE. A stale version ends the subscription. */
+        public long pushVersion() { return pushVersion == null ? 0 : pushVersion; }
+        public SubscribeRequest pushVersion(long value) { pushVersion = value; return this; }
+
         @Override public int operation() { return 34; }
         @Override public SubscribeReply newReply() { return new SubscribeReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2657,7 +2745,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, credit, lease, filter, session, attempt, consumer, watch});
+            out.begin(new Object[] {queue, credit, lease, filter, session, attempt, consumer, watch, pushVersion});
             out.text(1, queue);
             out.unsigned(46, credit);
             out.duration(20, lease);
@@ -2666,6 +2754,7 @@ public final class Wire {
             out.bytes(21, attempt);
             out.text(97, consumer);
             out.bytes(280, watch);
+            out.unsigned(400, pushVersion);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2678,6 +2767,7 @@ public final class Wire {
                 case 21 -> attempt = in.bytes();
                 case 97 -> consumer = in.text();
                 case 280 -> watch = in.bytes();
+                case 400 -> pushVersion = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -4210,6 +4300,301 @@ public final class Wire {
                 case 181 -> hash = in.bytes();
                 case 360 -> credential = in.bytes();
                 case 13 -> ttl = in.duration();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_set. */
+    public static final class PushSetRequest extends Request<PushSetReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public PushSetRequest queue(String value) { queue = value; return this; }
+
+        Map<String, Object> attributes;
+        /**
+         * Settings by name; nil restores the default. url (required for a new target), timeout (ms; 30000), format
+         * (raw, cloudevents, mns_xml, mns_json, mns_simplified), content_type, reject_on (statuses, such as
+         * 400,422), breaker (true), unsigned (false).
+         */
+        public Map<String, Object> attributes() { return attributes == null ? Map.of() : attributes; }
+        public PushSetRequest attributes(Map<String, Object> value) { attributes = value; return this; }
+
+        Boolean rotate;
+        /** Change the signing secret. Requests carry signatures of both secrets for a day. */
+        public boolean rotate() { return rotate == null ? false : rotate; }
+        public PushSetRequest rotate(boolean value) { rotate = value; return this; }
+
+        @Override public int operation() { return 82; }
+        @Override public PushSetReply newReply() { return new PushSetReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return !isPresent(rotate);
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, attributes, rotate});
+            out.text(1, queue);
+            out.values(4, attributes);
+            out.bool(402, rotate);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 4 -> attributes = in.values();
+                case 402 -> rotate = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_remove. */
+    public static final class PushRemoveRequest extends Request<ExistedReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public PushRemoveRequest queue(String value) { queue = value; return this; }
+
+        @Override public int operation() { return 83; }
+        @Override public ExistedReply newReply() { return new ExistedReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue});
+            out.text(1, queue);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_control. */
+    public static final class PushControlRequest extends Request<PushControlReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public PushControlRequest queue(String value) { queue = value; return this; }
+
+        Long kind;
+        /** 1 hold, 2 recover, 3 note, 4 stop, 5 resume. */
+        public PushControl kind() { return PushControl.of(kind == null ? 0 : kind); }
+        public PushControlRequest kind(PushControl value) { kind = value.number(); return this; }
+
+        Long version;
+        /** Fail with PushTargetChanged unless the target has this version; absent = any. */
+        public long version() { return version == null ? 0 : version; }
+        public PushControlRequest version(long value) { version = value; return this; }
+
+        String id;
+        /** Hold, recover: the message that was the probe. Null if absent. */
+        public String id() { return id; }
+        public PushControlRequest id(String value) { id = value; return this; }
+
+        Long httpStatus;
+        /** Hold: status of the endpoint's last response; 0 = none. */
+        public long httpStatus() { return httpStatus == null ? 0 : httpStatus; }
+        public PushControlRequest httpStatus(long value) { httpStatus = value; return this; }
+
+        Long count;
+        /** Hold: number of consecutive responses with that status. Five times 410 stop the target. */
+        public long count() { return count == null ? 1L : count; }
+        public PushControlRequest count(long value) { count = value; return this; }
+
+        Duration retryAfter;
+        /**
+         * Hold: its length in ms, limited to between a second and an hour; absent = 1 s, doubled each time up to
+         * 60 s. Null if absent.
+         */
+        public Duration retryAfter() { return retryAfter; }
+        public PushControlRequest retryAfter(Duration value) { retryAfter = value; return this; }
+
+        String reason;
+        /** Becomes the target's last_error. */
+        public String reason() { return reason == null ? "" : reason; }
+        public PushControlRequest reason(String value) { reason = value; return this; }
+
+        String gateway;
+        /** Name of the gateway that saw the error. */
+        public String gateway() { return gateway == null ? "" : gateway; }
+        public PushControlRequest gateway(String value) { gateway = value; return this; }
+
+        @Override public int operation() { return 84; }
+        @Override public PushControlReply newReply() { return new PushControlReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, kind, version, id, httpStatus, count, retryAfter, reason, gateway});
+            out.text(1, queue);
+            out.unsigned(23, kind);
+            out.unsigned(64, version);
+            out.id(27, id);
+            out.unsigned(404, httpStatus);
+            out.unsigned(28, count);
+            out.duration(53, retryAfter);
+            out.text(25, reason);
+            out.text(405, gateway);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 23 -> kind = in.unsigned();
+                case 64 -> version = in.unsigned();
+                case 27 -> id = in.id();
+                case 404 -> httpStatus = in.unsigned();
+                case 28 -> count = in.unsigned();
+                case 53 -> retryAfter = in.duration();
+                case 25 -> reason = in.text();
+                case 405 -> gateway = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_list. */
+    public static final class PushListRequest extends Request<PushListReply> {
+        String queue;
+        /** Only the target of this queue, with gateways. The list is empty if it has none. */
+        public String queue() { return queue == null ? "" : queue; }
+        public PushListRequest queue(String value) { queue = value; return this; }
+
+        String prefix;
+        /** Only queues with this prefix. */
+        public String prefix() { return prefix == null ? "" : prefix; }
+        public PushListRequest prefix(String value) { prefix = value; return this; }
+
+        String after;
+        /** Start after this queue: the last one of the previous page. */
+        public String after() { return after == null ? "" : after; }
+        public PushListRequest after(String value) { after = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public PushListRequest limit(long value) { limit = value; return this; }
+
+        Long ifVersion;
+        /** Return no targets if version still has this value. */
+        public long ifVersion() { return ifVersion == null ? 0 : ifVersion; }
+        public PushListRequest ifVersion(long value) { ifVersion = value; return this; }
+
+        @Override public int operation() { return 85; }
+        @Override public PushListReply newReply() { return new PushListReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, prefix, after, limit, ifVersion});
+            out.text(1, queue);
+            out.text(32, prefix);
+            out.text(33, after);
+            out.unsigned(31, limit);
+            out.unsigned(42, ifVersion);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 32 -> prefix = in.text();
+                case 33 -> after = in.text();
+                case 31 -> limit = in.unsigned();
+                case 42 -> ifVersion = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_report_entry. */
+    public static final class PushReportEntry extends Fields {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public PushReportEntry queue(String value) { queue = value; return this; }
+
+        Long version;
+        /** The target's version. */
+        public long version() { return version == null ? 0 : version; }
+        public PushReportEntry version(long value) { version = value; return this; }
+
+        String reason;
+        /** Why the gateway does not deliver it; absent = it does. */
+        public String reason() { return reason == null ? "" : reason; }
+        public PushReportEntry reason(String value) { reason = value; return this; }
+
+        String secret;
+        /** The signing secret; only from a development gateway. */
+        public String secret() { return secret == null ? "" : secret; }
+        public PushReportEntry secret(String value) { secret = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, version, reason, secret});
+            out.text(1, queue);
+            out.unsigned(64, version);
+            out.text(25, reason);
+            out.text(417, secret);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 64 -> version = in.unsigned();
+                case 25 -> reason = in.text();
+                case 417 -> secret = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_report. */
+    public static final class PushReportRequest extends Request<ExistedReply> {
+        String gateway;
+        /** Name of the gateway. */
+        public String gateway() { return gateway == null ? "" : gateway; }
+        public PushReportRequest gateway(String value) { gateway = value; return this; }
+
+        String reason;
+        /** Why it does not deliver targets that have no entry. */
+        public String reason() { return reason == null ? "" : reason; }
+        public PushReportRequest reason(String value) { reason = value; return this; }
+
+        List<PushReportEntry> reports;
+        /** New or changed entries. */
+        public List<PushReportEntry> reports() { return reports == null ? List.of() : reports; }
+        public PushReportRequest reports(List<PushReportEntry> value) { reports = value; return this; }
+
+        @Override public int operation() { return 86; }
+        @Override public ExistedReply newReply() { return new ExistedReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {gateway, reason, reports});
+            out.text(405, gateway);
+            out.text(25, reason);
+            out.records(418, reports);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 405 -> gateway = in.text();
+                case 25 -> reason = in.text();
+                case 418 -> reports = in.records(PushReportEntry::new);
                 default -> in.skip();
             }
         }
@@ -5873,16 +6258,23 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public ReceiveReply cursor(byte[] value) { cursor = value; return this; }
 
+        Boolean probe;
+        /** With push_version: the message is a probe, whose result PUSH_CONTROL reports. */
+        public boolean probe() { return probe == null ? false : probe; }
+        public ReceiveReply probe(boolean value) { probe = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {messages, cursor});
+            out.begin(new Object[] {messages, cursor, probe});
             out.records(89, messages);
             out.bytes(30, cursor);
+            out.bool(401, probe);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 89 -> messages = in.records(Message::new);
                 case 30 -> cursor = in.bytes();
+                case 401 -> probe = in.bool();
                 default -> in.skip();
             }
         }
@@ -6430,11 +6822,17 @@ public final class Wire {
         public byte[] ended() { return ended == null ? new byte[0] : ended; }
         public SubscribeReply ended(byte[] value) { ended = value; return this; }
 
+        Boolean probe;
+        /** With push_version: the message is a probe, whose result PUSH_CONTROL reports. */
+        public boolean probe() { return probe == null ? false : probe; }
+        public SubscribeReply probe(boolean value) { probe = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {messages, more, ended});
+            out.begin(new Object[] {messages, more, ended, probe});
             out.records(89, messages);
             out.bool(84, more);
             out.bytes(281, ended);
+            out.bool(401, probe);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6442,6 +6840,7 @@ public final class Wire {
                 case 89 -> messages = in.records(Message::new);
                 case 84 -> more = in.bool();
                 case 281 -> ended = in.bytes();
+                case 401 -> probe = in.bool();
                 default -> in.skip();
             }
         }
@@ -7286,7 +7685,7 @@ public final class Wire {
     /** The protocol's record dependent. */
     public static final class Dependent extends Fields {
         Long kind;
-        /** 1 subscription, 2 dead-letter target, 3 redrive. */
+        /** 1 subscription, 2 dead-letter target, 3 redrive, 4 push target. */
         public DependentKind kind() { return DependentKind.of(kind == null ? 0 : kind); }
         public Dependent kind(DependentKind value) { kind = value.number(); return this; }
 
@@ -7296,7 +7695,7 @@ public final class Wire {
         public Dependent source(String value) { source = value; return this; }
 
         String target;
-        /** The queue that they go to. */
+        /** The queue that they go to, or the start of a push target's URL without its query. */
         public String target() { return target == null ? "" : target; }
         public Dependent target(String value) { target = value; return this; }
 
@@ -7346,6 +7745,307 @@ public final class Wire {
             switch (field) {
                 case 342 -> dependents = in.records(Dependent::new);
                 case 84 -> more = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_set_reply. */
+    public static final class PushSetReply extends Fields {
+        Long version;
+        /** The target's version. */
+        public long version() { return version == null ? 0 : version; }
+        public PushSetReply version(long value) { version = value; return this; }
+
+        Boolean existed;
+        /** The queue had a target already. */
+        public boolean existed() { return existed == null ? false : existed; }
+        public PushSetReply existed(boolean value) { existed = value; return this; }
+
+        Boolean changed;
+        /** This request changed the target. */
+        public boolean changed() { return changed == null ? false : changed; }
+        public PushSetReply changed(boolean value) { changed = value; return this; }
+
+        byte[] salt;
+        /** The salt from which the signing secret is derived. */
+        public byte[] salt() { return salt == null ? new byte[0] : salt; }
+        public PushSetReply salt(byte[] value) { salt = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {version, existed, changed, salt});
+            out.unsigned(64, version);
+            out.bool(68, existed);
+            out.bool(403, changed);
+            out.bytes(174, salt);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 64 -> version = in.unsigned();
+                case 68 -> existed = in.bool();
+                case 403 -> changed = in.bool();
+                case 174 -> salt = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_control_reply. */
+    public static final class PushControlReply extends Fields {
+        Long state;
+        /** The new state: 1 active, 2 held, 3 trying, 4 stopped. */
+        public PushState state() { return PushState.of(state == null ? 0 : state); }
+        public PushControlReply state(PushState value) { state = value.number(); return this; }
+
+        Instant until;
+        /** Unix ms when the hold ends; only if the target is held. Null if absent. */
+        public Instant until() { return until; }
+        public PushControlReply until(Instant value) { until = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {state, until});
+            out.unsigned(29, state);
+            out.time(134, until);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 29 -> state = in.unsigned();
+                case 134 -> until = in.time();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_gateway. */
+    public static final class PushGateway extends Fields {
+        String name;
+        /** Name of the gateway. */
+        public String name() { return name == null ? "" : name; }
+        public PushGateway name(String value) { name = value; return this; }
+
+        Boolean active;
+        /** It delivers this version of the target. */
+        public boolean active() { return active == null ? false : active; }
+        public PushGateway active(boolean value) { active = value; return this; }
+
+        String reason;
+        /** Why it does not; absent = it has not seen this version yet. */
+        public String reason() { return reason == null ? "" : reason; }
+        public PushGateway reason(String value) { reason = value; return this; }
+
+        String secret;
+        /** The signing secret, if a development gateway reported it and the cluster has no authentication. */
+        public String secret() { return secret == null ? "" : secret; }
+        public PushGateway secret(String value) { secret = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {name, active, reason, secret});
+            out.text(70, name);
+            out.bool(199, active);
+            out.text(25, reason);
+            out.text(417, secret);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 70 -> name = in.text();
+                case 199 -> active = in.bool();
+                case 25 -> reason = in.text();
+                case 417 -> secret = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_target. */
+    public static final class PushTarget extends Fields {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public PushTarget queue(String value) { queue = value; return this; }
+
+        Long version;
+        /** Changes with the settings and the secret; never reused. */
+        public long version() { return version == null ? 0 : version; }
+        public PushTarget version(long value) { version = value; return this; }
+
+        Map<String, Object> attributes;
+        /** All settings. */
+        public Map<String, Object> attributes() { return attributes == null ? Map.of() : attributes; }
+        public PushTarget attributes(Map<String, Object> value) { attributes = value; return this; }
+
+        byte[] salt;
+        /** The signing secret is derived from the key secret, the queue's name and this salt. */
+        public byte[] salt() { return salt == null ? new byte[0] : salt; }
+        public PushTarget salt(byte[] value) { salt = value; return this; }
+
+        byte[] previousSalt;
+        /** The salt before the last rotation, while it is still used. */
+        public byte[] previousSalt() { return previousSalt == null ? new byte[0] : previousSalt; }
+        public PushTarget previousSalt(byte[] value) { previousSalt = value; return this; }
+
+        Instant previousUntil;
+        /** Unix ms until which previous_salt is used. Null if absent. */
+        public Instant previousUntil() { return previousUntil; }
+        public PushTarget previousUntil(Instant value) { previousUntil = value; return this; }
+
+        Long maxInflight;
+        /** The queue's max_inflight. */
+        public long maxInflight() { return maxInflight == null ? 0 : maxInflight; }
+        public PushTarget maxInflight(long value) { maxInflight = value; return this; }
+
+        Long state;
+        /** 1 active, 2 held, 3 trying, 4 stopped. */
+        public PushState state() { return PushState.of(state == null ? 0 : state); }
+        public PushTarget state(PushState value) { state = value.number(); return this; }
+
+        Instant until;
+        /** Unix ms when the hold ends; only if the target is held. Null if absent. */
+        public Instant until() { return until; }
+        public PushTarget until(Instant value) { until = value; return this; }
+
+        Instant since;
+        /** Unix ms since when the target is not active. Null if absent. */
+        public Instant since() { return since; }
+        public PushTarget since(Instant value) { since = value; return this; }
+
+        Long holds;
+        /** Number of consecutive holds. */
+        public long holds() { return holds == null ? 0 : holds; }
+        public PushTarget holds(long value) { holds = value; return this; }
+
+        Long window;
+        /** After a hold: the number of leases allowed so far; 0 = max_inflight applies. */
+        public long window() { return window == null ? 0 : window; }
+        public PushTarget window(long value) { window = value; return this; }
+
+        String lastError;
+        /** The last error that a gateway recorded. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public PushTarget lastError(String value) { lastError = value; return this; }
+
+        Instant lastErrorAt;
+        /** Unix ms of that error. Null if absent. */
+        public Instant lastErrorAt() { return lastErrorAt; }
+        public PushTarget lastErrorAt(Instant value) { lastErrorAt = value; return this; }
+
+        String gateway;
+        /** The gateway that recorded it. */
+        public String gateway() { return gateway == null ? "" : gateway; }
+        public PushTarget gateway(String value) { gateway = value; return this; }
+
+        Instant createdAt;
+        /** Unix ms when the target was created. Null if absent. */
+        public Instant createdAt() { return createdAt; }
+        public PushTarget createdAt(Instant value) { createdAt = value; return this; }
+
+        Instant changedAt;
+        /** Unix ms when it got its version. Null if absent. */
+        public Instant changedAt() { return changedAt; }
+        public PushTarget changedAt(Instant value) { changedAt = value; return this; }
+
+        Long servedBy;
+        /** Number of gateways that deliver this version. Only the leader knows it. */
+        public long servedBy() { return servedBy == null ? 0 : servedBy; }
+        public PushTarget servedBy(long value) { servedBy = value; return this; }
+
+        List<PushGateway> gateways;
+        /** Only if the request has queue: the gateways that report to the leader. */
+        public List<PushGateway> gateways() { return gateways == null ? List.of() : gateways; }
+        public PushTarget gateways(List<PushGateway> value) { gateways = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, version, attributes, salt, previousSalt, previousUntil, maxInflight,
+                state, until, since, holds, window, lastError, lastErrorAt, gateway, createdAt, changedAt, servedBy,
+                gateways});
+            out.text(1, queue);
+            out.unsigned(64, version);
+            out.values(4, attributes);
+            out.bytes(174, salt);
+            out.bytes(408, previousSalt);
+            out.time(409, previousUntil);
+            out.unsigned(410, maxInflight);
+            out.unsigned(29, state);
+            out.time(134, until);
+            out.time(411, since);
+            out.unsigned(412, holds);
+            out.unsigned(413, window);
+            out.text(98, lastError);
+            out.time(414, lastErrorAt);
+            out.text(405, gateway);
+            out.time(144, createdAt);
+            out.time(231, changedAt);
+            out.unsigned(415, servedBy);
+            out.records(416, gateways);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 64 -> version = in.unsigned();
+                case 4 -> attributes = in.values();
+                case 174 -> salt = in.bytes();
+                case 408 -> previousSalt = in.bytes();
+                case 409 -> previousUntil = in.time();
+                case 410 -> maxInflight = in.unsigned();
+                case 29 -> state = in.unsigned();
+                case 134 -> until = in.time();
+                case 411 -> since = in.time();
+                case 412 -> holds = in.unsigned();
+                case 413 -> window = in.unsigned();
+                case 98 -> lastError = in.text();
+                case 414 -> lastErrorAt = in.time();
+                case 405 -> gateway = in.text();
+                case 144 -> createdAt = in.time();
+                case 231 -> changedAt = in.time();
+                case 415 -> servedBy = in.unsigned();
+                case 416 -> gateways = in.records(PushGateway::new);
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record push_list_reply. */
+    public static final class PushListReply extends Fields {
+        List<PushTarget> targets;
+        /** Ordered by queue. */
+        public List<PushTarget> targets() { return targets == null ? List.of() : targets; }
+        public PushListReply targets(List<PushTarget> value) { targets = value; return this; }
+
+        Boolean more;
+        /** There is another page. */
+        public boolean more() { return more == null ? false : more; }
+        public PushListReply more(boolean value) { more = value; return this; }
+
+        Long version;
+        /**
+         * Changes when a target is set or removed, and with its queue's max_inflight and with permissions, but not
+         * with a target's state.
+         */
+        public long version() { return version == null ? 0 : version; }
+        public PushListReply version(long value) { version = value; return this; }
+
+        Boolean unchanged;
+        /** Version equals if_version. */
+        public boolean unchanged() { return unchanged == null ? false : unchanged; }
+        public PushListReply unchanged(boolean value) { unchanged = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {targets, more, version, unchanged});
+            out.records(406, targets);
+            out.bool(84, more);
+            out.unsigned(64, version);
+            out.bool(407, unchanged);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 406 -> targets = in.records(PushTarget::new);
+                case 84 -> more = in.bool();
+                case 64 -> version = in.unsigned();
+                case 407 -> unchanged = in.bool();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,49 @@
+/* breaker.h: the circuit breaker of a push target. It limits only receives for push.
+ *
+ *            hold           time, resume
+ *   ACTIVE --------> HELD ---------------> TRYING --recover--> ACTIVE, with a window
+ *                     ^                      |
+ *                     `--hold of the probe---'
+ *
+ *   any state --stop, or a hold for the fifth 410--> STOPPED --resume--> ACTIVE, with a window
+ *
+ * A trying target gets one lease at a time, the probe. Bad messages gather at the front of the
+ * line, so the first probe is the last message, and each further one is the message before the
+ * previous probe, in a ring.
+ *
+ * The window limits the leases of the queue. It starts at those that are out, at least one, and
+ * grows by one with each ack or failure. It follows from the queue's totals, so a settle does
+ * not write the target. */
+#ifndef HF_RAFTLOG_PUSH_BREAKER_H
+#define HF_RAFTLOG_PUSH_BREAKER_H
+
+#include "raftlog/machine/lease/attempt.h"
+#include "raftlog/machine/push/target.h"
+
+/* A hold is over at its time, even before a FIRE has stored that. */
+enum push_state breaker_state(const struct target *t, int64_t now_ms);
+/* 0: no window applies. */
+uint64_t breaker_window(const struct queue *q, const struct target *t);
+/* Make the target active without a window, unless it is stopped. The caller stores it. */
+void breaker_reset(struct target *t);
+/* Store the end of a hold that is over, which wakes the receives that wait. */
+void breaker_sweep(struct machine *m, struct queue *q);
+/* Returns HF_E_NOT_FOUND. */
+int breaker_refuse_missing(struct machine *m, struct op_error *error);
+
+/* ---- for a receive with `push_version` ---- */
+
+/* Its queues exist. HF_E_PUSH_TARGET_CHANGED, HF_E_INVALID_ARGUMENT. */
+int breaker_check_receive(struct machine *m, const struct op_receive *op,
+                          struct op_error *error);
+/* How many messages it may take. *probes: the one that it may take is a probe. */
+uint64_t breaker_room(struct machine *m, struct queue *q, bool *probes);
+/* Find the next probe. False: the line is empty. */
+bool breaker_next_probe(struct machine *m, const struct queue *q, struct line *line,
+                        struct spot *out);
+/* The message at `spot` was leased as a probe. */
+void breaker_note_probe(struct machine *m, const struct spot *spot,
+                        const struct claim *claim);
+bool breaker_is_probe(struct machine *m, const struct claim *claim);
+
+#endif
