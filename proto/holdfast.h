@@ -249,6 +249,12 @@ struct hf_stamp {
 };
 HF_API void hf_last_stamp(const struct hf_client *client, struct hf_stamp *out);
 
+/* Called after each step of hf_backup (in bytes) and of hf_queue_purge_some (in
+ * messages). `total` is 0 while it is unknown. Must not call the library. */
+typedef void (*hf_progress_fn)(void *ctx, uint64_t done, uint64_t total);
+/* Set the client's progress callback; NULL removes it. */
+HF_API void hf_on_progress(struct hf_client *client, hf_progress_fn report, void *ctx);
+
 /* ---- queues ---- */
 
 /* What a queue is and holds. */

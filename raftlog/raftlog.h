@@ -228,17 +228,24 @@ void raftlog_copy_end(struct raftlog_copy *c);
 
 /* ---- without a node: on a data directory that no process has open ---- */
 
+/* Told how many bytes of a file have been read. Functions that take one accept NULL. */
+struct raftlog_progress {
+    void (*report)(void *ctx, uint64_t done, uint64_t total);
+    void *ctx;
+};
+
 /* Make a data directory with the state of a backup, for the first node of a new
  * cluster: it is founded when that node is started with `bootstrap`. `dir` is missing or
  * empty. HF_E_CONFLICT: it is not. HF_E_CORRUPT, HF_E_VERSION_UNSUPPORTED, HF_E_NO_SPACE,
  * HF_E_IO, HF_E_MEMORY_LOW. `why` says what and what to do; dir is then as before. */
-int raftlog_restore(const char *file, const char *dir, struct raftlog_backup *about,
-                    char *why, size_t size);
+int raftlog_restore(const char *file, const char *dir,
+                    const struct raftlog_progress *progress,
+                    struct raftlog_backup *about, char *why, size_t size);
 
 /* Read a backup from its first to its last byte, as a restore does, and write nothing: it is
  * whole, and holds the state that its header tells of. Refusals as above. */
-int raftlog_check_backup(const char *file, struct raftlog_backup *about, char *why,
-                         size_t size);
+int raftlog_check_backup(const char *file, const struct raftlog_progress *progress,
+                         struct raftlog_backup *about, char *why, size_t size);
 
 /* What a last survivor holds, and what became of it. */
 struct raftlog_rescue {

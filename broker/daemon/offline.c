@@ -3,6 +3,7 @@
 #include "broker/daemon/offline.h"
 
 #include "broker/base/log.h"
+#include "broker/base/progress.h"
 #include "proto/status.h"
 #include "raftlog/raftlog.h"
 
@@ -82,8 +83,14 @@ int offline_check_backup(const struct config *c)
     struct raftlog_backup b;
     struct shown s;
     char why[WHY_BYTES] = "out of memory: free some: try again";
+    struct progress line;
+    const struct raftlog_progress progress = {progress_report, &line};
+    int rc;
 
-    if (raftlog_check_backup(c->restore, &b, why, sizeof why) != HF_OK) {
+    progress_start(&line, stderr, "check-backup", PROGRESS_BYTES);
+    rc = raftlog_check_backup(c->restore, &progress, &b, why, sizeof why);
+    progress_clear(&line);
+    if (rc != HF_OK) {
         return refused("check-backup", why);
     }
     if (c->json) {
@@ -102,8 +109,14 @@ int offline_restore(const struct config *c)
     struct raftlog_backup b;
     struct shown s;
     char why[WHY_BYTES] = "out of memory: free some: try again";
+    struct progress line;
+    const struct raftlog_progress progress = {progress_report, &line};
+    int rc;
 
-    if (raftlog_restore(c->restore, c->data, &b, why, sizeof why) != HF_OK) {
+    progress_start(&line, stderr, "restore", PROGRESS_BYTES);
+    rc = raftlog_restore(c->restore, c->data, &progress, &b, why, sizeof why);
+    progress_clear(&line);
+    if (rc != HF_OK) {
         return refused("restore", why);
     }
     if (c->json) {

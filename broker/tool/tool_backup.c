@@ -123,6 +123,7 @@ static int finish(struct tool *t, struct out *o, const char *file,
         (void)unlink(o->aside);
         return failed_file(t, file, error);
     }
+    progress_clear(t->progress);
     show_backup(t, file, b, replaced);
     return TOOL_DONE;
 }
@@ -148,6 +149,8 @@ int tool_cluster_backup(struct tool *t)
     if (o.fd < 0) {
         return failed_file(t, file, errno);
     }
+    progress_start(t->progress, stderr, "backup", PROGRESS_BYTES);
+    hf_on_progress(client, progress_report, t->progress);
     if (hf_backup(client, (uint64_t)node, write_piece, &o, &about, &error) == HF_OK) {
         return finish(t, &o, file, &about);
     }

@@ -6,6 +6,7 @@
 #ifndef HF_BROKER_TOOL_COMMAND_H
 #define HF_BROKER_TOOL_COMMAND_H
 
+#include "broker/base/progress.h"
 #include "broker/tool/tool_format.h"
 
 enum tool_exit {
@@ -63,6 +64,7 @@ struct tool {
     char password[TOOL_SECRET];
     char token[TOOL_SECRET]; /* "" = none */
     struct hf_client *client; /* opened by tool_client */
+    struct progress *progress; /* errors clear it; other output must do so itself */
 };
 
 /* Parse and run; the exit code of the program. */
@@ -77,6 +79,10 @@ extern const struct tool_flag tool_global_flags[];
     "Write a DURATION as 500ms, 10s, 1.5m, 1h30m or 7d. Write a TIME as "              \
     "2031-01-01T00:00:00Z or in Unix milliseconds. Flags can appear anywhere on the "  \
     "command line. Everything after -- is treated as an argument."
+
+#define TOOL_HELP_PROGRESS                                                             \
+    "Long commands show their progress when stderr is a terminal. Progress appears "   \
+    "after 500ms, or after the duration in HOLDFAST_PROGRESS_DELAY."
 
 /* Indexed by enum tool_exit. */
 extern const char *const tool_exit_meanings[];

@@ -218,6 +218,8 @@ void tool_write_markdown(FILE *out)
                   "Text output shows control characters and invalid UTF-8 as `.`. Use "
                   "`--json` for the exact values. `receive` writes a body unchanged "
                   "unless stdout is a terminal.");
+    fputs("\n", out);
+    print_wrapped(out, TOOL_HELP_PROGRESS);
     fputs("\n| exit code | meaning |\n|---|---|\n", out);
     for (int code = TOOL_DONE; code <= TOOL_UNREACHABLE; code++) {
         fprintf(out, "| %d | %s |\n", code, tool_exit_meanings[code]);

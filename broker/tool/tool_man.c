@@ -69,6 +69,7 @@ void tool_write_man(FILE *out)
     roff_text(out, "Sends and receives messages, and administers a cluster of "
                    "holdfastd(1) nodes.");
     roff_paragraph(out, TOOL_HELP_FORMATS);
+    roff_paragraph(out, TOOL_HELP_PROGRESS);
     roff_section(out, "GLOBAL FLAGS");
     man_flags(out, tool_global_flags);
     roff_section(out, "COMMANDS");

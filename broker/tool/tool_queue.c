@@ -345,15 +345,16 @@ static int print_count(struct tool *t, const char *word, uint64_t count)
 }
 
 /* What a purge of these states would take now; 0: of all, what is leased included. */
-static int count_purge(struct tool *t, unsigned states)
+static int count_states(struct tool *t, unsigned states, uint64_t *out,
+                        struct hf_error *error)
 {
     struct hf_queues *queues;
-    struct hf_error error;
     const struct hf_queue *q;
     uint64_t count;
+    int rc = hf_stats(tool_client(t), t->words[0], NULL, 1, &queues, error);
 
-    if (hf_stats(tool_client(t), t->words[0], NULL, 1, &queues, &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
+    if (rc != HF_OK) {
+        return rc;
     }
     q = &queues->items[0];
     count = states == 0 ? q->ready + q->leased + q->scheduled + q->parked + q->acked : 0;
@@ -362,7 +363,49 @@ static int count_purge(struct tool *t, unsigned states)
     count += (states & 1u << HF_MESSAGE_PARKED) != 0 ? q->parked : 0;
     count += (states & 1u << HF_MESSAGE_ACKED) != 0 ? q->acked : 0;
     hf_queues_free(queues);
+    *out = count;
+    return HF_OK;
+}
+
+static int count_purge(struct tool *t, unsigned states)
+{
+    struct hf_error error;
+    uint64_t count = 0;
+
+    if (count_states(t, states, &count, &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
     return print_count(t, "would be purged", count);
+}
+
+struct purge_progress {
+    struct progress *progress;
+    uint64_t total; /* 0 if unknown */
+};
+
+static void on_purge_step(void *ctx, uint64_t done, uint64_t total)
+{
+    const struct purge_progress *p = ctx;
+
+    (void)total; /* the library does not know it */
+    progress_report(p->progress, done, p->total);
+}
+
+static int purge_in_steps(struct tool *t, const struct hf_purge *purge, uint64_t *count,
+                          struct hf_error *error)
+{
+    struct purge_progress p = {.progress = t->progress};
+    int rc;
+
+    progress_start(t->progress, stderr, "purge", PROGRESS_MESSAGES);
+    if (progress_is_on(t->progress) && !purge->has_before) {
+        (void)count_states(t, purge->states, &p.total, error); /* the total is optional */
+    }
+    hf_on_progress(t->client, on_purge_step, &p);
+    rc = hf_queue_purge_some(t->client, t->words[0], purge, count, error);
+    hf_on_progress(t->client, NULL, NULL);
+    progress_clear(t->progress);
+    return rc;
 }
 
 int tool_queue_delete(struct tool *t)
@@ -424,7 +467,7 @@ int tool_queue_purge(struct tool *t)
     }
     rc = purge.states == 0 && !has_before
              ? hf_queue_purge(client, t->words[0], &count, &error)
-             : hf_queue_purge_some(client, t->words[0], &purge, &count, &error);
+             : purge_in_steps(t, &purge, &count, &error);
     if (rc != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }

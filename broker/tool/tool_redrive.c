@@ -89,9 +89,25 @@ static int64_t usual_wait_ms(const struct tool *t, const struct hf_redrive_start
     return start->dry_run || watched ? t->timeout_ms : 0;
 }
 
+/* How many messages the task will handle, for the progress line; 0 if unknown. */
+static uint64_t expected_count(struct tool *t, const struct hf_redrive_start *start,
+                               bool with_scheduled)
+{
+    struct hf_queues *queues;
+    uint64_t count;
+
+    if (start->filter != NULL ||
+        hf_stats(tool_client(t), start->queue, NULL, 1, &queues, NULL) != HF_OK) {
+        return 0;
+    }
+    count = queues->items[0].ready + (with_scheduled ? queues->items[0].scheduled : 0);
+    hf_queues_free(queues);
+    return start->limit != 0 && start->limit < count ? start->limit : count;
+}
+
 /* Look until the task has ended or the time is over, and print it. Takes `redrives`. */
 static int follow(struct tool *t, struct hf_client *client, struct hf_redrives *redrives,
-                  int64_t wait_ms)
+                  int64_t wait_ms, uint64_t total)
 {
     int64_t began_ms = clock_mono_ms();
     bool dry_run = redrives->items[0].dry_run;
@@ -100,8 +116,10 @@ static int follow(struct tool *t, struct hf_client *client, struct hf_redrives *
     bool running = redrives->items[0].state == HF_REDRIVE_RUNNING;
 
     while (running && clock_mono_ms() - began_ms < wait_ms) {
+        const struct hf_redrive *r = &redrives->items[0];
         struct hf_redrives *newer;
 
+        progress_report(t->progress, dry_run ? r->matched : r->moved + r->failed, total);
         (void)poll(NULL, 0, LOOK_MS); /* a pause; cut short by a signal is fine */
         if (hf_redrive_list(client, number, t->words[0], &newer, &error) != HF_OK) {
             if (!dry_run) { /* it was started, and the exit code says so */
@@ -115,6 +133,7 @@ static int follow(struct tool *t, struct hf_client *client, struct hf_redrives *
         redrives = newer;
         running = redrives->items[0].state == HF_REDRIVE_RUNNING;
     }
+    progress_clear(t->progress);
     (void)print_all(t, redrives);
     if (running && !t->json && dry_run) {
         printf("still counting: see 'holdfast redrive status %" PRIu64 "'\n", number);
@@ -140,6 +159,7 @@ static int begin(struct tool *t, start_fn call, const char *target)
     int64_t rate = 0;
     int64_t limit = 0;
     int64_t wait_ms = 0;
+    uint64_t total = 0;
     bool has_wait;
     bool has;
 
@@ -152,10 +172,16 @@ static int begin(struct tool *t, start_fn call, const char *target)
     start.rate = (unsigned)rate;
     start.limit = (uint64_t)limit;
     start.dry_run = tool_flag(t, "dry-run") != NULL;
+    wait_ms = has_wait ? wait_ms : usual_wait_ms(t, &start);
+    progress_start(t->progress, stderr, call == hf_queue_move ? "move" : "redrive",
+                   PROGRESS_MESSAGES);
+    if (wait_ms > 0 && progress_is_on(t->progress)) {
+        total = expected_count(t, &start, call == hf_queue_move);
+    }
     if (call(client, &start, &redrives, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    return follow(t, client, redrives, has_wait ? wait_ms : usual_wait_ms(t, &start));
+    return follow(t, client, redrives, wait_ms, total);
 }
 
 int tool_redrive_start(struct tool *t)

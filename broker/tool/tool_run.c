@@ -47,6 +47,7 @@ int tool_usage(const struct tool *t, const char *format, ...)
         text = NULL;
     }
     va_end(args);
+    progress_clear(t->progress);
     tell("holdfast: %s%s%s: see 'holdfast%s%s --help'", name,
          name[0] != '\0' ? ": " : "", text != NULL ? text : "out of memory",
          name[0] != '\0' ? " " : "", name);
@@ -166,6 +167,7 @@ int tool_refused(const struct tool *t, const char *subject, const struct hf_erro
 {
     char near[NEAR_NAME];
 
+    progress_clear(t->progress);
     tell("holdfast: %s%s%s: %s, ", t->command->name, subject != NULL ? " " : "",
          subject != NULL ? subject : "", hf_status_name(e->status));
     if (e->status == HF_E_QUEUE_NOT_FOUND && tool_near_queue(t, e->sentence, near)) {
@@ -193,6 +195,7 @@ int tool_refused(const struct tool *t, const char *subject, const struct hf_erro
 
 int tool_failed(const struct tool *t, const char *why, const char *what_to_do)
 {
+    progress_clear(t->progress);
     tell("holdfast: %s: %s: %s", t->command->name, why, what_to_do);
     fputc('\n', stderr);
     return TOOL_REFUSED;
@@ -534,7 +537,8 @@ static int help_command(struct tool *t)
 
 int tool_main(int argc, char **argv)
 {
-    struct tool t = {.command = NULL};
+    struct progress progress = {.out = NULL};
+    struct tool t = {.progress = &progress};
     char **words = calloc((size_t)argc + 1, sizeof *words);
     struct tool_given *given = calloc((size_t)argc + 1, sizeof *given);
     bool help;

@@ -18,6 +18,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define BATCH_BYTES (256u << 10)
@@ -426,8 +427,29 @@ static bool lines_left(const struct lines *l)
     return !l->stopped && (!l->eof || l->taken < l->len);
 }
 
+/* The number of lines is unknown until the end, but the position in a file is known. */
+static void show_progress(const struct lines *l)
+{
+    struct progress_amount amount = {.done = l->stored};
+    off_t taken;
+    struct stat input;
+
+    if (!progress_is_on(l->t->progress)) {
+        return;
+    }
+    taken = lseek(STDIN_FILENO, 0, SEEK_CUR) - (off_t)(l->len - l->taken);
+    if (fstat(STDIN_FILENO, &input) == 0 && S_ISREG(input.st_mode) &&
+        input.st_size > 0 && taken <= input.st_size) {
+        amount.has_percent = true;
+        amount.percent = (unsigned)(taken * 100 / input.st_size);
+    }
+    progress_update(l->t->progress, amount);
+}
+
 static void pump(struct lines *l)
 {
+    int64_t wait_ms = progress_is_on(l->t->progress) ? PROGRESS_INTERVAL_MS : -1;
+
     while (lines_left(l) || hf_pending(l->client) > 0) {
         struct pollfd fd = {.fd = STDIN_FILENO, .events = POLLIN};
         bool wants;
@@ -442,7 +464,7 @@ static void pump(struct lines *l)
         if (!lines_left(l) && hf_pending(l->client) == 0) {
             break;
         }
-        if (hf_poll(l->client, &fd, wants ? 1 : 0, -1) != HF_OK) {
+        if (hf_poll(l->client, &fd, wants ? 1 : 0, wait_ms) != HF_OK) {
             note_code(l, tool_failed(l->t, "polling for input failed", "report this as a bug"));
             l->stopped = true;
             break;
@@ -450,6 +472,7 @@ static void pump(struct lines *l)
         if (wants && fd.revents != 0) {
             read_more(l);
         }
+        show_progress(l);
     }
 }
 
@@ -508,7 +531,11 @@ static int send_lines(struct tool *t, const struct template *m)
     l->data = malloc(l->capacity);
     l->client = tool_client(t);
     if (l->data != NULL && l->client != NULL) {
+        if (!isatty(STDIN_FILENO)) { /* the line would overwrite what the user types */
+            progress_start(t->progress, stderr, t->command->name, PROGRESS_MESSAGES);
+        }
         pump(l);
+        progress_clear(t->progress);
         print_summary(l, clock_mono_ms() - began);
     } else {
         l->code = l->client == NULL ? TOOL_USAGE

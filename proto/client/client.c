@@ -487,6 +487,19 @@ size_t hf_pending(const struct hf_client *c)
     return c->pending - c->background + c->gathered;
 }
 
+void hf_on_progress(struct hf_client *c, hf_progress_fn report, void *ctx)
+{
+    c->on_progress = report;
+    c->progress_ctx = ctx;
+}
+
+void client_progress(const struct hf_client *c, uint64_t done, uint64_t total)
+{
+    if (c->on_progress != NULL) {
+        c->on_progress(c->progress_ctx, done, total);
+    }
+}
+
 void hf_last_stamp(const struct hf_client *c, struct hf_stamp *out)
 {
     *out = c->stamp;

@@ -128,6 +128,8 @@ struct hf_client {
     int64_t timeout_ms;
     bool unnumbered;
     bool stale_reads;
+    hf_progress_fn on_progress; /* may be NULL */
+    void *progress_ctx;
     unsigned inflight_max;
     uint64_t next_id;
     struct client_list waiting, flying;
@@ -264,6 +266,8 @@ void client_end_late(struct hf_client *c, struct client_call *call);
 
 /* The client is closed, or was inherited by fork: `why` says which. */
 void client_end_closed(struct hf_client *c, struct client_call *call, const char *why);
+
+void client_progress(const struct hf_client *c, uint64_t done, uint64_t total);
 
 void client_answer_free(struct client_answer *answer);
 

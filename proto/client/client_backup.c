@@ -145,6 +145,7 @@ static int read_all(struct backup *b, struct hf_error *error)
         if (rc != HF_OK) {
             return rc;
         }
+        client_progress(b->client, b->got, b->done ? b->about.bytes : 0);
     }
     return HF_OK;
 }

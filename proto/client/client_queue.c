@@ -161,11 +161,9 @@ int hf_queue_purge_some(struct hf_client *c, const char *queue,
                         struct hf_error *error)
 {
     struct client_answer *last = NULL;
+    uint64_t purged = 0;
     int rc = client_check_name(queue, error);
 
-    if (count != NULL) {
-        *count = 0;
-    }
     while (rc == HF_OK && has_more(last)) {
         struct client_call *call = client_call_new(OP_QUEUE_PURGE);
 
@@ -179,7 +177,11 @@ int hf_queue_purge_some(struct hf_client *c, const char *queue,
                 call->request.queue_purge.cursor = last->reply.count.cursor;
             }
         }
-        rc = step(c, call, &last, count, error);
+        rc = step(c, call, &last, &purged, error);
+        client_progress(c, purged, 0);
+    }
+    if (count != NULL) {
+        *count = purged;
     }
     client_answer_free(last);
     return rc;

@@ -31,6 +31,7 @@
 #include "proto/bytes.h"
 #include "raftlog/image/digest.h"
 #include "raftlog/level.h"
+#include "raftlog/raftlog.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/image/shape.h"
 #include "raftlog/machine/state.h"
@@ -258,6 +259,7 @@ int export_run(struct export *e, int fd, const atomic_bool *stop)
 
 struct import {
     int fd;
+    const struct raftlog_progress *progress; /* may be NULL */
     struct store *store; /* NULL: it is only checked */
     uint64_t index;
     uint64_t term;
@@ -414,6 +416,17 @@ static int import_trailer(struct import *i)
     return HF_OK;
 }
 
+static void report_position(const struct import *i, bool at_end)
+{
+    struct stat file;
+
+    if (i->progress != NULL && fstat(i->fd, &file) == 0) {
+        off_t position = at_end ? file.st_size : lseek(i->fd, 0, SEEK_CUR);
+
+        i->progress->report(i->progress->ctx, (uint64_t)position, (uint64_t)file.st_size);
+    }
+}
+
 static int import_chunks(struct import *i)
 {
     for (;;) {
@@ -425,6 +438,7 @@ static int import_chunks(struct import *i)
             return rc;
         }
         len = bytes_get_u32(head);
+        report_position(i, len == 0);
         if (len == 0) {
             return import_trailer(i);
         }
@@ -493,7 +507,14 @@ static int import_into(struct import *i, const char *staging, const char *dir,
 int machine_import(int fd, const char *dir, uint64_t *index, uint64_t *term, char *why,
                    size_t size)
 {
-    struct import i = {.fd = fd};
+    return machine_import_reporting(fd, dir, NULL, index, term, why, size);
+}
+
+int machine_import_reporting(int fd, const char *dir,
+                             const struct raftlog_progress *progress, uint64_t *index,
+                             uint64_t *term, char *why, size_t size)
+{
+    struct import i = {.fd = fd, .progress = progress};
     char staging[4096];
     int rc = HF_OK;
     int n = snprintf(staging, sizeof staging, "%s.new", dir);
@@ -533,9 +554,10 @@ int machine_import(int fd, const char *dir, uint64_t *index, uint64_t *term, cha
     return HF_OK;
 }
 
-int machine_import_check(int fd, uint64_t *index, uint64_t *term, uint64_t *digest)
+int machine_import_check(int fd, const struct raftlog_progress *progress,
+                         uint64_t *index, uint64_t *term, uint64_t *digest)
 {
-    struct import i = {.fd = fd};
+    struct import i = {.fd = fd, .progress = progress};
     int rc;
 
     i.chunk = malloc(CHUNK_BYTES_MAX);

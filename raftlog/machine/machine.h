@@ -365,9 +365,15 @@ void machine_export_end(struct machine *m, struct export *e);
  * says what and what to do. */
 int machine_import(int fd, const char *dir, uint64_t *index, uint64_t *term, char *why,
                    size_t size);
+/* The same, and reports its position in the file (raftlog.h). */
+struct raftlog_progress;
+int machine_import_reporting(int fd, const char *dir,
+                             const struct raftlog_progress *progress, uint64_t *index,
+                             uint64_t *term, char *why, size_t size);
 /* Any thread: read the same stream to its end and keep nothing of it: checksums, the form of
  * each record, their order. *digest: what digest_run would tell of the state. */
-int machine_import_check(int fd, uint64_t *index, uint64_t *term, uint64_t *digest);
+int machine_import_check(int fd, const struct raftlog_progress *progress,
+                         uint64_t *index, uint64_t *term, uint64_t *digest);
 
 /* ---- digest: proof that two nodes hold the same state ---- */
 

@@ -82,6 +82,7 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
 /* The seed goes first: a start that comes in between finds it without its state, and
  * refuses. */
 static int restore_into(const char *file, int fd, const char *dir,
+                        const struct raftlog_progress *progress,
                         const struct raftlog_backup *b, char *why, size_t size)
 {
     struct seed seed = {.kind = SEED_RESTORED,
@@ -101,7 +102,7 @@ static int restore_into(const char *file, int fd, const char *dir,
         return rc;
     }
     statedir_path(dir, 1, path);
-    rc = machine_import(fd, path, &index, &term, why, size);
+    rc = machine_import_reporting(fd, path, progress, &index, &term, why, size);
     if (rc == HF_E_VERSION_UNSUPPORTED) {
         return refuse_backup(file, rc, BACKUP_LATER, why, size);
     }
@@ -166,8 +167,8 @@ static int open_backup(const char *file, int *fd, struct raftlog_backup *about,
     return rc;
 }
 
-int raftlog_check_backup(const char *file, struct raftlog_backup *about, char *why,
-                         size_t size)
+int raftlog_check_backup(const char *file, const struct raftlog_progress *progress,
+                         struct raftlog_backup *about, char *why, size_t size)
 {
     uint64_t index = 0;
     uint64_t term = 0;
@@ -180,13 +181,14 @@ int raftlog_check_backup(const char *file, struct raftlog_backup *about, char *w
     }
     rc = lseek(fd, BACKUP_HEADER_BYTES, SEEK_SET) < 0
              ? HF_E_IO
-             : machine_import_check(fd, &index, &term, &digest);
+             : machine_import_check(fd, progress, &index, &term, &digest);
     (void)close(fd); /* read only */
     return compare(file, rc, about, index, term, digest, why, size);
 }
 
-int raftlog_restore(const char *file, const char *dir, struct raftlog_backup *about,
-                    char *why, size_t size)
+int raftlog_restore(const char *file, const char *dir,
+                    const struct raftlog_progress *progress,
+                    struct raftlog_backup *about, char *why, size_t size)
 {
     struct disk_files files;
     bool made;
@@ -200,7 +202,7 @@ int raftlog_restore(const char *file, const char *dir, struct raftlog_backup *ab
     if (rc == HF_OK) {
         rc = disk_files_open(&files, dir, why, size);
         if (rc == HF_OK) {
-            rc = restore_into(file, fd, dir, about, why, size);
+            rc = restore_into(file, fd, dir, progress, about, why, size);
         }
         disk_files_close(&files);
         if (rc != HF_OK && rc != HF_E_CONFLICT) {

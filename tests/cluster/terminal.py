@@ -3,9 +3,11 @@
 
 usage: HOLDFAST_BUILD=build tests/cluster/terminal.py
 """
+import contextlib
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 import tempfile
@@ -45,6 +47,47 @@ def at_terminal(line, *more):
         signal.signal(signal.SIGHUP, signal.SIG_DFL)
         os.execv(TOOL, [TOOL, *line.split(), *more])
     return pid, open(screen, "rb")
+
+
+class Examples(unittest.TestCase):
+    """Runs every example of the help, in the order of the reference page except for those in ORDER."""
+
+    ORDER = {"queue create": -2, "export": -1, "topic delete": 1, "user delete": 1, "queue delete": 1}
+    # These need more nodes, or something that is still running. They must be valid, and may be rejected.
+    MAY_FAIL = r"cluster (add|promote|remove|transfer)|redrive (pause|resume|cancel)|connection close"
+
+    def run_example(self, command, line):
+        env = {**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}", "CONNECTION_ID": "1.999999"}
+        if "$RECEIPT" in line:
+            tool("send mail hello")
+            env["RECEIPT"] = json.loads(tool("receive mail --json").stdout)["receipt"]
+        if "$REDRIVE_ID" in line:
+            env["REDRIVE_ID"] = tool("redrive list mail-dead").stdout.split()[0]
+        if command != "send" and "--key order-17" in line:
+            tool("send mail hello --delay 10m --key order-17")
+        if command == "replay":
+            tool("queue set mail retain_acked=1h")
+        done = subprocess.run(["bash", "-c", line], env=env, capture_output=True, text=True)
+        self.assertIn(done.returncode, (0, 1) if re.match(self.MAY_FAIL, command) else (0,), done.stderr)
+
+    def test_they_work(self):
+        page = (LOCAL_CLUSTER.parents[1] / "docs/cli.md").read_text()
+        examples = [
+            (section.split("\n")[0], line.strip())
+            for section in page.split("\n## ")
+            for block in re.findall(r"\nExample:\n\n((?:    .*\n)+)", section)
+            for line in block.splitlines()
+        ]
+        self.assertGreater(len(examples), 70)
+        for name in ("password.txt", "key-secret.txt"):
+            Path(name).write_text("0123456789abcdef" * 4 + "\n")
+        Path("send-mail").symlink_to("/bin/true")
+        fill("mail-dead", 0)
+        fill("mail-v2", 0)
+        examples.sort(key=lambda example: self.ORDER.get(example[0], 0))
+        for command, line in examples:
+            with self.subTest(line):
+                self.run_example(command, line)
 
 
 class Worker(unittest.TestCase):
@@ -125,6 +168,94 @@ class Redrive(unittest.TestCase):
     def test_a_script_may_wait(self):
         fill("awaited", 3)
         self.assertEqual(json.loads(tool("redrive start awaited --to target --wait 1m --json").stdout)["moved"], 3)
+
+
+class Screen:
+    """Runs the CLI with stdout and stderr on a terminal, and keeps what it writes there."""
+
+    def __init__(self, line, delay="0s", stdin=subprocess.DEVNULL, stderr=None):
+        self.screen, terminal = pty.openpty()
+        env = {**os.environ, "HOLDFAST_PROGRESS_DELAY": delay}
+        self.process = subprocess.Popen(
+            [TOOL, *line.split()], stdin=stdin, stdout=terminal, stderr=stderr or terminal, env=env
+        )
+        os.close(terminal)
+        self.text = ""
+
+    def wait_for(self, pattern):
+        while not re.search(pattern, self.text):
+            self.text += os.read(self.screen, 4096).decode()
+
+    def finish(self, code=0):
+        """Returns the lines that stay on the screen."""
+        with contextlib.suppress(OSError):  # the terminal has no writer any more
+            while piece := os.read(self.screen, 4096):
+                self.text += piece.decode()
+        os.close(self.screen)
+        assert self.process.wait() == code, self.text
+        lines = []
+        for written in self.text.split("\n"):
+            line = ""
+            for part in written.split("\r"):
+                line = part + line[len(part) :]
+            lines.append(line.rstrip())
+        return "\n".join(lines)
+
+
+class Progress(unittest.TestCase):
+    def check(self, line, shown, left, **options):
+        screen = Screen(line, **options)
+        self.assertRegex(screen.finish(), rf"(?s)\A{left}.*\n\Z")
+        self.assertRegex(screen.text, shown)
+        # The line was erased, not merely overwritten by something longer.
+        self.assertRegex(screen.text, rf"\r +\r{left}")
+
+    def send(self, queue, count):
+        Path("lines").write_text("hello\n" * count)
+        with open("lines") as lines:
+            self.check(f"send {queue} --lines", r"\rsend: \d+ messages \(\d+%\), \d+/s", f"{count} sent", stdin=lines)
+
+    def test_purge(self):
+        fill("purged", 0)
+        self.send("purged", 3000)
+        self.check("queue purge purged --state ready", r"purge: \d+ of 3000 messages", "purged purged")
+
+    def test_backup_and_restore(self):
+        amount = r": [\d.]+ \w*B of [\d.]+ \w*B \(\d+%\), "
+        self.check("cluster backup saved", r"\rbackup: [\d.]+ \w*B", "saved: ")
+        self.check("cluster check-backup saved", "check-backup" + amount, "saved ")
+        self.check("cluster restore saved --data fresh", "restore" + amount, "fresh ")
+
+    def test_redrive_and_move(self):
+        fill("slow-target", 0)
+        for number, line in enumerate(["redrive start {} --to slow-target", "queue move {} slow-target"]):
+            fill(f"slow{number}", 0)
+            self.send(f"slow{number}", 1000)
+            screen = Screen(line.format(f"slow{number}") + " --rate 1 --wait 1h")
+            screen.wait_for(r"(redrive|move): [1-9]\d* of 1000 messages")
+            tool("redrive cancel", tool(f"redrive list slow{number}").stdout.split()[0])
+            self.assertRegex(screen.finish(), r"\A\d+  cancelled .*\n\Z")
+
+    def test_it_appears_while_stdin_is_idle_and_makes_way_for_an_error(self):
+        fill("fed", 0)
+        tool("topic create fed")
+        tool("topic subscribe fed fed")
+        screen = Screen("publish fed --lines", delay="", stdin=subprocess.PIPE)
+        os.write(screen.process.stdin.fileno(), b"a\nb\n")
+        screen.wait_for("publish: 2 messages, ")
+        tool("topic delete fed --force")
+        with screen.process.stdin as lines:
+            lines.write(b"c\n")
+        self.assertRegex(screen.finish(code=1), r"\Aholdfast: publish fed .*\n2 sent")
+        self.assertRegex(screen.text, r"\r +\rholdfast: ")
+
+    def test_nothing_for_short_work_or_without_a_terminal(self):
+        with open("stderr", "w") as stderr:
+            for options in ({"delay": "1h"}, {"stderr": stderr}):
+                screen = Screen("cluster backup quiet", **options)
+                screen.finish()
+                self.assertRegex(screen.text, r"\Aquiet: [^\r]*\r\n\Z")
+        self.assertEqual(Path("stderr").read_text(), "")
 
 
 class UsersText(unittest.TestCase):

@@ -113,7 +113,7 @@ static int teardown(void **state)
 static int restore(struct fixture *f, struct raftlog_backup *out)
 {
     f->why[0] = '\0';
-    return raftlog_restore(f->file, f->target, out, f->why, sizeof f->why);
+    return raftlog_restore(f->file, f->target, NULL, out, f->why, sizeof f->why);
 }
 
 /* Refused with this status, and nothing is left behind. */
@@ -127,7 +127,7 @@ static void assert_refused(struct fixture *f, int status)
     }
     assert_non_null(strstr(f->why, ": "));
     assert_int_not_equal(access(f->target, F_OK), 0);
-    rc = raftlog_check_backup(f->file, &b, f->why, sizeof f->why);
+    rc = raftlog_check_backup(f->file, NULL, &b, f->why, sizeof f->why);
     if (rc != status) {
         fail_msg("checked: %s instead of %s: %s", status_name(rc), status_name(status),
                  f->why);
@@ -140,7 +140,7 @@ static void a_backup_is_checked_without_restoring_it(void **state)
     struct fixture *f = *state;
     struct raftlog_backup b;
 
-    assert_int_equal(raftlog_check_backup(f->file, &b, f->why, sizeof f->why), HF_OK);
+    assert_int_equal(raftlog_check_backup(f->file, NULL, &b, f->why, sizeof f->why), HF_OK);
     assert_true(b.digest == rig_digest(&f->rig));
     assert_true(b.index == machine_applied(f->rig.machine));
     assert_string_equal(b.cluster, "red");

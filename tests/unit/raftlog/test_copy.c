@@ -255,7 +255,7 @@ static uint64_t restored(struct nodes *n, struct raftlog_backup *about)
     take(n, &t, file, 0);
     raftlog_copy_end(t.copy);
     nodes_stop(n, 1);
-    if (raftlog_restore(file, n->node[2].dir, about, why, sizeof why) != HF_OK) {
+    if (raftlog_restore(file, n->node[2].dir, NULL, about, why, sizeof why) != HF_OK) {
         fail_msg("%s", why);
     }
     /* It is started with itself alone, or with whoever else: founded is alone. */
