@@ -290,6 +290,8 @@
     X(REPORTS, 418, "reports", "maps") \
     X(RATE_LIMITED_UNTIL, 440, "rate_limited_until", "int") \
     X(RATE_LIMITED_MS, 441, "rate_limited_ms", "uint") \
-    X(RATE_LIMITED_GROUPS, 442, "rate_limited_groups", "uint")
+    X(RATE_LIMITED_GROUPS, 442, "rate_limited_groups", "uint") \
+    X(WHERE, 480, "where", "text") \
+    X(DUE_FROM, 481, "due_from", "int")
 
 #endif

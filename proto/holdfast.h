@@ -364,6 +364,10 @@ struct hf_replay {
 HF_API int hf_replay(struct hf_client *client, const char *queue,
                      const struct hf_replay *replay, uint64_t *count,
                      struct hf_error *error);
+/* The same for the messages that were sent, or were first due, at from_ms or later.
+ * HF_E_UNSUPPORTED: the cluster is below level 4. */
+HF_API int hf_replay_due(struct hf_client *client, const char *queue, int64_t from_ms,
+                         uint64_t *count, struct hf_error *error);
 
 enum hf_pause_mode {
     HF_PAUSE_NONE = 0, /* resume */
@@ -474,6 +478,13 @@ HF_API int hf_topic_subscribe(struct hf_client *client, const char *topic,
 HF_API int hf_topic_subscribe_fallback(struct hf_client *client, const char *topic,
                                        const char *queue, const char *filter, int *existed,
                                        struct hf_error *error);
+/* The same, but messages must also match `where`, an expression over their attributes such
+ * as "region = 'eu' AND amount > 100". HF_E_INVALID_ARGUMENT: the error's message has the
+ * position of the mistake. HF_E_UNSUPPORTED: the cluster is below level 4. */
+HF_API int hf_topic_subscribe_where(struct hf_client *client, const char *topic,
+                                    const char *queue, const char *filter,
+                                    const char *where, int fallback, int *existed,
+                                    struct hf_error *error);
 HF_API int hf_topic_unsubscribe(struct hf_client *client, const char *topic,
                                 const char *queue, struct hf_error *error);
 /* Set labels of a topic, or of the subscription of a queue (else NULL): texts that mean
@@ -493,6 +504,8 @@ HF_API int hf_topic_list(struct hf_client *client, const char *prefix,
                          struct hf_error *error);
 /* Of an answer of hf_topic_show: is subscriptions[which] a fallback? */
 HF_API int hf_topic_is_fallback(const struct hf_topics *shown, size_t which);
+/* The expression of subscriptions[which], which lives as long as the answer; empty = none. */
+HF_API struct hf_bytes hf_topic_where(const struct hf_topics *shown, size_t which);
 /* Messages published to topics->items[which] that no queue took. */
 HF_API uint64_t hf_topic_unrouted(const struct hf_topics *topics, size_t which);
 HF_API void hf_topics_free(struct hf_topics *topics);

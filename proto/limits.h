@@ -12,6 +12,7 @@
 #define LIMIT_BATCH 256u                /* entries of one send, settle or receive */
 #define LIMIT_BATCH_BYTES (1u << 20)    /* bodies of one batch, unless it is one message */
 #define LIMIT_MESSAGE_BYTES (4u << 20)  /* hard limit of body + attributes */
+#define LIMIT_UNCOUNTED_BYTES 65536u    /* beyond it, for a send with `counted_bytes` */
 #define LIMIT_QUEUE_NAME 128u
 #define LIMIT_TAG 64u
 #define LIMIT_KEYS 8u
@@ -24,6 +25,9 @@
 #define LIMIT_LABELS_BYTES 32768u       /* all of them, with their names */
 #define LIMIT_TOPIC_LABELS_BYTES 4096u  /* of a topic, and of each subscription */
 #define LIMIT_FILTER 1024u
+#define LIMIT_WHERE 4096u               /* a filter expression */
+#define LIMIT_WHERE_DEPTH 32u           /* its brackets inside each other */
+#define LIMIT_WHERE_SEARCHED 65536u     /* of one message that it searches or compares */
 #define LIMIT_CURSOR 256u
 #define LIMIT_RETRY_SETTINGS 16u        /* pairs of a message's own retry policy */
 #define LIMIT_RETRY_STEPS 16u           /* delays in a retry policy's list */

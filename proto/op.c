@@ -1056,7 +1056,7 @@ static int check_send_entry(struct decode *d, const struct op_send_entry *entry)
         return refuse(d, HF_E_INVALID_ARGUMENT, "deliver_at",
                       "cannot be combined with delay: use only one of them");
     }
-    if (bytes > LIMIT_MESSAGE_BYTES) {
+    if (bytes > LIMIT_MESSAGE_BYTES + (entry->counted_bytes != 0 ? LIMIT_UNCOUNTED_BYTES : 0)) {
         refuse_bounds(d, 0, LIMIT_MESSAGE_BYTES);
         return refuse(d, HF_E_TOO_LARGE, "body",
                       "and attributes have %" PRIu64 " bytes but may have at most %u: "
@@ -1495,8 +1495,8 @@ static int check_replay(struct decode *d, const struct op_replay *replay)
                           ? "cannot be combined with id: use only one of them"
                           : "is missing: specify a start time or an id");
     }
-    if (replay->has_id && replay->to.set) {
-        return refuse(d, HF_E_INVALID_ARGUMENT, "to",
+    if (replay->has_id && (replay->to.set || replay->due_from.set)) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, replay->to.set ? "to" : "due_from",
                       "cannot be combined with id: omit it");
     }
     return HF_OK;

@@ -499,7 +499,8 @@ struct op_send_entry {
     struct optional_ms ttl;
     /* the size by the rules of the sender's protocol, which is compared with
      * `max_message_bytes` instead of the stored size; it counts as at least the
-     * stored size less 4096. Ignored for recurring messages; 1..UINT32_MAX */
+     * stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if
+     * `max_message_bytes` is 4 MiB. Ignored for recurring messages; 1..UINT32_MAX */
     uint32_t counted_bytes;
 };
 
@@ -755,6 +756,11 @@ struct op_replay {
     struct optional_ms to;
     bool has_id;
     struct message_id id; /* id of the message; give this or `from` */
+    /* only those that were sent, or were first due, at or after this time, in Unix
+     * ms; not with `id`; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms due_from;
+    /* with `due_from`: from the previous response; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
 };
 
 /* As op_send, to every queue whose filter takes the message. */
@@ -892,6 +898,9 @@ struct op_topic_subscribe {
     /* labels to set in the same step, as with TOPIC_LABEL; raw msgpack;
      * 0..LIMIT_LABELS */
     struct slice labels;
+    /* a filter expression over attributes, such as `region = 'eu' AND amount > 100`;
+     * absent = none; 0..LIMIT_WHERE bytes */
+    struct slice where;
 };
 
 struct op_topic_unsubscribe {
@@ -1393,7 +1402,8 @@ struct op_count_reply {
     uint64_t count; /* number of messages affected */
     /* QUEUE_PURGE, REPLAY, RECLAIM: work may remain, so repeat the request */
     bool more;
-    /* QUEUE_PURGE, RECLAIM with `more`: pass it to continue; 0..LIMIT_CURSOR bytes */
+    /* QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue; 0..LIMIT_CURSOR
+     * bytes */
     struct slice cursor;
 };
 
@@ -1694,6 +1704,7 @@ struct op_subscription {
     /* strings that users keep with the subscription; raw msgpack; 0..LIMIT_LABELS */
     struct slice labels;
     bool fallback; /* it gets only the messages that match no ordinary subscription */
+    struct slice where; /* filter expression over attributes; absent = none */
 };
 
 struct op_topic_info {

@@ -73,6 +73,8 @@
       "how long acked messages are kept for replay; 0 = not at all")                   \
     X(retain_acked_bytes, 41, BYTES, 0, 0, INT64_MAX, "", 1,                           \
       "remove the oldest acked messages above this size; 0 = no limit")                \
+    X(retain_acked_low_disk, 46, ENUM, 0, 0, 1, "keep|delete", 4,                      \
+      "whether the oldest acked messages are removed early when disk space is low")    \
     X(on_expire, 42, ENUM, 0, 0, 1, "delete|dead_letter", 1,                           \
       "what happens to a message whose ttl or retention has expired")                  \
     X(dedup_window, 50, MS, 300000, 0, LIMIT_DEDUP_WINDOW_MS, "", 1,                   \

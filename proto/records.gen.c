@@ -385,7 +385,7 @@ static const struct field op_send_entry_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_send_entry, counted_bytes), .low = 1,
      .high = UINT32_MAX,
-     .meaning = "the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored size; it counts as at least the stored size less 4096. Ignored for recurring messages"},
+     .meaning = "the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if `max_message_bytes` is 4 MiB. Ignored for recurring messages"},
 };
 
 static const struct record op_send_entry_record = RECORD(op_send_entry);
@@ -734,6 +734,12 @@ static const struct field op_replay_fields[] = {
      .offset = offsetof(struct op_replay, id),
      .offset_more = offsetof(struct op_replay, has_id), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "id of the message; give this or `from`"},
+    {.number = FIELD_DUE_FROM, .kind = KIND_OPTIONAL_MS, .flags = FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_replay, due_from), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "only those that were sent, or were first due, at or after this time, in Unix ms; not with `id`"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES, .flags = FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_replay, cursor), .high = LIMIT_CURSOR,
+     .meaning = "with `due_from`: from the previous response"},
 };
 
 static const struct field op_publish_fields[] = {
@@ -927,6 +933,9 @@ static const struct field op_topic_subscribe_fields[] = {
      .offset = offsetof(struct op_topic_subscribe, labels), .high = LIMIT_LABELS,
      .types = 1u << PACK_NIL | 1u << PACK_TEXT | 1u << PACK_BYTES,
      .meaning = "labels to set in the same step, as with TOPIC_LABEL"},
+    {.number = FIELD_WHERE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_topic_subscribe, where), .high = LIMIT_WHERE,
+     .meaning = "a filter expression over attributes, such as `region = 'eu' AND amount > 100`; absent = none"},
 };
 
 static const struct field op_topic_unsubscribe_fields[] = {
@@ -1825,7 +1834,7 @@ static const struct field op_count_reply_fields[] = {
      .meaning = "QUEUE_PURGE, REPLAY, RECLAIM: work may remain, so repeat the request"},
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_count_reply, cursor), .high = LIMIT_CURSOR,
-     .meaning = "QUEUE_PURGE, RECLAIM with `more`: pass it to continue"},
+     .meaning = "QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue"},
 };
 
 static const struct field op_sample_fields[] = {
@@ -2488,6 +2497,9 @@ static const struct field op_subscription_fields[] = {
     {.number = FIELD_FALLBACK, .kind = KIND_BOOL,
      .offset = offsetof(struct op_subscription, fallback), .high = 1,
      .meaning = "it gets only the messages that match no ordinary subscription"},
+    {.number = FIELD_WHERE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_subscription, where), .high = LIMIT_FRAME_BYTES,
+     .meaning = "filter expression over attributes; absent = none"},
 };
 
 static const struct record op_subscription_record = RECORD(op_subscription);

@@ -49,6 +49,8 @@
  *      the command RECEIVE_CANCEL; a receive with `partial` or a session repeats what is left of its attempt
  *      the command SESSION_CLOSE; the first epoch of a producer session is its internal number
  *      a token that was created with another token of its user is removed with that one
+ *      a subscription takes `where`; a replay takes `due_from`; the queue attribute `retain_acked_low_disk`
+ *      a message with `counted_bytes` may exceed 4 MiB by LIMIT_UNCOUNTED_BYTES
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

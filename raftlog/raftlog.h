@@ -144,6 +144,8 @@ bool raftlog_hands_over(const struct raftlog *r);
 /* Free space is below disk_refuse_bytes, here or on so many voters that the others are no
  * majority, or the store is above its quota: refuse sends with DiskLow. */
 bool raftlog_disk_low(const struct raftlog *r);
+/* How much of the state should be removed to stay well clear of that; usually 0. */
+uint64_t raftlog_excess_bytes(const struct raftlog *r);
 
 #define RAFTLOG_DISK_WHY 160u
 

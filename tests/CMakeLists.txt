@@ -40,7 +40,7 @@ foreach(source ${UNIT_SOURCES})
     if(name MATCHES "^test_(memory|client|client_consumer)$") # fails allocations one by one
         target_link_options(${name} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
     endif()
-    if(name MATCHES "^test_(attribute|config|gateway_.*|metrics|op|op_vectors|protocol_doc|tool_command)$") # read docs and seeds
+    if(name MATCHES "^test_(attribute|config|gateway_.*|metrics|op|op_vectors|protocol_doc|where|tool_command)$") # read docs and seeds
         target_compile_definitions(${name} PRIVATE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}")
     endif()
     if(name STREQUAL test_saved_text) # plays a cluster

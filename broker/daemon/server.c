@@ -491,6 +491,7 @@ static void server_on_sweep(uv_timer_t *timer)
     }
     server_tell_parked(s);
     server_tell_deletions(s);
+    leader_free_space(s->leader);
 }
 
 static size_t server_buffer_bytes(void *conns)

@@ -376,6 +376,8 @@ static const struct tool_flag topic_subscribe_flags[] = {
                               "subscription"},
     {"filter", "EXPR", false, "only messages with a matching tag, such as 'a' or 'a "
                               "|| b' (default: all messages)"},
+    {"where", "EXPR", false,
+     "only messages whose attributes match, such as \"region = 'eu' AND amount > 100\""},
     {NULL, NULL, false, NULL},
 };
 
@@ -596,7 +598,7 @@ const struct tool_command tool_commands[] = {
      look_flags, tool_topic_show},
     {"topic subscribe", "TOPIC QUEUE", 2, 2, "subscribe a queue to a topic",
      "The queue gets a copy of every matching message that is published to the "
-     "topic. Subscribing again replaces the filter.", topic_subscribe_flags,
+     "topic. Subscribing again replaces both filters.", topic_subscribe_flags,
      tool_topic_subscribe},
     GENERATED_TOPIC_COMMANDS
     {"publish", "TOPIC [BODY]", 1, 2,

@@ -62,8 +62,9 @@ int tool_topic_subscribe(struct tool *t)
     if (!tool_flag_filter(t, "filter", &filter) || client == NULL) {
         return TOOL_USAGE;
     }
-    if ((tool_flag(t, "fallback") != NULL ? hf_topic_subscribe_fallback : hf_topic_subscribe)(
-            client, t->words[0], t->words[1], filter, &existed, &error) != HF_OK) {
+    if (hf_topic_subscribe_where(client, t->words[0], t->words[1], filter,
+                                 tool_flag(t, "where"), tool_flag(t, "fallback") != NULL,
+                                 &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     return done(t, existed ? "subscribed, its filter is replaced" : "subscribed");
@@ -118,6 +119,9 @@ static json_t *subscriptions(struct hf_topics *shown)
         json_t *one = json_pack("{s:s%}", "queue", s->queue.data, s->queue.len);
 
         format_json_bytes(one, "filter", s->filter);
+        if (hf_topic_where(shown, i).len > 0) {
+            format_json_bytes(one, "where", hf_topic_where(shown, i));
+        }
         json_object_set_new(one, "labels", labels_of(shown, i + 1));
         json_object_set_new(one, "fallback", json_boolean(hf_topic_is_fallback(shown, i)));
         json_array_append_new(list, one);
@@ -173,10 +177,14 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
     print_labels(shown, 0);
     for (size_t i = 0; i < topic->subscription_count; i++) {
         const struct hf_subscription *s = &topic->subscriptions[i];
+        struct hf_bytes where = hf_topic_where(shown, i);
 
         format_print(stdout, "  %.*s  %.*s%s\n", (int)s->queue.len, (const char *)s->queue.data,
                (int)s->filter.len, (const char *)s->filter.data,
                hf_topic_is_fallback(shown, i) ? "  (fallback)" : "");
+        if (where.len > 0) {
+            format_print(stdout, "    where %.*s\n", (int)where.len, (const char *)where.data);
+        }
         print_labels(shown, i + 1);
     }
 }

@@ -529,4 +529,8 @@ int client_read_attributes(struct slice raw, struct arena *arena,
 int client_read_texts(struct slice raw, struct arena *arena,
                       const struct hf_bytes **out, size_t *count);
 
+/* HF_E_UNSUPPORTED if the cluster is below this level. Ask before you send a field that
+ * must not be ignored: a node of an older release skips the fields that it does not know. */
+int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error);
+
 #endif

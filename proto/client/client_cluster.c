@@ -253,6 +253,20 @@ static size_t without_twins(struct hf_node *nodes, size_t count)
     return kept;
 }
 
+int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error)
+{
+    struct client_call *call = client_call_new(OP_NODE_STATUS);
+    struct op_reply reply;
+    int rc = call != NULL ? client_ask_numbers(c, call, &reply, error)
+                          : client_out_of_memory(error);
+
+    if (rc == HF_OK && reply.node_status.level < level) {
+        return client_error(error, HF_E_UNSUPPORTED,
+                            "this needs cluster level %u: upgrade all nodes", level);
+    }
+    return rc;
+}
+
 int hf_cluster_status(struct hf_client *c, int digest, struct hf_node *nodes,
                       size_t capacity, size_t *count, struct hf_error *error)
 {

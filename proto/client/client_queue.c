@@ -187,8 +187,9 @@ int hf_queue_purge_some(struct hf_client *c, const char *queue,
     return rc;
 }
 
-int hf_replay(struct hf_client *c, const char *queue, const struct hf_replay *replay,
-              uint64_t *count, struct hf_error *error)
+static int replay_steps(struct hf_client *c, const char *queue,
+                        const struct hf_replay *replay, bool by_due, uint64_t *count,
+                        struct hf_error *error)
 {
     struct client_answer *last = NULL;
     struct optional_ms to = {.set = false};
@@ -196,6 +197,9 @@ int hf_replay(struct hf_client *c, const char *queue, const struct hf_replay *re
 
     if (count != NULL) {
         *count = 0;
+    }
+    if (rc == HF_OK && by_due) {
+        rc = client_require_level(c, 4, error);
     }
     while (rc == HF_OK && has_more(last)) {
         struct client_call *call = client_call_new(OP_REPLAY);
@@ -208,6 +212,10 @@ int hf_replay(struct hf_client *c, const char *queue, const struct hf_replay *re
             call->request.replay.from =
                 client_optional(!replay->has_id, replay->from_ms);
             call->request.replay.to = to;
+            call->request.replay.due_from = client_optional(by_due, replay->from_ms);
+            if (last != NULL) {
+                call->request.replay.cursor = last->reply.count.cursor;
+            }
         }
         rc = step(c, call, &last, count, error);
         if (rc == HF_OK && !to.set) {
@@ -218,6 +226,19 @@ int hf_replay(struct hf_client *c, const char *queue, const struct hf_replay *re
     }
     client_answer_free(last);
     return rc;
+}
+
+int hf_replay(struct hf_client *c, const char *queue, const struct hf_replay *replay,
+              uint64_t *count, struct hf_error *error)
+{
+    return replay_steps(c, queue, replay, false, count, error);
+}
+
+int hf_replay_due(struct hf_client *c, const char *queue, int64_t from_ms, uint64_t *count,
+                  struct hf_error *error)
+{
+    return replay_steps(c, queue, &(struct hf_replay){.from_ms = from_ms}, true, count,
+                        error);
 }
 
 int hf_reclaim(struct hf_client *c, const char *queue, const struct hf_reclaim *reclaim,

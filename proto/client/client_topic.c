@@ -67,11 +67,15 @@ static int begin(enum op_code op, const char *topic, struct client_call **out,
 }
 
 static int subscribe(struct hf_client *c, const char *topic, const char *queue,
-                     const char *filter, bool fallback, int *existed, struct hf_error *error)
+                     const char *filter, const char *where, bool fallback, int *existed,
+                     struct hf_error *error)
 {
     struct client_call *call;
     int rc = client_check_name(queue, error);
 
+    if (rc == HF_OK && where != NULL) {
+        rc = client_require_level(c, 4, error);
+    }
     if (rc == HF_OK) {
         rc = begin(OP_TOPIC_SUBSCRIBE, topic, &call, error);
     }
@@ -84,19 +88,29 @@ static int subscribe(struct hf_client *c, const char *topic, const char *queue,
     if (filter != NULL) {
         call->request.topic_subscribe.filter = slice_text(filter);
     }
+    if (where != NULL) {
+        call->request.topic_subscribe.where = slice_text(where);
+    }
     return run(c, call, existed, error);
 }
 
 int hf_topic_subscribe(struct hf_client *c, const char *topic, const char *queue,
                        const char *filter, int *existed, struct hf_error *error)
 {
-    return subscribe(c, topic, queue, filter, false, existed, error);
+    return subscribe(c, topic, queue, filter, NULL, false, existed, error);
 }
 
 int hf_topic_subscribe_fallback(struct hf_client *c, const char *topic, const char *queue,
                                 const char *filter, int *existed, struct hf_error *error)
 {
-    return subscribe(c, topic, queue, filter, true, existed, error);
+    return subscribe(c, topic, queue, filter, NULL, true, existed, error);
+}
+
+int hf_topic_subscribe_where(struct hf_client *c, const char *topic, const char *queue,
+                             const char *filter, const char *where, int fallback,
+                             int *existed, struct hf_error *error)
+{
+    return subscribe(c, topic, queue, filter, where, fallback != 0, existed, error);
 }
 
 int hf_topic_label(struct hf_client *c, const char *topic, const char *queue,
@@ -131,6 +145,15 @@ int hf_topic_is_fallback(const struct hf_topics *shown, size_t which)
 
     return shown->count == 1 && which < shown->items->subscription_count &&
            kept->reply.topic_list.topics->subscriptions[which].fallback;
+}
+
+struct hf_bytes hf_topic_where(const struct hf_topics *shown, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)shown;
+
+    return client_bytes(shown->count == 1 && which < shown->items->subscription_count
+                            ? kept->reply.topic_list.topics->subscriptions[which].where
+                            : (struct slice){0});
 }
 
 uint64_t hf_topic_unrouted(const struct hf_topics *topics, size_t which)

@@ -145,6 +145,12 @@ func WithRetainAckedBytes(value int64) QueueOption {
 	return QueueOption{"retain_acked_bytes", value}
 }
 
+// WithRetainAckedLowDisk sets retain_acked_low_disk: whether the oldest acked messages are removed early when
+// disk space is low. One of: keep, delete.
+func WithRetainAckedLowDisk(value string) QueueOption {
+	return QueueOption{"retain_acked_low_disk", value}
+}
+
 // WithOnExpire sets on_expire: what happens to a message whose ttl or retention has expired. One of: delete,
 // dead_letter.
 func WithOnExpire(value string) QueueOption {

@@ -273,8 +273,8 @@ func (o Ops) TopicList(ctx context.Context, request wire.TopicListRequest) (*wir
 	return ask[wire.TopicListReply](ctx, o.client, &request)
 }
 
-// TopicSubscribe: Subscribe a queue to a topic. The queue gets a copy of each later message that matches the
-// filter. Subscribing again replaces the filter. A topic has at most 256 subscriptions.
+// TopicSubscribe: Subscribe a queue to a topic. The queue gets a copy of each later message that matches both
+// filter and where. Subscribing again replaces them. A topic has at most 256 subscriptions.
 func (o Ops) TopicSubscribe(ctx context.Context, request wire.TopicSubscribeRequest) (*wire.ExistedReply, error) {
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }

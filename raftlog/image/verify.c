@@ -590,9 +590,14 @@ static int see_topicsub(void *ctx, struct slice key, struct slice value)
     uint32_t number = bytes_get_u32(key.data + key.len - 4);
     struct slice topic = slice_of(key.data, key.len - 5);
     uint8_t back[4 + LIMIT_QUEUE_NAME];
+    struct topic_subscription sub;
+    struct where_error why;
     struct slice other;
 
-    (void)value;
+    if (topic_subscription_decode(value, &sub) != HF_OK ||
+        (sub.where.data != NULL && where_check(sub.where, &why) == 0)) {
+        return wrong(v, "a subscription of queue %u has an invalid filter", number);
+    }
     bytes_put_u32(back, number);
     memcpy(back + 4, topic.data, topic.len);
     v->subscriptions++;

@@ -8,6 +8,10 @@
 
 /* So many of the oldest go with one ack when space is short; the rest is a chore. */
 #define DROP_AT_ONCE 4
+/* Where a replay continues: acked i64, id u64. */
+#define CURSOR_BYTES 16u
+/* About what the records of a kept message take beside its body and attributes. */
+#define RECORDS_BYTES 200u
 
 static struct slice acked_key(uint8_t key[ACKED_KEY_BYTES], uint32_t queue,
                               int64_t acked_ms, uint64_t id)
@@ -92,18 +96,18 @@ bool acked_holds(struct machine *m, const struct queue *q, uint64_t id)
            store_get(m->store, TREE_ACKED_AT, look_key(key, q->number, id), &value);
 }
 
-/* The oldest, not acked before `from`; the cursor is on it. */
+/* The oldest from this time and id on; the cursor is on it. */
 static bool oldest(struct machine *m, const struct queue *q, int64_t from_ms,
-                   int64_t *acked_ms, uint64_t *id, struct slot *slot)
+                   uint64_t from_id, int64_t *acked_ms, uint64_t *id, struct slot *slot)
 {
     uint8_t from[ACKED_KEY_BYTES];
     struct slice key;
     struct slice value;
 
-    if (!store_seek(m->store, TREE_ACKED, acked_key(from, q->number, from_ms, 0), &key,
-                    &value) ||
+    if (!store_seek(m->store, TREE_ACKED, acked_key(from, q->number, from_ms, from_id),
+                    &key, &value) ||
         bytes_get_u32(key.data) != q->number) {
-        store_expect(m->store, from_ms > 0 || q->acked == 0); /* I20 */
+        store_expect(m->store, from_ms > 0 || from_id > 0 || q->acked == 0); /* I20 */
         return false;
     }
     *acked_ms = bytes_get_i64(key.data + 4);
@@ -134,7 +138,7 @@ bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms)
     uint64_t id;
     struct slot slot;
 
-    if (!oldest(m, q, 0, &acked_ms, &id, &slot) || acked_ms >= before_ms) {
+    if (!oldest(m, q, 0, 0, &acked_ms, &id, &slot) || acked_ms >= before_ms) {
         return false;
     }
     (void)leave(m, q, id, &slot);
@@ -160,7 +164,7 @@ void acked_expect(struct machine *m, struct queue *q)
     uint64_t id;
     struct slot slot;
 
-    if (q->acked != 0 && oldest(m, q, 0, &acked_ms, &id, &slot)) {
+    if (q->acked != 0 && oldest(m, q, 0, 0, &acked_ms, &id, &slot)) {
         queue_expect(&m->queues, q, LANE_CHORE,
                      over_space(q) ? m->now_ms : end_of(q, acked_ms));
     }
@@ -179,6 +183,36 @@ uint32_t acked_remove_purged(struct machine *m, struct queue *q, struct slice va
     return place_sweep(m, q, id, &slot) / 16;
 }
 
+bool machine_find_expendable(struct machine *m, uint64_t bytes,
+                             struct machine_expendable *out)
+{
+    const struct queue *q = NULL;
+    int64_t acked_ms = 0;
+    uint64_t id = 0;
+    struct slot slot;
+
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        const struct queue *other = m->queues.all[i];
+
+        if (other->acked > 0 && other->config.value[QUEUE_retain_acked_low_disk] != 0 &&
+            (other->flags & QUEUE_DELETED) == 0 &&
+            (q == NULL || other->acked_bytes > q->acked_bytes)) {
+            q = other;
+        }
+    }
+    if (q == NULL) {
+        return false;
+    }
+    *out = (struct machine_expendable){.queue = slice_of(q->name, q->name_len)};
+    for (uint32_t n = 0; n < LIMIT_FIRE && out->bytes < bytes &&
+                         oldest(m, q, acked_ms, id + (n > 0), &acked_ms, &id, &slot);
+         n++) {
+        out->bytes += slot.bytes + RECORDS_BYTES;
+    }
+    out->before_ms = acked_ms + 1;
+    return out->bytes > 0;
+}
+
 /* ---- replay ---- */
 
 int check_replay(struct machine *m, const struct op_replay *op, struct op_error *error)
@@ -187,6 +221,11 @@ int check_replay(struct machine *m, const struct op_replay *op, struct op_error 
 
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
+    }
+    if (op->cursor.data != NULL &&
+        (op->cursor.len != CURSOR_BYTES || bytes_get_i64(op->cursor.data) < 0)) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
+                      "this cursor is not from a response to such a request");
     }
     if (q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
@@ -273,6 +312,27 @@ static int replay_one(struct machine *m, struct queue *q, uint64_t id,
     return HF_OK;
 }
 
+/* A replay changes the times in the slot, so ask the message itself. */
+static bool was_due_before(struct machine *m, uint64_t id, struct optional_ms from)
+{
+    struct message message;
+
+    return from.set && message_peek(m->store, id, &message) &&
+           message.position_ms < from.value;
+}
+
+static struct slice replay_cursor(struct machine *m, int64_t acked_ms, uint64_t id)
+{
+    uint8_t *at = apply_array(m, CURSOR_BYTES, 1);
+
+    if (at == NULL) {
+        return (struct slice){0};
+    }
+    bytes_put_i64(at, acked_ms);
+    bytes_put_u64(at + 8, id);
+    return slice_of(at, CURSOR_BYTES);
+}
+
 void apply_replay(struct machine *m, const struct apply *a)
 {
     const struct op_replay *op = &a->request->replay;
@@ -281,6 +341,7 @@ void apply_replay(struct machine *m, const struct apply *a)
     uint64_t count = 0;
     uint32_t budget = LIMIT_FIRE;
     int64_t from_ms = op->from.set ? op->from.value : 0;
+    uint64_t from_id = 0;
     int64_t to_ms = op->to.set ? op->to.value : INT64_MAX;
 
     if (check_replay(m, op, error) != HF_OK) {
@@ -293,14 +354,23 @@ void apply_replay(struct machine *m, const struct apply *a)
         }
         return;
     }
+    if (op->cursor.data != NULL) {
+        from_ms = bytes_get_i64(op->cursor.data);
+        from_id = bytes_get_u64(op->cursor.data + 8);
+    }
     while (budget-- > 0) {
         int64_t acked_ms;
         uint64_t id;
         struct slot slot;
 
-        if (!oldest(m, q, from_ms, &acked_ms, &id, &slot) || acked_ms >= to_ms) {
+        if (!oldest(m, q, from_ms, from_id, &acked_ms, &id, &slot) || acked_ms >= to_ms) {
             a->reply->count.count = count;
             return;
+        }
+        if (was_due_before(m, id, op->due_from)) {
+            from_ms = acked_ms;
+            from_id = id + 1;
+            continue;
         }
         if (!place_is_purged(q, id, &slot) && queue_is_full(q, slot.bytes)) {
             if (count == 0) {
@@ -318,4 +388,7 @@ void apply_replay(struct machine *m, const struct apply *a)
     }
     a->reply->count.count = count;
     a->reply->count.more = count != 0 || error->status == HF_OK;
+    if (op->due_from.set && a->reply->count.more) {
+        a->reply->count.cursor = replay_cursor(m, from_ms, from_id);
+    }
 }

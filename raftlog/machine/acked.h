@@ -5,7 +5,8 @@
  *
  * They are no live messages: no limit of the queue counts them, nothing finds them but
  * peek and replay. They go when retain_acked has passed, when retain_acked_bytes are
- * exceeded (the oldest first), and with a purge.
+ * exceeded (the oldest first), and with a purge. The leader purges the oldest of a queue with
+ * retain_acked_low_disk=delete when space is short.
  *
  * I20: `acked` and `acked_at` mirror each other; q->acked and q->acked_bytes are exact. */
 #ifndef HF_RAFTLOG_ACKED_H

@@ -301,6 +301,7 @@ void machine_close(struct machine *m)
         store_close(m->store);
     }
     queue_table_done(&m->queues);
+    where_cache_done(&m->wheres);
     arena_done(&m->arena);
     arena_done(&m->check_arena);
     op_buffer_done(&m->scratch);
@@ -609,6 +610,17 @@ bool machine_store_full(const struct machine *m)
         return true;
     }
     return map_room < (map_room + used) / 4;
+}
+
+uint64_t machine_store_excess_bytes(const struct machine *m)
+{
+    uint64_t used = store_used_bytes(m->store);
+    uint64_t most = (store_room_bytes(m->store) + used) / 4 * 3;
+    uint64_t live;
+
+    most = (m->quota_bytes != 0 && m->quota_bytes < most ? m->quota_bytes : most) / 4 * 3;
+    live = used > most ? store_live_bytes(m->store) : 0; /* `used` costs less to ask */
+    return live > most ? live - most : 0;
 }
 
 uint64_t machine_store_bytes(const struct machine *m)

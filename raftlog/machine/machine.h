@@ -152,6 +152,15 @@ struct machine_use {
 };
 /* False: the queue is gone, or is not to be deleted when unused. */
 bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out);
+/* Acked messages that may be removed when space is short (retain_acked_low_disk). */
+struct machine_expendable {
+    struct slice queue; /* borrowed until the next apply */
+    int64_t before_ms;  /* those acked before this time, at most LIMIT_FIRE */
+    uint64_t bytes;     /* about what they take */
+};
+/* Choose about `bytes` of the oldest from the queue that has most. False: there are none. */
+bool machine_find_expendable(struct machine *m, uint64_t bytes,
+                             struct machine_expendable *out);
 /* Count a receive that found nothing. Memory only: such receives are not logged. */
 void machine_note_empty_receive(struct machine *m, uint32_t queue);
 /* Bytes that the table of queues takes, without labels. */
@@ -298,6 +307,8 @@ void machine_grant_list(struct machine *m, const struct op_grant_list *op,
 /* For the node, which measures and shrinks the file. */
 struct store *machine_store(struct machine *m);
 bool machine_store_full(const struct machine *m);
+/* How far the live data is above three quarters of what machine_store_full allows. */
+uint64_t machine_store_excess_bytes(const struct machine *m);
 uint64_t machine_store_bytes(const struct machine *m); /* used pages x page size */
 
 /* Messages that were given up since this process began and could not go to their

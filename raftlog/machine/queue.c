@@ -651,6 +651,13 @@ int64_t queue_largest(const struct queue *q)
     return all != 0 && all < one ? all : one;
 }
 
+uint64_t queue_size_limit(const struct queue *q)
+{
+    uint64_t one = (uint64_t)q->config.value[QUEUE_max_message_bytes];
+
+    return one < LIMIT_MESSAGE_BYTES ? one : one + LIMIT_UNCOUNTED_BYTES;
+}
+
 bool queue_is_full(const struct queue *q, uint64_t bytes)
 {
     uint64_t max_messages = (uint64_t)q->config.value[QUEUE_max_messages];

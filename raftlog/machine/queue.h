@@ -128,6 +128,9 @@ static inline uint64_t queue_available(const struct queue *q)
 
 /* The largest message that it ever takes. */
 int64_t queue_largest(const struct queue *q);
+/* max_message_bytes. At its maximum, this includes what only a send with `counted_bytes`
+ * can add, so no message is too large for such a queue. */
+uint64_t queue_size_limit(const struct queue *q);
 /* A message of so many bytes would break max_messages or max_bytes. */
 bool queue_is_full(const struct queue *q, uint64_t bytes);
 

@@ -249,8 +249,7 @@ static int check_size(struct machine *m, const struct queue *q,
     } else if (counted + UNCOUNTED_BYTES_MAX < bytes) {
         counted = bytes - UNCOUNTED_BYTES_MAX;
     }
-    return counted <= (uint64_t)q->config.value[QUEUE_max_message_bytes] &&
-                   (all == 0 || bytes <= all)
+    return counted <= queue_size_limit(q) && (all == 0 || bytes <= all)
                ? HF_OK
                : refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "body", 0, limit);
 }

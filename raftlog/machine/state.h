@@ -26,6 +26,7 @@
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H
 
+#include "proto/where_cache.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/machine.h"
 #include "raftlog/machine/message.h"
@@ -44,6 +45,7 @@ struct machine {
     struct queue_table queues;
     struct gone_cache gone;
     struct plan_cache plan;
+    struct where_cache wheres; /* of subscriptions */
     struct arena arena; /* of the command being applied, or the request being checked */
     struct arena
         check_arena; /* stands in while checking: an outcome may be in use meanwhile */

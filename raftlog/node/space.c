@@ -1,6 +1,7 @@
 /* space.c: free space on the disk of a node.
  *
  *   scarce                   the log is cut early, and the data file shrinks sooner
+ *   below twice the next     the leader removes expendable acked messages
  *   below disk_refuse_bytes  sends are refused, and leadership goes to a node with room
  *   below disk_stop_bytes    the node stops, while there is still room to do so in order
  *
@@ -141,6 +142,25 @@ void space_judge(struct raftlog *r)
                   "sends are taken again: %" PRIu64 " MiB are free where %.300s is",
                   r->disk_free >> 20, r->config.dir);
     }
+}
+
+uint64_t raftlog_excess_bytes(const struct raftlog *r)
+{
+    uint64_t wanted = 2 * r->config.disk_refuse_bytes;
+    uint64_t excess = machine_store_excess_bytes(r->machine);
+
+    if (r->disk_seen && r->disk_free < wanted) {
+        /* The file does not grow while it has free pages. */
+        uint64_t room = r->disk_free + r->file_bytes;
+
+        wanted += store_live_bytes(machine_store(r->machine));
+        excess = wanted > room + excess ? wanted - room : excess;
+    }
+    /* A smaller state also helps a follower, and lets a file with free pages shrink. */
+    if (excess == 0 && raftlog_disk_low(r) && !machine_store_full(r->machine)) {
+        excess = r->live_bytes / 16;
+    }
+    return excess;
 }
 
 /* ---- looking ---- */

@@ -2,6 +2,10 @@
 add_executable(bench_machine bench_machine.c)
 target_link_libraries(bench_machine PRIVATE testlib raftlog)
 
+# Filter expressions beside tag filters; filters.sh runs it.
+add_executable(bench_filter bench_filter.c)
+target_link_libraries(bench_filter PRIVATE testlib raftlog)
+
 # The replicated log alone, over three whole nodes in one process.
 add_executable(bench_node bench_node.c)
 target_link_libraries(bench_node PRIVATE testlib)

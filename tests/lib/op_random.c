@@ -557,6 +557,7 @@ static void make_consistent(struct dice *r, struct arena *arena,
             request->replay.id = (struct message_id){0, 0};
         }
         request->replay.to.set = request->replay.to.set && !request->replay.has_id;
+        request->replay.due_from.set &= !request->replay.has_id;
         break;
     case OP_REDRIVE_START:
         request->redrive_start.whole =

@@ -1,4 +1,5 @@
 /* draw.c: random requests: which one, and those about messages. */
+#include "proto/bytes.h"
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/machine/episode_inside.h"
@@ -448,6 +449,17 @@ static void draw_replay(struct episode *e, struct op_request *q)
     }
     q->replay.id.low = 0;
     q->replay.from.set = true;
+    if (m->level >= 4 && m->acked_count > 0 && one_in(e, 2)) {
+        const struct model_acked *a = &m->acked[below(e, m->acked_count)];
+        uint8_t *cursor = arena_get(&e->rig.arena, 16);
+
+        q->replay.due_from =
+            (struct optional_ms){true, a->message.first_due_ms + (int64_t)below(e, 2)};
+        if (one_in(e, 3)) {
+            bytes_put_i64(cursor, a->acked_ms);
+            q->replay.cursor = slice_of(cursor, 16);
+        }
+    }
     if (one_in(e, 2)) {
         q->replay.to =
             (struct optional_ms){true, q->replay.from.value + (int64_t)below(e, 5000)};

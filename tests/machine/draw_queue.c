@@ -137,6 +137,12 @@ struct slice draw_attributes(struct episode *e, struct model_config *config)
         pack_bool(&pairs, config->temporary != 0);
         count++;
     }
+    if (e->model.level >= 4 && one_in(e, 8)) {
+        config->acked_expendable = (int64_t)below(e, 2);
+        pack_text(&pairs, slice_text("retain_acked_low_disk"));
+        pack_text(&pairs, slice_text(config->acked_expendable ? "delete" : "keep"));
+        count++;
+    }
     if (one_in(e, 3)) {
         const char *target =
             one_in(e, 4) ? "" : e->model.queues[below(e, one_in(e, 4) ? 12 : 5)].name;
@@ -208,6 +214,10 @@ static bool is_as_set(const struct model_config *config, struct slice name,
     }
     if (slice_equal(name, slice_text("temporary"))) {
         return shown->boolean == (config->temporary != 0);
+    }
+    if (slice_equal(name, slice_text("retain_acked_low_disk"))) {
+        return slice_equal(shown->bytes,
+                           slice_text(config->acked_expendable ? "delete" : "keep"));
     }
     if (slice_equal(name, slice_text("dead_letter"))) {
         return slice_equal(shown->bytes, slice_text(config->dead_letter));

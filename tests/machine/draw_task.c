@@ -108,6 +108,10 @@ void draw_topic(struct episode *e, struct op_request *q)
         if (one_in(e, 2)) {
             q->topic_subscribe.filter = draw_filter(e);
         }
+        if (e->model.level >= 4 && one_in(e, 2)) {
+            q->topic_subscribe.where =
+                slice_text(model_wheres[1 + below(e, MODEL_WHERES - 1)]);
+        }
     } else if (dice >= 20) {
         q->op = OP_TOPIC_LABEL;
         q->topic_label.topic = topic_name(e);

@@ -34,7 +34,7 @@ struct model_config {
         retry_max, retry_jitter, dedup_window, dedup_scope, dedup_mode, max_push_back,
         retain_acked, retain_acked_bytes, on_expire, per_group, fair, on_group_dead,
         aging, wait, single, on_full, unused_after, unused_with_messages, temporary,
-        lease_backoff, rate, rate_period, rate_burst, group_rate;
+        lease_backoff, rate, rate_period, rate_burst, group_rate, acked_expendable;
     char dead_letter[16]; /* a name, zero-filled */
     int64_t retry_steps;  /* which of model_steps */
 };
@@ -93,9 +93,14 @@ struct model_filter {
 
 extern const struct model_filter model_filters[MODEL_FILTERS]; /* [0]: all pass */
 
+#define MODEL_WHERES       9
+#define MODEL_WHERES_VALID 7
+extern const char *const model_wheres[MODEL_WHERES]; /* [0]: none */
+
 struct model_message {
     uint64_t id;
     int64_t sent_ms;
+    int64_t first_due_ms;
     int queue;
     int group; /* in model_groups */
     enum message_state state;
@@ -267,6 +272,7 @@ struct model_topic {
     bool exists;
     int filter[MODEL_QUEUES]; /* 0 = it does not subscribe; else 1 + model_filters */
     bool fallback[MODEL_QUEUES];
+    int where[MODEL_QUEUES]; /* in model_wheres */
     uint64_t published, unrouted;
 };
 

@@ -1,10 +1,12 @@
 /* model_acked.c: messages that are kept after their ack, in a list in the order of
  * their acks. */
+#include "proto/bytes.h"
 #include "tests/machine/model_inside.h"
 
 #include <stdlib.h>
 
-static struct model_acked *oldest(struct model *m, int queue, int64_t from_ms)
+static struct model_acked *oldest_due(struct model *m, int queue, int64_t from_ms,
+                                      int64_t due_ms)
 {
     struct model_acked *best = NULL;
 
@@ -12,12 +14,18 @@ static struct model_acked *oldest(struct model *m, int queue, int64_t from_ms)
         struct model_acked *a = &m->acked[i];
 
         if (a->message.queue == queue && a->acked_ms >= from_ms &&
+            a->message.first_due_ms >= due_ms &&
             (best == NULL || a->acked_ms < best->acked_ms ||
              (a->acked_ms == best->acked_ms && a->message.id < best->message.id))) {
             best = a;
         }
     }
     return best;
+}
+
+static struct model_acked *oldest(struct model *m, int queue, int64_t from_ms)
+{
+    return oldest_due(m, queue, from_ms, 0);
 }
 
 static void take_away(struct model *m, struct model_acked *a)
@@ -147,6 +155,7 @@ bool model_replay(struct model *m, const struct op_replay *op,
                   const struct op_reply *reply)
 {
     int queue = model_queue_of(m, op->queue);
+    int64_t from_ms = op->cursor.len > 0 ? bytes_get_i64(op->cursor.data) : op->from.value;
     int64_t to_ms = op->to.set ? op->to.value : INT64_MAX;
     struct model_acked *a;
     uint64_t bytes;
@@ -162,7 +171,8 @@ bool model_replay(struct model *m, const struct op_replay *op,
     if (op->has_id) {
         return replay_one(m, queue, op->id.low, reply);
     }
-    while ((a = oldest(m, queue, op->from.value)) != NULL && a->acked_ms < to_ms) {
+    while ((a = oldest_due(m, queue, from_ms, op->due_from.value)) != NULL &&
+           a->acked_ms < to_ms) {
         if (model_is_full(m, queue, a->message.bytes)) {
             if (n == 0) {
                 return model_same_status(m, reply->error.status, full(m, a));

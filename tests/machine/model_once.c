@@ -157,7 +157,7 @@ static bool replace_it(struct model *m, int queue, const struct op_send_entry *e
     }
     replace(m, e, pushed(c, o, msg, due_ms), msg);
     o->state = msg->state;
-    o->due_ms = msg->position_ms;
+    o->due_ms = msg->first_due_ms = msg->position_ms;
     set_look(m, c, o);
     return model_same_status(m, got->error.status, HF_OK) &&
            check_answer(m, o, true, true, got);

@@ -99,7 +99,7 @@ void model_add_message(struct model *m, int queue, const struct op_send_entry *e
     msg->id = m->next_id++;
     msg->sent_ms = m->now_ms;
     msg->queue = queue;
-    msg->position_ms = due_ms;
+    msg->position_ms = msg->first_due_ms = due_ms;
     msg->priority =
         e->priority != 0 ? e->priority : (uint32_t)m->queues[queue].config.priority;
     msg->priority = e->has_rank ? (uint32_t)e->rank : msg->priority;

@@ -1,5 +1,59 @@
 /* model_topic.c: topics: who subscribes, and publishes that reach all or none. */
+#include "proto/pack.h"
 #include "tests/machine/model_inside.h"
+
+const char *const model_wheres[MODEL_WHERES] = {
+    "",
+    "k > 50000",
+    "k IS NULL OR k BETWEEN 1e4 AND 70000.5",
+    "NOT k < 30000 OR TAGS = 'a'",
+    "TAGS NOT IN ('a', 'b c')",
+    "k ENDSWITH '0' OR TAGS > 1 OR TRUE",
+    "KEYS IS NOT NULL",
+    "k >",
+    "k = 1 k",
+};
+
+static int where_of(struct slice text)
+{
+    int i = 0;
+
+    while (!slice_equal(text, slice_text(model_wheres[i]))) {
+        i++;
+    }
+    return i;
+}
+
+/* The meaning of each expression, without the evaluator. */
+static bool where_holds(int where, const struct op_send_entry *e)
+{
+    struct pack_reader r;
+    struct slice name;
+    uint32_t count;
+    uint64_t k = 0;
+    int tag = e->tag.len > 0 ? model_tag_of(e->tag) : 0;
+    bool has_k;
+
+    pack_reader_init(&r, e->attributes);
+    has_k = e->attributes.len > 0 && pack_read_map(&r, &count) == HF_OK &&
+            pack_read_bytes(&r, &name) == HF_OK && pack_read_u64(&r, &k) == HF_OK;
+    switch (where) {
+    case 1:
+        return has_k && k > 50000;
+    case 2:
+        return !has_k || (k >= 10000 && k <= 70000);
+    case 3:
+        return (has_k && k >= 30000) || tag == 1;
+    case 4:
+        return tag == 2;
+    case 5:
+        return (has_k && k % 10 == 0) || tag == 0; /* a tag is no number: an error */
+    case 6:
+        return model_keys(e->keys) != 0;
+    default:
+        return true;
+    }
+}
 
 static struct model_topic *topic_of(struct model *m, struct slice name)
 {
@@ -73,19 +127,22 @@ bool model_topic(struct model *m, const struct op_request *q,
         return model_same_status(m, reply->error.status,
                                  existed ? HF_OK : HF_E_NOT_FOUND);
     }
-    if (model_filter_of(sub->filter)->refused) {
+    if (model_filter_of(sub->filter)->refused ||
+        where_of(sub->where) >= MODEL_WHERES_VALID) {
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
     }
     t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
     t->fallback[queue] = sub->fallback;
+    t->where[queue] = where_of(sub->where);
     return model_same_status(m, reply->error.status, HF_OK) &&
            (reply->existed.existed == existed ||
             model_differ(m, "the subscription existed: %d", existed));
 }
 
-static bool wants(int filter, const struct op_send_entry *e)
+static bool wants(const struct model_topic *t, int queue, const struct op_send_entry *e)
 {
-    return (model_filters[filter - 1].tags & 1u << model_tag_of(e->tag)) != 0;
+    return (model_filters[t->filter[queue] - 1].tags & 1u << model_tag_of(e->tag)) != 0 &&
+           where_holds(t->where[queue], e);
 }
 
 /* The queues that want it, in the order of their numbers; or -1 and why none gets it.
@@ -99,13 +156,13 @@ static int targets_of(const struct model *m, const struct model_topic *t,
     bool taken = false;
 
     for (int i = 0; i < MODEL_QUEUES; i++) {
-        taken = taken || (t->filter[i] != 0 && !t->fallback[i] && wants(t->filter[i], e));
+        taken = taken || (t->filter[i] != 0 && !t->fallback[i] && wants(t, i, e));
     }
     for (;;) {
         int next = -1;
 
         for (int i = 0; i < MODEL_QUEUES; i++) {
-            if (t->filter[i] != 0 && wants(t->filter[i], e) && t->fallback[i] != taken &&
+            if (t->filter[i] != 0 && wants(t, i, e) && t->fallback[i] != taken &&
                 m->queues[i].number > after &&
                 (next < 0 || m->queues[i].number < m->queues[next].number)) {
                 next = i;
@@ -253,6 +310,7 @@ bool model_check_topic(struct model *m, int topic, const struct op_reply *reply)
 
         if (t->filter[queue] != 0 &&
             (n++ == got->subscription_count || one->fallback != t->fallback[queue] ||
+             where_of(one->where) != t->where[queue] ||
              !slice_equal(one->queue, slice_text(m->queues[queue].name)) ||
              model_filter_of(one->filter)->tags !=
                  model_filters[t->filter[queue] - 1].tags)) {

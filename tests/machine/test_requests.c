@@ -143,6 +143,12 @@ const char *raftlog_leader_address(const struct raftlog *r, uint64_t *id)
     return "127.0.0.1:1";
 }
 
+uint64_t raftlog_excess_bytes(const struct raftlog *r)
+{
+    (void)r;
+    return 0;
+}
+
 bool raftlog_disk_low(const struct raftlog *r)
 {
     (void)r;

@@ -254,6 +254,8 @@ if [ "$level" -ge 2 ]; then
         # An independent group whose first message has returned, and a shortened delay. The ranked job above is in
         # the index by age.
         api() { curl -fsS "http://$(address 4 0)/v1/$1" -d "$2"; }
+        hf queue create large-alerts --set retain_acked=1h --set retain_acked_low_disk=delete
+        hf topic subscribe alerts large-alerts --where "region = 'eu' AND amount > 100"
         hf queue create fifo --set lease=12h
         for i in 1 2; do hf send fifo "a$i" --group a; done
         receipt=$(api receive '{"queues": ["fifo"], "max": 2, "independent": true}' |

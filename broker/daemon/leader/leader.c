@@ -326,6 +326,7 @@ void leader_applied(struct leader *l)
     }
     leader_follow(l);
     leader_fire_due(l, raftlog_now_ms(l->log));
+    leader_free_space(l);
     leader_set_timer(l);
 }
 
@@ -354,6 +355,25 @@ static void leader_on_timer(uv_timer_t *timer)
     leader_delete_unused(l, now_ms);
     leader_fire_due(l, now_ms);
     leader_set_timer(l);
+}
+
+int leader_propose_request(struct leader *l, const struct op_request *request,
+                           void (*done)(void *ctx, int status, const struct op_reply *reply),
+                           void *ctx)
+{
+    struct command command = {.type = (uint8_t)request->op,
+                              .random = random_next(&l->random),
+                              .actor = slice_text(""),
+                              .records = command_records(request)};
+    struct op_buffer fields = {0};
+    int rc = op_encode_fields(request, &fields);
+
+    if (rc == HF_OK) {
+        command.body = slice_of(fields.data, fields.len);
+        rc = raftlog_propose(l->log, &command, done, ctx);
+    }
+    op_buffer_done(&fields);
+    return rc;
 }
 
 /* ---- terms ---- */

@@ -52,6 +52,9 @@ void leader_begin(struct leader *l, struct raftlog *log, int64_t outage_ms);
 /* The term is over: waiters are told, everything is forgotten. */
 void leader_end(struct leader *l);
 void leader_applied(struct leader *l);
+/* Remove expendable acked messages if space is short. Call it every second, because a disk
+ * also fills while nothing is applied. */
+void leader_free_space(struct leader *l);
 
 /* Between leader_begin and leader_end. */
 bool leader_active(const struct leader *l);

@@ -75,6 +75,12 @@ struct leader {
     int64_t used_ms;     /* when a queue that is not deleted was touched last */
     int64_t shared_ms;   /* the same, if another queue had been touched before it */
     uint32_t used_queue; /* the number of the last one */
+    struct {
+        int64_t look_ms; /* not before then, by the node's own clock */
+        int64_t logged_ms;
+        uint64_t left_bytes; /* to remove after the purge that is in flight */
+        bool purging;
+    } space;
     struct wheel due;
     struct wheel timeouts;
     struct wheel rate_wakes; /* queues whose waiters wait for the rate limit */
@@ -91,6 +97,11 @@ struct leader_queue *leader_get(struct leader *l, uint32_t number);
 /* Arm and serve the queue after the next apply. */
 void leader_look_later(struct leader *l, struct leader_queue *q);
 void leader_set_timer(struct leader *l);
+/* Log a request of the leader's own. `done` runs only if this returns HF_OK. */
+int leader_propose_request(struct leader *l, const struct op_request *request,
+                           void (*done)(void *ctx, int status,
+                                        const struct op_reply *reply),
+                           void *ctx);
 
 /* ---- leader_wake_receives.c ---- */
 

@@ -39,23 +39,16 @@ static void propose(struct leader *l, const struct machine_use *use)
     const struct op_request request = {
         .op = OP_QUEUE_DELETE,
         .queue_delete = {.queue = use->name, .force = true, .if_use = use->mark}};
-    struct command command = {.type = OP_QUEUE_DELETE,
-                              .random = random_next(&l->random),
-                              .actor = slice_text("")};
     struct deletion *d = calloc(1, sizeof *d);
-    struct op_buffer fields = {0};
-    int rc = d != NULL ? op_encode_fields(&request, &fields) : HF_E_MEMORY_LOW;
 
-    if (rc == HF_OK) {
-        d->metrics = l->metrics;
-        memcpy(d->queue, use->name.data, use->name.len);
-        command.body = slice_of(fields.data, fields.len);
-        rc = raftlog_propose(l->log, &command, on_deleted, d);
+    if (d == NULL) {
+        return;
     }
-    if (rc != HF_OK) {
+    d->metrics = l->metrics;
+    memcpy(d->queue, use->name.data, use->name.len);
+    if (leader_propose_request(l, &request, on_deleted, d) != HF_OK) {
         free(d);
     }
-    op_buffer_done(&fields);
 }
 
 static void look(struct leader *l, struct leader_queue *q, int64_t now_ms)

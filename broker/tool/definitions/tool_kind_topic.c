@@ -10,12 +10,13 @@
 static json_t *canonical_subscription(json_t *given)
 {
     json_t *filter = json_object_get(given, "filter");
+    json_t *where = json_object_get(given, "where");
     bool open = filter_is_open(slice_text(definitions_text(given, "filter")));
 
-    return json_pack("{s:s, s:O*, s:o*}", "queue", definitions_text(given, "queue"),
-                     "filter", open ? NULL : filter, "fallback",
-                     json_is_true(json_object_get(given, "fallback")) ? json_true()
-                                                                      : NULL);
+    return json_pack(
+        "{s:s, s:O*, s:O*, s:o*}", "queue", definitions_text(given, "queue"), "filter",
+        open ? NULL : filter, "where", json_is_string(where) ? where : NULL, "fallback",
+        json_is_true(json_object_get(given, "fallback")) ? json_true() : NULL);
 }
 
 static bool add_topic(struct definitions *d, json_t *item, void *ctx)
@@ -140,7 +141,8 @@ static json_t *read_subscription(struct definitions *d, const struct object *o)
         !queue_check_reference(d, o, "queue", definitions_text(o->entry, "queue"))) {
         return NULL;
     }
-    if (filter_check(&d->arena, request.topic_subscribe.filter, &error) != HF_OK) {
+    if (filter_check(&d->arena, request.topic_subscribe.filter, &error) != HF_OK ||
+        filter_check_where(&d->arena, request.topic_subscribe.where, &error) != HF_OK) {
         return object_rejected(d, o, &error);
     }
     return labels_read(d, o, LIMIT_TOPIC_LABELS_BYTES,
@@ -236,7 +238,7 @@ const struct kind kind_subscription = {
     .section = "subscriptions",
     .parent = &kind_topic,
     .keys = {"queue"},
-    .fields = "queue, filter, fallback, labels",
+    .fields = "queue, filter, where, fallback, labels",
     .read = read_subscription,
     .finish = finish_subscriptions,
     .plan = plan_subscription,

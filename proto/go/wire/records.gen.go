@@ -847,7 +847,8 @@ type SendEntry struct {
 	// Rank: a 32-bit priority that replaces priority; 0 is delivered first.
 	Rank *int64
 	// CountedBytes: the size by the rules of the sender's protocol, which is compared with max_message_bytes instead
-	// of the stored size; it counts as at least the stored size less 4096. Ignored for recurring messages.
+	// of the stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64
+	// KiB more if max_message_bytes is 4 MiB. Ignored for recurring messages.
 	CountedBytes uint32
 }
 
@@ -1820,6 +1821,10 @@ type ReplayRequest struct {
 	To time.Time
 	// ID: id of the message; give this or from.
 	ID *ID
+	// DueFrom: only those that were sent, or were first due, at or after this time, in Unix ms; not with id.
+	DueFrom time.Time
+	// Cursor: with due_from: from the previous response.
+	Cursor []byte
 }
 
 func (r *ReplayRequest) encode(e *encoder) {
@@ -1838,6 +1843,14 @@ func (r *ReplayRequest) encode(e *encoder) {
 		e.field(&m, 27)
 		e.id(*r.ID)
 	}
+	if !r.DueFrom.IsZero() {
+		e.field(&m, 481)
+		e.time(r.DueFrom)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
 	e.endRecord(m)
 }
 
@@ -1852,6 +1865,10 @@ func (r *ReplayRequest) decode(d *decoder) {
 			r.To = d.time()
 		case 27:
 			r.ID = Ptr(d.id())
+		case 481:
+			r.DueFrom = d.time()
+		case 30:
+			r.Cursor = d.bytes()
 		default:
 			d.skip()
 		}
@@ -2428,6 +2445,8 @@ type TopicSubscribeRequest struct {
 	Fallback bool
 	// Labels: labels to set in the same step, as with TOPIC_LABEL.
 	Labels map[string]any
+	// Where: a filter expression over attributes, such as region = 'eu' AND amount > 100; absent = none.
+	Where string
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -2448,6 +2467,10 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 230)
 		e.values(r.Labels)
 	}
+	if r.Where != "" {
+		e.field(&m, 480)
+		e.text(r.Where)
+	}
 	e.endRecord(m)
 }
 
@@ -2464,6 +2487,8 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.Fallback = d.bool()
 		case 230:
 			r.Labels = d.values()
+		case 480:
+			r.Where = d.text()
 		default:
 			d.skip()
 		}
@@ -4909,7 +4934,7 @@ type CountReply struct {
 	Count uint64
 	// More: QUEUE_PURGE, REPLAY, RECLAIM: work may remain, so repeat the request.
 	More bool
-	// Cursor: QUEUE_PURGE, RECLAIM with more: pass it to continue.
+	// Cursor: QUEUE_PURGE, RECLAIM, REPLAY with more: pass it to continue.
 	Cursor []byte
 }
 
@@ -6669,6 +6694,8 @@ type Subscription struct {
 	Labels map[string]any
 	// Fallback: it gets only the messages that match no ordinary subscription.
 	Fallback bool
+	// Where: filter expression over attributes; absent = none.
+	Where string
 }
 
 func (r *Subscription) encode(e *encoder) {
@@ -6689,6 +6716,10 @@ func (r *Subscription) encode(e *encoder) {
 		e.field(&m, 237)
 		e.bool(r.Fallback)
 	}
+	if r.Where != "" {
+		e.field(&m, 480)
+		e.text(r.Where)
+	}
 	e.endRecord(m)
 }
 
@@ -6703,6 +6734,8 @@ func (r *Subscription) decode(d *decoder) {
 			r.Labels = d.values()
 		case 237:
 			r.Fallback = d.bool()
+		case 480:
+			r.Where = d.text()
 		default:
 			d.skip()
 		}

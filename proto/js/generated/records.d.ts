@@ -60,6 +60,8 @@ export interface QueueAttributes {
   retainAcked?: Duration;
   /** remove the oldest acked messages above this size; 0 = no limit */
   retainAckedBytes?: number;
+  /** whether the oldest acked messages are removed early when disk space is low */
+  retainAckedLowDisk?: "keep" | "delete";
   /** what happens to a message whose ttl or retention has expired */
   onExpire?: "delete" | "dead_letter";
   /** how long a dedup id is remembered (dedup_mode = window); 0 = not at all */
@@ -258,7 +260,8 @@ export interface SendEntryInput {
   rank?: number | bigint;
   /**
    * the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the
-   * stored size; it counts as at least the stored size less 4096. Ignored for recurring messages
+   * stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more
+   * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
    */
   countedBytes?: number | bigint;
 }
@@ -501,6 +504,10 @@ export interface ReplayInput {
   to?: Date;
   /** id of the message; give this or `from` */
   id?: string;
+  /** only those that were sent, or were first due, at or after this time, in Unix ms; not with `id` */
+  dueFrom?: Date;
+  /** with `due_from`: from the previous response */
+  cursor?: Uint8Array;
 }
 
 export interface PublishInput {
@@ -603,6 +610,8 @@ export interface TopicSubscribeInput {
   fallback?: boolean;
   /** labels to set in the same step, as with TOPIC_LABEL */
   labels?: Readonly<Record<string, unknown>>;
+  /** a filter expression over attributes, such as `region = 'eu' AND amount > 100`; absent = none */
+  where?: string;
 }
 
 export interface TopicUnsubscribeInput {
@@ -1187,7 +1196,7 @@ export interface CountReply {
   count: number;
   /** QUEUE_PURGE, REPLAY, RECLAIM: work may remain, so repeat the request */
   more: boolean;
-  /** QUEUE_PURGE, RECLAIM with `more`: pass it to continue */
+  /** QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue */
   cursor: Buffer;
 }
 
@@ -1600,6 +1609,8 @@ export interface Subscription {
   labels: Attributes;
   /** it gets only the messages that match no ordinary subscription */
   fallback: boolean;
+  /** filter expression over attributes; absent = none */
+  where: string;
 }
 
 export interface TopicInfo {
@@ -1702,7 +1713,8 @@ export interface SendEntry {
   rank?: number | bigint;
   /**
    * the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the
-   * stored size; it counts as at least the stored size less 4096. Ignored for recurring messages
+   * stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more
+   * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
    */
   countedBytes: number;
 }
@@ -2123,8 +2135,8 @@ export interface Ops {
   /** List topics. They are ordered by name, and returned in pages without their subscriptions. */
   topicList(request?: TopicListInput): Promise<TopicListReply>;
   /**
-   * Subscribe a queue to a topic. The queue gets a copy of each later message that matches the filter. Subscribing
-   * again replaces the filter. A topic has at most 256 subscriptions.
+   * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and
+   * `where`. Subscribing again replaces them. A topic has at most 256 subscriptions.
    */
   topicSubscribe(request: TopicSubscribeInput): Promise<ExistedReply>;
   /** Unsubscribe a queue from a topic. Fails with NotFound if there is no such subscription. */

@@ -305,6 +305,8 @@ export const replayRecord = {
   from: { number: 43, type: "time", staysAbsent: true },
   to: { number: 44, type: "time", staysAbsent: true },
   id: { number: 27, type: "hex", staysAbsent: true },
+  dueFrom: { number: 481, type: "time", staysAbsent: true },
+  cursor: { number: 30, type: "bytes" },
 };
 
 /** @type {Table} */
@@ -415,6 +417,7 @@ export const topicSubscribeRecord = {
   filter: { number: 22, type: "text" },
   fallback: { number: 237, type: "bool" },
   labels: { number: 230, type: "map" },
+  where: { number: 480, type: "text" },
 };
 
 /** @type {Table} */
@@ -1081,6 +1084,7 @@ export const subscriptionRecord = {
   filter: { number: 22, type: "text" },
   labels: { number: 230, type: "map" },
   fallback: { number: 237, type: "bool" },
+  where: { number: 480, type: "text" },
 };
 
 /** @type {Table} */

@@ -155,7 +155,7 @@ export interface Topic<T = unknown> {
   /** Resolves to false if the topic existed. */
   create(): Promise<boolean>;
   /** Lets a queue get the topic's messages, or those whose tag passes `filter`. */
-  subscribe(queue: string, options?: { filter?: string }): Promise<void>;
+  subscribe(queue: string, options?: { filter?: string; where?: string }): Promise<void>;
   /** Puts a copy of the message into each subscribed queue whose filter matches, atomically. */
   publish(body: string | Uint8Array, options?: MessageOptions & Abortable): Promise<PublishResult>;
   publishJson(value: T, options?: MessageOptions & Abortable): Promise<PublishResult>;

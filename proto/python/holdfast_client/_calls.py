@@ -80,9 +80,10 @@ def create_topic(self: Named) -> Plan[bool]:
     return not (yield Request(Op.TOPIC_CREATE, {Field.TOPIC: self.name})).fields.get(Field.EXISTED)
 
 
-def subscribe(self: Named, queue: str, *, filter: str | None = None) -> Plan[None]:
-    """Let a queue get the topic's messages, or those whose tag passes `filter`."""
-    yield Request(Op.TOPIC_SUBSCRIBE, {Field.TOPIC: self.name, Field.QUEUE: queue, Field.FILTER: filter})
+def subscribe(self: Named, queue: str, *, filter: str | None = None, where: str | None = None) -> Plan[None]:
+    """Let a queue get the topic's messages, or those whose tag matches `filter` and attributes match `where`."""
+    fields = {Field.TOPIC: self.name, Field.QUEUE: queue, Field.FILTER: filter, Field.WHERE: where}
+    yield Request(Op.TOPIC_SUBSCRIBE, fields)
 
 
 def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:

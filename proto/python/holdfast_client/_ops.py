@@ -613,6 +613,8 @@ def replay(
     from_: datetime | None = None,
     to: datetime | None = None,
     id: str | None = None,
+    due_from: datetime | None = None,
+    cursor: bytes | None = None,
 ) -> Plan[records.CountReply]:
     """Make retained acked messages ready again. Their counters are reset to 0. Select one message by `id`, or all that
     were acked since `from`, oldest ack first. While the response has `more`, repeat the request with `to` just after
@@ -625,6 +627,10 @@ def replay(
         fields[44] = unix_ms(to)
     if id is not None:
         fields[27] = bytes.fromhex(id)
+    if due_from is not None:
+        fields[481] = unix_ms(due_from)
+    if cursor is not None:
+        fields[30] = cursor
     return records.CountReply.decode((yield Request(Op.REPLAY, fields)).fields)
 
 
@@ -859,9 +865,10 @@ def topic_subscribe(
     filter: str | None = None,
     fallback: bool | None = None,
     labels: dict[str, Any] | None = None,
+    where: str | None = None,
 ) -> Plan[records.ExistedReply]:
-    """Subscribe a queue to a topic. The queue gets a copy of each later message that matches the filter. Subscribing
-    again replaces the filter. A topic has at most 256 subscriptions."""
+    """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
+    Subscribing again replaces them. A topic has at most 256 subscriptions."""
     fields: Fields = {}
     fields[45] = topic
     fields[1] = queue
@@ -871,6 +878,8 @@ def topic_subscribe(
         fields[237] = fallback
     if labels is not None:
         fields[230] = labels
+    if where is not None:
+        fields[480] = where
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 

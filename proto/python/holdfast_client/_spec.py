@@ -375,6 +375,8 @@ class Field:
     RATE_LIMITED_UNTIL: Final = 440
     RATE_LIMITED_MS: Final = 441
     RATE_LIMITED_GROUPS: Final = 442
+    WHERE: Final = 480
+    DUE_FROM: Final = 481
 
 
 class Limit:

@@ -215,6 +215,8 @@ class QueueAttributes(TypedDict, total=False):
     """how long acked messages are kept for replay; 0 = not at all"""
     retain_acked_bytes: int
     """remove the oldest acked messages above this size; 0 = no limit"""
+    retain_acked_low_disk: Literal["keep", "delete"]
+    """whether the oldest acked messages are removed early when disk space is low"""
     on_expire: Literal["delete", "dead_letter"]
     """what happens to a message whose ttl or retention has expired"""
     dedup_window: Duration
@@ -321,7 +323,8 @@ class SendEntry:
     """a 32-bit priority that replaces `priority`; 0 is delivered first"""
     counted_bytes: int | None = None
     """the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored
-    size; it counts as at least the stored size less 4096. Ignored for recurring messages"""
+    size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if
+    `max_message_bytes` is 4 MiB. Ignored for recurring messages"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -973,7 +976,7 @@ class CountReply:
     more: bool
     """QUEUE_PURGE, REPLAY, RECLAIM: work may remain, so repeat the request"""
     cursor: bytes
-    """QUEUE_PURGE, RECLAIM with `more`: pass it to continue"""
+    """QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1716,6 +1719,8 @@ class Subscription:
     """strings that users keep with the subscription"""
     fallback: bool
     """it gets only the messages that match no ordinary subscription"""
+    where: str
+    """filter expression over attributes; absent = none"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1724,6 +1729,7 @@ class Subscription:
             filter=fields.get(22, ""),
             labels=fields.get(230, {}),
             fallback=fields.get(237, False),
+            where=fields.get(480, ""),
         )
 
 

@@ -517,8 +517,7 @@ static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
     struct queue *to = target_of(m, r, id);
 
     r->matched++;
-    if (to != NULL &&
-        (int64_t)slot->bytes > to->config.value[QUEUE_max_message_bytes]) {
+    if (to != NULL && slot->bytes > queue_size_limit(to)) {
         set_error(r, "a message is larger than max_message_bytes of %s",
                   slice_of(to->name, to->name_len));
         to = NULL;

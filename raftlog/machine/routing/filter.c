@@ -1,6 +1,7 @@
-/* filter.c: tag filters. */
+/* filter.c: see filter.h. */
 #include "raftlog/machine/routing/filter.h"
 
+#include "proto/where.h"
 #include "raftlog/machine/refuse.h"
 
 int filter_check(struct arena *arena, struct slice filter, struct op_error *error)
@@ -28,4 +29,15 @@ int filter_check(struct arena *arena, struct slice filter, struct op_error *erro
         }
     }
     return HF_OK;
+}
+
+int filter_check_where(struct arena *arena, struct slice where, struct op_error *error)
+{
+    struct where_error why;
+
+    if (where.data == NULL || where_check(where, &why) > 0) {
+        return HF_OK;
+    }
+    return refuse(arena, error, HF_E_INVALID_ARGUMENT, "where",
+                  "the filter expression is invalid %s", why.text);
 }

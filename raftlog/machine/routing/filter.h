@@ -1,4 +1,5 @@
-/* filter.h: refuse a tag filter (proto/tag_filter.h) that is not well-formed. */
+/* filter.h: refuse a tag filter (proto/tag_filter.h) or a filter expression (proto/where.h)
+ * that is not well-formed. */
 #ifndef HF_RAFTLOG_FILTER_H
 #define HF_RAFTLOG_FILTER_H
 
@@ -9,5 +10,7 @@
 /* HF_E_INVALID_ARGUMENT, with `error` filled: an empty tag, one of more than LIMIT_TAG
  * bytes, or more than LIMIT_FILTER bytes in all. */
 int filter_check(struct arena *arena, struct slice filter, struct op_error *error);
+/* The same for an expression, with the position of the mistake. An absent one is valid. */
+int filter_check_where(struct arena *arena, struct slice where, struct op_error *error);
 
 #endif

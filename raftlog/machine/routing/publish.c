@@ -1,9 +1,9 @@
 /* publish.c: one message to every queue that subscribes and wants it: all of them, or
  * none. */
-#include "raftlog/machine/routing/filter.h"
 #include "proto/planted.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/session.h"
+#include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/topic.h"
 
@@ -62,13 +62,15 @@ static int find_targets(struct machine *m, const struct topic_subscription *subs
                         uint32_t count, bool fallback, const struct op_send_entry *e,
                         struct target *targets, struct op_error *error)
 {
+    struct match match;
     int found = 0;
 
+    match_init(&match, e);
     for (uint32_t i = 0; i < count; i++) {
         struct target *t = &targets[found];
         char shown[65];
 
-        if (subs[i].fallback != fallback || !filter_takes(subs[i].filter, e->tag)) {
+        if (subs[i].fallback != fallback || !match_wants(&match, &subs[i])) {
             continue;
         }
         t->queue = subs[i].queue;

@@ -11,6 +11,9 @@
 
 #define SUB_KEY_MAX (LIMIT_QUEUE_NAME + 5u)
 #define FALLBACK    "||"
+#define WITH_WHERE  "||||"
+#define FILTER_AT   7u /* behind WITH_WHERE */
+#define SUB_VALUE_MAX (FILTER_AT + LIMIT_FILTER + LIMIT_WHERE)
 
 static const uint8_t count_key = 'T';
 
@@ -104,6 +107,64 @@ static bool is_sub_of(struct slice key, struct slice topic)
            key.data[topic.len] == 0;
 }
 
+int topic_subscription_decode(struct slice value, struct topic_subscription *out)
+{
+    uint32_t at = value.len > 2 && memcmp(value.data, FALLBACK, 2) == 0 ? 2 : 0;
+    uint32_t len;
+
+    *out = (struct topic_subscription){
+        .filter = slice_of(value.data + at, value.len - at), .fallback = at > 0};
+    if (at == 0 || value.len <= FILTER_AT || memcmp(value.data, WITH_WHERE, 4) != 0) {
+        return HF_OK;
+    }
+    len = bytes_get_u16(value.data + 5);
+    if (FILTER_AT + len >= value.len) {
+        return HF_E_CORRUPT;
+    }
+    out->fallback = value.data[4] != 0;
+    out->filter = slice_of(value.data + FILTER_AT, len);
+    out->where = slice_of(value.data + FILTER_AT + len, value.len - FILTER_AT - len);
+    return HF_OK;
+}
+
+static struct slice encode_subscription(const struct op_topic_subscribe *op,
+                                        uint8_t value[SUB_VALUE_MAX])
+{
+    struct slice filter = filter_is_open(op->filter) ? slice_text("*") : op->filter;
+    uint32_t at = op->where.len > 0 ? FILTER_AT : op->fallback ? 2 : 0;
+
+    memset(value, '|', 4); /* both marks */
+    value[4] = op->fallback;
+    bytes_put_u16(value + 5, (uint16_t)filter.len);
+    memcpy(value + at, filter.data, filter.len);
+    if (op->where.len > 0) {
+        memcpy(value + at + filter.len, op->where.data, op->where.len);
+    }
+    return slice_of(value, at + filter.len + op->where.len);
+}
+
+static int load_subscription(struct machine *m, uint32_t queue, struct slice value,
+                             struct arena *arena, struct topic_subscription *out)
+{
+    const uint8_t *copy = arena_copy(arena, value.data, value.len);
+    struct where_error error;
+    int rc;
+
+    if (copy == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    rc = topic_subscription_decode(slice_of(copy, value.len), out);
+    if (rc == HF_OK && out->where.data != NULL) {
+        rc = where_cache_get(&m->wheres, out->where, &out->compiled, &error);
+    }
+    out->queue = queue_find_number(&m->queues, queue);
+    if (out->queue == NULL || (rc != HF_OK && rc != HF_E_MEMORY_LOW)) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return HF_E_CORRUPT;
+    }
+    return rc;
+}
+
 int topic_subscriptions(struct machine *m, struct slice name, struct arena *arena,
                         struct topic_subscription *out, uint32_t *found)
 {
@@ -114,21 +175,13 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
     bool more =
         store_seek(m->store, TREE_TOPICSUB, sub_key(from, name, 0), &key, &value);
 
+    where_cache_trim(&m->wheres);
     while (more && is_sub_of(key, name) && count < LIMIT_SUBSCRIPTIONS) {
-        const uint8_t *filter = arena_copy(arena, value.data, value.len);
-        uint32_t mark = value.len > 2 && memcmp(value.data, FALLBACK, 2) == 0 ? 2 : 0;
+        int rc = load_subscription(m, bytes_get_u32(key.data + name.len + 1), value,
+                                   arena, &out[count]);
 
-        if (filter == NULL) {
-            return HF_E_MEMORY_LOW;
-        }
-        out[count].queue =
-            queue_find_number(&m->queues, bytes_get_u32(key.data + name.len + 1));
-        out[count].filter = slice_of(filter + mark, value.len - mark);
-        out[count].fallback = mark > 0;
-        out[count].notice = (struct slice){0};
-        if (out[count].queue == NULL) {
-            store_fail(m->store, HF_E_CORRUPT);
-            return HF_E_CORRUPT;
+        if (rc != HF_OK) {
+            return rc;
         }
         count++;
         more = store_next(m->store, TREE_TOPICSUB, &key, &value);
@@ -270,6 +323,9 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
         return refuse_queue(&m->arena, error, op->queue);
     }
     rc = filter_check(&m->arena, op->filter, error);
+    if (rc == HF_OK) {
+        rc = filter_check_where(&m->arena, op->where, error);
+    }
     if (rc == HF_OK && op->labels.data != NULL) {
         rc = subscribed_labels(m, op, q->number, &value, error);
     }
@@ -392,8 +448,7 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
 void apply_topic_subscribe(struct machine *m, const struct apply *a)
 {
     const struct op_topic_subscribe *op = &a->request->topic_subscribe;
-    struct slice filter = filter_is_open(op->filter) ? slice_text("*") : op->filter;
-    uint8_t marked[2 + LIMIT_FILTER] = FALLBACK;
+    uint8_t encoded[SUB_VALUE_MAX];
     uint8_t key[SUB_KEY_MAX];
     struct slice labels = {0};
     struct topic topic;
@@ -412,11 +467,8 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
     }
     a->reply->existed.existed = store_get(
         m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number), &value);
-    if (op->fallback) {
-        memcpy(marked + 2, filter.data, filter.len);
-        filter = slice_of(marked, 2 + filter.len);
-    }
-    store_put(m->store, TREE_TOPICSUB, slice_of(key, op->topic.len + 5), filter);
+    store_put(m->store, TREE_TOPICSUB, slice_of(key, op->topic.len + 5),
+              encode_subscription(op, encoded));
     if (!a->reply->existed.existed || op->labels.data != NULL) {
         store_sub_labels(m, q->number, op->topic, labels);
     }
@@ -541,6 +593,7 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
             .queue = slice_of(subs[i].queue->name, subs[i].queue->name_len),
             .filter = subs[i].filter,
             .fallback = subs[i].fallback,
+            .where = subs[i].where,
         };
         if (!keep(topic_subscription_labels(m, subs[i].queue->number, op->topic),
                   arena, &sub->labels)) {

@@ -4,7 +4,9 @@
  *     i64 created, u64 messages published. From level 2 on, if it has labels: version = 2,
  *     and they follow. If it has unrouted messages: version = 3, then u64 unrouted and the labels
  * `topicsub`, key topic, 0, u32 number of the queue: its filter ("*" = every message). From
- *     level 2 on, that of a fallback stands behind "||", which begins no filter
+ *     level 2 on, that of a fallback stands behind "||", which begins no filter. From level 4
+ *     on, with a filter expression: "||||", u8 fallback, u16 length of the filter, the filter,
+ *     the expression
  * `queuesub`, key u32 number of the queue, topic: one zero byte. From level 2 on, if the
  *     subscription has labels: a byte of 1, and they follow
  * `meta`, key 'T': u32 how many topics there are.
@@ -35,9 +37,14 @@ struct topic {
 struct topic_subscription {
     struct queue *queue;
     struct slice filter; /* in the arena */
+    struct slice where;  /* in the arena; absent = none */
+    const struct where *compiled; /* of `where` */
     bool fallback;
     struct slice notice; /* notice.h; filled in by a publish only */
 };
+
+/* The filters of a `topicsub` record, which they borrow from. HF_E_CORRUPT. */
+int topic_subscription_decode(struct slice value, struct topic_subscription *out);
 
 int topic_decode(struct slice value, struct topic *out);
 bool topic_find(struct machine *m, struct slice name, struct topic *out);
@@ -46,7 +53,7 @@ int topic_refuse(struct machine *m, struct slice name, struct op_error *error);
 
 /* All of them, in the order of the numbers of their queues; at most
  * LIMIT_SUBSCRIPTIONS. HF_E_MEMORY_LOW: the arena is full; the store has not failed for
- * that. */
+ * that. `compiled` is borrowed until the next call. */
 int topic_subscriptions(struct machine *m, struct slice name, struct arena *arena,
                         struct topic_subscription *out, uint32_t *count);
 

@@ -52,6 +52,7 @@ static struct {
     bool serving;
     bool may_read;
     bool hands_over;
+    uint64_t excess_bytes;
     bool disk_low;
     int64_t now_ms;
     int64_t clock_ms;
@@ -208,6 +209,12 @@ const char *raftlog_leader_address(const struct raftlog *r, uint64_t *node)
     (void)r;
     *node = fake.leader_id;
     return fake.leader_address;
+}
+
+uint64_t raftlog_excess_bytes(const struct raftlog *r)
+{
+    (void)r;
+    return fake.excess_bytes;
 }
 
 bool raftlog_disk_low(const struct raftlog *r)

@@ -691,6 +691,89 @@ static void replay_says_what_is_missing(void **state)
     rig_verify(r);
 }
 
+static void ack_all(struct rig *r, const char *queue)
+{
+    const struct op_receive_reply *got;
+
+    while ((got = rig_receive(r, queue, LIMIT_BATCH))->count > 0) {
+        for (uint32_t i = 0; i < got->count; i++) {
+            rig_settle(r, queue, SETTLE_ACK, got->messages[i].receipt, -1);
+        }
+    }
+}
+
+/* Returns how many messages came back in all steps. */
+static uint64_t replay_due(struct rig *r, int64_t from_ms)
+{
+    struct op_request request = {
+        .op = OP_REPLAY,
+        .replay = {.queue = slice_text("q"), .from = {true, 0}, .due_from = {true, from_ms}}};
+    uint64_t count = 0;
+
+    for (int step = 0; step < 3; step++) {
+        const struct op_reply *reply = rig_apply(r, &request);
+
+        count += reply->count.count;
+        request.replay.cursor = reply->count.cursor;
+        if (!reply->count.more) {
+            return count;
+        }
+    }
+    fail_msg("the replay does not end");
+    return 0;
+}
+
+/* More messages are passed over than one step looks at, and a replay does not change when
+ * a message counts as due. */
+static void a_replay_selects_by_the_first_due_time(void **state)
+{
+    struct rig *r = *state;
+    int64_t start_ms = r->now_ms;
+
+    rig_level(r, 3);
+    assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
+    rig_send(r, "q", "old");
+    ack_all(r, "q");
+    assert_int_equal(replay_due(r, start_ms), 0); /* rejected below level 4 */
+    rig_level(r, 4);
+    assert_int_equal(replay_due(r, start_ms), 1);
+    for (unsigned i = 0; i < LIMIT_FIRE; i++) {
+        rig_send(r, "q", "old");
+    }
+    rig_send_delayed(r, "q", "due later", 2000);
+    r->now_ms += 1000;
+    rig_send(r, "q", "sent later");
+    r->now_ms += 2000;
+    rig_fire_due(r);
+    ack_all(r, "q");
+    assert_int_equal(replay_due(r, start_ms + 1000), 2);
+    ack_all(r, "q");
+    assert_int_equal(replay_due(r, start_ms + 1001), 1);
+    assert_true(says(rig_receive(r, "q", 1)->messages[0].body, "due later"));
+}
+
+static void only_queues_that_allow_it_lose_acked_messages_early(void **state)
+{
+    struct rig *r = *state;
+    struct machine_expendable found;
+
+    rig_level(r, 4);
+    assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
+    for (int i = 0; i < 3; i++) {
+        r->now_ms += 10;
+        rig_send(r, "q", "x");
+        ack_all(r, "q");
+    }
+    assert_false(machine_find_expendable(r->machine, 1, &found));
+    assert_int_equal(rig_set_text(r, "q", "retain_acked_low_disk", "delete"), HF_OK);
+    assert_true(machine_find_expendable(r->machine, 1, &found));
+    assert_int_equal(found.before_ms, r->now_ms - 19);
+    assert_true(machine_find_expendable(r->machine, 2 * found.bytes, &found));
+    assert_int_equal(found.before_ms, r->now_ms - 9);
+    assert_true(machine_find_expendable(r->machine, UINT64_MAX, &found));
+    assert_int_equal(found.before_ms, r->now_ms + 1);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -720,6 +803,8 @@ int main(void)
         T(they_go_when_space_is_short),
         T(purge_and_deletion_reach_them),
         T(replay_says_what_is_missing),
+        T(a_replay_selects_by_the_first_due_time),
+        T(only_queues_that_allow_it_lose_acked_messages_early),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
  * none. */
 #include "proto/pack.h"
 #include "raftlog/machine/routing/filter.h"
+#include "raftlog/machine/state.h"
 #include "tests/lib/rig.h"
 
 #include <setjmp.h>
@@ -651,6 +652,100 @@ static void copies_of_one_publish_are_bounded(void **state)
     assert_int_equal(rig_stats(r, "q255")->ready, most);
 }
 
+static struct op_reply *subscribe_where(struct rig *r, const char *queue, const char *filter,
+                                        const char *where, bool fallback)
+{
+    return rig_apply(r, &(struct op_request){.op = OP_TOPIC_SUBSCRIBE,
+                                             .topic_subscribe = {.topic = slice_text("t"),
+                                                                 .queue = slice_text(queue),
+                                                                 .filter = slice_text(filter),
+                                                                 .where = slice_text(where),
+                                                                 .fallback = fallback}});
+}
+
+static uint32_t publish_amount(struct rig *r, const char *tag, long long amount)
+{
+    const struct op_send_entry entry = {.body = slice_text("x"),
+                                        .tag = slice_text(tag),
+                                        .keys = slice_text("\x92\xa1k\xa2k2"),
+                                        .attributes = rig_attribute(r, "amount", amount)};
+
+    return publish_entry(r, "t", &entry)->queues;
+}
+
+static void expressions_choose_among_queues(void **state)
+{
+    struct rig *r = *state;
+    const struct op_reply *reply;
+
+    rig_level(r, 4);
+    topic_with(r, "t", "large", "paid", "rest");
+    subscribe_where(r, "large", "", "amount > 100 AND KEYS = 'k k2'", false);
+    subscribe_where(r, "paid", "|a || paid", "amount > 10", false);
+    subscribe_where(r, "rest", "", "amount >= 0", true);
+    reply = subscribe_where(r, "large", "", "amount > 'x'", false);
+    assert_int_equal(reply->error.status, HF_E_INVALID_ARGUMENT);
+    assert_true(says(reply->error.message, "position 10: expected a number"));
+    assert_int_equal(subscribe_where(r, "large", "", "", false)->error.status,
+                     HF_E_INVALID_ARGUMENT);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_int_equal(publish_amount(r, "paid", 101), 2);
+    assert_int_equal(publish_amount(r, "new", 101), 1);
+    assert_int_equal(publish_amount(r, "paid", 100), 1);
+    assert_int_equal(publish_amount(r, "paid", 10), 1);
+    assert_int_equal(publish_amount(r, "paid", -1), 0);
+    assert_int_equal(rig_stats(r, "rest")->ready, 1);
+    assert_int_equal(r->machine->wheres.compiled, 3);
+    ask(r, OP_TOPIC_SUBSCRIBE, "t", "large", NULL); /* replaces the expression */
+    assert_int_equal(publish_amount(r, "paid", -1), 1);
+}
+
+static void expressions_begin_at_level_4(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 3);
+    topic_with(r, "t", "q", NULL, NULL);
+    assert_int_equal(subscribe_where(r, "q", "", "amount > 100", false)->error.status,
+                     HF_E_UNSUPPORTED);
+    rig_level(r, 4);
+    assert_int_equal(publish_amount(r, "a", 1), 1);
+    subscribe_where(r, "q", "", "amount > 100", false);
+    assert_int_equal(publish_amount(r, "a", 1), 0);
+}
+
+static int publish_largest(struct rig *r, uint32_t attribute_bytes, uint32_t counted_bytes)
+{
+    static char text[LIMIT_MESSAGE_BYTES + 1];
+    struct op_send_entry entry = {.body = slice_of(text, LIMIT_MESSAGE_BYTES),
+                                  .counted_bytes = counted_bytes};
+    struct op_request request = {
+        .op = OP_PUBLISH,
+        .publish = {.topic = slice_text("t"), .entries = &entry, .count = 1}};
+    const struct op_reply *reply;
+
+    memset(text, 'x', LIMIT_MESSAGE_BYTES);
+    entry.attributes = rig_attribute_text(r, "a", text + LIMIT_MESSAGE_BYTES - attribute_bytes);
+    reply = rig_apply(r, &request);
+    return reply->error.status != HF_OK ? reply->error.status
+                                        : reply->publish.results[0].error.status;
+}
+
+static void uncounted_attributes_fit_beside_the_largest_body(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 3);
+    topic_with(r, "t", "q", NULL, NULL);
+    assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES), HF_OK);
+    assert_int_equal(publish_largest(r, 60000, LIMIT_MESSAGE_BYTES), HF_E_UNSUPPORTED);
+    rig_level(r, 4);
+    assert_int_equal(publish_largest(r, 60000, LIMIT_MESSAGE_BYTES), HF_OK);
+    assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES - 1), HF_OK);
+    assert_int_equal(publish_largest(r, 60000, 1), HF_E_TOO_LARGE);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
@@ -675,6 +770,9 @@ int main(void)
         T(the_name_of_the_topic_makes_no_message_too_large),
         T(a_subscription_begins_with_its_labels),
         T(deletion_by_force),
+        T(uncounted_attributes_fit_beside_the_largest_body),
+        T(expressions_choose_among_queues),
+        T(expressions_begin_at_level_4),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -442,8 +442,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_TOPIC_SUBSCRIBE] = {
         "Topics",
         "Subscribe a queue to a topic",
-        "The queue gets a copy of each later message that matches the filter. Subscribing again\n"
-        "replaces the filter. A topic has at most 256 subscriptions.\n"
+        "The queue gets a copy of each later message that matches both `filter` and `where`.\n"
+        "Subscribing again replaces them. A topic has at most 256 subscriptions.\n"
         "\n"
         "Permission: `manage` on `topic`; also `manage` on `queue`.\n",
     },

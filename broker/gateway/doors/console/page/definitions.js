@@ -112,8 +112,8 @@ async function makeTopic({ name: topic, labels, subscriptions }) {
   if ((await call("topic-create", { topic })).existed) {
     return false;
   }
-  await forEntries(subscriptions, ({ queue, filter, fallback }) =>
-    call("topic-subscribe", { topic, queue, filter, fallback }),
+  await forEntries(subscriptions, ({ queue, filter, where, fallback }) =>
+    call("topic-subscribe", { topic, queue, filter, where, fallback }),
   );
   await gradually(
     [{ labels }, ...subscriptions].filter((one) => one.labels),

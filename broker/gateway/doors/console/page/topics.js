@@ -35,6 +35,11 @@ function subscribe(known) {
         ? { name: "queue", label: "Queue", required: true }
         : { name: "topic", label: "Topic", required: true },
       { name: "filter", label: "Only these tags", hint: "As a, or a || b. Empty: every message." },
+      {
+        name: "where",
+        label: "Only these attributes",
+        hint: "As region = 'eu' AND amount > 100. Empty: every message.",
+      },
       { name: "fallback", label: "Fallback: only what no ordinary subscription takes", type: "checkbox" },
     ],
     action: "Subscribe",
@@ -79,9 +84,10 @@ const subscriptionTable = (items, side, none) =>
     columns: [
       [side === "queue" ? "Queue" : "Topic", (one) => link(side, one[side]), "long"],
       [
-        "Tags",
+        "Filter",
         (one) => [
           one.filter && one.filter !== "*" ? one.filter : "every message",
+          one.where && ` where ${one.where}`,
           one.fallback && [" ", badge("fallback")],
         ],
         "long",

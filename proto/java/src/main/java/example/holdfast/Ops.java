@@ -338,8 +338,8 @@ public final class Ops {
     }
 
     /**
-     * Subscribe a queue to a topic. The queue gets a copy of each later message that matches the filter.
-     * Subscribing again replaces the filter. A topic has at most 256 subscriptions.
+     * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both filter and
+     * where. Subscribing again replaces them. A topic has at most 256 subscriptions.
      */
     public Wire.ExistedReply topicSubscribe(Wire.TopicSubscribeRequest request) {
         return caller.call(request);

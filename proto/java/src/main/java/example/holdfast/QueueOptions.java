@@ -183,6 +183,12 @@ public final class QueueOptions {
         return this;
     }
 
+    /** Whether the oldest acked messages are removed early when disk space is low. One of: keep, delete. */
+    public QueueOptions retainAckedLowDisk(String value) {
+        values.put("retain_acked_low_disk", value);
+        return this;
+    }
+
     /** What happens to a message whose ttl or retention has expired. One of: delete, dead_letter. */
     public QueueOptions onExpire(String value) {
         values.put("on_expire", value);

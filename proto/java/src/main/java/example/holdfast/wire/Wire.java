@@ -1677,7 +1677,8 @@ public final class Wire {
         Long countedBytes;
         /**
          * The size by the rules of the sender's protocol, which is compared with max_message_bytes instead of the
-         * stored size; it counts as at least the stored size less 4096. Ignored for recurring messages.
+         * stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64
+         * KiB more if max_message_bytes is 4 MiB. Ignored for recurring messages.
          */
         public long countedBytes() { return countedBytes == null ? 0 : countedBytes; }
         public SendEntry countedBytes(long value) { countedBytes = value; return this; }
@@ -2597,6 +2598,19 @@ public final class Wire {
         public String id() { return id; }
         public ReplayRequest id(String value) { id = value; return this; }
 
+        Instant dueFrom;
+        /**
+         * Only those that were sent, or were first due, at or after this time, in Unix ms; not with id. Null if
+         * absent.
+         */
+        public Instant dueFrom() { return dueFrom; }
+        public ReplayRequest dueFrom(Instant value) { dueFrom = value; return this; }
+
+        byte[] cursor;
+        /** With due_from: from the previous response. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public ReplayRequest cursor(byte[] value) { cursor = value; return this; }
+
         @Override public int operation() { return 32; }
         @Override public CountReply newReply() { return new CountReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2605,11 +2619,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, from, to, id});
+            out.begin(new Object[] {queue, from, to, id, dueFrom, cursor});
             out.text(1, queue);
             out.time(43, from);
             out.time(44, to);
             out.id(27, id);
+            out.time(481, dueFrom);
+            out.bytes(30, cursor);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2618,6 +2634,8 @@ public final class Wire {
                 case 43 -> from = in.time();
                 case 44 -> to = in.time();
                 case 27 -> id = in.id();
+                case 481 -> dueFrom = in.time();
+                case 30 -> cursor = in.bytes();
                 default -> in.skip();
             }
         }
@@ -3241,6 +3259,11 @@ public final class Wire {
         public Map<String, Object> labels() { return labels == null ? Map.of() : labels; }
         public TopicSubscribeRequest labels(Map<String, Object> value) { labels = value; return this; }
 
+        String where;
+        /** A filter expression over attributes, such as region = 'eu' AND amount &gt; 100; absent = none. */
+        public String where() { return where == null ? "" : where; }
+        public TopicSubscribeRequest where(String value) { where = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3249,12 +3272,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, queue, filter, fallback, labels});
+            out.begin(new Object[] {topic, queue, filter, fallback, labels, where});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
             out.bool(237, fallback);
             out.values(230, labels);
+            out.text(480, where);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3264,6 +3288,7 @@ public final class Wire {
                 case 22 -> filter = in.text();
                 case 237 -> fallback = in.bool();
                 case 230 -> labels = in.values();
+                case 480 -> where = in.text();
                 default -> in.skip();
             }
         }
@@ -5606,7 +5631,7 @@ public final class Wire {
         public CountReply more(boolean value) { more = value; return this; }
 
         byte[] cursor;
-        /** QUEUE_PURGE, RECLAIM with more: pass it to continue. */
+        /** QUEUE_PURGE, RECLAIM, REPLAY with more: pass it to continue. */
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public CountReply cursor(byte[] value) { cursor = value; return this; }
 
@@ -6984,12 +7009,18 @@ public final class Wire {
         public boolean fallback() { return fallback == null ? false : fallback; }
         public Subscription fallback(boolean value) { fallback = value; return this; }
 
+        String where;
+        /** Filter expression over attributes; absent = none. */
+        public String where() { return where == null ? "" : where; }
+        public Subscription where(String value) { where = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, filter, labels, fallback});
+            out.begin(new Object[] {queue, filter, labels, fallback, where});
             out.text(1, queue);
             out.text(22, filter);
             out.values(230, labels);
             out.bool(237, fallback);
+            out.text(480, where);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6998,6 +7029,7 @@ public final class Wire {
                 case 22 -> filter = in.text();
                 case 230 -> labels = in.values();
                 case 237 -> fallback = in.bool();
+                case 480 -> where = in.text();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,69 @@
+/* leader_space.c: when space is short, remove acked messages before sends are rejected.
+ *
+ * Only queues with retain_acked_low_disk=delete lose any. Disks differ between nodes, so the
+ * leader decides, and logs ordinary purges. It removes as much as the last look asked for,
+ * and then waits until the measurements show the result. */
+#include "broker/base/log.h"
+#include "broker/daemon/leader/leader_inside.h"
+
+#define LOOK_MS    20
+#define SETTLE_MS  100  /* after a purge, until the store has committed it */
+#define IDLE_MS    1000 /* after a search of all queues that found nothing */
+#define LOG_MS     60000
+#define STEP_BYTES (8u << 20)
+
+static void on_purged(void *ctx, int status, const struct op_reply *reply)
+{
+    struct leader *l = ctx;
+
+    (void)reply;
+    l->space.purging = false;
+    if (status != HF_OK) {
+        l->space.left_bytes = 0;
+    }
+    leader_free_space(l);
+}
+
+/* False: there is nothing to remove, or the log is busy. */
+static bool purge(struct leader *l, int64_t clock_ms)
+{
+    struct op_request request = {.op = OP_QUEUE_PURGE};
+    uint64_t left = l->space.left_bytes;
+    struct machine_expendable found;
+
+    if (!machine_find_expendable(raftlog_machine(l->log),
+                                 left < STEP_BYTES ? left : STEP_BYTES, &found)) {
+        return false;
+    }
+    if (l->space.logged_ms == 0 || clock_ms - l->space.logged_ms >= LOG_MS) {
+        l->space.logged_ms = clock_ms;
+        log_line(LOG_WARN, "queue",
+                 "space is low, so %.*s loses its oldest acked messages early "
+                 "(retain_acked_low_disk)",
+                 (int)found.queue.len, (const char *)found.queue.data);
+    }
+    request.queue_purge = (struct op_queue_purge){.queue = found.queue,
+                                                  .states = 1u << MESSAGE_ACKED,
+                                                  .before = {true, found.before_ms}};
+    l->space.left_bytes -= found.bytes < left ? found.bytes : left;
+    return leader_propose_request(l, &request, on_purged, l) == HF_OK;
+}
+
+void leader_free_space(struct leader *l)
+{
+    int64_t clock_ms;
+
+    if (l->log == NULL || l->space.purging) {
+        return;
+    }
+    clock_ms = raftlog_clock_ms(l->log);
+    if (l->space.left_bytes == 0 && clock_ms >= l->space.look_ms) {
+        l->space.look_ms = clock_ms + LOOK_MS;
+        l->space.left_bytes = raftlog_excess_bytes(l->log);
+    }
+    if (l->space.left_bytes > 0) {
+        l->space.purging = purge(l, clock_ms);
+        l->space.look_ms = clock_ms + (l->space.purging ? SETTLE_MS : IDLE_MS);
+        l->space.left_bytes = l->space.purging ? l->space.left_bytes : 0;
+    }
+}

@@ -1,0 +1,71 @@
+/* where.h: filter expressions over the attributes of a message, such as
+ * `region = 'eu' AND amount > 100`. docs/topics.md describes the language.
+ *
+ * Subscriptions store the text of an expression, and every node evaluates it. So neither
+ * the texts that are valid nor their results may change without a new cluster level;
+ * tests/unit/proto/where_vectors.txt pins both. Nothing here recurses or allocates. */
+#ifndef HF_PROTO_WHERE_H
+#define HF_PROTO_WHERE_H
+
+#include "proto/decimal.h"
+#include "proto/pack.h"
+
+#include <stddef.h>
+
+/* ---- expressions ---- */
+
+struct where;
+
+struct where_error {
+    uint32_t position; /* in characters, from 1 */
+    char text[256];    /* "at position 5: expected a number, found 'x'" */
+};
+
+/* Returns the number of bytes that where_compile needs, or 0 with `error` filled. */
+size_t where_check(struct slice text, struct where_error *error);
+
+/* Compile a text that where_check accepted. The result lives in `memory`, which is aligned
+ * like that of malloc. It does not borrow from the text. */
+const struct where *where_compile(struct slice text, void *memory);
+
+/* ---- messages ---- */
+
+/* Enough for a RocketMQ message, whose properties do not all fit into attributes. */
+#define WHERE_ATTRIBUTES 192u
+#define WHERE_BUCKETS    256u
+
+/* A value is converted when an expression first needs it in another form. */
+struct where_value {
+    struct slice text; /* no data: not converted yet */
+    struct decimal number;
+    enum { WHERE_UNREAD, WHERE_NUMBER, WHERE_NO_NUMBER } as_number;
+};
+
+struct where_attribute {
+    struct slice name;
+    struct pack_scalar stored;
+    struct where_value value;
+    uint8_t room[DECIMAL_TEXT_BYTES];
+};
+
+/* What expressions can see of one message. It borrows everything that it is given, and
+ * serves any number of evaluations. */
+struct where_message {
+    struct where_attribute tag, keys;
+    uint32_t count;
+    uint8_t buckets[WHERE_BUCKETS]; /* 1 + the index of an attribute, or 0 */
+    struct where_attribute attributes[WHERE_ATTRIBUTES];
+};
+
+/* `keys` are joined by spaces. An empty tag, and empty keys, count as missing. */
+void where_message_init(struct where_message *m, struct slice tag, struct slice keys);
+/* Ignores a null, a name that it already has, and attributes beyond WHERE_ATTRIBUTES. */
+void where_message_add(struct where_message *m, struct slice name,
+                       const struct pack_scalar *value);
+
+/* Only WHERE_TRUE selects a message. */
+enum where_result { WHERE_FALSE, WHERE_UNKNOWN, WHERE_TRUE, WHERE_ERROR };
+
+enum where_result where_evaluate(const struct where *w, struct where_message *m);
+
+#endif

@@ -1,0 +1,259 @@
+/* where_evaluate.c: run a compiled filter expression on a message.
+ *
+ * Every attribute is compared by its text. A number has the text of its digits and a boolean
+ * that of its name, as a RocketMQ consumer would get them. */
+#include "proto/limits.h"
+#include "proto/where_inside.h"
+
+/* ---- messages ---- */
+
+static void set_attribute(struct where_attribute *a, const struct pack_scalar *stored)
+{
+    a->stored = *stored;
+    a->value.text = (struct slice){0};
+    a->value.as_number = WHERE_UNREAD;
+}
+
+void where_message_init(struct where_message *m, struct slice tag, struct slice keys)
+{
+    set_attribute(&m->tag, &(struct pack_scalar){.type = PACK_TEXT, .bytes = tag});
+    set_attribute(&m->keys, &(struct pack_scalar){.type = PACK_TEXT, .bytes = keys});
+    m->count = 0;
+    memset(m->buckets, 0, sizeof m->buckets);
+}
+
+/* The bucket that has this name, or the free one where it belongs. */
+static inline uint8_t *find_bucket(struct where_message *m, struct slice name,
+                                   uint32_t at)
+{
+    while (m->buckets[at] != 0 &&
+           !slice_equal(m->attributes[m->buckets[at] - 1].name, name)) {
+        at = (at + 1) % WHERE_BUCKETS;
+    }
+    return &m->buckets[at];
+}
+
+void where_message_add(struct where_message *m, struct slice name,
+                       const struct pack_scalar *value)
+{
+    uint8_t *bucket = find_bucket(m, name, where_bucket(name));
+
+    if (value->type != PACK_NIL && *bucket == 0 && m->count < WHERE_ATTRIBUTES) {
+        m->attributes[m->count].name = name;
+        set_attribute(&m->attributes[m->count], value);
+        *bucket = (uint8_t)++m->count;
+    }
+}
+
+static struct slice text_of(struct where_attribute *a)
+{
+    const struct pack_scalar *s = &a->stored;
+    uint64_t bits;
+
+    switch (s->type) {
+    case PACK_BOOL:
+        return slice_text(s->boolean ? "true" : "false");
+    case PACK_INT:
+        return decimal_of_integer(
+            s->number.negative, s->number.negative ? -s->number.value : s->number.value,
+            a->room);
+    case PACK_DOUBLE:
+        memcpy(&bits, &s->real, sizeof bits);
+        return decimal_of_double(bits, a->room);
+    default:
+        return s->bytes.data != NULL ? s->bytes : slice_text("");
+    }
+}
+
+/* NULL: the message does not have it. */
+static inline struct where_attribute *find(struct where_message *m,
+                                           const struct operand *o)
+{
+    struct where_attribute *a;
+
+    if (o->kind == OPERAND_ATTRIBUTE) {
+        uint8_t found = *find_bucket(m, o->value.text, o->bucket);
+
+        return found != 0 ? &m->attributes[found - 1] : NULL;
+    }
+    a = o->kind == OPERAND_TAG ? &m->tag : &m->keys;
+    return a->stored.bytes.len > 0 ? a : NULL;
+}
+
+/* With its text. NULL: it is missing. */
+static inline struct where_value *value_of(struct where_message *m, struct operand *o)
+{
+    struct where_attribute *a;
+
+    if (o->kind > OPERAND_KEYS) {
+        return &o->value;
+    }
+    a = find(m, o);
+    if (a == NULL) {
+        return NULL;
+    }
+    if (a->value.text.data == NULL) {
+        a->value.text = text_of(a);
+    }
+    return &a->value;
+}
+
+static inline bool is_number(struct where_value *v)
+{
+    if (v->as_number == WHERE_UNREAD) {
+        v->as_number =
+            v->text.len > 0 && decimal_read(v->text, &v->number) == v->text.len
+                ? WHERE_NUMBER
+                : WHERE_NO_NUMBER;
+    }
+    return v->as_number == WHERE_NUMBER;
+}
+
+/* ---- steps that read the message ---- */
+
+struct run {
+    struct where_message *message;
+    struct operand *operands;
+    uint64_t searched_bytes;
+};
+
+static enum where_result result_of(const struct step *s, unsigned order)
+{
+    return (s->accepts & order) != 0 ? WHERE_TRUE : WHERE_FALSE;
+}
+
+static enum where_result result_of_match(const struct step *s, bool match)
+{
+    return result_of(s, match ? ORDER_EQUAL : ORDER_LESS);
+}
+
+/* Count work that grows with the message and not with the expression. Without this limit,
+ * one publish could keep every node busy for minutes. */
+static bool may_search(struct run *r, uint32_t bytes)
+{
+    r->searched_bytes += bytes;
+    return r->searched_bytes <= LIMIT_WHERE_SEARCHED;
+}
+
+static enum where_result compare(struct run *r, const struct step *s)
+{
+    struct where_value *a = value_of(r->message, &r->operands[s->left]);
+    struct where_value *b = value_of(r->message, &r->operands[s->right]);
+    int order;
+
+    if (a == NULL || b == NULL) {
+        return WHERE_UNKNOWN;
+    }
+    /* Constants alone stay below the limit. */
+    if (!may_search(r, a->text.len < b->text.len ? a->text.len : b->text.len)) {
+        return WHERE_ERROR;
+    }
+    if (s->code == STEP_COMPARE_STRINGS) {
+        return result_of_match(s, slice_equal(a->text, b->text));
+    }
+    if (!is_number(a) || !is_number(b)) {
+        return WHERE_ERROR;
+    }
+    order = decimal_compare(&a->number, &b->number);
+    return result_of(s, order < 0   ? ORDER_LESS
+                        : order > 0 ? ORDER_GREATER
+                                    : ORDER_EQUAL);
+}
+
+static enum where_result search(struct run *r, const struct step *s, struct slice text)
+{
+    struct slice pattern = r->operands[s->right].value.text;
+    uint32_t at = s->code == STEP_ENDSWITH ? text.len - pattern.len : 0;
+
+    if (pattern.len == 0) {
+        return WHERE_FALSE;
+    }
+    if (pattern.len > text.len) {
+        return result_of_match(s, false);
+    }
+    if (s->code != STEP_CONTAINS) {
+        return result_of_match(s,
+                               memcmp(text.data + at, pattern.data, pattern.len) == 0);
+    }
+    if (!may_search(r, text.len)) {
+        return WHERE_ERROR;
+    }
+    return result_of_match(s, memmem(text.data, text.len, pattern.data, pattern.len) !=
+                                  NULL);
+}
+
+static bool is_listed(const struct run *r, const struct step *s, struct slice text)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (slice_equal(text, r->operands[s->right + i].value.text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum where_result test(struct run *r, const struct step *s)
+{
+    const struct where_value *v = value_of(r->message, &r->operands[s->left]);
+    const struct pack_scalar *stored;
+
+    if (s->code == STEP_IS_NULL) {
+        return result_of_match(s, v == NULL);
+    }
+    if (s->code >= STEP_CONTAINS && s->code <= STEP_ENDSWITH) {
+        return v != NULL ? search(r, s, v->text) : WHERE_FALSE;
+    }
+    if (v == NULL) {
+        return WHERE_UNKNOWN;
+    }
+    if (s->code == STEP_IN) {
+        return result_of_match(s, is_listed(r, s, v->text));
+    }
+    if (s->code == STEP_AS_TRUTH) {
+        return result_of_match(s, where_is_word(v->text, "TRUE"));
+    }
+    stored = &find(r->message, &r->operands[s->left])->stored;
+    return result_of_match(s, stored->type == PACK_BOOL && stored->boolean);
+}
+
+/* ---- the program ---- */
+
+/* With false < unknown < true, AND is the minimum and OR the maximum. */
+static enum where_result combine(const struct step *s, enum where_result a,
+                                 enum where_result b)
+{
+    if (s->code == STEP_COMPARE_TRUTHS) {
+        return a == WHERE_UNKNOWN || b == WHERE_UNKNOWN ? WHERE_UNKNOWN
+                                                        : result_of_match(s, a == b);
+    }
+    return (a < b) == (s->code == STEP_AND) ? a : b;
+}
+
+enum where_result where_evaluate(const struct where *w, struct where_message *m)
+{
+    struct run r = {.message = m, .operands = w->operands};
+    const struct step *s = w->steps, *end = s + w->step_count;
+    uint8_t below[WHERE_PENDING + 2]; /* the stack without its top */
+    uint32_t depth = 0;
+    enum where_result top = WHERE_FALSE;
+
+    while (s < end && top != WHERE_ERROR) {
+        if (s->code < STEP_SKIP_IF_FALSE) {
+            below[depth++] = (uint8_t)top;
+            top = s->code <= STEP_COMPARE_STRINGS ? compare(&r, s) : test(&r, s);
+        } else if (s->code <= STEP_SKIP_IF_TRUE) {
+            if (top == (s->code == STEP_SKIP_IF_TRUE ? WHERE_TRUE : WHERE_FALSE)) {
+                s = &w->steps[s->right];
+                continue;
+            }
+        } else if (s->code == STEP_NOT) {
+            top = WHERE_TRUE - top;
+        } else if (s->code == STEP_IS_UNKNOWN) {
+            top = result_of_match(s, top == WHERE_UNKNOWN);
+        } else if (depth > 0) { /* always, but static analysis cannot tell */
+            top = combine(s, below[--depth], top);
+        }
+        s++;
+    }
+    return top;
+}

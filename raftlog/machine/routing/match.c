@@ -1,0 +1,68 @@
+/* match.c: see match.h. */
+#include "raftlog/machine/routing/match.h"
+
+#include "proto/tag_filter.h"
+
+void match_init(struct match *match, const struct op_send_entry *entry)
+{
+    match->entry = entry;
+    match->is_read = false;
+}
+
+static struct slice join_keys(struct match *match)
+{
+    struct pack_reader r;
+    struct slice key;
+    uint32_t count = 0, len = 0;
+
+    pack_reader_init(&r, match->entry->keys);
+    if (match->entry->keys.len == 0 || pack_read_array(&r, &count) != HF_OK) {
+        return (struct slice){0};
+    }
+    for (uint32_t i = 0; i < count && pack_read_bytes(&r, &key) == HF_OK &&
+                         len + 1 + key.len <= sizeof match->keys;
+         i++) {
+        if (i > 0) {
+            match->keys[len++] = ' ';
+        }
+        memcpy(match->keys + len, key.data, key.len);
+        len += key.len;
+    }
+    return slice_of(match->keys, len);
+}
+
+static void read_message(struct match *match)
+{
+    struct pack_reader r;
+    struct pack_scalar value;
+    struct slice name;
+    uint32_t count = 0;
+
+    match->is_read = true;
+    where_message_init(&match->message, match->entry->tag, join_keys(match));
+    pack_reader_init(&r, match->entry->attributes);
+    if (match->entry->attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
+        return;
+    }
+    while (count-- > 0 && pack_read_bytes(&r, &name) == HF_OK &&
+           pack_read_scalar(&r, &value) == HF_OK) {
+        where_message_add(&match->message, name, &value);
+    }
+}
+
+bool match_wants(struct match *match, const struct topic_subscription *sub)
+{
+    /* An open filter is stored as a star. */
+    bool any_tag = sub->filter.len == 1 && sub->filter.data[0] == '*';
+
+    if (!any_tag && !filter_takes(sub->filter, match->entry->tag)) {
+        return false;
+    }
+    if (sub->compiled == NULL) {
+        return true;
+    }
+    if (!match->is_read) {
+        read_message(match);
+    }
+    return where_evaluate(sub->compiled, &match->message) == WHERE_TRUE;
+}

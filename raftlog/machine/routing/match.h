@@ -1,0 +1,19 @@
+/* match.h: whether a subscription wants a message, by its tag filter and its expression. */
+#ifndef HF_RAFTLOG_MATCH_H
+#define HF_RAFTLOG_MATCH_H
+
+#include "raftlog/machine/routing/topic.h"
+
+/* One message. Its attributes are read when the first expression needs them. */
+struct match {
+    const struct op_send_entry *entry;
+    bool is_read;
+    struct where_message message;
+    uint8_t keys[LIMIT_KEYS * (LIMIT_KEY + 1)];
+};
+
+/* Borrows the entry. */
+void match_init(struct match *match, const struct op_send_entry *entry);
+bool match_wants(struct match *match, const struct topic_subscription *sub);
+
+#endif
