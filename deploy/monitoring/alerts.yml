@@ -1,4 +1,4 @@
-# Alarms for Prometheus: list this file under `rule_files`. docs/operations/monitoring.md says what to do about each.
+# Alerts for Prometheus: list this file under `rule_files`. docs/operations/monitoring.md says what to do about each.
 groups:
   - name: holdfast
     rules:
@@ -7,69 +7,69 @@ groups:
         for: 10s
         labels: {severity: warning}
         annotations:
-          summary: "Nodes that do not work: {{ $value }}"
+          summary: "Nodes that are down: {{ $value }}"
       - alert: HoldfastNoNodeMayFail
         expr: min(holdfast_may_fail) == 0 and count(holdfast_may_fail) > 1 # a single node never has another
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "The next node that fails stops the service"
+          summary: "One more node failure will stop the service"
       - alert: HoldfastNoLeader
         expr: (sum(holdfast_leader) or vector(0)) != 1 # also when no node answers at all
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} nodes serve as leader, not one: programs are not served"
+          summary: "{{ $value }} leaders instead of one: the cluster is unavailable"
       - alert: HoldfastDiskNearlyFull
         expr: holdfast_disk_free_bytes < 1073741824
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk space left"
       - alert: HoldfastSendsRefused
         expr: holdfast_disk_low == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses sends for lack of space"
+          summary: "{{ $labels.instance }} rejects sends because disk space is low"
       - alert: HoldfastMessagesLate
         expr: max(holdfast_overdue_milliseconds) > 1000
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "Messages are due and not delivered for {{ $value }} ms"
+          summary: "Scheduled messages are overdue by {{ $value }} ms"
       - alert: HoldfastCommitsSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(holdfast_commit_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One in a hundred commands takes more than {{ $value | humanizeDuration }}"
+          summary: "The 99th percentile of commit latency is {{ $value | humanizeDuration }}"
       - alert: HoldfastNodeBehind
         expr: holdfast_commit_index - holdfast_applied_index > 10000
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} entries behind"
+          summary: "{{ $labels.instance }} is {{ $value }} log entries behind"
       - alert: HoldfastDeadLetters
         expr: max by (queue) (increase(holdfast_queue_dead_lettered_total[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.queue }} gives messages up"
+          summary: "{{ $labels.queue }} is dead-lettering messages"
       - alert: HoldfastUnreadIsDeleted
         expr: >-
           max by (queue) (holdfast_queue_first_deletion_seconds) > 0
           and max by (queue) (holdfast_queue_first_deletion_seconds) - time() < 86400
         labels: {severity: warning}
         annotations:
-          summary: "Messages of {{ $labels.queue }} that nobody took are deleted within a day"
+          summary: "Retention will delete unprocessed messages from {{ $labels.queue }} within a day"
       - alert: HoldfastClockWrong
         expr: abs(holdfast_clock_gap_milliseconds) > 1000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.instance }} is {{ $value }} ms away from those of the others"
+          summary: "The clock of {{ $labels.instance }} differs from the cluster's by {{ $value }} ms"
       - alert: HoldfastCertificateExpires
         expr: >-
           holdfast_tls_certificate_expires_seconds > 0
           and holdfast_tls_certificate_expires_seconds - time() < 1209600
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends within two weeks"
+          summary: "The certificate of {{ $labels.instance }} expires within two weeks"

@@ -14,11 +14,11 @@ tests:
       - {eval_time: 20s, alertname: HoldfastNodeSilent, exp_alerts: []}
       - eval_time: 60s
         alertname: HoldfastNodeSilent
-        exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: {summary: "Nodes that do not work: 1"}}]
+        exp_alerts: [{exp_labels: {severity: warning}, exp_annotations: {summary: "Nodes that are down: 1"}}]
       - eval_time: 60s
         alertname: HoldfastNoNodeMayFail
         exp_alerts:
-          - {exp_labels: {severity: critical}, exp_annotations: {summary: "The next node that fails stops the service"}}
+          - {exp_labels: {severity: critical}, exp_annotations: {summary: "One more node failure will stop the service"}}
       - {eval_time: 60s, alertname: HoldfastNoLeader, exp_alerts: []}
   - name: a disk fills up
     interval: 5s
@@ -30,7 +30,7 @@ tests:
         alertname: HoldfastDiskNearlyFull
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "a has 512MiB of disk left"}
+            exp_annotations: {summary: "a has 512MiB of disk space left"}
   - name: messages are late, and some are given up
     interval: 5s
     input_series:
@@ -42,10 +42,10 @@ tests:
         alertname: HoldfastMessagesLate
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "Messages are due and not delivered for 4000 ms"}
+            exp_annotations: {summary: "Scheduled messages are overdue by 4000 ms"}
       - eval_time: 2m
         alertname: HoldfastDeadLetters
-        exp_alerts: [{exp_labels: {severity: warning, queue: mail}, exp_annotations: {summary: "mail gives messages up"}}]
+        exp_alerts: [{exp_labels: {severity: warning, queue: mail}, exp_annotations: {summary: "mail is dead-lettering messages"}}]
   - name: a certificate ends in a week
     interval: 5s
     input_series:
@@ -57,7 +57,7 @@ tests:
         alertname: HoldfastCertificateExpires
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "The certificate of a ends within two weeks"}
+            exp_annotations: {summary: "The certificate of a expires within two weeks"}
   - name: all nodes are gone
     interval: 5s
     input_series:
@@ -68,4 +68,4 @@ tests:
         alertname: HoldfastNoLeader
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "0 nodes serve as leader, not one: programs are not served"}
+            exp_annotations: {summary: "0 leaders instead of one: the cluster is unavailable"}

@@ -58,7 +58,7 @@ holdfast cluster check-backup "$(cut -d' ' -f1 said)" >/dev/null || fail 'there 
 refused() { ! on "$2" "$setup" "${@:3}" 2>err && grep -q "$1" err || fail "${*:3}: not refused with '$1': $(cat err)"; }
 refused 'named twice' 4 begin --no-start a b a
 refused 'without a port' 4 begin --no-start a:7400 b c
-refused 'no number of a node' 1 invite 65536 a
+refused 'not a node ID' 1 invite 65536 a
 refused 'on the first host' 2 invite 4 a
 refused 'is the address of node 3' 1 invite 2 127.0.99.3
 [ ! -e holdfast-2.tar ] || fail 'a refused invitation left a file'

@@ -83,7 +83,7 @@ def build(one):
 
 
 def three_hosts(one, two, three, other):
-    assert "no address of this host" in two.run("holdfast-setup begin 10.0.0.1 10.0.0.2 10.0.0.3", code=1)
+    assert "not an address of this host" in two.run("holdfast-setup begin 10.0.0.1 10.0.0.2 10.0.0.3", code=1)
     one.block("Three hosts, one command on each", 1)
     one.block("Three hosts, one command on each", 2)
     for host in two, three:
@@ -94,7 +94,7 @@ def three_hosts(one, two, three, other):
     other.run("holdfast queue create without-login", code=1)
     one.run("holdfast queue create kept && holdfast send kept first")
     one.block("A backup every night", 1)
-    assert "restored as a test" in one.inline("journalctl -u holdfast-backup")
+    assert "passed a test restore" in one.inline("journalctl -u holdfast-backup")
     two.run("systemctl is-active holdfast-backup.timer", code=3)
     one.block("A gateway", 1)
     one.run(
@@ -242,7 +242,7 @@ def lost_hosts(one, two, three, client):
 
 def purge(one):
     one.run("apt purge holdfast-gateway holdfast")
-    assert "Remove the messages" in one.inline("apt purge holdfastd")
+    assert "Also remove this node" in one.inline("apt purge holdfastd")
     assert one.run("find /etc /usr /var/lib -name '*holdfast*'") == ""
     one.run("ls /var/backups/holdfast/*")
 
