@@ -71,6 +71,16 @@ def a_foreign_message_has_the_lease_of_its_queue(s):
         expect(s, ("a", f"release {job} 0 0\r\n", "RELEASED"))
 
 
+def a_rate_limit_counts_reserves_but_not_deletes(s):
+    limit = ("--set", "rate=1", "--set", "rate_period=1d", "--set", "rate_burst=2")
+    run(tool, "queue", "create", "paced", *limit)
+    expect(s, ("a", "use paced\r\n", "USING"), ("a", "watch paced\r\n", "WATCHING"), ("a", "ignore default\r\n", "W"))
+    expect(s, *[("a", put("x"), "INSERTED")] * 3, ("a", "reserve\r\n", "RESERVED %1"))
+    expect(s, ("a", "release %1 0 0\r\n", "RELEASED"), ("a", "delete %1\r\n", "DELETED"))
+    expect(s, ("a", "reserve-job %2\r\n", "RESERVED"), ("a", "reserve-job %3\r\n", "NOT_FOUND"))
+    expect(s, ("a", "reserve-with-timeout 0\r\n", "TIMED_OUT"))
+
+
 def every_listed_tube_can_be_asked_for(s):
     for queue in ("orders:mail", "a:41", "a:0Ab", "a:2bb", "_:x", "a:2Bb"):
         run(tool, "queue", "create", queue)
@@ -158,6 +168,7 @@ for check in (
     puts_of_a_producer_that_reads_nothing_are_stored,
     a_foreign_message_has_the_lease_of_its_queue,
     a_released_message_with_a_group_is_an_ordinary_job,
+    a_rate_limit_counts_reserves_but_not_deletes,
     names_stay_strings_in_yaml,
     an_empty_tube_takes_its_queue_with_it,
     every_listed_tube_can_be_asked_for,

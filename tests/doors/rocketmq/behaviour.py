@@ -512,10 +512,10 @@ def taking_over_deletes_nothing():
     t.send("a", "b", "c")
     holdfast("queue", "set", "kept:.held", "retention=0")
     limits = ["--set", "max_messages=1", "--set", "on_full=delete_oldest", "--set", "retention=1m"]
-    holdfast("queue", "create", "kept:readers", "--set", "max_failures=3", *limits)
+    holdfast("queue", "create", "kept:readers", "--set", "max_failures=3", "--set", "rate=100", *limits)
     before = shown("kept:.held")["attributes"]
     assert sorted(t.bodies(wait=20)) == ["a", "b", "c"]
-    assert shown("kept:.held")["attributes"] == {**before, "max_failures": 3}
+    assert shown("kept:.held")["attributes"] == {**before, "max_failures": 3, "rate": 100}
 
 
 @rule

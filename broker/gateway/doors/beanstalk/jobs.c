@@ -206,6 +206,22 @@ static void on_taken(struct connection *c, const struct op_message *m)
 
 static void cancel_returned(struct connection *c, const struct op_message *m);
 
+/* The job is ready again: remove it with an ack, which the statistics count. But taking it for
+ * that would use up a delivery of a rate limit. */
+static void on_queue_of_returned(void *ctx, const struct op_error *error,
+                                 const struct op_reply *reply)
+{
+    struct connection *c = ctx;
+
+    if (error == NULL &&
+        (pairs_find_number(reply->queue_list.queues[0].attributes, "rate") > 0 ||
+         pairs_find_number(reply->queue_list.queues[0].attributes, "group_rate") > 0)) {
+        cancel_returned(c, c->state);
+    } else {
+        beanstalk_job_take(c, c->state, JOB_TTR_USUAL * 1000, on_taken, cancel_returned);
+    }
+}
+
 /* The connection's state is the job, until it has been tried as one that has returned. */
 static void on_cancelled(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
@@ -217,9 +233,10 @@ static void on_cancelled(void *ctx, const struct op_error *error,
         error->gone == GONE_CANCELLED) { /* by the first of two tries */
         beanstalk_answer(c, "DELETED");
     } else if (error->status == HF_E_INVALID_ARGUMENT && c->state != NULL) {
-        /* Ready again: remove it with an ack, which the statistics count. */
-        beanstalk_job_take(c, c->state, JOB_TTR_USUAL * 1000, on_taken,
-                           cancel_returned);
+        const struct op_message *m = c->state;
+        const struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = m->queue};
+
+        call_try(&c->call, &show, on_queue_of_returned, c);
     } else if (error->status == HF_E_IN_FLIGHT ||
                error->status == HF_E_MESSAGE_NOT_FOUND) {
         beanstalk_answer(c, "NOT_FOUND");

@@ -219,11 +219,18 @@ static bool delivery_attributes(struct rocketmq_call *c, struct slice all,
                                         "max_inflight",
                                         "max_inflight_per_group",
                                         "on_group_dead",
-                                        "single_active_consumer"};
-    struct pairs chosen = {0};
+                                        "single_active_consumer",
+                                        "lease_backoff",
+                                        "rate",
+                                        "rate_period",
+                                        "rate_burst",
+                                        "group_rate"};
     struct pack_scalar value;
+    /* A cluster below level 4 rejects the last five. */
+    size_t count = sizeof names / sizeof names[0] - (pairs_find(all, "rate", &value) ? 0 : 5);
+    struct pairs chosen = {0};
 
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (!pairs_find(all, names[i], &value)) {
             pairs_nil(&chosen, names[i]);
         } else if (value.type == PACK_TEXT) {
