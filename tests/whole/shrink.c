@@ -141,8 +141,11 @@ void trial_print(const struct trial *t, size_t lines_max)
     char line[1024];
     FILE *f = trial_text(t);
 
-    while (lines_max-- > 0 && fgets(line, sizeof line, f) != NULL) {
-        fputs(line, stdout);
+    while (lines_max > 0 && fgets(line, sizeof line, f) != NULL) {
+        if (strstr(line, " info audit: ") == NULL) { /* they would crowd out the violations */
+            fputs(line, stdout);
+            lines_max--;
+        }
     }
     (void)fclose(f);
 }

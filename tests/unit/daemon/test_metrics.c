@@ -90,6 +90,17 @@ static void queue_names_are_cleaned(void **state)
     free(text);
 }
 
+static void time_at_the_rate_limit_is_in_seconds(void **state)
+{
+    struct op_queue_info info = {.name = slice_text("q"), .rate_limited_ms = 1500};
+    struct op_queue_list_reply queues = {&info, 1, false};
+    char *text = text_of(&queues);
+
+    (void)state;
+    assert_non_null(strstr(text, "holdfast_queue_rate_limited_seconds_total{queue=\"q\"} 1.500\n"));
+    free(text);
+}
+
 /* The page has a row for each metric, and no other rows. */
 static void docs_list_exactly_these_metrics(void **state)
 {
@@ -109,6 +120,7 @@ int main(void)
         cmocka_unit_test_setup(quantile_is_the_bound_of_its_bucket, setup),
         cmocka_unit_test_setup(text_holds_counters_gauges_and_histograms, setup),
         cmocka_unit_test_setup(queue_names_are_cleaned, setup),
+        cmocka_unit_test_setup(time_at_the_rate_limit_is_in_seconds, setup),
         cmocka_unit_test_setup(docs_list_exactly_these_metrics, setup),
     };
 
