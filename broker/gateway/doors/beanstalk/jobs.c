@@ -218,7 +218,8 @@ static void on_queue_of_returned(void *ctx, const struct op_error *error,
          pairs_find_number(reply->queue_list.queues[0].attributes, "group_rate") > 0)) {
         cancel_returned(c, c->state);
     } else {
-        beanstalk_job_take(c, c->state, JOB_TTR_USUAL * 1000, on_taken, cancel_returned);
+        beanstalk_job_take(c, c->state, JOB_TTR_USUAL * 1000, on_taken,
+                           cancel_returned);
     }
 }
 
@@ -234,7 +235,8 @@ static void on_cancelled(void *ctx, const struct op_error *error,
         beanstalk_answer(c, "DELETED");
     } else if (error->status == HF_E_INVALID_ARGUMENT && c->state != NULL) {
         const struct op_message *m = c->state;
-        const struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = m->queue};
+        const struct op_request show = {.op = OP_QUEUE_SHOW,
+                                        .queue_show.queue = m->queue};
 
         call_try(&c->call, &show, on_queue_of_returned, c);
     } else if (error->status == HF_E_IN_FLIGHT ||

@@ -227,7 +227,8 @@ static bool delivery_attributes(struct rocketmq_call *c, struct slice all,
                                         "group_rate"};
     struct pack_scalar value;
     /* A cluster below level 4 rejects the last five. */
-    size_t count = sizeof names / sizeof names[0] - (pairs_find(all, "rate", &value) ? 0 : 5);
+    size_t count =
+        sizeof names / sizeof names[0] - (pairs_find(all, "rate", &value) ? 0 : 5);
     struct pairs chosen = {0};
 
     for (size_t i = 0; i < count; i++) {
