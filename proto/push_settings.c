@@ -4,13 +4,15 @@
 #include "proto/pack.h"
 #include "proto/push_url.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #define TOKEN_CHARACTERS                                                               \
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$&^_.+-"
 
 static const struct push_setting_info infos[PUSH_SETTINGS] = {
-#define X(name, type, help) {#name, type, help},
+#define X(name, type) {#name, type},
     PUSH_SETTING_MAP(X)
 #undef X
 };
@@ -32,6 +34,11 @@ enum push_setting push_setting_find(struct slice name)
         setting++;
     }
     return setting;
+}
+
+const char *push_format_name(enum push_format format)
+{
+    return formats[format];
 }
 
 void push_settings_init(struct push_settings *s)
@@ -194,11 +201,13 @@ static const char *change_one(struct push_settings *s, enum push_setting setting
     static const struct push_settings defaults = {.timeout_ms = PUSH_TIMEOUT_MS,
                                                   .breaker = true};
     const struct pack_scalar fallback = value_of(&defaults, setting);
+    char status[24];
 
     if (value.type == PACK_NIL) {
         value = fallback;
     } else if (setting == PUSH_SETTING_reject_on && value.type == PACK_INT) {
-        return "reject_on must be text, also for a single status";
+        (void)snprintf(status, sizeof status, "%" PRIu64, value.number.value);
+        value = (struct pack_scalar){.type = PACK_TEXT, .bytes = slice_text(status)};
     }
     if (value.type == fallback.type) {
         return set_value(s, setting, &value);

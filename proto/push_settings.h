@@ -8,25 +8,23 @@
 
 #define PUSH_TIMEOUT_MS   30000
 #define PUSH_MAX_INFLIGHT 16 /* replaces a queue's max_inflight of 0 */
-#define PUSH_FORMATS      "raw|cloudevents|mns_xml|mns_json|mns_simplified"
 /* The longest result of push_settings_pack. */
 #define PUSH_SETTINGS_BYTES (LIMIT_PUSH_URL + 2 * LIMIT_PUSH_TEXT + 128)
 
 enum push_setting_type { PUSH_TEXT, PUSH_DURATION, PUSH_BOOL };
 
-/* X(name, type, help). A new setting needs a new cluster level. */
+/* X(name, type). A new setting needs a new cluster level. */
 #define PUSH_SETTING_MAP(X)                                                            \
-    X(url, PUSH_TEXT, "where messages are posted")                                     \
-    X(timeout, PUSH_DURATION, "how long to wait for a response; default 30s")          \
-    X(format, PUSH_TEXT, PUSH_FORMATS "; default raw")                                 \
-    X(content_type, PUSH_TEXT, "for messages without one; default application/json")   \
-    X(reject_on, PUSH_TEXT,                                                            \
-      "statuses that reject a message, as in 400,422 or 400-404")                      \
-    X(breaker, PUSH_BOOL, "hold the target while the endpoint fails; default true")    \
-    X(unsigned, PUSH_BOOL, "send no signature; default false")
+    X(url, PUSH_TEXT)                                                                  \
+    X(timeout, PUSH_DURATION)                                                          \
+    X(format, PUSH_TEXT)                                                               \
+    X(content_type, PUSH_TEXT)                                                         \
+    X(reject_on, PUSH_TEXT)                                                            \
+    X(breaker, PUSH_BOOL)                                                              \
+    X(unsigned, PUSH_BOOL)
 
 enum push_setting {
-#define X(name, type, help) PUSH_SETTING_##name,
+#define X(name, type) PUSH_SETTING_##name,
     PUSH_SETTING_MAP(X)
 #undef X
         PUSH_SETTINGS
@@ -35,10 +33,8 @@ enum push_setting {
 struct push_setting_info {
     const char *name;
     enum push_setting_type type;
-    const char *help;
 };
 
-/* In the order of PUSH_FORMATS. */
 enum push_format {
     PUSH_FORMAT_RAW,
     PUSH_FORMAT_CLOUDEVENTS,
@@ -60,6 +56,7 @@ struct push_settings {
 const struct push_setting_info *push_setting_info(enum push_setting setting);
 /* PUSH_SETTINGS if there is none of this name. */
 enum push_setting push_setting_find(struct slice name);
+const char *push_format_name(enum push_format format);
 
 /* The defaults; `url` is empty. */
 void push_settings_init(struct push_settings *s);

@@ -278,3 +278,25 @@ void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
         text_queues(queues, out);
     }
 }
+
+static const struct {
+    const char *name, *help;
+} push_figures[METRICS_PUSH_FIGURES] = {
+    {"push_target_state", "1 active, 2 held, 3 trying, 4 stopped; only on the leader"},
+    {"push_target_gateways", "Gateways that deliver a push target; only on the leader"},
+};
+
+void metrics_push_head(struct op_buffer *out, enum metrics_push figure)
+{
+    metrics_head(out, push_figures[figure].name, "gauge", push_figures[figure].help);
+}
+
+void metrics_push_value(struct op_buffer *out, enum metrics_push figure, struct slice queue,
+                        uint32_t value)
+{
+    char label[LIMIT_QUEUE_NAME + 1];
+
+    label_clean(queue, label, sizeof label);
+    text(out, "holdfast_%s{queue=\"%s\"} %" PRIu32 "\n", push_figures[figure].name, label,
+         value);
+}

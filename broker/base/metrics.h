@@ -169,4 +169,11 @@ void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
                   uint64_t node, const struct op_queue_list_reply *queues,
                   struct op_buffer *out);
 
+/* The metrics of push targets, whose values the caller adds line by line. */
+enum metrics_push { METRICS_PUSH_STATE, METRICS_PUSH_GATEWAYS, METRICS_PUSH_FIGURES };
+
+void metrics_push_head(struct op_buffer *out, enum metrics_push figure);
+void metrics_push_value(struct op_buffer *out, enum metrics_push figure, struct slice queue,
+                        uint32_t value);
+
 #endif

@@ -634,6 +634,7 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     server_gauges(s, &status, &gauges);
     metrics_text(&s->metrics, &gauges, (uint64_t)s->config->node_id,
                  reply.error.status == HF_OK ? &reply.queue_list : NULL, out);
+    dispatch_push_metrics(s->dispatch, out);
 }
 
 static void server_status(void *ctx, struct raftlog_status *status,

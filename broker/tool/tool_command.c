@@ -324,6 +324,24 @@ static const struct tool_flag queue_pause_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+#define KEY_SECRET_FLAG                                                                \
+    {                                                                                  \
+        "key-secret-file", "FILE", false,                                              \
+            "the gateways' key secret, from which the signing secret is derived; not " \
+            "needed with 'holdfastd --dev'"                                            \
+    }
+
+static const struct tool_flag push_change_flags[] = {
+    KEY_SECRET_FLAG,
+    {"wait", "DURATION", false, "wait at most this long for the gateways (default: 3s)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag push_secret_flags[] = {
+    KEY_SECRET_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag replay_flags[] = {
     {"from", "TIME", false, "replay all messages acked at or after this time"},
     {NULL, NULL, false, NULL},
@@ -347,8 +365,8 @@ static const struct tool_flag user_password_flags[] = {
 static const struct tool_flag grant_flags[] = {
     {"remove-dependents", NULL, false,
      "remove the subscriptions, dead-letter targets and redrives that the user is no "
-     "longer permitted to set up between SCOPE and their other queues and topics "
-     "(default: only list them)"},
+     "longer permitted to set up between SCOPE and their other queues and topics, and "
+     "the push targets that they set in SCOPE (default: only list them)"},
     {NULL, NULL, false, NULL},
 };
 
@@ -571,7 +589,8 @@ const struct tool_command tool_commands[] = {
     GENERATED_POLICY_COMMANDS
     {"apply", "FILE", 1, 1, "apply definitions from a JSON file",
      "Creates and updates the queues, topics, subscriptions, policies, recurring "
-     "rules, users and grants in FILE (- for stdin). The format is the one that "
+     "rules, push targets, users and grants in FILE (- for stdin). The format is the "
+     "one that "
      "'export' prints. The whole file is validated before anything changes. "
      "Attributes that the file omits are reset to their defaults. Nothing is deleted "
      "without --prune.",
@@ -607,6 +626,33 @@ const struct tool_command tool_commands[] = {
      "copy. If one of these queues cannot accept the message, none of them gets it. "
      "Prints the ID that all copies share.",
      send_flags, tool_send},
+    {"push set", "QUEUE URL [NAME=VALUE...]", 2, 65, "deliver a queue to an HTTP endpoint",
+     "Gateways post each message to URL. The command prints the signing secret, and "
+     "which gateways deliver the target or which allow-list line they lack. A queue "
+     "without max_inflight gets 16. To change only settings, leave out URL. Other "
+     "settings keep their values, and NAME= restores a default.\n"
+     "Settings: timeout (for a response; default 30s), format (raw, cloudevents, "
+     "mns_xml, mns_json or mns_simplified), content_type (for messages without one; "
+     "default application/json), reject_on (statuses that reject a message, such as "
+     "400,422 or 400-404), breaker (false turns the circuit breaker off), unsigned "
+     "(true sends no signature).",
+     push_change_flags, tool_push_set},
+    {"push list", "[PREFIX]", 0, 1, "list push targets", NULL, NULL, tool_push_list},
+    {"push show", "QUEUE", 1, 1, "show a push target, its state and its gateways",
+     "The URL's query may hold a secret, so only --json shows it.", NULL,
+     tool_push_show},
+    {"push remove", "QUEUE", 1, 1, "remove a push target",
+     "Messages stay in the queue, and open requests may finish.", NULL,
+     tool_push_remove},
+    {"push stop", "QUEUE", 1, 1, "stop pushing until 'push resume'",
+     "Senders and other consumers are not affected.", NULL, tool_push_stop},
+    {"push resume", "QUEUE", 1, 1, "resume a stopped target, or try a held one now",
+     NULL, NULL, tool_push_resume},
+    {"push rotate", "QUEUE", 1, 1, "change the signing secret of a push target",
+     "For a day, requests carry signatures of both the previous and the new secret.",
+     push_change_flags, tool_push_rotate},
+    {"push secret", "QUEUE", 1, 1, "print the signing secret of a push target", NULL,
+     push_secret_flags, tool_push_secret},
     {"replay", "QUEUE [ID]", 1, 2, "deliver acked messages again",
      "Requires the queue attribute retain_acked. Give a message ID, or use --from to "
      "replay all messages acked since that time.",

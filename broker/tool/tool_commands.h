@@ -117,6 +117,16 @@ int tool_bench(struct tool *t);
 int tool_apply(struct tool *t);
 int tool_export(struct tool *t);
 
+/* tool_push.c */
+int tool_push_set(struct tool *t);
+int tool_push_list(struct tool *t);
+int tool_push_show(struct tool *t);
+int tool_push_remove(struct tool *t);
+int tool_push_stop(struct tool *t);
+int tool_push_resume(struct tool *t);
+int tool_push_rotate(struct tool *t);
+int tool_push_secret(struct tool *t);
+
 /* tool_policy.c */
 int tool_policy_set(struct tool *t);
 int tool_policy_remove(struct tool *t);

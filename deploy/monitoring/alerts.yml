@@ -60,6 +60,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Retention will delete unprocessed messages from {{ $labels.queue }} within a day"
+      - alert: HoldfastPushNoGateway
+        expr: max by (queue) (holdfast_push_target_gateways) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No gateway delivers the push target of {{ $labels.queue }}"
+      - alert: HoldfastPushHeld
+        # A failing target alternates between held (2) and trying (3). With an empty queue it stays trying.
+        expr: >-
+          max by (queue) (holdfast_push_target_state) >= 2 < 4
+          unless sum by (queue) (holdfast_queue_messages{state=~"ready|leased|scheduled"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The endpoint of {{ $labels.queue }} has been failing for 10 minutes"
+      - alert: HoldfastPushStopped
+        expr: max by (queue) (holdfast_push_target_state) == 4
+        labels: {severity: warning}
+        annotations:
+          summary: "The push target of {{ $labels.queue }} is stopped"
       - alert: HoldfastClockWrong
         expr: abs(holdfast_clock_gap_milliseconds) > 1000
         for: 5m

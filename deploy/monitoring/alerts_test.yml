@@ -46,6 +46,34 @@ tests:
       - eval_time: 2m
         alertname: HoldfastDeadLetters
         exp_alerts: [{exp_labels: {severity: warning, queue: mail}, exp_annotations: {summary: "mail is dead-lettering messages"}}]
+  - name: push targets fail in each way
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_push_target_state{instance="a", queue="failing"}', values: "2x3 3 2x3 3 2x5"}
+      - {series: 'holdfast_push_target_state{instance="a", queue="recovers"}', values: "2x5 1 2x8"}
+      - {series: 'holdfast_push_target_state{instance="a", queue="empty"}', values: "3x15"}
+      - {series: 'holdfast_push_target_state{instance="a", queue="gone"}', values: "4x15"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="failing", state="ready"}', values: "7x15"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="empty", state="ready"}', values: "0x15"}
+      - {series: 'holdfast_push_target_gateways{instance="a", queue="orphan"}', values: "0x15"}
+      - {series: 'holdfast_push_target_gateways{instance="a", queue="restarted"}', values: "1 1 1 0 1x10"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: HoldfastPushHeld, exp_alerts: []}
+      - eval_time: 11m
+        alertname: HoldfastPushHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: failing}
+            exp_annotations: {summary: "The endpoint of failing has been failing for 10 minutes"}
+      - eval_time: 3m
+        alertname: HoldfastPushNoGateway
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: orphan}
+            exp_annotations: {summary: "No gateway delivers the push target of orphan"}
+      - eval_time: 1m
+        alertname: HoldfastPushStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: gone}
+            exp_annotations: {summary: "The push target of gone is stopped"}
   - name: a certificate ends in a week
     interval: 5s
     input_series:

@@ -233,6 +233,10 @@ void machine_push_list(struct machine *m, const struct op_push_list *op, int64_t
 /* False: there is no such queue, or it has no target. */
 bool machine_find_push_target(struct machine *m, struct slice queue,
                               struct machine_push_target *out);
+void machine_each_push_target(struct machine *m,
+                              void (*each)(void *ctx, struct slice queue,
+                                           const struct machine_push_target *target),
+                              void *ctx);
 /* 0: the queue has no target. */
 uint64_t machine_push_version(const struct machine *m, uint32_t queue);
 /* False: the circuit breaker gives nothing to a receive with this `push_version` now, so it

@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
 PAGE = (ROOT / "docs/definitions.md").read_text()
 EXAMPLE, COMMANDS, OUTPUT = (re.search(rf"```{kind}\n(.*?)```", PAGE, re.S)[1] for kind in ("json", "sh", "text"))
-EMPTY = {"policies": [], "queues": [], "topics": [], "recurring": [], "users": []}
+EMPTY = {"policies": [], "queues": [], "topics": [], "recurring": [], "push": [], "users": []}
 
 
 def setUpModule():
@@ -69,7 +69,9 @@ def writes():
     """The audit log has a line for each request that changes a definition, even if it has no effect."""
     log = "".join(path.read_text(errors="replace") for path in Path("cluster").rglob("*log") if path.is_file())
     return len(
-        re.findall(r"(QUEUE|TOPIC|POLICY|RECUR|USER|GRANT)_(CREATE|SET|DELETE|REMOVE|\w*SUBSCRIBE|LABEL|LIMIT)", log)
+        re.findall(
+            r"(QUEUE|TOPIC|POLICY|RECUR|PUSH|USER|GRANT)_(CREATE|SET|DELETE|REMOVE|\w*SUBSCRIBE|LABEL|LIMIT)", log
+        )
     )
 
 
@@ -340,6 +342,41 @@ class Prune(Case):
         self.assertEqual(len(rows("recur list timed")), 1)
         pruned = self.settles({"topics": [{"name": "t"}], "recurring": []}, "--prune")
         self.assertEqual([one.split()[1] for one in pruned], ["subscription", "rule"])
+
+
+class Push(Case):
+    """The queues stay empty, so no gateway connects to these URLs."""
+
+    TARGET = {"queue": "q", "url": "http://app.test/jobs?token=hidden"}
+
+    def test_a_target_is_created_reset_and_pruned(self):
+        file = {"queues": [queue("q")], "push": [{**self.TARGET, "timeout": 60000, "reject_on": 422, "breaker": False}]}
+        self.assertNotIn("hidden", apply(file, "--dry-run").stdout + apply(file, "--dry-run --json").stdout)
+        self.assertEqual(self.settles(file), ["create queue q", "create push target q"])
+        self.assertEqual(attributes("q")["max_inflight"], 16)
+        self.assertEqual(json.loads(export())["push"], [{**file["push"][0], "timeout": "1m", "reject_on": "422"}])
+        self.assertEqual(self.settles({"push": [self.TARGET]}), ["update push target q"])
+        self.assertEqual(json.loads(export())["push"], [self.TARGET])
+        self.assertEqual(changes({"queues": [queue("q")]}, "--prune"), [])
+        self.assertEqual(self.settles({"push": []}, "--prune"), ["delete push target q"])
+
+    def test_an_export_keeps_an_unlimited_queue(self):
+        self.settles({"queues": [queue("q", max_inflight=0)], "push": [self.TARGET]})
+        file = export()
+        empty_the_cluster()
+        self.settles(file)
+        self.assertEqual(attributes("q")["max_inflight"], 0)
+
+    def test_mistakes_are_found_before_any_change(self):
+        for given, said in (
+            ({"url": "app.test"}, "http://"),
+            ({"url": None}, "http://"),
+            ({"format": "xml"}, "format must be"),
+            ({"timeout": "2m"}, "max_lease_total"),
+            ({"queue": "other"}, "no queue other"),
+            ({"secret": "x"}, "unknown field"),
+        ):
+            self.rejects({"queues": [queue("q", max_lease_total="1m")], "push": [{**self.TARGET, **given}]}, said)
 
 
 class Permissions(Case):

@@ -52,7 +52,7 @@ def at_terminal(line, *more):
 class Examples(unittest.TestCase):
     """Runs every example of the help, in the order of the reference page except for those in ORDER."""
 
-    ORDER = {"queue create": -2, "export": -1, "topic delete": 1, "user delete": 1, "queue delete": 1}
+    ORDER = {"push remove": 1, "queue create": -2, "export": -1, "topic delete": 1, "user delete": 1, "queue delete": 1}
     # These need more nodes, or something that is still running. They must be valid, and may be rejected.
     MAY_FAIL = r"cluster (add|promote|remove|transfer)|redrive (pause|resume|cancel)|connection close"
 
@@ -84,6 +84,7 @@ class Examples(unittest.TestCase):
         Path("send-mail").symlink_to("/bin/true")
         fill("mail-dead", 0)
         fill("mail-v2", 0)
+        fill("hooks", 0)  # it stays empty, so nothing is sent to the example's URL
         examples.sort(key=lambda example: self.ORDER.get(example[0], 0))
         for command, line in examples:
             with self.subTest(line):

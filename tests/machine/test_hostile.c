@@ -25,7 +25,8 @@ static const unsigned logged[] = {
     OP_TOPIC_CREATE, OP_TOPIC_DELETE, OP_TOPIC_SUBSCRIBE, OP_TOPIC_UNSUBSCRIBE, OP_TOPIC_LABEL,
     OP_PUBLISH,      OP_PAUSE,        OP_REPLAY,       OP_REDRIVE_START,
     OP_REDRIVE_CONTROL, OP_USER_SET,  OP_USER_REMOVE,  OP_TOKEN_CREATE,
-    OP_TOKEN_REVOKE, OP_GRANT_SET,    OP_RECLAIM,      OP_POLICY_SET,  OP_USER_LIMIT};
+    OP_TOKEN_REVOKE, OP_GRANT_SET,    OP_RECLAIM,      OP_POLICY_SET,  OP_USER_LIMIT,
+    OP_PUSH_SET,     OP_PUSH_REMOVE,  OP_PUSH_CONTROL};
 
 struct hostile {
     struct rig leader;
@@ -234,6 +235,17 @@ static void aim_user(struct hostile *h, struct op_request *q)
     }
 }
 
+/* Mostly none; otherwise that of the queue's target. */
+static uint64_t some_push_version(struct hostile *h, struct slice queue)
+{
+    struct machine_push_target target;
+
+    return dice_below(&h->dice, 3) == 0 &&
+                   machine_find_push_target(h->leader.machine, queue, &target)
+               ? target.version
+               : 0;
+}
+
 static void aim(struct hostile *h, struct op_request *q)
 {
     struct slice *names[] = {[OP_QUEUE_CREATE] = &q->queue_create.queue,
@@ -248,6 +260,9 @@ static void aim(struct hostile *h, struct op_request *q)
                              [OP_REPLAY] = &q->replay.queue,
                              [OP_RECLAIM] = &q->reclaim.queue,
                              [OP_REDRIVE_START] = &q->redrive_start.queue,
+                             [OP_PUSH_SET] = &q->push_set.queue,
+                             [OP_PUSH_REMOVE] = &q->push_remove.queue,
+                             [OP_PUSH_CONTROL] = &q->push_control.queue,
                              [OP_RECUR_SET] = &q->recur_set.queue,
                              [OP_RECUR_REMOVE] = &q->recur_remove.queue};
 
@@ -301,6 +316,7 @@ static void aim(struct hostile *h, struct op_request *q)
         q->receive.queue_count = 1;
         q->receive.queues[0] = some_queue(h);
         q->receive.filter = (struct slice){NULL, 0};
+        q->receive.push_version = some_push_version(h, q->receive.queues[0]);
         if (dice_below(&h->dice, 2) != 0) {
             q->receive.session = some_session(h);
         }
@@ -330,6 +346,14 @@ static void aim(struct hostile *h, struct op_request *q)
         if (q->replay.has_id) {
             q->replay.id = (struct message_id){0, dice_below(&h->dice, 3000)};
         }
+        break;
+    case OP_PUSH_SET:
+        if (dice_below(&h->dice, 2) != 0) {
+            q->push_set.attributes = rig_attribute_text(&h->leader, "url", "http://host/");
+        }
+        break;
+    case OP_PUSH_CONTROL:
+        q->push_control.version = some_push_version(h, q->push_control.queue);
         break;
     case OP_POLICY_SET:
         if (dice_below(&h->dice, 4) != 0) {
@@ -379,6 +403,9 @@ static void one_command(struct hostile *h)
     struct op_reply *reply;
 
     if ((op == OP_TOPIC_LABEL || op == OP_POLICY_SET || op == OP_USER_LIMIT) && !h->raised) {
+        return;
+    }
+    if (op >= OP_PUSH_SET && op <= OP_PUSH_CONTROL && machine_level(h->leader.machine) < 4) {
         return;
     }
     rig_fresh(&h->leader);
@@ -441,6 +468,10 @@ int main(int argc, char **argv)
         if (n == commands / 4) {
             rig_level(&h.leader, 2);
             h.raised = true;
+        }
+        if (n == commands / 2) {
+            rig_level(&h.leader, 3);
+            rig_level(&h.leader, 4);
         }
         step(&h, n);
         if (n % 2000 == 1999) {

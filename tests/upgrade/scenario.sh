@@ -261,6 +261,11 @@ if [ "$level" -ge 2 ]; then
         receipt=$(api receive '{"queues": ["fifo"], "max": 2, "independent": true}' |
             grep -o '"receipt":"[^"]*"' | field receipt)
         api settle "{\"queue\": \"fifo\", \"kind\": \"release\", \"entries\": [{\"receipt\": \"$receipt\"}]}"
+        # A push target with a previous secret, a hold and an error. Its queue stays empty.
+        hf queue create hooks
+        hf push set hooks http://app.test/jobs timeout=1m --wait 0
+        hf push rotate hooks --wait 0
+        api push-control '{"queue": "hooks", "kind": "hold", "retry_after": "1h", "reason": "503"}'
         hf queue set fifo delay=300d
         hf send fifo b1 --group b
         hf queue set fifo delay=0

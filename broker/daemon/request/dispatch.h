@@ -108,9 +108,8 @@ uint64_t dispatch_sample(struct dispatch *d);
 /* Whom a sample asks for the memory that the buffers of connections take. */
 void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void *ctx);
 
-/* The number of gateways that have reported to this node that they deliver the target. */
-uint32_t dispatch_push_gateways(const struct dispatch *d,
-                                const struct machine_push_target *target);
+/* Append the metrics of push targets. Only the leader has values. */
+void dispatch_push_metrics(struct dispatch *d, struct op_buffer *out);
 
 /* To be given to leader_open, with the dispatch as its ctx. */
 extern const struct leader_callbacks dispatch_leader_callbacks;

@@ -230,8 +230,8 @@ void push_reports_answer(struct dispatch *d, struct dispatch_session *s,
 
 /* ---- showing them ---- */
 
-uint32_t dispatch_push_gateways(const struct dispatch *d,
-                                const struct machine_push_target *target)
+static uint32_t count_gateways(const struct dispatch *d,
+                               const struct machine_push_target *target)
 {
     const uint64_t now_ns = uv_hrtime();
     uint32_t count = 0;
@@ -296,9 +296,37 @@ int push_reports_add(struct dispatch *d, const struct op_push_list *op,
         struct machine_push_target target;
 
         if (machine_find_push_target(raftlog_machine(d->log), out->queue, &target)) {
-            out->served_by = dispatch_push_gateways(d, &target);
+            out->served_by = count_gateways(d, &target);
             rc = op->queue.len > 0 ? add_gateways(d, &target, out) : HF_OK;
         }
     }
     return rc;
+}
+
+struct scrape {
+    struct dispatch *dispatch;
+    enum metrics_push figure;
+    struct op_buffer *out;
+};
+
+static void add_metric(void *ctx, struct slice queue,
+                       const struct machine_push_target *target)
+{
+    const struct scrape *s = ctx;
+
+    metrics_push_value(s->out, s->figure, queue,
+                       s->figure == METRICS_PUSH_STATE
+                           ? (uint32_t)target->state
+                           : count_gateways(s->dispatch, target));
+}
+
+void dispatch_push_metrics(struct dispatch *d, struct op_buffer *out)
+{
+    for (enum metrics_push figure = 0; figure < METRICS_PUSH_FIGURES; figure++) {
+        metrics_push_head(out, figure);
+        if (dispatch_leads(d)) {
+            machine_each_push_target(raftlog_machine(d->log), add_metric,
+                                     &(struct scrape){d, figure, out});
+        }
+    }
 }

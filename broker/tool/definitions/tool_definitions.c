@@ -14,7 +14,7 @@ const struct kind *const kinds[KINDS] = {
     [KIND_POLICY] = &kind_policy, [KIND_QUEUE] = &kind_queue,
     [KIND_TOPIC] = &kind_topic,   [KIND_SUBSCRIPTION] = &kind_subscription,
     [KIND_RULE] = &kind_rule,     [KIND_USER] = &kind_user,
-    [KIND_GRANT] = &kind_grant,
+    [KIND_GRANT] = &kind_grant,   [KIND_PUSH] = &kind_push,
 };
 
 void *definitions_allocate(void *old, size_t bytes)

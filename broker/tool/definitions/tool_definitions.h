@@ -29,6 +29,7 @@ enum kind_number {
     KIND_TOPIC,
     KIND_SUBSCRIPTION,
     KIND_RULE,
+    KIND_PUSH,
     KIND_USER,
     KIND_GRANT,
     KINDS
@@ -43,6 +44,7 @@ enum step {
     STEP_TOPIC,
     STEP_SUBSCRIPTION,
     STEP_RULE,
+    STEP_PUSH,
     STEP_DETACH, /* delete what belongs to a queue or topic */
     STEP_DELETE,
     STEP_USER, /* last, because they may reduce the caller's own permissions */
@@ -126,7 +128,7 @@ struct kind {
 };
 
 extern const struct kind kind_policy, kind_queue, kind_topic, kind_subscription,
-    kind_rule, kind_user, kind_grant;
+    kind_rule, kind_push, kind_user, kind_grant;
 extern const struct kind *const kinds[KINDS];
 
 /* ---- objects and messages (tool_definitions.c) ---- */

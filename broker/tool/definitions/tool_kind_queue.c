@@ -5,6 +5,7 @@
  * policies, then the entry, then the overriding policies. */
 #include "broker/tool/definitions/tool_labels.h"
 #include "broker/tool/definitions/tool_settings.h"
+#include "proto/push_settings.h"
 #include "raftlog/machine/pattern.h"
 #include "raftlog/machine/policy_order.h"
 
@@ -135,7 +136,7 @@ static bool covers_queue(struct definitions *d, const char *id, json_t *value)
            !queue_is_of_rocketmq(d, id);
 }
 
-/* Does a subscription, a rule or a `dead_letter` name it? Then an export needs it. */
+/* Does another object or a `dead_letter` name it? Then an export needs it. */
 static bool is_referenced(struct definitions *d, const char *name)
 {
     const char *id;
@@ -175,6 +176,10 @@ static json_t *write_queue(struct definitions *d, const char *id, json_t *value)
     attributes = definitions_keep(d, json_object());
     json_object_update_new(attributes, settings_difference(&config, &here));
     json_object_update_new(attributes, settings_difference(&config, &there));
+    if (config.value[QUEUE_max_inflight] == 0 &&
+        json_object_get(d->have[KIND_PUSH], id) != NULL) {
+        json_object_set_new(attributes, "max_inflight", json_integer(0));
+    }
     return definitions_keep(d, json_pack("{s:s, s:o*, s:O*}", "name", id, "attributes",
                                          definitions_sorted(attributes), "labels",
                                          json_object_get(value, "labels")));
@@ -310,6 +315,11 @@ static json_t *read_queue(struct definitions *d, const struct object *o)
     start_from(d, o, &config);
     if (!settings_read(d, o, attributes_of(o->entry), &config)) {
         return NULL;
+    }
+    if (config.value[QUEUE_max_inflight] == 0 &&
+        definitions_will_have(d, KIND_PUSH, o->id) &&
+        json_object_get(attributes_of(o->entry), "max_inflight") == NULL) {
+        config.value[QUEUE_max_inflight] = PUSH_MAX_INFLIGHT; /* as `push set` does */
     }
     own = config;
     override(d, o->id, &config);

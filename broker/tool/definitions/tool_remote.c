@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define PAGE          500
+#define PAGE          LIMIT_BATCH /* the least that a list allows */
 #define REQUEST_BYTES (16u << 20)
 
 struct client_answer *remote_ask(struct definitions *d, enum op_code op, json_t *fields)

@@ -171,6 +171,22 @@ bool machine_find_push_target(struct machine *m, struct slice queue,
     return true;
 }
 
+void machine_each_push_target(struct machine *m,
+                              void (*each)(void *ctx, struct slice queue,
+                                           const struct machine_push_target *target),
+                              void *ctx)
+{
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        const struct queue *q = m->queues.all[i];
+        const struct slice name = slice_of(q->name, q->name_len);
+        struct machine_push_target target;
+
+        if (q->push_version != 0 && machine_find_push_target(m, name, &target)) {
+            each(ctx, name, &target);
+        }
+    }
+}
+
 uint64_t machine_push_version(const struct machine *m, uint32_t queue)
 {
     const struct queue *q = queue_find_number(&m->queues, queue);

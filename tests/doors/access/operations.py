@@ -91,7 +91,7 @@ FURTHER = {
     "REDRIVE_CONTROL": [(control(1), {"queue": MANAGE}), (control(2), {"queue": MANAGE, "other": SEND})],
     "REDRIVE_LIST": [(lambda f: {"queue": None, "redrive": f.redrive}, {"queue": RECEIVE})],
     "PUSH_CONTROL": [(lambda f: {"kind": 4}, {"queue": MANAGE}), (lambda f: {"kind": 5}, {"queue": MANAGE})],
-    "PUSH_REPORT": [(lambda f: {}, {"queue": ANY})],
+    "PUSH_REPORT": [(lambda f: {}, {})],  # the walker has other grants; see tenants.py
     "USER_SET": [(lambda f: {"disabled": True}, {"everything": CLUSTER})],
     "SIGN_IN_SET": [(own_sign_in, {})],
     "TOKEN_CREATE": [],  # tenants.py

@@ -1,5 +1,6 @@
 """Minimal clients of the servers that access.sh starts, and their audit lines."""
 
+import contextlib
 import hashlib
 import hmac
 import http.client
@@ -76,8 +77,9 @@ def pack(value):
     return bytes([0x80 + len(value)]) + b"".join(pack(key(name)) + pack(item) for name, item in value.items())
 
 
-def native(op, token, **fields):
-    """The name of the status of one request on a connection of its own, or that of a failed login."""
+@contextlib.contextmanager
+def native_kept_open(op, token, **fields):
+    """Like native, but the connection stays open in the `with` block."""
     hello = {"version_low": 1, "version_high": 1}
     with connect(NODE) as connection, connection.makefile("rb") as file:
         for name, values in (("HELLO", hello), ("AUTH_TOKEN", {"token": token.encode()}), (op, fields)):
@@ -86,7 +88,13 @@ def native(op, token, **fields):
             status = file.read(int.from_bytes(file.read(4), "big"))[2]  # after the array's head and the id
             if status != 0:
                 break
-    return STATUSES[status]
+        yield STATUSES[status]
+
+
+def native(op, token, **fields):
+    """The name of the status of one request on a connection of its own, or that of a failed login."""
+    with native_kept_open(op, token, **fields) as status:
+        return status
 
 
 def sqs(action, token, **fields):

@@ -4,7 +4,22 @@ import json
 import time
 import unittest
 
-from servers import CLIENT, ROOT, WORK, Audit, Text, api, grant, holdfast, native, new_user, request, root, sqs
+from servers import (
+    CLIENT,
+    ROOT,
+    WORK,
+    Audit,
+    Text,
+    api,
+    grant,
+    holdfast,
+    native,
+    native_kept_open,
+    new_user,
+    request,
+    root,
+    sqs,
+)
 
 # A search finds a queue only after the next sample, so these are created before any test runs.
 SEARCHED = ["mine-found", "theirs-found"]
@@ -129,6 +144,52 @@ class Names(Tenant):
         self.assertEqual(self.dependents("revoke", self.user, b("*")), [])
         left = root("TOPIC_SHOW", topic=b("news"))["topics"][0]["subscriptions"]
         self.assertEqual([one["queue"] for one in left], [b("sub")])
+
+    def test_a_revoked_grant_lists_only_the_push_targets_of_its_user(self):
+        b, url = self.b, "http://app.test/jobs"
+        grant(self.user, b("*"), "manage")
+        for name in (b("mine"), b("theirs"), self.a("own")):
+            root("QUEUE_CREATE", queue=name)
+            root("PUSH_SET", queue=name, attributes={"url": "http://other.test/"})
+        audit = Audit()
+        for name in (b("mine"), self.a("own")):
+            self.done("push", "set", name, url + "?token=hidden", "--wait", "0")
+        api("PUSH_SET", self.token, queue=b("theirs"), attributes={"timeout": "1m"})
+        api("PUSH_SET", self.token, queue=b("theirs"), attributes={"url": "http://ann:hidden@app.test/"})
+        api("PUSH_CONTROL", self.token, queue=b("mine"), kind="hold")
+        changes = [line["change"] for line in audit.new(user=self.user)]
+        self.assertEqual(changes, [f"url={url}"] * 2 + ["timeout=60000", "url"])
+        removed = self.dependents("grant", self.user, b("*"), "receive", "--remove-dependents")
+        self.assertEqual(removed, [("push_target", b("mine"), url, True)])
+
+    def test_push_targets_are_listed_with_receive(self):
+        queue = self.b("q")
+        root("QUEUE_CREATE", queue=queue)
+        root("PUSH_SET", queue=queue, attributes={"url": "http://app.test/"})
+        grant(self.user, queue, "send")
+        before = api("PUSH_LIST", self.token)[1]
+        self.assertEqual(before.get("targets", []), [])
+        self.assertTrue(api("PUSH_LIST", self.token, if_version=before["version"])[1]["unchanged"])
+        grant(self.user, queue, "receive")
+        after = api("PUSH_LIST", self.token, if_version=before["version"])[1]
+        self.assertEqual([one["queue"] for one in after["targets"]], [queue])
+
+    def test_a_user_without_grants_cannot_report_as_a_gateway(self):
+        self.assertEqual(native("PUSH_REPORT", self.token, gateway="g"), "OK")
+        grant(self.user, self.a("*"))
+        self.assertEqual(native("PUSH_REPORT", self.token, gateway="g"), "AccessDenied")
+
+    def test_a_report_needs_receive_and_cannot_plant_a_secret(self):
+        reports = []
+        for name in (self.a("q"), self.b("q")):
+            root("QUEUE_CREATE", queue=name)
+            version = root("PUSH_SET", queue=name, attributes={"url": "http://app.test/"})["version"]
+            reports.append({"queue": name, "version": version, "secret": "planted"})
+        with native_kept_open("PUSH_REPORT", self.token, gateway="mine", reports=reports):
+            own, other = (root("PUSH_LIST", queue=one["queue"])["targets"][0] for one in reports)
+        self.assertEqual([own["served_by"], other["served_by"]], [1, 0])
+        self.assertNotIn("planted", json.dumps(own))
+        self.assertRegex(json.dumps(other), '"mine"[^}]*no permission to receive')
 
     def test_a_redrive_returns_only_to_permitted_queues(self):
         dead = self.a("dead")

@@ -26,6 +26,10 @@ static char *text_of(const struct op_queue_list_reply *queues)
     struct op_buffer out = {0};
 
     metrics_text(&metrics, &gauges, 3, queues, &out);
+    for (enum metrics_push figure = 0; figure < METRICS_PUSH_FIGURES; figure++) {
+        metrics_push_head(&out, figure);
+        metrics_push_value(&out, figure, slice_text("q"), 1);
+    }
     op_buffer_append(&out, "", 1);
     assert_false(out.failed);
     return (char *)out.data;

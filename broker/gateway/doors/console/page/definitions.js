@@ -44,7 +44,7 @@ async function collect(prefix, withUsers, progress) {
 export function exportDefinitions() {
   ask({
     title: "Export definitions",
-    text: "A file of queues with their settings, policies, and topics with their subscriptions. It has no messages, passwords or tokens. For recurring rules too, use holdfast export.",
+    text: "A file of queues with their settings, policies, and topics with their subscriptions. It has no messages, passwords or tokens. For recurring rules and push targets too, use holdfast export.",
     fields: [
       { name: "prefix", label: "Only names that begin with", hint: "Empty: all." },
       may("cluster") && { name: "users", label: "Users and their rights too", type: "checkbox", value: true },
@@ -134,6 +134,16 @@ async function makeRules(rules, progress) {
   );
 }
 
+function makePushTargets(targets, progress) {
+  const make = async ({ queue, ...attributes }) => {
+    const { targets: there = [] } = await call("push-list", { queue });
+    if (there.length === 0) {
+      await call("push-set", { queue, attributes });
+    }
+  };
+  return forEntries(targets, make, progress);
+}
+
 async function makeUsers(users, progress) {
   const there = new Set(users.length > 0 ? (await allUsers()).map(({ user }) => user) : []);
   const make = async ({ user, disabled, limit, grants }) => {
@@ -160,10 +170,10 @@ async function makePolicies(policies) {
 }
 
 /** Before anything is made: every queue that the file names is in it or in the cluster, and the user may make it all. */
-function checkWithCluster({ queues, topics, policies, recurring, users }) {
+function checkWithCluster({ queues, topics, policies, recurring, push, users }) {
   const denied =
     [...policies, ...users].find(() => !may("cluster")) ??
-    [...queues, ...topics, ...recurring].find(({ name, queue }) => !may("manage", name ?? queue));
+    [...queues, ...topics, ...recurring, ...push].find(({ name, queue }) => !may("manage", name ?? queue));
   if (denied) {
     throw problem(
       denied,
@@ -174,7 +184,7 @@ function checkWithCluster({ queues, topics, policies, recurring, users }) {
   const own = new Set(queues.map(({ name }) => name));
   const named = new Map([
     ...[...queues, ...policies].map(({ attributes }) => [attributes?.dead_letter, [attributes, "dead_letter"]]),
-    ...[...topics.flatMap(({ subscriptions }) => subscriptions), ...recurring].map((one) => [
+    ...[...topics.flatMap(({ subscriptions }) => subscriptions), ...recurring, ...push].map((one) => [
       one.queue,
       [one, "queue"],
     ]),
@@ -197,6 +207,7 @@ async function makeAll(given, progress) {
   }
   const topics = (await forEntries(given.topics, makeTopic, progress)).filter(Boolean);
   const rules = await makeRules(given.recurring, progress);
+  await makePushTargets(given.push, progress);
   const made = summary({ queues, topics, users: await makeUsers(given.users, progress) });
   return `Made ${made}${rules.length > 0 ? `, with ${some(rules.length, "recurring rule")}` : ""}.`;
 }
@@ -204,7 +215,7 @@ async function makeAll(given, progress) {
 export function importDefinitions() {
   ask({
     title: "Import definitions",
-    text: "Creates the queues, policies, topics, recurring rules and users of a file. Those that exist stay as they are, unless the file has a policy that overrides their settings. To update them too, use holdfast apply.",
+    text: "Creates the queues, policies, topics, recurring rules, push targets and users of a file. Those that exist stay as they are, unless the file has a policy that overrides their settings. To update them too, use holdfast apply.",
     fields: [{ name: "file", label: "File", type: "file", required: true }],
     action: "Import",
     act: async ({ file }, progress) => {

@@ -21,10 +21,11 @@ const KINDS = {
   topics: ["topic", ["name"], ["labels"], ["subscriptions"]],
   subscriptions: ["subscription", ["queue"], ["filter", "fallback", "labels"]],
   recurring: ["rule", ["queue", "key"], ["every", "cron", "zone", "catch_up", "overlap", "until", "count", "template"]],
+  push: ["push target", ["queue"], ["url", "timeout", "format", "content_type", "reject_on", "breaker", "unsigned"]],
   users: ["user", ["user"], ["disabled", "limit"], ["grants"]],
   grants: ["grant", ["scope"], ["rights"]],
 };
-const SECTIONS = ["policies", "queues", "topics", "recurring", "users"];
+const SECTIONS = ["policies", "queues", "topics", "recurring", "push", "users"];
 
 const places = new WeakMap(); // for each object and array: the line of each field, and its own under undefined
 const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
