@@ -292,6 +292,17 @@
     X(RATE_LIMITED_MS, 441, "rate_limited_ms", "uint") \
     X(RATE_LIMITED_GROUPS, 442, "rate_limited_groups", "uint") \
     X(WHERE, 480, "where", "text") \
-    X(DUE_FROM, 481, "due_from", "int")
+    X(DUE_FROM, 481, "due_from", "int") \
+    X(EXPLANATION, 490, "explanation", "text") \
+    X(AHEAD, 491, "ahead", "uint") \
+    X(BEHIND, 492, "behind", "id") \
+    X(BY_ERROR, 493, "by_error", "bool") \
+    X(ERROR_ID, 494, "error_id", "bytes") \
+    X(ERRORS, 495, "errors", "maps") \
+    X(SUMMARY, 496, "summary", "text") \
+    X(FAILED_AT, 497, "failed_at", "int") \
+    X(ALL, 498, "all", "bool") \
+    X(DEAD, 499, "dead", "uint") \
+    X(DEAD_HELD, 500, "dead_held", "uint")
 
 #endif

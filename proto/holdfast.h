@@ -284,6 +284,8 @@ HF_API void hf_queues_free(struct hf_queues *queues);
 /* Messages of queues->items[which] that made room for newer ones (`on_full`). */
 HF_API uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which);
 
+/* Its dead letters: parked messages, and those in its dead-letter queue that came from it. */
+HF_API uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which);
 /* Unix ms when `rate` allows the next delivery; 0 = the queue is not at its rate limit. */
 HF_API int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which);
 /* The total time in ms that the queue has spent at the limit of `rate`. */
@@ -855,7 +857,7 @@ struct hf_settle_entry {
     struct hf_bytes receipt;
     int has_delay;
     int64_t delay_ms;
-    struct hf_bytes reason; /* HF_FAIL, HF_REJECT, HF_PARK; cut at 256 bytes */
+    struct hf_bytes reason; /* HF_FAIL, HF_REJECT, HF_PARK; 2 KiB of its ends are kept */
 };
 
 struct hf_settle_result {

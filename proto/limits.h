@@ -33,7 +33,8 @@
 #define LIMIT_RETRY_STEPS 16u           /* delays in a retry policy's list */
 #define LIMIT_RETRY_STEPS_TEXT 255u     /* the same list as the text of a queue attribute */
 #define LIMIT_RECEIPT 96u               /* what a request may carry as a receipt; ours have 31 bytes */
-#define LIMIT_REASON 256u               /* a failure reason; longer ones are cut */
+#define LIMIT_REASON 256u               /* of a pause, and of a failure below level 4; longer ones are cut */
+#define LIMIT_ERROR 2048u               /* the reason of a failure; longer ones lose their middle */
 #define LIMIT_ACTOR 64u                 /* consumer or producer name */
 #define LIMIT_RECEIVE_QUEUES 8u
 #define LIMIT_DEAD_LETTERS 8u           /* moves to a dead-letter queue that a message remembers */

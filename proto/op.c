@@ -11,6 +11,7 @@
  * a ProtocolError. */
 #include "proto/op.h"
 #include "proto/check.h"
+#include "proto/error_text.h"
 #include "proto/field.h"
 #include "proto/limits.h"
 #include "proto/pack.h"
@@ -79,21 +80,16 @@ bool op_scope_valid(struct slice scope)
 
 /* ---- encoding ---- */
 
-/* The length of `text` when cut to at most `max` bytes without leaving half a UTF-8
- * character. */
-static uint32_t cut_length(struct slice text, uint32_t max)
+static void encode_text(struct op_buffer *out, const struct field *f, struct slice text)
 {
-    uint32_t len = max;
+    uint8_t room[LIMIT_ERROR];
 
-    if (text.len <= max) {
-        return text.len;
+    if ((f->flags & FIELD_CUT_MIDDLE) != 0) {
+        text = error_text_shorten(text, sizeof room, room);
+    } else if ((f->flags & FIELD_CUT) != 0) {
+        text = error_text_head(text, (uint32_t)f->high);
     }
-    for (unsigned back = 0; back < 3 && len > 0 && (text.data[len] & 0xc0) == 0x80;
-         back++) {
-        len--;
-    }
-    /* Four continuation bytes in a row are no UTF-8: cut anywhere. */
-    return (text.data[len] & 0xc0) == 0x80 ? max : len;
+    pack_text(out, text);
 }
 
 static bool field_is_there(const struct field *f, const uint8_t *base)
@@ -196,11 +192,7 @@ static void encode_field(struct op_buffer *out, const struct field *f,
         pack_int(out, ((const struct optional_ms *)at)->value);
         break;
     case KIND_TEXT:
-        text = *(const struct slice *)at;
-        if ((f->flags & FIELD_CUT) != 0) {
-            text.len = cut_length(text, (uint32_t)f->high);
-        }
-        pack_text(out, text);
+        encode_text(out, f, *(const struct slice *)at);
         break;
     case KIND_BYTES:
         pack_bytes(out, *(const struct slice *)at);
@@ -588,8 +580,15 @@ static int decode_bytes(struct decode *d, const struct field *f, struct slice *o
     if (rc != HF_OK) {
         return refuse_type(d, rc, field_name(f->number), "a string or bytes");
     }
-    if ((f->flags & FIELD_CUT) != 0) {
-        bytes.len = cut_length(bytes, (uint32_t)f->high);
+    if ((f->flags & FIELD_CUT_MIDDLE) != 0 && bytes.len > LIMIT_ERROR) {
+        uint8_t *room = arena_get(d->arena, LIMIT_ERROR);
+
+        if (room == NULL) {
+            return HF_E_MEMORY_LOW;
+        }
+        bytes = error_text_shorten(bytes, LIMIT_ERROR, room);
+    } else if ((f->flags & FIELD_CUT) != 0) {
+        bytes = error_text_head(bytes, (uint32_t)f->high);
     }
     if (bytes.len < f->low || bytes.len > f->high) {
         return refuse_length(d, f, bytes.len);
@@ -1511,6 +1510,40 @@ static int check_redrive_start(struct decode *d, const struct op_redrive_start *
     return HF_OK;
 }
 
+static int check_explain(struct decode *d, const struct op_explain *explain)
+{
+    return explain->has_id ? check_named(d, true, explain->key) : HF_OK;
+}
+
+static int check_failed_list(struct decode *d, const struct op_failed_list *list)
+{
+    if (list->error_id.data != NULL && list->last_error.data != NULL) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "error_id",
+                      "cannot be combined with last_error: give one of them");
+    }
+    return HF_OK;
+}
+
+/* FAILED_RETRY and FAILED_DELETE. */
+static int check_selection(struct decode *d, uint32_t entries, struct slice error_id,
+                           struct slice error, bool all, struct slice cursor)
+{
+    if ((entries > 0) + (error_id.data != NULL) + (error.data != NULL) + all != 1) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "entries",
+                      "or error_id, last_error or all must select the dead letters: give "
+                      "exactly one of them");
+    }
+    if (entries > 0 && cursor.data != NULL) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "cursor",
+                      "cannot be combined with entries: leave it out");
+    }
+    return HF_OK;
+}
+
+#define CHECK_SELECTION(d, op)                                                         \
+    check_selection((d), (op)->count, (op)->error_id, (op)->last_error, (op)->all,     \
+                    (op)->cursor)
+
 static int check_reclaim(struct decode *d, const struct op_reclaim *reclaim)
 {
     if (reclaim->has_id == (reclaim->consumer.data != NULL)) {
@@ -1556,6 +1589,14 @@ static int check_request(struct decode *d, struct op_request *request)
         return check_tx(d, &request->tx);
     case OP_REPLAY:
         return check_replay(d, &request->replay);
+    case OP_EXPLAIN:
+        return check_explain(d, &request->explain);
+    case OP_FAILED_LIST:
+        return check_failed_list(d, &request->failed_list);
+    case OP_FAILED_RETRY:
+        return CHECK_SELECTION(d, &request->failed_retry);
+    case OP_FAILED_DELETE:
+        return CHECK_SELECTION(d, &request->failed_delete);
     case OP_RECLAIM:
         return check_reclaim(d, &request->reclaim);
     case OP_REDRIVE_START:

@@ -84,7 +84,11 @@
     X(PUSH_REMOVE, 83, LOGGED) \
     X(PUSH_CONTROL, 84, LOGGED) \
     X(PUSH_LIST, 85, READ) \
-    X(PUSH_REPORT, 86, OTHER)
+    X(PUSH_REPORT, 86, OTHER) \
+    X(EXPLAIN, 93, READ) \
+    X(FAILED_LIST, 94, READ) \
+    X(FAILED_RETRY, 95, LOGGED) \
+    X(FAILED_DELETE, 96, LOGGED)
 
 #define OP_AUDITED_MAP(X) \
     X(CONNECTION_CLOSE) \
@@ -122,7 +126,9 @@
     X(TOPIC_RECALL) \
     X(SIGN_IN_SET) \
     X(PUSH_SET) \
-    X(PUSH_REMOVE)
+    X(PUSH_REMOVE) \
+    X(FAILED_RETRY) \
+    X(FAILED_DELETE)
 
 /* Where a message stands. DELETED never appears in a listing; it is the answer to an
  * ack. */
@@ -562,8 +568,8 @@ struct op_settle_entry {
      * fail: ms until the message is ready again; absent = at once for release, by
      * the retry policy for fail. Rejected with other kinds; 0..LIMIT_DELAY_HARD_MS */
     struct optional_ms delay;
-    /* why the message failed; a long text is truncated. Only for fail, reject and
-     * park; 0..LIMIT_REASON bytes */
+    /* why the message failed; a longer string loses its middle. Only for fail,
+     * reject and park; 0..LIMIT_ERROR bytes */
     struct slice reason;
     bool has_rank;
     /* the message's new rank or priority. Only for release and park; 0..UINT32_MAX */
@@ -1196,6 +1202,59 @@ struct op_push_report {
     uint32_t count;
 };
 
+struct op_explain {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    bool has_id;
+    struct message_id id; /* id of the message; not together with `key` */
+    /* the first message that was sent with this key, in the queue or else among its
+     * dead letters; 1..LIMIT_KEY bytes */
+    struct slice key;
+};
+
+struct op_failed_list {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    /* return `errors` instead of `messages`; add up the pages by `error_id` */
+    bool by_error;
+    /* only those with this error, as in `errors`; not together with `last_error`; 8
+     * bytes */
+    struct slice error_id;
+    /* only those whose whole error, or its line, is this; 0..LIMIT_ERROR bytes */
+    struct slice last_error;
+    /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+};
+
+struct op_failed_entry {
+    bool has_id;
+    struct message_id id; /* id of the message */
+};
+
+struct op_failed_retry {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct op_failed_entry *entries; /* these messages; 1..LIMIT_BATCH */
+    uint32_t count;
+    struct slice error_id; /* all with this error, as FAILED_LIST returns it; 8 bytes */
+    /* all whose whole error, or its line, is this; 0..LIMIT_ERROR bytes */
+    struct slice last_error;
+    bool all; /* all dead letters of the queue */
+    /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
+struct op_failed_delete {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct op_failed_entry *entries; /* these messages; 1..LIMIT_BATCH */
+    uint32_t count;
+    struct slice error_id; /* all with this error, as FAILED_LIST returns it; 8 bytes */
+    /* all whose whole error, or its line, is this; 0..LIMIT_ERROR bytes */
+    struct slice last_error;
+    bool all; /* all dead letters of the queue */
+    /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
 struct op_hello_reply {
     uint32_t version; /* the version chosen: the highest that both speak */
     struct slice server; /* program and version ("holdfastd 0.1.0") */
@@ -1388,6 +1447,10 @@ struct op_queue_info {
     /* ms spent at the limit of `rate` since the queue was created */
     uint64_t rate_limited_ms;
     uint64_t rate_limited_groups; /* groups that must wait for `group_rate` */
+    /* its dead letters: parked messages, and those in its dead-letter queue that
+     * came from it */
+    uint64_t dead;
+    uint64_t dead_held; /* how many of its messages are dead letters of other queues */
 };
 
 struct op_queue_list_reply {
@@ -1924,6 +1987,59 @@ struct op_push_list_reply {
     bool unchanged; /* `version` equals `if_version` */
 };
 
+struct op_explain_reply {
+    /* a stable word for programs, such as `scheduled` or `no_consumer` */
+    struct slice reason;
+    /* one or two sentences for people; the wording may change */
+    struct slice explanation;
+    struct message_id id; /* the message that is explained; absent if there is none */
+    /* Unix ms when the delay, lease or pause that holds it back ends; 0 or absent =
+     * unknown */
+    int64_t until;
+    uint64_t ahead; /* ready messages that come before it, counted up to 100000 */
+    struct message_id behind; /* the message of its group that it waits for */
+    /* name of the consumer that holds it, or holds the message that it waits for */
+    struct slice consumer;
+    /* that consumer's user, if it is connected. Only for that user and those with
+     * the `cluster` permission */
+    struct slice user;
+    struct slice moved_to; /* the dead-letter queue that it moved to */
+    struct slice last_error; /* the whole error that the explanation mentions */
+};
+
+struct op_error_count {
+    struct slice error_id; /* identifies the error in requests; 8 bytes */
+    /* the line that they share, up to 200 bytes; empty if no error was given */
+    struct slice summary;
+    /* the whole error of the first; `expired` or `displaced` if that was the cause */
+    struct slice last_error;
+    uint64_t count; /* number of dead letters with this error */
+    /* Unix ms of the latest one; for a parked message, the start of its last
+     * delivery */
+    int64_t failed_at;
+};
+
+struct op_failed_list_reply {
+    /* parked ones first; `queue` tells where each is; 0..LIMIT_LIST */
+    struct op_message *messages;
+    uint32_t count;
+    /* with `by_error`: the errors that this request found, the most frequent first;
+     * 0..LIMIT_LIST */
+    struct op_error_count *errors;
+    uint32_t error_count;
+    /* repeat the request with it; absent on the last page; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
+struct op_failed_reply {
+    uint64_t count; /* number of messages retried or deleted */
+    uint64_t skipped; /* number of selected messages that were not */
+    struct slice explanation; /* why the last of those was skipped */
+    /* repeat the request with it; absent when done. Messages that are dead-lettered
+     * meanwhile are left alone; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
 #define OP_REQUEST_MEMBERS \
     struct op_hello hello; \
     struct op_node_status node_status; \
@@ -2000,7 +2116,11 @@ struct op_push_list_reply {
     struct op_push_remove push_remove; \
     struct op_push_control push_control; \
     struct op_push_list push_list; \
-    struct op_push_report push_report;
+    struct op_push_report push_report; \
+    struct op_explain explain; \
+    struct op_failed_list failed_list; \
+    struct op_failed_retry failed_retry; \
+    struct op_failed_delete failed_delete;
 
 #define OP_REPLY_MEMBERS \
     struct op_hello_reply hello; /* HELLO */ \
@@ -2037,6 +2157,9 @@ struct op_push_list_reply {
     struct op_grant_dependents_reply grant_dependents; /* GRANT_DEPENDENTS */ \
     struct op_push_set_reply push_set; /* PUSH_SET */ \
     struct op_push_control_reply push_control; /* PUSH_CONTROL */ \
-    struct op_push_list_reply push_list; /* PUSH_LIST */
+    struct op_push_list_reply push_list; /* PUSH_LIST */ \
+    struct op_explain_reply explain; /* EXPLAIN */ \
+    struct op_failed_list_reply failed_list; /* FAILED_LIST */ \
+    struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */
 
 #endif

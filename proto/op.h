@@ -96,7 +96,7 @@ bool op_scope_valid(struct slice scope);
 /* Append the msgpack of a request or reply to `out` (without the frame's length word).
  * A member that equals what its absence means (NULL slice, unset time, 0, or the
  * default in the comment) is not written; nothing else is checked, so that a client
- * learns the server's own words. A reason is cut to LIMIT_REASON. HF_E_MEMORY_LOW:
+ * learns the server's own words. A long reason is shortened. HF_E_MEMORY_LOW:
  * out->failed is set. HF_E_TOO_LARGE: it would exceed LIMIT_FRAME_BYTES. In both cases
  * out->len is what it was. */
 int op_encode_request(const struct op_request *request, struct op_buffer *out);

@@ -465,9 +465,9 @@ static const struct field op_settle_entry_fields[] = {
     {.number = FIELD_DELAY, .kind = KIND_OPTIONAL_MS, .flags = FIELD_BY_KIND,
      .offset = offsetof(struct op_settle_entry, delay), .high = LIMIT_DELAY_HARD_MS,
      .meaning = "extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message is ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds"},
-    {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT,
-     .offset = offsetof(struct op_settle_entry, reason), .high = LIMIT_REASON,
-     .meaning = "why the message failed; a long text is truncated. Only for fail, reject and park"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
+     .offset = offsetof(struct op_settle_entry, reason), .high = LIMIT_ERROR,
+     .meaning = "why the message failed; a longer string loses its middle. Only for fail, reject and park"},
     {.number = FIELD_RANK, .kind = KIND_BOUND, .flags = FIELD_FROM_LEVEL(2),
      .offset = offsetof(struct op_settle_entry, rank),
      .offset_more = offsetof(struct op_settle_entry, has_rank), .high = UINT32_MAX,
@@ -1397,6 +1397,102 @@ static const struct field op_push_report_fields[] = {
      .record = &op_push_report_entry_record, .meaning = "new or changed entries"},
 };
 
+static const struct field op_explain_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_explain, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the queue"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_explain, id),
+     .offset_more = offsetof(struct op_explain, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "id of the message; not together with `key`"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_explain, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "the first message that was sent with this key, in the queue or else among its dead letters"},
+};
+
+static const struct field op_failed_list_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_failed_list, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_BY_ERROR, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_failed_list, by_error), .high = 1,
+     .meaning = "return `errors` instead of `messages`; add up the pages by `error_id`"},
+    {.number = FIELD_ERROR_ID, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_list, error_id), .low = 8, .high = 8,
+     .meaning = "only those with this error, as in `errors`; not together with `last_error`"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
+     .offset = offsetof(struct op_failed_list, last_error), .high = LIMIT_ERROR,
+     .meaning = "only those whose whole error, or its line, is this"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_list, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; absent = from the start"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_failed_list, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+};
+
+static const struct field op_failed_entry_fields[] = {
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_failed_entry, id),
+     .offset_more = offsetof(struct op_failed_entry, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "id of the message"},
+};
+
+static const struct record op_failed_entry_record = RECORD(op_failed_entry);
+
+static const struct field op_failed_retry_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_failed_retry, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_ENTRIES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_failed_retry, entries),
+     .offset_more = offsetof(struct op_failed_retry, count), .low = 1,
+     .high = LIMIT_BATCH, .record = &op_failed_entry_record,
+     .meaning = "these messages"},
+    {.number = FIELD_ERROR_ID, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_retry, error_id), .low = 8, .high = 8,
+     .meaning = "all with this error, as FAILED_LIST returns it"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
+     .offset = offsetof(struct op_failed_retry, last_error), .high = LIMIT_ERROR,
+     .meaning = "all whose whole error, or its line, is this"},
+    {.number = FIELD_ALL, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_failed_retry, all), .high = 1,
+     .meaning = "all dead letters of the queue"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_retry, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; not together with `entries`"},
+};
+
+static const struct field op_failed_delete_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_failed_delete, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_ENTRIES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_failed_delete, entries),
+     .offset_more = offsetof(struct op_failed_delete, count), .low = 1,
+     .high = LIMIT_BATCH, .record = &op_failed_entry_record,
+     .meaning = "these messages"},
+    {.number = FIELD_ERROR_ID, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_delete, error_id), .low = 8, .high = 8,
+     .meaning = "all with this error, as FAILED_LIST returns it"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
+     .offset = offsetof(struct op_failed_delete, last_error), .high = LIMIT_ERROR,
+     .meaning = "all whose whole error, or its line, is this"},
+    {.number = FIELD_ALL, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_failed_delete, all), .high = 1,
+     .meaning = "all dead letters of the queue"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_delete, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; not together with `entries`"},
+};
+
 static const struct field op_hello_reply_fields[] = {
     {.number = FIELD_VERSION, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_hello_reply, version), .high = UINT32_MAX,
@@ -1811,6 +1907,12 @@ static const struct field op_queue_info_fields[] = {
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, rate_limited_groups),
      .meaning = "groups that must wait for `group_rate`"},
+    {.number = FIELD_DEAD, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, dead),
+     .meaning = "its dead letters: parked messages, and those in its dead-letter queue that came from it"},
+    {.number = FIELD_DEAD_HELD, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, dead_held),
+     .meaning = "how many of its messages are dead letters of other queues"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info);
@@ -2940,6 +3042,94 @@ static const struct field op_push_list_reply_fields[] = {
      .meaning = "`version` equals `if_version`"},
 };
 
+static const struct field op_explain_reply_fields[] = {
+    {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_explain_reply, reason), .high = LIMIT_FRAME_BYTES,
+     .meaning = "a stable word for programs, such as `scheduled` or `no_consumer`"},
+    {.number = FIELD_EXPLANATION, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_explain_reply, explanation),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "one or two sentences for people; the wording may change"},
+    {.number = FIELD_ID, .kind = KIND_ID,
+     .offset = offsetof(struct op_explain_reply, id),
+     .meaning = "the message that is explained; absent if there is none"},
+    {.number = FIELD_UNTIL, .kind = KIND_I64,
+     .offset = offsetof(struct op_explain_reply, until), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when the delay, lease or pause that holds it back ends; 0 or absent = unknown"},
+    {.number = FIELD_AHEAD, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_explain_reply, ahead),
+     .meaning = "ready messages that come before it, counted up to 100000"},
+    {.number = FIELD_BEHIND, .kind = KIND_ID,
+     .offset = offsetof(struct op_explain_reply, behind),
+     .meaning = "the message of its group that it waits for"},
+    {.number = FIELD_CONSUMER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_explain_reply, consumer), .high = LIMIT_FRAME_BYTES,
+     .meaning = "name of the consumer that holds it, or holds the message that it waits for"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_explain_reply, user), .high = LIMIT_FRAME_BYTES,
+     .meaning = "that consumer's user, if it is connected. Only for that user and those with the `cluster` permission"},
+    {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_explain_reply, moved_to), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the dead-letter queue that it moved to"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_explain_reply, last_error),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "the whole error that the explanation mentions"},
+};
+
+static const struct field op_error_count_fields[] = {
+    {.number = FIELD_ERROR_ID, .kind = KIND_BYTES, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_error_count, error_id), .low = 8, .high = 8,
+     .meaning = "identifies the error in requests"},
+    {.number = FIELD_SUMMARY, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_error_count, summary), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the line that they share, up to 200 bytes; empty if no error was given"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_error_count, last_error), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the whole error of the first; `expired` or `displaced` if that was the cause"},
+    {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_error_count, count),
+     .meaning = "number of dead letters with this error"},
+    {.number = FIELD_FAILED_AT, .kind = KIND_I64, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_error_count, failed_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms of the latest one; for a parked message, the start of its last delivery"},
+};
+
+static const struct record op_error_count_record = RECORD(op_error_count);
+
+static const struct field op_failed_list_reply_fields[] = {
+    {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_failed_list_reply, messages),
+     .offset_more = offsetof(struct op_failed_list_reply, count), .high = LIMIT_LIST,
+     .record = &op_message_record,
+     .meaning = "parked ones first; `queue` tells where each is"},
+    {.number = FIELD_ERRORS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_failed_list_reply, errors),
+     .offset_more = offsetof(struct op_failed_list_reply, error_count),
+     .high = LIMIT_LIST, .record = &op_error_count_record,
+     .meaning = "with `by_error`: the errors that this request found, the most frequent first"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_list_reply, cursor), .high = LIMIT_CURSOR,
+     .meaning = "repeat the request with it; absent on the last page"},
+};
+
+static const struct field op_failed_reply_fields[] = {
+    {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_failed_reply, count),
+     .meaning = "number of messages retried or deleted"},
+    {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_failed_reply, skipped),
+     .meaning = "number of selected messages that were not"},
+    {.number = FIELD_EXPLANATION, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_failed_reply, explanation),
+     .high = LIMIT_FRAME_BYTES, .meaning = "why the last of those was skipped"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_failed_reply, cursor), .high = LIMIT_CURSOR,
+     .meaning = "repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"},
+};
+
 static const struct record requests[OP_NUMBERS] = {
     [OP_HELLO] = RECORD(op_hello),
     [OP_PING] = {.name = "ping"},
@@ -3019,6 +3209,10 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_PUSH_CONTROL] = RECORD(op_push_control),
     [OP_PUSH_LIST] = RECORD(op_push_list),
     [OP_PUSH_REPORT] = RECORD(op_push_report),
+    [OP_EXPLAIN] = RECORD(op_explain),
+    [OP_FAILED_LIST] = RECORD(op_failed_list),
+    [OP_FAILED_RETRY] = RECORD(op_failed_retry),
+    [OP_FAILED_DELETE] = RECORD(op_failed_delete),
 };
 
 static const struct record replies[OP_NUMBERS] = {
@@ -3100,6 +3294,10 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_PUSH_CONTROL] = RECORD(op_push_control_reply),
     [OP_PUSH_LIST] = RECORD(op_push_list_reply),
     [OP_PUSH_REPORT] = RECORD(op_existed_reply),
+    [OP_EXPLAIN] = RECORD(op_explain_reply),
+    [OP_FAILED_LIST] = RECORD(op_failed_list_reply),
+    [OP_FAILED_RETRY] = RECORD(op_failed_reply),
+    [OP_FAILED_DELETE] = RECORD(op_failed_reply),
 };
 
 const struct record *record_of_request(unsigned op)

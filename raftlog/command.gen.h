@@ -43,7 +43,9 @@
     X(SIGN_IN_SET, sign_in_set, 1, false) \
     X(PUSH_SET, push_set, 1, true) \
     X(PUSH_REMOVE, push_remove, 1, false) \
-    X(PUSH_CONTROL, push_control, 1, false)
+    X(PUSH_CONTROL, push_control, 1, false) \
+    X(FAILED_RETRY, failed_retry, LIMIT_FIRE, true) \
+    X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false)
 
 /* The highest level that any operation or field needs. */
 #define COMMAND_LEVEL_NEEDED 4u

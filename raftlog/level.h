@@ -51,6 +51,7 @@
  *      a token that was created with another token of its user is removed with that one
  *      a subscription takes `where`; a replay takes `due_from`; the queue attribute `retain_acked_low_disk`
  *      a message with `counted_bytes` may exceed 4 MiB by LIMIT_UNCOUNTED_BYTES
+ *      the commands FAILED_RETRY and FAILED_DELETE; the error of a failure keeps 2 KiB of both its ends
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

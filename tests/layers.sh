@@ -77,6 +77,7 @@ room_of()
 {
     case "$1" in
         raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h) room=interface ;;
+        raftlog/machine/explain.h) room=interface ;;
         raftlog/machine/attribute.[ch]|raftlog/machine/labels.[ch]|raftlog/machine/pattern.[ch]) room=rules ;;
         raftlog/machine/policy_order.[ch]|raftlog/machine/refuse.[ch]|raftlog/machine/lease/retry.[ch]) room=rules ;;
         raftlog/machine/routing/filter.[ch]|raftlog/machine/schedule/calendar.[ch]) room=rules ;;

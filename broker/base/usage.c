@@ -16,10 +16,23 @@ struct usage_place {
     uint64_t settled;
     uint64_t consumer;
     uint64_t last; /* number of its last use */
+    struct usage_receiver
+        receiver; /* its filter is owned, and its consumer is unused */
+    uint8_t consumer_name_len;
+    uint8_t consumer_name[LIMIT_ACTOR];
 };
+
+static void free_filter(struct usage_place *p)
+{
+    free((void *)(uintptr_t)p->receiver.filter.data);
+    p->receiver.filter = (struct slice){0};
+}
 
 void usage_done(struct usage *u)
 {
+    for (uint32_t i = 0; i < u->count; i++) {
+        free_filter(&u->places[i]);
+    }
     free(u->places);
     *u = (struct usage){0};
 }
@@ -47,6 +60,7 @@ static struct usage_place *make_room(struct usage *u)
     for (uint32_t i = 1; i < u->count; i++) {
         oldest = u->places[i].last < oldest->last ? &u->places[i] : oldest;
     }
+    free_filter(oldest);
     return oldest;
 }
 
@@ -118,6 +132,60 @@ void usage_request(struct usage *u, const struct op_request *request)
     }
 }
 
+static void note_ask(struct usage *u, struct slice queue, struct slice filter,
+                     bool whole, int64_t now_ms)
+{
+    struct usage_place *p = find(u, false, queue);
+    void *copy;
+
+    if (p == NULL) {
+        return;
+    }
+    p->receiver.asked_ms = now_ms;
+    p->receiver.whole = whole;
+    p->receiver.was_served = false;
+    if (!slice_equal(p->receiver.filter, filter)) {
+        free_filter(p);
+        copy = filter.len > 0 ? malloc(filter.len) : NULL;
+        if (copy != NULL) {
+            p->receiver.filter =
+                slice_of(memcpy(copy, filter.data, filter.len), filter.len);
+        }
+    }
+}
+
+void usage_ask(struct usage *u, const struct op_request *request, int64_t now_ms)
+{
+    const struct op_receive *receive = &request->receive;
+
+    if (request->op == OP_SUBSCRIBE) {
+        note_ask(u, request->subscribe.queue, request->subscribe.filter, false, now_ms);
+        return;
+    }
+    for (uint32_t i = 0; i < receive->queue_count; i++) {
+        note_ask(u, receive->queues[i], receive->filter, receive->whole, now_ms);
+    }
+}
+
+static void note_lease(struct usage_place *p, const struct op_message *message)
+{
+    struct usage_receiver *r = &p->receiver;
+    struct slice name = message->consumer;
+
+    if (name.len <= LIMIT_ACTOR &&
+        !slice_equal(name, slice_of(p->consumer_name, p->consumer_name_len))) {
+        r->has_many_names = r->first_ms != 0;
+        p->consumer_name_len = (uint8_t)name.len;
+        if (name.len > 0) {
+            memcpy(p->consumer_name, name.data, name.len);
+        }
+    }
+    r->first_ms = r->first_ms != 0 ? r->first_ms : message->leased_since;
+    r->last_ms =
+        message->leased_since > r->last_ms ? message->leased_since : r->last_ms;
+    r->was_served = true;
+}
+
 void usage_receive(struct usage *u, uint64_t consumer,
                    const struct op_receive_reply *got)
 {
@@ -127,8 +195,25 @@ void usage_receive(struct usage *u, uint64_t consumer,
         if (p != NULL) {
             p->received++;
             p->consumer = consumer;
+            note_lease(p, &got->messages[i]);
         }
     }
+}
+
+bool usage_receiver(const struct usage *u, struct slice queue,
+                    struct usage_receiver *out)
+{
+    for (uint32_t i = 0; i < u->count; i++) {
+        const struct usage_place *p = &u->places[i];
+
+        if (is_of(p, false, queue) && p->receiver.asked_ms != 0) {
+            *out = p->receiver;
+            out->holds = p->received > p->settled;
+            out->consumer = slice_of(p->consumer_name, p->consumer_name_len);
+            return true;
+        }
+    }
+    return false;
 }
 
 uint32_t usage_list(const struct usage *u, struct op_connection_use *out)

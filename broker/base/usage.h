@@ -28,6 +28,27 @@ void usage_request(struct usage *u, const struct op_request *request);
 void usage_receive(struct usage *u, uint64_t consumer,
                    const struct op_receive_reply *got);
 
+/* A receive or subscription begins. Only usage_receiver needs this. */
+void usage_ask(struct usage *u, const struct op_request *request, int64_t now_ms);
+
+/* How a connection has received from one queue. Slices are borrowed until the next call
+ * above. */
+struct usage_receiver {
+    int64_t asked_ms;    /* its last receive or subscription began */
+    struct slice filter; /* of that one */
+    bool whole;
+    bool was_served; /* that one has brought messages */
+    bool holds;      /* it has received more than it has settled */
+    int64_t first_ms,
+        last_ms;           /* when its first and last leases began; 0 = it had none */
+    struct slice consumer; /* the name on the last one */
+    bool has_many_names;
+};
+
+/* False: it has never asked for messages of this queue. */
+bool usage_receiver(const struct usage *u, struct slice queue,
+                    struct usage_receiver *out);
+
 /* Up to USAGE_PLACES records; their names are borrowed until the next call above. Returns
  * how many. */
 uint32_t usage_list(const struct usage *u, struct op_connection_use *out);

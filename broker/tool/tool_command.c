@@ -144,6 +144,28 @@ static const struct tool_flag reclaim_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag explain_flags[] = {
+    {"key", "KEY", false, "explain the message that was sent with this key"},
+    {NULL, NULL, false, NULL},
+};
+
+#define ERROR_FLAG                                                                     \
+    {"error", "ERROR", false, "the dead letters with this error: its ID, its line as " \
+                              "listed, or its whole text"}
+
+static const struct tool_flag failed_list_flags[] = {
+    ERROR_FLAG,
+    {"all", NULL, false, "list the dead letters, whatever their error"},
+    {"limit", "N", false, "show up to N errors or messages (default: 20; with --json, all)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag failed_flags[] = {
+    ERROR_FLAG,
+    {"all", NULL, false, "all dead letters of the queue"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag peek_flags[] = {
     {"state", "STATE", false, "ready, scheduled, leased, parked or acked (default: ready)"},
     {"limit", "N", false, "show up to N messages (default: 10)"},
@@ -503,6 +525,23 @@ const struct tool_command tool_commands[] = {
      "consumer's receipts become invalid. Use 'peek --state leased' to find message "
      "IDs and consumer names.",
      reclaim_flags, tool_reclaim},
+    {"explain", "QUEUE [ID]", 1, 2, "explain why a message is not being delivered",
+     "Give a message ID or --key; with neither, it explains the queue. With --json, "
+     "'reason' is a stable word for scripts.",
+     explain_flags, tool_explain},
+    {"failed list", "QUEUE", 1, 1, "list the dead letters of a queue, by error",
+     "Dead letters are the queue's parked messages, and the messages in its dead-letter "
+     "queue that came from it. Without --error and --all, they are counted by error.",
+     failed_list_flags, tool_failed_list},
+    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters of a queue",
+     "Give message IDs, --error or --all. The messages become ready in QUEUE, with their "
+     "counters at 0. Exits with 1 if a message was skipped, for example because the queue "
+     "is full.",
+     failed_flags, tool_failed_retry},
+    {"failed delete", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "delete dead letters of a queue",
+     "Give message IDs, --error or --all. Exits with 1 if a message was skipped, for "
+     "example because a consumer holds it.",
+     failed_flags, tool_failed_delete},
     {"tx", "[FILE]", 0, 1, "run several operations in one transaction",
      "Reads up to 256 items from FILE or stdin, one JSON object per line, and "
      "applies them in order. If an item is rejected, nothing is applied and the "
@@ -669,7 +708,7 @@ const struct tool_command tool_commands[] = {
      "The command's exit code decides what happens to the message. 0 acks it, 65 "
      "rejects it, and 75 releases it without counting a failure. A released message "
      "returns within 100 ms; this delay doubles with each release, up to 10 s. Any "
-     "other exit code fails the message, with the last line of stderr as the reason. "
+     "other exit code fails the message, with stderr as the reason (2 KiB of its start and end). "
      "The command can also settle the message itself, for example with 'holdfast "
      "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored.\n"
      "On SIGTERM, SIGINT or SIGHUP, the worker stops taking messages and waits for "

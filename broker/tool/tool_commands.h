@@ -90,6 +90,14 @@ int tool_reject(struct tool *t);
 int tool_park(struct tool *t);
 int tool_kick(struct tool *t);
 
+/* tool_explain.c */
+int tool_explain(struct tool *t);
+
+/* tool_failed.c */
+int tool_failed_list(struct tool *t);
+int tool_failed_retry(struct tool *t);
+int tool_failed_delete(struct tool *t);
+
 /* tool_tx.c */
 int tool_tx(struct tool *t);
 

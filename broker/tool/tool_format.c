@@ -610,6 +610,31 @@ void format_text(FILE *out, struct hf_bytes bytes)
     put_printable(out, bytes, bytes.len, "");
 }
 
+void format_error(FILE *out, struct hf_bytes error)
+{
+    const char *at = error.data;
+    const char *end = at + error.len;
+
+    while (end > at && (end[-1] == '\n' || end[-1] == '\r')) {
+        end--;
+    }
+    if (memchr(at, '\n', (size_t)(end - at)) == NULL) {
+        fputc(' ', out);
+        format_text(out, hf_data(at, (size_t)(end - at)));
+        at = end;
+    }
+    while (at < end) {
+        const char *next = memchr(at, '\n', (size_t)(end - at));
+        size_t len = (size_t)((next != NULL ? next : end) - at);
+        struct hf_bytes line = hf_data(at, len - (len > 0 && at[len - 1] == '\r'));
+
+        fputs("\n    | ", out);
+        put_printable(out, line, line.len, "\t");
+        at = next != NULL ? next + 1 : end;
+    }
+    fputc('\n', out);
+}
+
 void format_body(FILE *out, struct hf_bytes body)
 {
     if (isatty(fileno(out))) {

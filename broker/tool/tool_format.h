@@ -72,6 +72,9 @@ json_t *format_json_queue(const struct hf_queue *queue, bool attributes, bool co
 void format_text(FILE *out, struct hf_bytes bytes);
 /* At most `width` bytes; what was cut is shown by "...". */
 void format_preview(FILE *out, struct hf_bytes bytes, size_t width);
+/* The rest of a line, with an error. One of several lines follows on lines of its own, each
+ * behind "    | ", so that none can pass for other output. */
+void format_error(FILE *out, struct hf_bytes error);
 /* Like fprintf, for at most one line: only the line feed that ends `format` passes. */
 void format_print(FILE *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* A whole body: with its line feeds and tabs on a terminal, and unchanged anywhere else. */

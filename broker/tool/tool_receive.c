@@ -40,9 +40,8 @@ static void print_extras(const struct hf_message *m)
         putchar('\n');
     }
     if (m->last_error.data != NULL && m->last_error.len > 0) {
-        printf("  last error: ");
-        format_preview(stdout, m->last_error, 256);
-        putchar('\n');
+        printf("  last error:");
+        format_error(stdout, m->last_error);
     }
 }
 
@@ -197,10 +196,11 @@ static void print_peeked(const struct hf_message *m)
     format_preview(stdout, m->body, PREVIEW);
     putchar('"');
     if (m->last_error.data != NULL && m->last_error.len > 0) {
-        printf("  last error: ");
-        format_preview(stdout, m->last_error, 256);
+        printf("  last error:");
+        format_error(stdout, m->last_error);
+    } else {
+        putchar('\n');
     }
-    putchar('\n');
     for (size_t i = 0; i < m->dead_letter_count; i++) {
         const struct hf_dead_letter *l = &m->dead_letters[i];
         char at[FORMAT_TIME];

@@ -254,9 +254,9 @@ fail_files:
         close(errors[0]);
         close(errors[1]);
     }
-    snprintf(s->line, sizeof s->line, "the command could not be started: %s",
+    snprintf(s->reason, sizeof s->reason, "the command could not be started: %s",
              strerror(rc));
-    s->line_len = strlen(s->line);
+    s->reason_len = strlen(s->reason);
     return rc;
 }
 
@@ -264,18 +264,20 @@ fail_files:
 
 static void note_errors(struct spawn *s, const char *bytes, size_t len)
 {
-    for (size_t i = 0; i < len; i++) {
-        if (bytes[i] == '\n') {
-            s->line_ended = true;
-            continue;
+    while (len > 0) {
+        size_t part = len < LIMIT_ERROR ? len : LIMIT_ERROR;
+
+        if (s->reason_len + part > sizeof s->reason) {
+            size_t excess = s->reason_len + part - sizeof s->reason;
+
+            s->reason_len -= excess;
+            memmove(s->reason + LIMIT_ERROR, s->reason + LIMIT_ERROR + excess,
+                    s->reason_len - LIMIT_ERROR);
         }
-        if (s->line_ended) {
-            s->line_len = 0;
-            s->line_ended = false;
-        }
-        if (s->line_len < SPAWN_REASON_MAX) {
-            s->line[s->line_len++] = bytes[i];
-        }
+        memcpy(s->reason + s->reason_len, bytes, part);
+        s->reason_len += part;
+        bytes += part;
+        len -= part;
     }
 }
 
@@ -302,10 +304,10 @@ bool spawn_read(struct spawn *s)
 
 static void say_reason(struct spawn *s, const char *what, int number)
 {
-    if (s->line_len == 0) {
-        int n = snprintf(s->line, sizeof s->line, what, number);
+    if (s->reason_len == 0) {
+        int n = snprintf(s->reason, sizeof s->reason, what, number);
 
-        s->line_len = n > 0 ? (size_t)n : 0;
+        s->reason_len = n > 0 ? (size_t)n : 0;
     }
 }
 
@@ -334,6 +336,10 @@ enum hf_settle_kind spawn_end(struct spawn *s, int status)
     (void)spawn_read(s); /* whatever is left */
     close(s->errors);
     s->errors = -1;
+    while (s->reason_len > 0 &&
+           (s->reason[s->reason_len - 1] == '\n' || s->reason[s->reason_len - 1] == '\r')) {
+        s->reason_len--;
+    }
     return verdict(s, status);
 }
 

@@ -4,20 +4,20 @@
 #define HF_BROKER_TOOL_SPAWN_H
 
 #include "proto/holdfast.h"
+#include "proto/limits.h"
 
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define SPAWN_REASON_MAX   256u
 #define SPAWN_EXIT_RELEASE 75 /* EX_TEMPFAIL */
 #define SPAWN_EXIT_REJECT  65 /* EX_DATAERR */
 
 struct spawn {
     pid_t pid;                       /* and the number of its process group */
     int errors;                      /* the read end of its stderr, or -1 */
-    char line[SPAWN_REASON_MAX + 1]; /* the last line of stderr so far */
-    size_t line_len;
-    bool line_ended;
+    /* Its stderr so far: the first and the last LIMIT_ERROR bytes, more than a node keeps. */
+    char reason[2 * LIMIT_ERROR];
+    size_t reason_len;
 };
 
 /* As execvp would find it, once for all messages. Gives a string: free. NULL: there is
@@ -26,19 +26,19 @@ char *spawn_find_program(const char *name);
 
 /* Start argv (found at path) with the message's body on stdin, whole and seekable, and
  * what is known of it in HOLDFAST_* variables. It has a session of its own: what a terminal
- * or a supervisor sends to our process group does not reach it. 0, or an errno; then `line`
+ * or a supervisor sends to our process group does not reach it. 0, or an errno; then `reason`
  * says so. */
 int spawn_start(struct spawn *s, const char *path, char *const *argv,
                 const struct hf_message *message);
 
-/* Read what is on its stderr now, pass it on to ours, remember the last line. False:
+/* Read what is on its stderr now, pass it on to ours, remember both its ends. False:
  * nothing more will come. */
 bool spawn_read(struct spawn *s);
 
 /* It has ended with this wait status. Reads the rest, closes `errors` (take it out of
  * epoll before: another child may hold a copy for a moment, and closing would not), and
  * says what is to become of the message: HF_ACK, HF_RELEASE, HF_REJECT or HF_FAIL; for
- * the last two `line` is the reason. */
+ * the last two `reason` is the reason. */
 enum hf_settle_kind spawn_end(struct spawn *s, int status);
 
 /* It ended by a signal that asks programs to stop, or with the exit code that a shell makes

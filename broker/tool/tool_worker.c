@@ -27,6 +27,7 @@
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_spawn.h"
 #include "broker/tool/tool_terminal.h"
+#include "proto/error_text.h"
 #include "proto/client/backoff.h"
 #include "proto/clock.h"
 
@@ -104,7 +105,7 @@ struct worker {
     uint64_t lost;
     uint64_t by_command;
     const char *failed_queue; /* of the last command that failed */
-    char failed_reason[SPAWN_REASON_MAX + 1];
+    char failed_reason[ERROR_TEXT_SUMMARY + 1];
 };
 
 static void warn(struct hf_id id, const char *format, const char *detail)
@@ -253,11 +254,13 @@ static void settle(struct work *work, enum hf_settle_kind kind)
     work->kind = kind;
     if (kind == HF_FAIL || kind == HF_REJECT) {
         struct worker *w = work->source->worker;
+        struct slice summary =
+            error_text_summary(slice_of(work->command.reason, work->command.reason_len));
 
-        work->entry.reason = hf_data(work->command.line, work->command.line_len);
+        work->entry.reason = hf_data(work->command.reason, work->command.reason_len);
         w->failed_queue = work->source->queue;
         snprintf(w->failed_reason, sizeof w->failed_reason, "%.*s",
-                 (int)work->command.line_len, work->command.line);
+                 (int)summary.len, (const char *)summary.data);
     }
     work->entry.has_delay = kind == HF_RELEASE;
     work->entry.delay_ms = kind == HF_RELEASE ? work->release_ms : 0;
@@ -301,7 +304,7 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     work->next = w->first;
     w->first = work;
     if (spawn_start(&work->command, w->path, w->argv, m) != 0) {
-        warn(m->id, "cannot be processed", work->command.line);
+        warn(m->id, "cannot be processed", work->command.reason);
         settle(work, HF_FAIL);
         return HF_OUTCOME_LATER;
     }

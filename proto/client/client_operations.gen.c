@@ -58,6 +58,8 @@ bool client_may_repeat(const struct op_request *r)
     case OP_PUSH_CONTROL:
     case OP_PUSH_LIST:
     case OP_PUSH_REPORT:
+    case OP_EXPLAIN:
+    case OP_FAILED_LIST:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||

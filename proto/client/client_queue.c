@@ -470,6 +470,11 @@ uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
     return info_of(queues, which)->displaced;
 }
 
+uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->dead;
+}
+
 int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which)
 {
     return info_of(queues, which)->rate_limited_until;

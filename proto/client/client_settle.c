@@ -7,14 +7,6 @@
 /* Of any version of the protocol: receipts are opaque to clients. */
 #define RECEIPT_MAX 96u
 
-static struct slice cut_reason(struct hf_bytes reason)
-{
-    struct slice s = client_slice(reason);
-
-    s.len = s.len < LIMIT_REASON ? s.len : LIMIT_REASON;
-    return s;
-}
-
 static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind kind,
                                           const struct hf_settle_entry *entries,
                                           size_t count, bool copy)
@@ -29,7 +21,7 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
     list = calloc(count, sizeof *list);
     call->array = list;
     for (size_t i = 0; i < count; i++) {
-        size += entries[i].receipt.len + cut_reason(entries[i].reason).len;
+        size += entries[i].receipt.len + entries[i].reason.len;
     }
     if (list == NULL || (copy && op_buffer_reserve(&call->bytes, size) == NULL)) {
         client_call_free(call);
@@ -40,7 +32,7 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
     for (size_t i = 0; i < count; i++) {
         list[i].receipt = client_keep_bytes(call, entries[i].receipt, copy);
         list[i].delay = client_optional(entries[i].has_delay, entries[i].delay_ms);
-        list[i].reason = client_keep(call, cut_reason(entries[i].reason), copy);
+        list[i].reason = client_keep_bytes(call, entries[i].reason, copy);
     }
     call->request.settle.entries = list;
     call->request.settle.count = (uint32_t)count;

@@ -69,14 +69,6 @@ union part {
     struct op_cancel cancel;
 };
 
-static struct slice cut_reason(struct hf_bytes reason)
-{
-    struct slice s = client_slice(reason);
-
-    s.len = s.len < LIMIT_REASON ? s.len : LIMIT_REASON;
-    return s;
-}
-
 static size_t item_size(const struct hf_tx_item *item, bool copy)
 {
     size_t size = copy ? strlen(item->queue) : 0;
@@ -88,7 +80,7 @@ static size_t item_size(const struct hf_tx_item *item, bool copy)
         return size;
     }
     return size + (is_settle(item)
-                       ? item->settle.receipt.len + cut_reason(item->settle.reason).len
+                       ? item->settle.receipt.len + item->settle.reason.len
                        : item->key.len);
 }
 
@@ -114,7 +106,7 @@ static void fill_item(struct client_call *call, const struct hf_tx_item *from,
 
         part->settle.receipt = client_keep_bytes(call, e->receipt, copy);
         part->settle.delay = client_optional(e->has_delay, e->delay_ms);
-        part->settle.reason = client_keep(call, cut_reason(e->reason), copy);
+        part->settle.reason = client_keep_bytes(call, e->reason, copy);
         to->settle = &part->settle;
     }
 }

@@ -76,11 +76,19 @@ type settled struct {
 	err      error
 }
 
+// bothEnds bounds a reason. The node shortens it further, and marks the cut.
+func bothEnds(reason string) string {
+	const endBytes = 2048
+	if len(reason) <= 2*endBytes {
+		return reason
+	}
+	return reason[:endBytes] + reason[len(reason)-endBytes:]
+}
+
 func (m *Message) settle(ctx context.Context, o outcome) settled {
-	const reasonBytes = 1024 // the node keeps even less
 	ctx, cancel := context.WithTimeout(ctx, m.client.options.Timeout)
 	defer cancel()
-	entry := wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: o.reason[:min(len(o.reason), reasonBytes)]}
+	entry := wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
 	result, err := m.client.settles.do(ctx, settleKey{m.Queue, o.kind, o.untouched}, entry, len(entry.Reason))
 	if err != nil {
 		result.err = err

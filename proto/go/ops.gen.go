@@ -460,3 +460,30 @@ func (o Ops) PushList(ctx context.Context, request wire.PushListRequest) (*wire.
 func (o Ops) PushReport(ctx context.Context, request wire.PushReportRequest) (*wire.ExistedReply, error) {
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }
+
+// Explain: Explain why a message is not being delivered. Without id and key, it explains the queue. A message
+// that is gone or unknown is not an error. See Troubleshooting for the values of reason.
+func (o Ops) Explain(ctx context.Context, request wire.ExplainRequest) (*wire.ExplainReply, error) {
+	return ask[wire.ExplainReply](ctx, o.client, &request)
+}
+
+// FailedList: List the dead letters of a queue, or count them by error. They are its parked messages, and the
+// messages in its dead-letter queue that came from it. Errors are grouped by the line that names the exception.
+// One request visits at most 16384 messages, so a page may be empty although it has a cursor. A message that
+// moves between two requests may appear twice or not at all.
+func (o Ops) FailedList(ctx context.Context, request wire.FailedListRequest) (*wire.FailedListReply, error) {
+	return ask[wire.FailedListReply](ctx, o.client, &request)
+}
+
+// FailedRetry: Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its
+// counters at 0. Select them with one of entries, error_id, last_error and all. A message stays where it is if a
+// consumer holds it, or if the queue rejects it. While the response has a cursor, repeat the request with it.
+func (o Ops) FailedRetry(ctx context.Context, request wire.FailedRetryRequest) (*wire.FailedReply, error) {
+	return ask[wire.FailedReply](ctx, o.client, &request)
+}
+
+// FailedDelete: Delete dead letters of a queue. They are selected as for FAILED_RETRY. A message that a consumer
+// holds is kept. While the response has a cursor, repeat the request with it.
+func (o Ops) FailedDelete(ctx context.Context, request wire.FailedDeleteRequest) (*wire.FailedReply, error) {
+	return ask[wire.FailedReply](ctx, o.client, &request)
+}

@@ -169,8 +169,9 @@ func (w *worker) invoke(j *job) error {
 		err := errors.New("the handler exited its goroutine")
 		defer func() {
 			if value := recover(); value != nil {
-				err = fmt.Errorf("panic: %v", value)
-				w.log.Error("holdfast: the handler panicked", "panic", value, "stack", string(debug.Stack()))
+				stack := string(debug.Stack())
+				err = fmt.Errorf("panic: %v\n\n%s", value, stack)
+				w.log.Error("holdfast: the handler panicked", "panic", value, "stack", stack)
 			}
 			result <- err
 		}()

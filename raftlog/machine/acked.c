@@ -87,13 +87,24 @@ void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
     }
 }
 
-bool acked_holds(struct machine *m, const struct queue *q, uint64_t id)
+bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *acked_ms)
 {
     uint8_t key[12];
     struct slice value;
 
-    return q->acked != 0 &&
-           store_get(m->store, TREE_ACKED_AT, look_key(key, q->number, id), &value);
+    if (q->acked == 0 ||
+        !store_get(m->store, TREE_ACKED_AT, look_key(key, q->number, id), &value)) {
+        return false;
+    }
+    *acked_ms = value.len == 8 ? bytes_get_i64(value.data) : 0;
+    return true;
+}
+
+bool acked_holds(struct machine *m, const struct queue *q, uint64_t id)
+{
+    int64_t acked_ms;
+
+    return acked_when(m, q, id, &acked_ms);
 }
 
 /* The oldest from this time and id on; the cursor is on it. */

@@ -3,6 +3,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/active.h"
+#include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/stranded.h"
 #include "raftlog/machine/once.h"
@@ -192,6 +193,11 @@ void admin_configure(struct machine *m, struct queue *q, const struct queue_conf
     rate_configure(m, q, config);
     group_rate_configure(m, q, config);
     stranded_reconfigure(m, q, config);
+    if (!slice_equal(queue_config_text(&q->config, QUEUE_dead_letter),
+                     queue_config_text(config, QUEUE_dead_letter)) &&
+        q->dead_lettered > 0) {
+        dead_count_restart(m);
+    }
     queue_configure(&m->queues, m->store, q, config);
     if (single != (config->value[QUEUE_single_active_consumer] != 0)) {
         active_forget(q);
@@ -236,6 +242,7 @@ static uint64_t raise_floor(struct machine *m, struct queue *q, uint64_t floor_i
     if (q->leased > 0 && m->on_lease != NULL) {
         m->on_lease(m->on_lease_ctx, q->number, 0);
     }
+    dead_count_purged(m, q);
     q->purged += count;
     q->ready = 0;
     q->leased = 0;
@@ -330,6 +337,9 @@ void apply_queue_delete(struct machine *m, const struct apply *a)
     }
     q = queue_find(&m->queues, op->queue);
     target_forget(m, q);
+    if (q->dead_away + q->dead_held > 0) {
+        dead_count_restart(m);
+    }
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);
     pause_forget(m, q);
@@ -358,8 +368,7 @@ int check_kick(struct machine *m, const struct op_kick *op, struct op_error *err
     return HF_OK;
 }
 
-/* The cursor of the parked tree stands on it. Returns 1 when it became ready. */
-static uint64_t unpark(struct machine *m, struct queue *q, uint64_t id,
+uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot)
 {
     struct place place = {.state = MESSAGE_READY};
@@ -389,7 +398,7 @@ static uint64_t kick_one(struct machine *m, struct queue *q, struct message_id i
         (id.high == 0 ||
          id.high == machine_message_id(m, message.sent_ms, id.low).high)) {
         if (place_find(m, q, id.low, &slot, &place) && place.state == MESSAGE_PARKED) {
-            return unpark(m, q, id.low, &slot);
+            return admin_unpark(m, q, id.low, &slot);
         }
         if (place.state != MESSAGE_DELETED) {
             error->state = place.state;
@@ -427,7 +436,7 @@ static uint64_t kick_oldest(struct machine *m, struct queue *q, uint32_t count)
             store_drop(m->store, TREE_PARKED);
             seen += place_sweep(m, q, id, &slot) / 16;
         } else {
-            kicked += unpark(m, q, id, &slot);
+            kicked += admin_unpark(m, q, id, &slot);
         }
         /* One that was over its time may have been parked anew, at the end. */
         more = store_seek(m->store, TREE_PARKED, parked_key(from, q->number, 0, 0), &key,

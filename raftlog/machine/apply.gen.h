@@ -177,4 +177,12 @@ int check_push_control(struct machine *m, const struct op_push_control *op,
                        struct op_error *error);
 void apply_push_control(struct machine *m, const struct apply *a);
 
+int check_failed_retry(struct machine *m, const struct op_failed_retry *op,
+                       struct op_error *error);
+void apply_failed_retry(struct machine *m, const struct apply *a);
+
+int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
+                        struct op_error *error);
+void apply_failed_delete(struct machine *m, const struct apply *a);
+
 #endif

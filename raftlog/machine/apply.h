@@ -27,6 +27,10 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
 /* Give a queue other attributes, which were checked. */
 void admin_configure(struct machine *m, struct queue *q, const struct queue_config *config);
 
+/* Make the parked message under the cursor ready, with its counters at 0. Returns 1, or 0 if
+ * it has expired instead. */
+uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
+
 /* One entry of a send, one receipt of a settle (op: the queue and the kind; random: of
  * the command). The request itself was checked. */
 void send_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,

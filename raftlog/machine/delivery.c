@@ -1,8 +1,12 @@
 /* delivery.c: from slot and record to an answer. */
 #include "raftlog/machine/delivery.h"
 
+#include "proto/error_text.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/routing/notice.h"
+
+/* Of the errors of a message's earlier moves: a full batch must fit into a frame. */
+#define EARLIER_ERROR_BYTES 512u
 
 static struct slice copy_bytes(struct arena *arena, const uint8_t *data, uint32_t len,
                                int *status)
@@ -37,6 +41,9 @@ static void describe_letters(struct machine *m, uint64_t id, struct arena *arena
     }
     for (uint32_t i = 0; i < count; i++) {
         const struct dead_letter *from = &letters[i];
+        uint8_t room[EARLIER_ERROR_BYTES];
+        struct slice error =
+            i + 1 < count ? error_text_shorten(from->error, sizeof room, room) : from->error;
 
         out->dead_letters[i] = (struct op_dead_letter){
             .queue = copy_bytes(arena, from->name.data, from->name.len, status),
@@ -46,7 +53,7 @@ static void describe_letters(struct machine *m, uint64_t id, struct arena *arena
             .dead_lettered_at = from->at_ms,
             .consumer =
                 copy_bytes(arena, from->consumer.data, from->consumer.len, status),
-            .last_error = copy_bytes(arena, from->error.data, from->error.len, status),
+            .last_error = copy_bytes(arena, error.data, error.len, status),
         };
     }
     out->dead_letter_count = count;

@@ -140,11 +140,6 @@ static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct ch
     return false;
 }
 
-static struct queue *dead_letter_queue(const struct machine *m, const struct queue *q)
-{
-    return queue_find(&m->queues, queue_config_text(&q->config, QUEUE_dead_letter));
-}
-
 static bool takes(const struct queue *to, const struct choice *c)
 {
     uint64_t most = (uint64_t)to->config.value[QUEUE_max_messages];

@@ -150,18 +150,28 @@ static bool find_in_bucket(struct machine *m, uint32_t bucket, uint64_t id,
 
 enum gone_reason gone_find(struct machine *m, uint64_t id, uint32_t *word)
 {
+    int64_t minute_ms;
+
+    return gone_find_when(m, id, word, &minute_ms);
+}
+
+enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
+                                int64_t *minute_ms)
+{
     enum gone_reason reason;
     uint32_t bucket = bucket_of(m->now_ms);
     bool more = true;
 
     while (more && forget_ms(bucket) > m->now_ms) {
         if (find_in_bucket(m, bucket, id, &reason, word)) {
+            *minute_ms = (int64_t)bucket * BUCKET_MS;
             return reason;
         }
         more = bucket != 0;
         bucket--;
     }
     *word = 0;
+    *minute_ms = 0;
     return GONE_UNKNOWN;
 }
 

@@ -44,6 +44,9 @@ void gone_moved(struct machine *m, uint64_t id, uint32_t queue);
 /* GONE_UNKNOWN: nothing is remembered. *word is the epoch of the ack, or the
  * queue it moved to, 0 for other reasons. */
 enum gone_reason gone_find(struct machine *m, uint64_t id, uint32_t *word);
+/* The same, with the start of the minute in which it happened; else *minute_ms is 0. */
+enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
+                                int64_t *minute_ms);
 
 /* Forget what is old: at most `budget` records. Returns how many. */
 uint32_t gone_sweep(struct machine *m, uint32_t budget);

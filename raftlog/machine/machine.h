@@ -194,6 +194,14 @@ void machine_schedule_count(struct machine *m, const struct op_schedule_count *o
 void machine_recur_list(struct machine *m, const struct op_recur_list *op,
                         struct arena *arena, struct op_reply *reply);
 
+void machine_failed_list(struct machine *m, const struct op_failed_list *op,
+                         struct arena *arena, struct op_reply *reply);
+/* The name of a queue's dead-letter queue, borrowed; absent unless both exist. */
+struct slice machine_dead_letter_queue(struct machine *m, struct slice name);
+/* Take a step of counting the dead letters of all queues, as is needed after a start. True:
+ * further steps are needed. */
+bool machine_count_dead_letters(struct machine *m, uint32_t budget);
+
 void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
                           struct arena *arena, struct op_reply *reply);
 

@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
+#include "proto/error_text.h"
 #include "raftlog/machine/message_checksum.h"
 
 #define HEADER_BYTES 48u
@@ -110,7 +111,7 @@ int slot_decode(struct slice value, struct slot *slot)
     memcpy(slot->consumer, at + 61, slot->consumer_len);
     slot->error_len = bytes_get_u16(at + consumer_end);
     error_end = consumer_end + 2 + slot->error_len;
-    if (slot->error_len > LIMIT_REASON ||
+    if (slot->error_len > LIMIT_ERROR ||
         value.len != error_end + 8u * (at[0] - 2u)) {
         return HF_E_CORRUPT;
     }
@@ -130,16 +131,10 @@ void slot_set_consumer(struct slot *slot, struct slice consumer)
     slot->consumer_len = (uint8_t)len;
 }
 
-/* Cut at a character, not inside one: what is shown must stay text. */
 void slot_set_error(struct slot *slot, struct slice error)
 {
-    uint32_t len = error.len < LIMIT_REASON ? error.len : LIMIT_REASON;
+    uint32_t len = error_text_head(error, LIMIT_ERROR).len;
 
-    if (len < error.len) {
-        while (len > 0 && (error.data[len] & 0xc0) == 0x80) {
-            len--;
-        }
-    }
     if (len > 0) {
         memcpy(slot->error, error.data, len);
     }

@@ -36,7 +36,8 @@
  *    12  i64 position    [form 1 ends here, at 20]
  *    20  i64 first received    28  i64 leased since    36  i64 expires (0 = never)
  *    44  u32 deliveries    48  u32 failures    52  u32 epoch    56  u32 version
- *    60  u8 length of the consumer, bytes; u16 length of the last error, bytes
+ *    60  u8 length of the consumer, bytes; u16 length of the last error, bytes (at
+ *        most LIMIT_REASON below level 4)
  *     .  u64 arrival [forms 3 and 4]    .  i64 redriven [form 4 only]
  *
  * When a layout changes the version or form grows and the old one stays readable. */
@@ -103,10 +104,10 @@ struct slot {
     uint8_t consumer_len;
     uint16_t error_len;
     uint8_t consumer[LIMIT_ACTOR]; /* who holds it, or held it last */
-    uint8_t error[LIMIT_REASON];
+    uint8_t error[LIMIT_ERROR];
 };
 
-#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_REASON + 16u)
+#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u)
 
 size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX]);
 /* HF_E_CORRUPT. */

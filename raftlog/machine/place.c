@@ -7,6 +7,7 @@
 #include "proto/planted.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"
+#include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
@@ -155,6 +156,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
         break;
     }
     ++*counter_of(q, place.state);
+    dead_count_enter(m, q, id, slot);
     if ((slot->flags & SLOT_GROUPED) != 0) {
         group_enter(m, q, id, slot, place, value);
     }
@@ -195,6 +197,7 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         store_here(m->store, TREE_DUE, &key, &value)) {
         m->on_lease(m->on_lease_ctx, q->number, bytes_get_u64(key.data + 13));
     }
+    dead_count_leave(m, q, state);
     store_drop(m->store, place_tree(state));
     store_expect(m->store, *counter > 0);
     if (!(PLANTED(counter_kept) && state == MESSAGE_SCHEDULED)) {
@@ -447,6 +450,15 @@ struct queue *place_queue(struct machine *m, uint64_t id)
                                           ? moved.queue
                                           : message.queue);
     return q != NULL && (q->flags & QUEUE_DELETED) == 0 ? q : NULL;
+}
+
+struct queue *place_moved_to(struct machine *m, uint64_t id)
+{
+    struct moved moved;
+
+    return read_moved(m, id, &moved) && moved.queue != 0
+               ? queue_find_number(&m->queues, moved.queue)
+               : NULL;
 }
 
 enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,

@@ -84,6 +84,8 @@ bool place_find(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
 
 /* The only queue in which place_find can find the message; NULL if there is none. */
 struct queue *place_queue(struct machine *m, uint64_t id);
+/* The queue that a message has last moved to, without reading its record; NULL: none. */
+struct queue *place_moved_to(struct machine *m, uint64_t id);
 
 /* Why the message is not in this queue. *epoch is that of an ack, else 0; *moved_to the
  * number of the queue it went to (GONE_DEAD_LETTERED), else 0. */

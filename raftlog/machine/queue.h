@@ -105,6 +105,8 @@ struct queue {
     bool stalled; /* see machine_queue; no command may decide by it */
     uint64_t redelivered; /* of `received`, since the state was loaded */
     uint64_t empty_receives; /* answered by this node, since then */
+    uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
+    uint64_t dead_held; /* such messages of other queues in this one */
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */
     struct queue *next_by_number;

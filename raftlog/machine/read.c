@@ -1,10 +1,14 @@
 /* read.c: what the leader answers from the applied state: show, list, stats, peek,
  * get. Nothing here changes a record. */
+#include "raftlog/machine/read.h"
+
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/lease/dead_count.h"
+#include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lookup.h"
@@ -16,8 +20,8 @@
 #include "raftlog/machine/unused.h"
 #include "raftlog/machine/lease/rate.h"
 
-/* One of the moves that a message remembers, in an answer. */
-#define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_REASON + 64u)
+/* One of the moves that a message remembers, in an answer, without its error. */
+#define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
 
 #define OVERDUE_COUNT_MAX 16384u /* counting stops there: a listing must stay cheap */
 #define OVERDUE_GLANCE    128u
@@ -113,6 +117,11 @@ void machine_note_empty_receive(struct machine *m, uint32_t queue)
     if (q != NULL) {
         q->empty_receives++;
     }
+}
+
+bool machine_count_dead_letters(struct machine *m, uint32_t budget)
+{
+    return dead_count_step(m, budget);
 }
 
 uint64_t machine_queue_memory(const struct machine *m)
@@ -222,6 +231,8 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     info->leased = q->leased;
     info->scheduled = q->scheduled;
     info->parked = q->parked;
+    info->dead = q->parked + q->dead_away;
+    info->dead_held = q->dead_held;
     info->acked = q->acked;
     info->bytes = q->bytes;
     if (oldest_ready(m, q, &oldest)) {
@@ -264,6 +275,7 @@ static void show_one(struct machine *m, struct slice name, int64_t now_ms,
         (void)refuse_queue(arena, &reply->error, name);
         return;
     }
+    (void)machine_count_dead_letters(m, LIMIT_FIRE); /* the daemon takes further steps */
     reply->queue_list.queues = arena_get(arena, sizeof *reply->queue_list.queues);
     if (reply->queue_list.queues == NULL ||
         !describe(m, q, now_ms, arena, reply->queue_list.queues)) {
@@ -306,6 +318,7 @@ static void list_page(struct machine *m, const struct op_queue_list *op, int64_t
                             LIMIT_LIST);
         return;
     }
+    (void)machine_count_dead_letters(m, LIMIT_FIRE); /* the daemon takes further steps */
     list->queues = arena_get(arena, limit * sizeof *list->queues);
     if (list->queues == NULL) {
         out_of_memory(reply);
@@ -456,7 +469,7 @@ static bool own(struct arena *arena, struct slice *s)
     return s->data != NULL;
 }
 
-static int describe_message(struct machine *m, const struct queue *q, uint64_t id,
+int read_message(struct machine *m, const struct queue *q, uint64_t id,
                             const struct slot *slot, struct place place,
                             struct arena *arena, struct op_message *out)
 {
@@ -473,15 +486,16 @@ static int describe_message(struct machine *m, const struct queue *q, uint64_t i
                : HF_E_MEMORY_LOW;
 }
 
-/* Takes the message that was described behind the last one into the page, unless both
- * together are more than an answer holds; a page has one message at least. */
-static bool page_takes(struct op_receive_reply *page, uint64_t *bytes)
+bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes)
 {
     const struct op_message *last = &page->messages[page->count];
 
     *bytes += (uint64_t)last->body.len + last->attributes.len + last->tag.len +
               last->keys.len + last->group.len + last->consumer.len +
               last->last_error.len + last->dead_letter_count * DEAD_LETTER_BYTES;
+    for (uint32_t i = 0; i < last->dead_letter_count; i++) {
+        *bytes += last->dead_letters[i].last_error.len;
+    }
     if (page->count > 0 && *bytes > LIMIT_BATCH_BYTES) {
         return false;
     }
@@ -528,7 +542,7 @@ static int peek_one(struct machine *m, const struct queue *q, enum message_state
     if (state == MESSAGE_ACKED) {
         out->acked_at = bytes_get_i64(key.data + 4);
     }
-    return describe_message(m, q, id, &slot, place, arena, out);
+    return read_message(m, q, id, &slot, place, arena, out);
 }
 
 static void peek_range(struct machine *m, const struct queue *q,
@@ -572,7 +586,7 @@ static void peek_range(struct machine *m, const struct queue *q,
                 refuse_message(m, id, rc, arena, &reply->error);
                 return;
             }
-            if (!page_takes(page, &bytes)) {
+            if (!read_page_takes(page, &bytes)) {
                 page_ends(reply, arena, last, r->key_len);
                 return;
             }
@@ -676,7 +690,7 @@ static bool get_one(struct machine *m, struct queue *q, struct message_id id,
     if (!found.exact) {
         lookup_lease(m, q, id.low, &found);
     }
-    rc = describe_message(m, q, id.low, &found.slot, found.place, arena, out);
+    rc = read_message(m, q, id.low, &found.slot, found.place, arena, out);
     if (rc != HF_OK) {
         refuse_message(m, id.low, rc, arena, &reply->error);
         return false;
@@ -685,6 +699,26 @@ static bool get_one(struct machine *m, struct queue *q, struct message_id id,
         out->version = 0; /* it stands with the lease, which only the receipt finds */
     }
     return true;
+}
+
+static void refuse_key(struct machine *m, const struct queue *q, struct slice key,
+                       struct arena *arena, struct op_error *error)
+{
+    uint64_t id;
+    const struct queue *to = failed_find_key(m, q, key, &id);
+    char shown[65];
+
+    refuse_printable(key, shown);
+    if (to == NULL) {
+        (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
+                     "no message of this queue carries the key %s", shown);
+        return;
+    }
+    error->gone = GONE_DEAD_LETTERED;
+    error->moved_to = refuse_text(arena, "%.*s", (int)to->name_len, (const char *)to->name);
+    (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
+                 "the message with the key %s was dead-lettered, to the queue %.*s", shown,
+                 (int)to->name_len, (const char *)to->name);
 }
 
 /* A page of the messages of a key; those that were purged are passed over. */
@@ -702,7 +736,7 @@ static void get_keyed(struct machine *m, struct queue *q, const struct op_get *o
             return;
         }
         if (get_one(m, q, (struct message_id){0, id}, arena, reply)) {
-            if (!page_takes(page, &bytes)) {
+            if (!read_page_takes(page, &bytes)) {
                 page_ends(reply, arena, last, sizeof last);
                 return;
             }
@@ -713,11 +747,7 @@ static void get_keyed(struct machine *m, struct queue *q, const struct op_get *o
         memset(&reply->error, 0, sizeof reply->error);
     }
     if (page->count == 0 && op->cursor.data == NULL) {
-        char shown[65];
-
-        refuse_printable(op->key, shown);
-        (void)refuse(arena, &reply->error, HF_E_MESSAGE_NOT_FOUND, "key",
-                     "no message of this queue carries the key %s", shown);
+        refuse_key(m, q, op->key, arena, &reply->error);
     }
 }
 
@@ -776,6 +806,7 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         ROW(STATS, machine_stats, &request->stats, now_ms);
         ROW(PEEK, machine_peek, &request->peek, now_ms);
         ROW(GET, machine_get, &request->get);
+        ROW(FAILED_LIST, machine_failed_list, &request->failed_list);
         ROW(SCHEDULE_COUNT, machine_schedule_count, &request->schedule_count);
         ROW(RECUR_LIST, machine_recur_list, &request->recur_list);
         ROW(REDRIVE_LIST, machine_redrive_list, &request->redrive_list);
@@ -790,6 +821,7 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
     case OP_POLICY_LIST:
         machine_policy_list(m, &request->policy_list, arena, reply);
         return;
+    case OP_EXPLAIN: /* the daemon answers, from machine_explain and its consumers */
 #define CASE_READ(name)
 #define CASE_LOGGED(name)     case OP_##name:
 #define CASE_OTHER(name)      case OP_##name:

@@ -13,6 +13,7 @@
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/session.h"
+#include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/store/undo.h"
 
 #include <stdio.h>
@@ -217,6 +218,9 @@ static void go_back(struct machine *m, const struct before *b)
     m->check_arena = now.check_arena;
     m->scratch = now.scratch;
     m->chores_touched = now.chores_touched;
+    if (m->dead_changes != now.dead_changes) {
+        dead_count_restart(m); /* the source of a dead letter may not be among the copies */
+    }
     for (uint32_t i = 0; i < b->count; i++) {
         struct queue *q = b->copies[i].queue;
         const struct queue late = *q;

@@ -100,6 +100,7 @@ add_cluster_test(gateway_logins ${CMAKE_SOURCE_DIR}/tests/doors/logins.sh cluste
 set_tests_properties(gateway_logins PROPERTIES RUN_SERIAL ON)
 add_cluster_test(access_walk ${CMAKE_SOURCE_DIR}/tests/doors/access/access.sh cluster 300)
 add_cluster_test(access_keys ${CMAKE_SOURCE_DIR}/tests/doors/keys.sh cluster 120)
+add_cluster_test(troubleshooting ${CMAKE_SOURCE_DIR}/tests/doors/troubleshooting/troubleshooting.sh cluster 300)
 add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_connections.sh cluster 120)
 add_cluster_test(gateway_results ${CMAKE_SOURCE_DIR}/tests/doors/results/results.sh cluster 180)
 add_cluster_test(gateway_edges ${CMAKE_SOURCE_DIR}/tests/doors/proxy/edges.sh cluster 240)

@@ -143,8 +143,8 @@ static char *read_file(const struct cluster *c, const char *name)
     return content;
 }
 
-/* 0 acks, 75 releases uncounted, 65 rejects, anything else and a signal fail, with the
- * last line of stderr as the reason. */
+/* 0 acks, 75 releases uncounted, 65 rejects, anything else and a signal fail, with
+ * stderr as the reason. */
 static void exit_codes_decide(void **state)
 {
     struct cluster *c = *state;
@@ -182,7 +182,7 @@ static void exit_codes_decide(void **state)
         const struct op_message *m = &a.reply.receive.messages[i];
         static const char *const bodies[] = {"never\n", "bad\n", "quiet\n", "dead\n"};
         static const char *const reasons[] = {
-            "the command rejected the message (exit code 65)", "the reason",
+            "the command rejected the message (exit code 65)", "first\nthe reason",
             "the command failed with exit code 9", "the command was killed by signal 9"};
 
         for (unsigned b = 0; b < 4; b++) {

@@ -312,6 +312,25 @@ static void make_from_to(struct optional_ms *from, struct optional_ms *to)
 }
 
 /* Exactly one of the two. */
+/* Leave exactly one way to select dead letters. */
+static void make_selection(struct op_failed_entry **entries, uint32_t *count,
+                           struct slice *error_id, struct slice *error, bool *all,
+                           struct slice cursor)
+{
+    if (cursor.data != NULL || error_id->data != NULL) {
+        *entries = NULL;
+        *count = 0;
+    }
+    if (*count > 0 || error_id->data != NULL) {
+        *error = (struct slice){0};
+    }
+    *all = *count == 0 && error_id->data == NULL && error->data == NULL;
+}
+
+#define MAKE_SELECTION(op)                                                             \
+    make_selection(&(op)->entries, &(op)->count, &(op)->error_id, &(op)->last_error,   \
+                   &(op)->all, (op)->cursor)
+
 static void make_named(struct dice *r, bool *has_id, struct message_id *id,
                        struct slice *key)
 {
@@ -390,7 +409,7 @@ static void make_settle_entry(enum settle_kind kind, struct op_settle_entry *ent
         entry->reason = (struct slice){0};
     } else if (entry->reason.data != NULL) {
         /* Random bytes may be cut in an odd place, but only when there are too many. */
-        CHECK(entry->reason.len <= LIMIT_REASON);
+        CHECK(entry->reason.len <= LIMIT_ERROR);
     }
 }
 
@@ -562,6 +581,22 @@ static void make_consistent(struct dice *r, struct arena *arena,
     case OP_REDRIVE_START:
         request->redrive_start.whole =
             request->redrive_start.whole && request->redrive_start.target.data != NULL;
+        break;
+    case OP_EXPLAIN:
+        if (request->explain.has_id) {
+            request->explain.key = (struct slice){0};
+        }
+        break;
+    case OP_FAILED_LIST:
+        if (request->failed_list.error_id.data != NULL) {
+            request->failed_list.last_error = (struct slice){0};
+        }
+        break;
+    case OP_FAILED_RETRY:
+        MAKE_SELECTION(&request->failed_retry);
+        break;
+    case OP_FAILED_DELETE:
+        MAKE_SELECTION(&request->failed_delete);
         break;
     case OP_RECLAIM:
         request->reclaim.has_id = request->reclaim.consumer.data == NULL;

@@ -122,6 +122,7 @@ struct model_message {
         uint32_t deliveries, failures;
         int64_t at_ms;
         bool used_up; /* it had reached max_failures */
+        char error[40];
     } letters[LIMIT_DEAD_LETTERS];
     int tag;            /* in model_tags */
     int retry_policy;   /* in model_retries */

@@ -81,6 +81,7 @@ void model_displace(struct model *m, int queue, uint64_t bytes)
             model_leave(m, msg);
             q->dead_lettered++;
             model_dead_letter(m, msg, to, false);
+            memcpy(msg->letters[0].error, "displaced", sizeof "displaced");
         }
     }
 }

@@ -23,7 +23,8 @@ void model_dead_letter(struct model *m, struct model_message *msg, int to, bool 
 {
     memmove(msg->letters + 1, msg->letters, sizeof msg->letters - sizeof *msg->letters);
     msg->letters[0] = (struct model_letter){m->queues[msg->queue].number, msg->deliveries,
-                                            msg->failures, m->now_ms, used_up};
+                                            msg->failures, m->now_ms, used_up, ""};
+    memcpy(msg->letters[0].error, msg->error, sizeof msg->error);
     model_arrive(m, msg, to);
 }
 
@@ -43,6 +44,9 @@ bool model_give_up(struct model *m, struct model_message *msg, enum model_cause 
         return false;
     }
     model_dead_letter(m, msg, to, cause == MODEL_USED_UP);
+    if (cause == MODEL_EXPIRED) {
+        (void)snprintf(msg->letters[0].error, sizeof msg->error, "expired");
+    }
     return true;
 }
 

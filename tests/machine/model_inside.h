@@ -14,6 +14,7 @@
  *   model_topic.c   topics, publishes
  *   model_redrive.c redrives
  *   model_push.c    push targets
+ *   model_failed.c  the dead letters of a queue
  *   model_pause.c   queues that rest
  *   model_acked.c   messages that are kept after their ack
  *   model_expire.c  what is over its time, what is purged
@@ -231,6 +232,8 @@ bool model_receive(struct model *m, const struct op_receive *op,
                    const struct op_reply *reply);
 bool model_settle(struct model *m, const struct op_settle *op,
                   const struct op_reply *reply);
+/* False: it has expired instead. */
+bool model_unpark(struct model *m, struct model_message *msg);
 bool model_kick(struct model *m, const struct op_kick *op,
                 const struct op_reply *reply);
 bool model_reclaim(struct model *m, const struct op_reclaim *op,

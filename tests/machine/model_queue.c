@@ -1,4 +1,5 @@
 /* model_queue.c: queues: creating, setting, purging and deleting them; their counts. */
+#include "tests/machine/model_failed.h"
 #include "tests/machine/model_inside.h"
 
 /* May the queue have this dead_letter? */
@@ -336,6 +337,9 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
             (unsigned long long)info->dead_lettered, (unsigned long long)q->sent,
             (unsigned long long)q->received, (unsigned long long)q->acked_total,
             (unsigned long long)q->failed, (unsigned long long)q->dead_lettered);
+    }
+    if (!model_check_dead(m, queue, info)) {
+        return false;
     }
     if (info->displaced != q->displaced) {
         return model_differ(m, "%s should have displaced %llu", q->name,

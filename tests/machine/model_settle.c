@@ -398,7 +398,7 @@ bool model_settle(struct model *m, const struct op_settle *op,
     return true;
 }
 
-static bool unpark(struct model *m, struct model_message *msg)
+bool model_unpark(struct model *m, struct model_message *msg)
 {
     model_leave(m, msg);
     if (model_is_expired(m, msg)) {
@@ -442,10 +442,10 @@ bool model_kick(struct model *m, const struct op_kick *op, const struct op_reply
         if (msg == NULL || msg->queue != queue || msg->state != MESSAGE_PARKED) {
             return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
         }
-        kicked = unpark(m, msg);
+        kicked = model_unpark(m, msg);
     } else {
         while (kicked < op->count && (msg = oldest_parked(m, queue)) != NULL) {
-            kicked += unpark(m, msg);
+            kicked += model_unpark(m, msg);
         }
     }
     return model_same_status(m, reply->error.status, HF_OK) &&

@@ -3,6 +3,7 @@
 
 #include "proto/field.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_failed.h"
 #include "tests/machine/model_inside.h"
 
 static void draw_noop(struct episode *e, struct op_request *q)
@@ -75,6 +76,8 @@ static const struct {
     {OP_SESSION_CLOSE, 4, draw_session_close, model_session_close},
     {OP_SIGN_IN_SET, 4, draw_sign_in, model_sign_in},
     {OP_RECEIVE_CANCEL, 4, draw_receive_cancel, model_receive_cancel},
+    {OP_FAILED_RETRY, 4, draw_failed, model_failed},
+    {OP_FAILED_DELETE, 4, draw_failed, model_failed},
 };
 
 #define ROWS (sizeof rows / sizeof rows[0])

@@ -275,6 +275,16 @@ if [ "$level" -ge 2 ]; then
             --set rate_period=1d
         for i in 1 2; do hf send paced "a$i" --group a; done
         api receive '{"queues": ["paced"]}'
+        # Dead letters with long errors; one is retried and one deleted.
+        hf queue create broken-dead
+        hf queue create broken --set dead_letter=broken-dead
+        for i in 1 2 3; do
+            hf send broken "m$i"
+            receipt=$(api receive '{"queues": ["broken"]}' | grep -o '"receipt":"[^"]*"' | field receipt)
+            hf reject broken "$receipt" --reason "$(seq 1000; echo "error $i")"
+        done
+        hf failed retry broken --error 'error 1'
+        hf failed delete broken --error 'error 2'
     fi
     end 4 -TERM
 fi

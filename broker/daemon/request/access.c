@@ -196,6 +196,14 @@ static int attributes_need(const struct asking *q, struct slice attributes)
     return HF_OK;
 }
 
+/* Most dead letters of a queue are in another one. */
+static int dead_letters_need(const struct asking *q, uint32_t right, struct slice queue)
+{
+    struct slice holder = machine_dead_letter_queue(q->machine, queue);
+
+    return holder.data != NULL ? needs(q, right, holder) : HF_OK;
+}
+
 /* ---- redrives ---- */
 
 static bool may_send(const void *ctx, struct slice queue)
@@ -365,6 +373,11 @@ static int content_needs(const struct asking *q, const struct op_request *r)
                    : forbid(q, "queue",
                             slice_text("the sum of all queues includes some that you may "
                                        "not see: name a queue"));
+    case OP_FAILED_LIST:
+        return dead_letters_need(q, RIGHT_RECEIVE, r->failed_list.queue);
+    case OP_FAILED_RETRY:
+    case OP_FAILED_DELETE:
+        return dead_letters_need(q, RIGHT_MANAGE, access_target(r));
     case OP_REDRIVE_START:
         return redrive_needs(q, &r->redrive_start);
     case OP_REDRIVE_CONTROL:

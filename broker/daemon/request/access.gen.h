@@ -82,6 +82,10 @@
     [OP_PUSH_REMOVE] = {.needs = RIGHT_MANAGE, .name = OF(push_remove.queue)}, \
     [OP_PUSH_CONTROL] = {.needs = RIGHT_RECEIVE, .name = OF(push_control.queue)}, \
     [OP_PUSH_LIST] = {.needs = RIGHT_RECEIVE | OR_ALL, .name = OF(push_list.queue)}, \
-    [OP_PUSH_REPORT] = {.needs = ANYBODY},
+    [OP_PUSH_REPORT] = {.needs = ANYBODY}, \
+    [OP_EXPLAIN] = {.needs = RIGHT_RECEIVE, .name = OF(explain.queue)}, \
+    [OP_FAILED_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(failed_list.queue)}, \
+    [OP_FAILED_RETRY] = {.needs = RIGHT_MANAGE, .name = OF(failed_retry.queue)}, \
+    [OP_FAILED_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(failed_delete.queue)},
 
 #endif

@@ -188,6 +188,22 @@ static void put_push_set(struct words *w, const struct op_push_set *op)
     }
 }
 
+static void put_selection(struct words *w, const struct op_failed_entry *entries,
+                          uint32_t count, bool all, struct slice cursor)
+{
+    if (count == 1) {
+        put_id(w, true, entries[0].id);
+    } else if (count > 1) {
+        put_number(w, "messages", count);
+    } else {
+        next(w, all ? "all" : "by_error");
+    }
+    put_flag(w, "continued", cursor.len > 0);
+}
+
+#define PUT_SELECTION(w, op)                                                           \
+    put_selection((w), (op)->entries, (op)->count, (op)->all, (op)->cursor)
+
 void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
 {
     static const char *const pauses[] = {"resume", "receive", "send", "both"};
@@ -253,6 +269,12 @@ void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
         put_bytes(&w, r->reclaim.consumer);
         put_id(&w, r->reclaim.has_id, r->reclaim.id);
         put_flag(&w, "continued", r->reclaim.cursor.len > 0);
+        break;
+    case OP_FAILED_RETRY:
+        PUT_SELECTION(&w, &r->failed_retry);
+        break;
+    case OP_FAILED_DELETE:
+        PUT_SELECTION(&w, &r->failed_delete);
         break;
     case OP_QUEUE_PURGE:
         put_flag(&w, "continued", r->queue_purge.cursor.len > 0);

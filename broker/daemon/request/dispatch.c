@@ -870,6 +870,8 @@ bool dispatch_is_for_leader(const struct dispatch *d, const struct dispatch_sess
     case OP_CONNECTION_LIST:
     case OP_CONNECTION_CLOSE:
         return false;
+    case OP_EXPLAIN: /* only the leader knows the consumers */
+        return true;
     default:
         return !(op_is_read(op) && s->stale_reads && raftlog_may_show(d->log));
     }
@@ -893,6 +895,9 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     }
     s->used_ns = start_ns;
     usage_request(&s->usage, request);
+    if (request->op == OP_RECEIVE || request->op == OP_SUBSCRIBE) {
+        usage_ask(&s->usage, request, raftlog_now_ms(d->log));
+    }
     if (op_is_read(request->op)) {
         read_answer(d, s, request, start_ns);
         return;

@@ -145,7 +145,8 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
                      struct slice message, uint64_t start_ns);
 
 /* Once in each turn of the loop: answer the reads that waited until a majority of nodes
- * had confirmed this leader. True: there are more, the loop must not sleep. */
+ * had confirmed this leader, and take a step of counting dead letters. True: there is more to
+ * do, the loop must not sleep. */
 bool dispatch_go_on(struct dispatch *d);
 
 /* What came is not the protocol: one answer that says so, under request id 0. */

@@ -163,6 +163,12 @@ void connections_list(struct dispatch *d, struct dispatch_session *s,
 void connections_close(struct dispatch *d, struct dispatch_session *s,
                        const struct op_request *request, uint64_t start_ns);
 
+/* ---- explain.c ---- */
+
+/* Fill the reply, which has its stamp; texts live in the arena or in sessions. */
+void explain_answer(struct dispatch *d, const struct dispatch_session *s,
+                    const struct op_explain *op, struct op_reply *reply);
+
 /* ---- process_status.c ---- */
 
 /* Add start time, memory and connections to a status that has its cluster time; with a range
@@ -242,6 +248,7 @@ void subscription_on_timeout(struct dispatch *d, struct waiter *w);
 void subscription_on_gone(struct dispatch *d, struct waiter *w, int status);
 /* What it is of. */
 struct slice subscription_queue(const struct request *r);
+struct slice subscription_filter(const struct request *r);
 /* How many messages it would take now. */
 uint32_t subscription_credit_left(const struct request *r);
 /* Its session is closed. */

@@ -20,8 +20,12 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     access_narrow(gate_viewer(d, s), &narrowed);
-    machine_read(raftlog_machine(d->log), &narrowed, reply->stamp.cluster_ms, &d->arena,
-                 reply);
+    if (request->op == OP_EXPLAIN) {
+        explain_answer(d, s, &request->explain, reply);
+    } else {
+        machine_read(raftlog_machine(d->log), &narrowed, reply->stamp.cluster_ms, &d->arena,
+                     reply);
+    }
     if (request->op == OP_PUSH_LIST && reply->error.status == HF_OK) {
         reply->error.status = push_reports_add(d, &request->push_list, &reply->push_list);
     }
@@ -134,6 +138,9 @@ static void answer_held(struct dispatch *d, struct request *r)
 
 bool dispatch_go_on(struct dispatch *d)
 {
+    bool counting = !d->stopping && raftlog_may_show(d->log) &&
+                    machine_count_dead_letters(raftlog_machine(d->log), LIMIT_FIRE);
+
     handover_go_on(d);
     if (d->watches.to_check != NULL && dispatch_leads(d)) {
         lease_watches_check(&d->watches, raftlog_machine(d->log));
@@ -142,7 +149,7 @@ bool dispatch_go_on(struct dispatch *d)
         bool leads = dispatch_leads(d);
 
         if (leads && !raftlog_may_read(d->log, d->in_doubt->doubt_ms)) {
-            return false;
+            return counting;
         }
         if (leads && d->in_doubt->session != NULL) {
             answer_held(d, take_held(d));
@@ -150,7 +157,7 @@ bool dispatch_go_on(struct dispatch *d)
             request_refuse(take_held(d), HF_E_NOT_LEADER);
         }
     }
-    return d->in_doubt != NULL;
+    return d->in_doubt != NULL || counting;
 }
 
 void read_forget(struct dispatch *d)

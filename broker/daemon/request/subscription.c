@@ -427,6 +427,11 @@ struct slice subscription_queue(const struct request *r)
     return ((const struct subscription *)(const void *)r)->wanted.queue;
 }
 
+struct slice subscription_filter(const struct request *r)
+{
+    return ((const struct subscription *)(const void *)r)->wanted.filter;
+}
+
 uint32_t subscription_credit_left(const struct request *r)
 {
     return ((const struct subscription *)(const void *)r)->credit;

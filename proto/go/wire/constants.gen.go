@@ -164,6 +164,14 @@ const (
 	OpPushList Op = 85
 	// OpPushReport: PUSH_REPORT.
 	OpPushReport Op = 86
+	// OpExplain: EXPLAIN.
+	OpExplain Op = 93
+	// OpFailedList: FAILED_LIST.
+	OpFailedList Op = 94
+	// OpFailedRetry: FAILED_RETRY.
+	OpFailedRetry Op = 95
+	// OpFailedDelete: FAILED_DELETE.
+	OpFailedDelete Op = 96
 )
 
 func (v Op) String() string {
@@ -324,6 +332,14 @@ func (v Op) String() string {
 		return "PUSH_LIST"
 	case OpPushReport:
 		return "PUSH_REPORT"
+	case OpExplain:
+		return "EXPLAIN"
+	case OpFailedList:
+		return "FAILED_LIST"
+	case OpFailedRetry:
+		return "FAILED_RETRY"
+	case OpFailedDelete:
+		return "FAILED_DELETE"
 	}
 	return fmt.Sprintf("Op(%d)", uint32(v))
 }

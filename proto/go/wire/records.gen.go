@@ -1131,7 +1131,7 @@ type SettleEntry struct {
 	// Delay: extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message
 	// is ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds.
 	Delay *time.Duration
-	// Reason: why the message failed; a long text is truncated. Only for fail, reject and park.
+	// Reason: why the message failed; a longer string loses its middle. Only for fail, reject and park.
 	Reason string
 	// Rank: the message's new rank or priority. Only for release and park.
 	Rank *int64
@@ -3775,6 +3775,262 @@ func (r *PushReportRequest) decode(d *decoder) {
 	}
 }
 
+// ExplainRequest is the protocol's record explain.
+type ExplainRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// ID: id of the message; not together with key.
+	ID *ID
+	// Key: the first message that was sent with this key, in the queue or else among its dead letters.
+	Key string
+}
+
+func (r *ExplainRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.ID != nil {
+		e.field(&m, 27)
+		e.id(*r.ID)
+	}
+	if r.Key != "" {
+		e.field(&m, 41)
+		e.text(r.Key)
+	}
+	e.endRecord(m)
+}
+
+func (r *ExplainRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 27:
+			r.ID = Ptr(d.id())
+		case 41:
+			r.Key = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FailedListRequest is the protocol's record failed_list.
+type FailedListRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// ByError: return errors instead of messages; add up the pages by error_id.
+	ByError bool
+	// ErrorID: only those with this error, as in errors; not together with last_error.
+	ErrorID []byte
+	// LastError: only those whose whole error, or its line, is this.
+	LastError string
+	// Cursor: from the previous response; absent = from the start.
+	Cursor []byte
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+}
+
+func (r *FailedListRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.ByError {
+		e.field(&m, 493)
+		e.bool(r.ByError)
+	}
+	if r.ErrorID != nil {
+		e.field(&m, 494)
+		e.bytes(r.ErrorID)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	e.endRecord(m)
+}
+
+func (r *FailedListRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 493:
+			r.ByError = d.bool()
+		case 494:
+			r.ErrorID = d.bytes()
+		case 98:
+			r.LastError = d.text()
+		case 30:
+			r.Cursor = d.bytes()
+		case 31:
+			r.Limit = uint32(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FailedEntry is the protocol's record failed_entry.
+type FailedEntry struct {
+	// ID: id of the message.
+	ID ID
+}
+
+func (r *FailedEntry) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 27)
+	e.id(r.ID)
+	e.endRecord(m)
+}
+
+func (r *FailedEntry) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 27:
+			r.ID = d.id()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FailedRetryRequest is the protocol's record failed_retry.
+type FailedRetryRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Entries: these messages.
+	Entries []FailedEntry
+	// ErrorID: all with this error, as FAILED_LIST returns it.
+	ErrorID []byte
+	// LastError: all whose whole error, or its line, is this.
+	LastError string
+	// All: all dead letters of the queue.
+	All bool
+	// Cursor: from the previous response; not together with entries.
+	Cursor []byte
+}
+
+func (r *FailedRetryRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if len(r.Entries) > 0 {
+		e.field(&m, 2)
+		encodeList(e, r.Entries)
+	}
+	if r.ErrorID != nil {
+		e.field(&m, 494)
+		e.bytes(r.ErrorID)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if r.All {
+		e.field(&m, 498)
+		e.bool(r.All)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *FailedRetryRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 2:
+			r.Entries = decodeList[FailedEntry](d)
+		case 494:
+			r.ErrorID = d.bytes()
+		case 98:
+			r.LastError = d.text()
+		case 498:
+			r.All = d.bool()
+		case 30:
+			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FailedDeleteRequest is the protocol's record failed_delete.
+type FailedDeleteRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Entries: these messages.
+	Entries []FailedEntry
+	// ErrorID: all with this error, as FAILED_LIST returns it.
+	ErrorID []byte
+	// LastError: all whose whole error, or its line, is this.
+	LastError string
+	// All: all dead letters of the queue.
+	All bool
+	// Cursor: from the previous response; not together with entries.
+	Cursor []byte
+}
+
+func (r *FailedDeleteRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if len(r.Entries) > 0 {
+		e.field(&m, 2)
+		encodeList(e, r.Entries)
+	}
+	if r.ErrorID != nil {
+		e.field(&m, 494)
+		e.bytes(r.ErrorID)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if r.All {
+		e.field(&m, 498)
+		e.bool(r.All)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *FailedDeleteRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 2:
+			r.Entries = decodeList[FailedEntry](d)
+		case 494:
+			r.ErrorID = d.bytes()
+		case 98:
+			r.LastError = d.text()
+		case 498:
+			r.All = d.bool()
+		case 30:
+			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // HelloReply is the protocol's record hello_reply.
 type HelloReply struct {
 	// Version: the version chosen: the highest that both speak.
@@ -4698,6 +4954,10 @@ type QueueInfo struct {
 	RateLimitedMs uint64
 	// RateLimitedGroups: groups that must wait for group_rate.
 	RateLimitedGroups uint64
+	// Dead: its dead letters: parked messages, and those in its dead-letter queue that came from it.
+	Dead uint64
+	// DeadHeld: how many of its messages are dead letters of other queues.
+	DeadHeld uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -4822,6 +5082,14 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 442)
 		e.uint(r.RateLimitedGroups)
 	}
+	if r.Dead != 0 {
+		e.field(&m, 499)
+		e.uint(r.Dead)
+	}
+	if r.DeadHeld != 0 {
+		e.field(&m, 500)
+		e.uint(r.DeadHeld)
+	}
 	e.endRecord(m)
 }
 
@@ -4888,6 +5156,10 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.RateLimitedMs = d.uint()
 		case 442:
 			r.RateLimitedGroups = d.uint()
+		case 499:
+			r.Dead = d.uint()
+		case 500:
+			r.DeadHeld = d.uint()
 		default:
 			d.skip()
 		}
@@ -7999,6 +8271,255 @@ func (r *PushListReply) decode(d *decoder) {
 			r.Version = d.uint()
 		case 407:
 			r.Unchanged = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// ExplainReply is the protocol's record explain_reply.
+type ExplainReply struct {
+	// Reason: a stable word for programs, such as scheduled or no_consumer.
+	Reason string
+	// Explanation: one or two sentences for people; the wording may change.
+	Explanation string
+	// ID: the message that is explained; absent if there is none.
+	ID ID
+	// Until: Unix ms when the delay, lease or pause that holds it back ends; 0 or absent = unknown.
+	Until time.Time
+	// Ahead: ready messages that come before it, counted up to 100000.
+	Ahead uint64
+	// Behind: the message of its group that it waits for.
+	Behind ID
+	// Consumer: name of the consumer that holds it, or holds the message that it waits for.
+	Consumer string
+	// User: that consumer's user, if it is connected. Only for that user and those with the cluster permission.
+	User string
+	// MovedTo: the dead-letter queue that it moved to.
+	MovedTo string
+	// LastError: the whole error that the explanation mentions.
+	LastError string
+}
+
+func (r *ExplainReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	if r.Explanation != "" {
+		e.field(&m, 490)
+		e.text(r.Explanation)
+	}
+	if r.ID != (ID{}) {
+		e.field(&m, 27)
+		e.id(r.ID)
+	}
+	if !r.Until.IsZero() {
+		e.field(&m, 134)
+		e.time(r.Until)
+	}
+	if r.Ahead != 0 {
+		e.field(&m, 491)
+		e.uint(r.Ahead)
+	}
+	if r.Behind != (ID{}) {
+		e.field(&m, 492)
+		e.id(r.Behind)
+	}
+	if r.Consumer != "" {
+		e.field(&m, 97)
+		e.text(r.Consumer)
+	}
+	if r.User != "" {
+		e.field(&m, 172)
+		e.text(r.User)
+	}
+	if r.MovedTo != "" {
+		e.field(&m, 58)
+		e.text(r.MovedTo)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	e.endRecord(m)
+}
+
+func (r *ExplainReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 25:
+			r.Reason = d.text()
+		case 490:
+			r.Explanation = d.text()
+		case 27:
+			r.ID = d.id()
+		case 134:
+			r.Until = d.time()
+		case 491:
+			r.Ahead = d.uint()
+		case 492:
+			r.Behind = d.id()
+		case 97:
+			r.Consumer = d.text()
+		case 172:
+			r.User = d.text()
+		case 58:
+			r.MovedTo = d.text()
+		case 98:
+			r.LastError = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// ErrorCount is the protocol's record error_count.
+type ErrorCount struct {
+	// ErrorID: identifies the error in requests.
+	ErrorID []byte
+	// Summary: the line that they share, up to 200 bytes; empty if no error was given.
+	Summary string
+	// LastError: the whole error of the first; expired or displaced if that was the cause.
+	LastError string
+	// Count: number of dead letters with this error.
+	Count uint64
+	// FailedAt: Unix ms of the latest one; for a parked message, the start of its last delivery.
+	FailedAt time.Time
+}
+
+func (r *ErrorCount) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ErrorID != nil {
+		e.field(&m, 494)
+		e.bytes(r.ErrorID)
+	}
+	if r.Summary != "" {
+		e.field(&m, 496)
+		e.text(r.Summary)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if r.Count != 0 {
+		e.field(&m, 28)
+		e.uint(r.Count)
+	}
+	if !r.FailedAt.IsZero() {
+		e.field(&m, 497)
+		e.time(r.FailedAt)
+	}
+	e.endRecord(m)
+}
+
+func (r *ErrorCount) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 494:
+			r.ErrorID = d.bytes()
+		case 496:
+			r.Summary = d.text()
+		case 98:
+			r.LastError = d.text()
+		case 28:
+			r.Count = d.uint()
+		case 497:
+			r.FailedAt = d.time()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FailedListReply is the protocol's record failed_list_reply.
+type FailedListReply struct {
+	// Messages: parked ones first; queue tells where each is.
+	Messages []Message
+	// Errors: with by_error: the errors that this request found, the most frequent first.
+	Errors []ErrorCount
+	// Cursor: repeat the request with it; absent on the last page.
+	Cursor []byte
+}
+
+func (r *FailedListReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Messages) > 0 {
+		e.field(&m, 89)
+		encodeList(e, r.Messages)
+	}
+	if len(r.Errors) > 0 {
+		e.field(&m, 495)
+		encodeList(e, r.Errors)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *FailedListReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 89:
+			r.Messages = decodeList[Message](d)
+		case 495:
+			r.Errors = decodeList[ErrorCount](d)
+		case 30:
+			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FailedReply is the protocol's record failed_reply.
+type FailedReply struct {
+	// Count: number of messages retried or deleted.
+	Count uint64
+	// Skipped: number of selected messages that were not.
+	Skipped uint64
+	// Explanation: why the last of those was skipped.
+	Explanation string
+	// Cursor: repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left
+	// alone.
+	Cursor []byte
+}
+
+func (r *FailedReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Count != 0 {
+		e.field(&m, 28)
+		e.uint(r.Count)
+	}
+	if r.Skipped != 0 {
+		e.field(&m, 165)
+		e.uint(r.Skipped)
+	}
+	if r.Explanation != "" {
+		e.field(&m, 490)
+		e.text(r.Explanation)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *FailedReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 28:
+			r.Count = d.uint()
+		case 165:
+			r.Skipped = d.uint()
+		case 490:
+			r.Explanation = d.text()
+		case 30:
+			r.Cursor = d.bytes()
 		default:
 			d.skip()
 		}

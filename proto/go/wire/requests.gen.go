@@ -161,6 +161,14 @@ func Records(op Op) (Request, Record) {
 		return &PushListRequest{}, &PushListReply{}
 	case OpPushReport:
 		return &PushReportRequest{}, &ExistedReply{}
+	case OpExplain:
+		return &ExplainRequest{}, &ExplainReply{}
+	case OpFailedList:
+		return &FailedListRequest{}, &FailedListReply{}
+	case OpFailedRetry:
+		return &FailedRetryRequest{}, &FailedReply{}
+	case OpFailedDelete:
+		return &FailedDeleteRequest{}, &FailedReply{}
 	}
 	return nil, nil
 }
@@ -1339,4 +1347,64 @@ func (r *PushReportRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *PushReportRequest) ReadOnly() bool {
 	return true
+}
+
+// Op returns OpExplain.
+func (r *ExplainRequest) Op() Op {
+	return OpExplain
+}
+
+// Repeatable implements [Request].
+func (r *ExplainRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *ExplainRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpFailedList.
+func (r *FailedListRequest) Op() Op {
+	return OpFailedList
+}
+
+// Repeatable implements [Request].
+func (r *FailedListRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *FailedListRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpFailedRetry.
+func (r *FailedRetryRequest) Op() Op {
+	return OpFailedRetry
+}
+
+// Repeatable implements [Request].
+func (r *FailedRetryRequest) Repeatable() bool {
+	return false
+}
+
+// ReadOnly implements [Request].
+func (r *FailedRetryRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpFailedDelete.
+func (r *FailedDeleteRequest) Op() Op {
+	return OpFailedDelete
+}
+
+// Repeatable implements [Request].
+func (r *FailedDeleteRequest) Repeatable() bool {
+	return false
+}
+
+// ReadOnly implements [Request].
+func (r *FailedDeleteRequest) ReadOnly() bool {
+	return false
 }

@@ -334,7 +334,7 @@ export interface SettleEntryInput {
    * ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds
    */
   delay?: Duration;
-  /** why the message failed; a long text is truncated. Only for fail, reject and park */
+  /** why the message failed; a longer string loses its middle. Only for fail, reject and park */
   reason?: string;
   /** the message's new rank or priority. Only for release and park */
   rank?: number | bigint;
@@ -920,6 +920,65 @@ export interface PushReportInput {
   reports?: PushReportEntryInput[];
 }
 
+export interface ExplainInput {
+  /** name of the queue */
+  queue: string;
+  /** id of the message; not together with `key` */
+  id?: string;
+  /** the first message that was sent with this key, in the queue or else among its dead letters */
+  key?: string;
+}
+
+export interface FailedListInput {
+  /** name of the queue */
+  queue: string;
+  /** return `errors` instead of `messages`; add up the pages by `error_id` */
+  byError?: boolean;
+  /** only those with this error, as in `errors`; not together with `last_error` */
+  errorId?: Uint8Array;
+  /** only those whose whole error, or its line, is this */
+  lastError?: string;
+  /** from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+  /** maximum number of results */
+  limit?: number | bigint;
+}
+
+export interface FailedEntryInput {
+  /** id of the message */
+  id: string;
+}
+
+export interface FailedRetryInput {
+  /** name of the queue */
+  queue: string;
+  /** these messages */
+  entries?: FailedEntryInput[];
+  /** all with this error, as FAILED_LIST returns it */
+  errorId?: Uint8Array;
+  /** all whose whole error, or its line, is this */
+  lastError?: string;
+  /** all dead letters of the queue */
+  all?: boolean;
+  /** from the previous response; not together with `entries` */
+  cursor?: Uint8Array;
+}
+
+export interface FailedDeleteInput {
+  /** name of the queue */
+  queue: string;
+  /** these messages */
+  entries?: FailedEntryInput[];
+  /** all with this error, as FAILED_LIST returns it */
+  errorId?: Uint8Array;
+  /** all whose whole error, or its line, is this */
+  lastError?: string;
+  /** all dead letters of the queue */
+  all?: boolean;
+  /** from the previous response; not together with `entries` */
+  cursor?: Uint8Array;
+}
+
 export interface ErrorDetails {
   /** a sentence that describes the error */
   message: string;
@@ -1182,6 +1241,10 @@ export interface QueueInfo {
   rateLimitedMs: number;
   /** groups that must wait for `group_rate` */
   rateLimitedGroups: number;
+  /** its dead letters: parked messages, and those in its dead-letter queue that came from it */
+  dead: number;
+  /** how many of its messages are dead letters of other queues */
+  deadHeld: number;
 }
 
 export interface QueueListReply {
@@ -1934,6 +1997,62 @@ export interface PushListReply {
   unchanged: boolean;
 }
 
+export interface ExplainReply {
+  /** a stable word for programs, such as `scheduled` or `no_consumer` */
+  reason: string;
+  /** one or two sentences for people; the wording may change */
+  explanation: string;
+  /** the message that is explained; absent if there is none */
+  id: string;
+  /** Unix ms when the delay, lease or pause that holds it back ends; 0 or absent = unknown */
+  until?: Date;
+  /** ready messages that come before it, counted up to 100000 */
+  ahead: number;
+  /** the message of its group that it waits for */
+  behind: string;
+  /** name of the consumer that holds it, or holds the message that it waits for */
+  consumer: string;
+  /** that consumer's user, if it is connected. Only for that user and those with the `cluster` permission */
+  user: string;
+  /** the dead-letter queue that it moved to */
+  movedTo: string;
+  /** the whole error that the explanation mentions */
+  lastError: string;
+}
+
+export interface ErrorCount {
+  /** identifies the error in requests */
+  errorId: Buffer;
+  /** the line that they share, up to 200 bytes; empty if no error was given */
+  summary: string;
+  /** the whole error of the first; `expired` or `displaced` if that was the cause */
+  lastError: string;
+  /** number of dead letters with this error */
+  count: number;
+  /** Unix ms of the latest one; for a parked message, the start of its last delivery */
+  failedAt?: Date;
+}
+
+export interface FailedListReply {
+  /** parked ones first; `queue` tells where each is */
+  messages: Message[];
+  /** with `by_error`: the errors that this request found, the most frequent first */
+  errors: ErrorCount[];
+  /** repeat the request with it; absent on the last page */
+  cursor: Buffer;
+}
+
+export interface FailedReply {
+  /** number of messages retried or deleted */
+  count: number;
+  /** number of selected messages that were not */
+  skipped: number;
+  /** why the last of those was skipped */
+  explanation: string;
+  /** repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone */
+  cursor: Buffer;
+}
+
 export interface Ops {
   /** Check that the node responds. Every node answers at once, so an idle client can use it to test its connection. */
   ping(): Promise<unknown>;
@@ -2270,4 +2389,27 @@ export interface Ops {
    * are ignored.
    */
   pushReport(request: PushReportInput): Promise<ExistedReply>;
+  /**
+   * Explain why a message is not being delivered. Without `id` and `key`, it explains the queue. A message that is
+   * gone or unknown is not an error. See Troubleshooting for the values of `reason`.
+   */
+  explain(request: ExplainInput): Promise<ExplainReply>;
+  /**
+   * List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in
+   * its dead-letter queue that came from it. Errors are grouped by the line that names the exception. One request
+   * visits at most 16384 messages, so a page may be empty although it has a `cursor`. A message that moves between
+   * two requests may appear twice or not at all.
+   */
+  failedList(request: FailedListInput): Promise<FailedListReply>;
+  /**
+   * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
+   * Select them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a
+   * consumer holds it, or if the queue rejects it. While the response has a `cursor`, repeat the request with it.
+   */
+  failedRetry(request: FailedRetryInput): Promise<FailedReply>;
+  /**
+   * Delete dead letters of a queue. They are selected as for FAILED_RETRY. A message that a consumer holds is
+   * kept. While the response has a `cursor`, repeat the request with it.
+   */
+  failedDelete(request: FailedDeleteInput): Promise<FailedReply>;
 }

@@ -644,6 +644,48 @@ export const pushReportRecord = {
 };
 
 /** @type {Table} */
+export const explainRecord = {
+  queue: { number: 1, type: "text" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  key: { number: 41, type: "text" },
+};
+
+/** @type {Table} */
+export const failedListRecord = {
+  queue: { number: 1, type: "text" },
+  byError: { number: 493, type: "bool" },
+  errorId: { number: 494, type: "bytes" },
+  lastError: { number: 98, type: "text" },
+  cursor: { number: 30, type: "bytes" },
+  limit: { number: 31, type: "uint" },
+};
+
+/** @type {Table} */
+export const failedEntryRecord = {
+  id: { number: 27, type: "hex", staysAbsent: true },
+};
+
+/** @type {Table} */
+export const failedRetryRecord = {
+  queue: { number: 1, type: "text" },
+  entries: { number: 2, type: "maps", record: failedEntryRecord },
+  errorId: { number: 494, type: "bytes" },
+  lastError: { number: 98, type: "text" },
+  all: { number: 498, type: "bool" },
+  cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+export const failedDeleteRecord = {
+  queue: { number: 1, type: "text" },
+  entries: { number: 2, type: "maps", record: failedEntryRecord },
+  errorId: { number: 494, type: "bytes" },
+  lastError: { number: 98, type: "text" },
+  all: { number: 498, type: "bool" },
+  cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
 export const helloReplyRecord = {
   version: { number: 64, type: "uint" },
   server: { number: 65, type: "text" },
@@ -798,6 +840,8 @@ export const queueInfoRecord = {
   rateLimitedUntil: { number: 440, type: "time", staysAbsent: true },
   rateLimitedMs: { number: 441, type: "uint" },
   rateLimitedGroups: { number: 442, type: "uint" },
+  dead: { number: 499, type: "uint" },
+  deadHeld: { number: 500, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1283,6 +1327,44 @@ export const pushListReplyRecord = {
   more: { number: 84, type: "bool" },
   version: { number: 64, type: "uint" },
   unchanged: { number: 407, type: "bool" },
+};
+
+/** @type {Table} */
+export const explainReplyRecord = {
+  reason: { number: 25, type: "text" },
+  explanation: { number: 490, type: "text" },
+  id: { number: 27, type: "hex" },
+  until: { number: 134, type: "time", staysAbsent: true },
+  ahead: { number: 491, type: "uint" },
+  behind: { number: 492, type: "hex" },
+  consumer: { number: 97, type: "text" },
+  user: { number: 172, type: "text" },
+  movedTo: { number: 58, type: "text" },
+  lastError: { number: 98, type: "text" },
+};
+
+/** @type {Table} */
+export const errorCountRecord = {
+  errorId: { number: 494, type: "bytes" },
+  summary: { number: 496, type: "text" },
+  lastError: { number: 98, type: "text" },
+  count: { number: 28, type: "uint" },
+  failedAt: { number: 497, type: "time", staysAbsent: true },
+};
+
+/** @type {Table} */
+export const failedListReplyRecord = {
+  messages: { number: 89, type: "maps", record: messageRecord },
+  errors: { number: 495, type: "maps", record: errorCountRecord },
+  cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+export const failedReplyRecord = {
+  count: { number: 28, type: "uint" },
+  skipped: { number: 165, type: "uint" },
+  explanation: { number: 490, type: "text" },
+  cursor: { number: 30, type: "bytes" },
 };
 
 export const Op = {
@@ -1832,6 +1914,34 @@ export const Op = {
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
+  EXPLAIN: {
+    number: 93,
+    kind: "read",
+    request: explainRecord,
+    reply: explainReplyRecord,
+    mayRepeat: () => true,
+  },
+  FAILED_LIST: {
+    number: 94,
+    kind: "read",
+    request: failedListRecord,
+    reply: failedListReplyRecord,
+    mayRepeat: () => true,
+  },
+  FAILED_RETRY: {
+    number: 95,
+    kind: "logged",
+    request: failedRetryRecord,
+    reply: failedReplyRecord,
+    mayRepeat: () => false,
+  },
+  FAILED_DELETE: {
+    number: 96,
+    kind: "logged",
+    request: failedDeleteRecord,
+    reply: failedReplyRecord,
+    mayRepeat: () => false,
+  },
 };
 
 export const publicOperations = {
@@ -1906,6 +2016,10 @@ export const publicOperations = {
   pushControl: Op.PUSH_CONTROL,
   pushList: Op.PUSH_LIST,
   pushReport: Op.PUSH_REPORT,
+  explain: Op.EXPLAIN,
+  failedList: Op.FAILED_LIST,
+  failedRetry: Op.FAILED_RETRY,
+  failedDelete: Op.FAILED_DELETE,
 };
 
 export const Limit = {
@@ -1913,11 +2027,11 @@ export const Limit = {
   BATCH_BYTES: 1048576,
   CREDIT: 10000,
   DELAY_HARD_MS: 315360000000,
+  ERROR: 2048,
   FRAME_BYTES: 6291456,
   GRACE_MS: 5000,
   ITERATIONS: 10000000,
   ITERATIONS_MIN: 4096,
-  REASON: 256,
   SESSION_WINDOW: 1024,
 };
 

@@ -10,8 +10,25 @@ import { describe, milliseconds } from "./values.js";
 
 /** @param {Duration} after */
 const delayOf = (after) => Math.min(Math.max(milliseconds(after, "after"), 0), Limit.DELAY_HARD_MS);
-/** @param {string} text */
-const reasonOf = (text) => Buffer.from(text.slice(0, Limit.REASON)).toString();
+
+/**
+ * Both ends of a long text are sent. The node shortens it further, and marks the cut.
+ * @param {string} text
+ */
+function reasonOf(text) {
+  const ends = text.length > 2 * Limit.ERROR ? text.slice(0, Limit.ERROR) + text.slice(-Limit.ERROR) : text;
+  return Buffer.from(ends).toString();
+}
+
+/**
+ * `stack` has the name and message of the moment of creation, so only its frames are used.
+ * @param {unknown} error
+ */
+function withStack(error) {
+  const stack = error instanceof Error && typeof error.stack === "string" ? error.stack : "";
+  const frames = stack.indexOf("\n    at ");
+  return describe(error) + (frames < 0 ? "" : stack.slice(frames));
+}
 
 export class Retry extends Error {
   name = "Retry";
@@ -54,5 +71,5 @@ export function verdictOf(error) {
   if (error instanceof Retry) {
     return { kind: SettleKind.FAIL, delay: error.after, reason: reasonOf(error.message) };
   }
-  return { kind: SettleKind.FAIL, reason: reasonOf(describe(error)) };
+  return { kind: SettleKind.FAIL, reason: reasonOf(withStack(error)) };
 }

@@ -1460,6 +1460,112 @@ def push_report(
     return records.ExistedReply.decode((yield Request(Op.PUSH_REPORT, fields)).fields)
 
 
+def explain(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    id: str | None = None,
+    key: str | None = None,
+) -> Plan[records.ExplainReply]:
+    """Explain why a message is not being delivered. Without `id` and `key`, it explains the queue. A message that is
+    gone or unknown is not an error. See Troubleshooting for the values of `reason`."""
+    fields: Fields = {}
+    fields[1] = queue
+    if id is not None:
+        fields[27] = bytes.fromhex(id)
+    if key is not None:
+        fields[41] = key
+    return records.ExplainReply.decode((yield Request(Op.EXPLAIN, fields)).fields)
+
+
+def failed_list(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    by_error: bool | None = None,
+    error_id: bytes | None = None,
+    last_error: str | None = None,
+    cursor: bytes | None = None,
+    limit: int | None = None,
+) -> Plan[records.FailedListReply]:
+    """List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in its
+    dead-letter queue that came from it. Errors are grouped by the line that names the exception. One request visits at
+    most 16384 messages, so a page may be empty although it has a `cursor`. A message that moves between two requests
+    may appear twice or not at all."""
+    fields: Fields = {}
+    fields[1] = queue
+    if by_error is not None:
+        fields[493] = by_error
+    if error_id is not None:
+        fields[494] = error_id
+    if last_error is not None:
+        fields[98] = last_error
+    if cursor is not None:
+        fields[30] = cursor
+    if limit is not None:
+        fields[31] = limit
+    return records.FailedListReply.decode((yield Request(Op.FAILED_LIST, fields)).fields)
+
+
+def failed_retry(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    entries: list[records.FailedEntry] | None = None,
+    error_id: bytes | None = None,
+    last_error: str | None = None,
+    all: bool | None = None,
+    cursor: bytes | None = None,
+) -> Plan[records.FailedReply]:
+    """Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
+    Select them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a consumer
+    holds it, or if the queue rejects it. While the response has a `cursor`, repeat the request with it."""
+    fields: Fields = {}
+    fields[1] = queue
+    if entries is not None:
+        fields[2] = [item.encode() for item in entries]
+    if error_id is not None:
+        fields[494] = error_id
+    if last_error is not None:
+        fields[98] = last_error
+    if all is not None:
+        fields[498] = all
+    if cursor is not None:
+        fields[30] = cursor
+    return records.FailedReply.decode((yield Request(Op.FAILED_RETRY, fields)).fields)
+
+
+def failed_delete(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    entries: list[records.FailedEntry] | None = None,
+    error_id: bytes | None = None,
+    last_error: str | None = None,
+    all: bool | None = None,
+    cursor: bytes | None = None,
+) -> Plan[records.FailedReply]:
+    """Delete dead letters of a queue. They are selected as for FAILED_RETRY. A message that a consumer holds is kept.
+    While the response has a `cursor`, repeat the request with it."""
+    fields: Fields = {}
+    fields[1] = queue
+    if entries is not None:
+        fields[2] = [item.encode() for item in entries]
+    if error_id is not None:
+        fields[494] = error_id
+    if last_error is not None:
+        fields[98] = last_error
+    if all is not None:
+        fields[498] = all
+    if cursor is not None:
+        fields[30] = cursor
+    return records.FailedReply.decode((yield Request(Op.FAILED_DELETE, fields)).fields)
+
+
 class Ops(SyncCaller):
     """Every operation of the protocol, with its fields as keyword arguments."""
     ping = blocking(ping)
@@ -1533,6 +1639,10 @@ class Ops(SyncCaller):
     push_control = blocking(push_control)
     push_list = blocking(push_list)
     push_report = blocking(push_report)
+    explain = blocking(explain)
+    failed_list = blocking(failed_list)
+    failed_retry = blocking(failed_retry)
+    failed_delete = blocking(failed_delete)
 
 
 class AsyncOps(AsyncCaller):
@@ -1608,3 +1718,7 @@ class AsyncOps(AsyncCaller):
     push_control = awaitable(push_control)
     push_list = awaitable(push_list)
     push_report = awaitable(push_report)
+    explain = awaitable(explain)
+    failed_list = awaitable(failed_list)
+    failed_retry = awaitable(failed_retry)
+    failed_delete = awaitable(failed_delete)

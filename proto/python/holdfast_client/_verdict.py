@@ -44,7 +44,16 @@ def _delay(after: Duration) -> int:
 
 
 def _reason(text: object) -> str:
-    return str(text)[: Limit.REASON].encode(errors="backslashreplace").decode()
+    """Both ends of a long text are sent. The node shortens it further, and marks the cut."""
+    reason = str(text)
+    if len(reason) > 2 * Limit.ERROR:
+        reason = reason[: Limit.ERROR] + reason[-Limit.ERROR :]
+    return reason.encode(errors="backslashreplace").decode()
+
+
+def _describe(error: BaseException) -> str:
+    """The exception comes first as well, because older clusters keep only the start."""
+    return "".join([*traceback.format_exception_only(error), *traceback.format_exception(error)]).strip()
 
 
 def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
@@ -53,4 +62,4 @@ def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     if isinstance(error, Retry | Later | Reject):
         return error._verdict
     log.error("the handler of message %s of %s failed", message.id, message.queue, exc_info=error)
-    return SettleKind.FAIL, {Field.REASON: _reason("".join(traceback.format_exception_only(error)).strip())}
+    return SettleKind.FAIL, {Field.REASON: _reason(_describe(error))}

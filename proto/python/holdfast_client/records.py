@@ -382,7 +382,7 @@ class SettleEntry:
     """extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message is ready
     again; absent = at once for release, by the retry policy for fail. Rejected with other kinds"""
     reason: str | None = None
-    """why the message failed; a long text is truncated. Only for fail, reject and park"""
+    """why the message failed; a longer string loses its middle. Only for fail, reject and park"""
     rank: int | None = None
     """the message's new rank or priority. Only for release and park"""
 
@@ -509,6 +509,23 @@ class PushReportEntry:
             fields[25] = self.reason
         if self.secret is not None:
             fields[417] = self.secret
+        return fields
+
+
+@dataclass(slots=True, kw_only=True)
+class FailedEntry:
+    id: str
+    """id of the message"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            id=fields[27].hex(),
+        )
+
+    def encode(self) -> Fields:
+        fields: Fields = {}
+        fields[27] = bytes.fromhex(self.id)
         return fields
 
 
@@ -917,6 +934,10 @@ class QueueInfo:
     """ms spent at the limit of `rate` since the queue was created"""
     rate_limited_groups: int
     """groups that must wait for `group_rate`"""
+    dead: int
+    """its dead letters: parked messages, and those in its dead-letter queue that came from it"""
+    dead_held: int
+    """how many of its messages are dead letters of other queues"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -951,6 +972,8 @@ class QueueInfo:
             rate_limited_until=to_datetime(fields[440]) if fields.get(440) else None,
             rate_limited_ms=fields.get(441, 0),
             rate_limited_groups=fields.get(442, 0),
+            dead=fields.get(499, 0),
+            dead_held=fields.get(500, 0),
         )
 
 
@@ -2256,4 +2279,106 @@ class PushListReply:
             more=fields.get(84, False),
             version=fields.get(64, 0),
             unchanged=fields.get(407, False),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class ExplainReply:
+    reason: str
+    """a stable word for programs, such as `scheduled` or `no_consumer`"""
+    explanation: str
+    """one or two sentences for people; the wording may change"""
+    id: str
+    """the message that is explained; absent if there is none"""
+    until: datetime | None
+    """Unix ms when the delay, lease or pause that holds it back ends; 0 or absent = unknown"""
+    ahead: int
+    """ready messages that come before it, counted up to 100000"""
+    behind: str
+    """the message of its group that it waits for"""
+    consumer: str
+    """name of the consumer that holds it, or holds the message that it waits for"""
+    user: str
+    """that consumer's user, if it is connected. Only for that user and those with the `cluster` permission"""
+    moved_to: str
+    """the dead-letter queue that it moved to"""
+    last_error: str
+    """the whole error that the explanation mentions"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            reason=fields.get(25, ""),
+            explanation=fields.get(490, ""),
+            id=fields.get(27, b"").hex(),
+            until=to_datetime(fields[134]) if fields.get(134) else None,
+            ahead=fields.get(491, 0),
+            behind=fields.get(492, b"").hex(),
+            consumer=fields.get(97, ""),
+            user=fields.get(172, ""),
+            moved_to=fields.get(58, ""),
+            last_error=fields.get(98, ""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class ErrorCount:
+    error_id: bytes
+    """identifies the error in requests"""
+    summary: str
+    """the line that they share, up to 200 bytes; empty if no error was given"""
+    last_error: str
+    """the whole error of the first; `expired` or `displaced` if that was the cause"""
+    count: int
+    """number of dead letters with this error"""
+    failed_at: datetime | None
+    """Unix ms of the latest one; for a parked message, the start of its last delivery"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            error_id=fields.get(494, b""),
+            summary=fields.get(496, ""),
+            last_error=fields.get(98, ""),
+            count=fields.get(28, 0),
+            failed_at=to_datetime(fields[497]) if fields.get(497) else None,
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class FailedListReply:
+    messages: list[Message]
+    """parked ones first; `queue` tells where each is"""
+    errors: list[ErrorCount]
+    """with `by_error`: the errors that this request found, the most frequent first"""
+    cursor: bytes
+    """repeat the request with it; absent on the last page"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            messages=[Message.decode(item) for item in fields.get(89, [])],
+            errors=[ErrorCount.decode(item) for item in fields.get(495, [])],
+            cursor=fields.get(30, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class FailedReply:
+    count: int
+    """number of messages retried or deleted"""
+    skipped: int
+    """number of selected messages that were not"""
+    explanation: str
+    """why the last of those was skipped"""
+    cursor: bytes
+    """repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            count=fields.get(28, 0),
+            skipped=fields.get(165, 0),
+            explanation=fields.get(490, ""),
+            cursor=fields.get(30, b""),
         )

@@ -13,7 +13,7 @@ from .queue_attributes import QueueAttribute, load_queue_attributes
 
 PACKAGE = "proto/python/holdfast_client"
 LIMITS = (
-    "BATCH BATCH_BYTES CREDIT DELAY_HARD_MS FRAME_BYTES GRACE_MS ITERATIONS ITERATIONS_MIN REASON SESSION_WINDOW"
+    "BATCH BATCH_BYTES CREDIT DELAY_HARD_MS ERROR FRAME_BYTES GRACE_MS ITERATIONS ITERATIONS_MIN SESSION_WINDOW"
 ).split()
 # The client itself sends these. They concern one connection, so they make no sense in `client.ops`.
 INTERNAL = "HELLO AUTH_START AUTH_CONTINUE AUTH_TOKEN SUBSCRIBE CREDIT UNSUBSCRIBE".split()

@@ -67,6 +67,7 @@ class Member:
     keep_zero: bool
     is_name: bool
     cut: bool
+    cut_middle: bool
     too_large: bool
     log_only: bool
     range_by_kind: bool

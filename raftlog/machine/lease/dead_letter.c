@@ -13,7 +13,7 @@
 #define DEAD_KEY_BYTES 12u
 #define HEAD_BYTES     24u
 #define RECORD_BYTES_MAX                                                               \
-    (HEAD_BYTES + 4u + LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_REASON)
+    (HEAD_BYTES + 4u + LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_ERROR)
 /* Queues behind one another that a check follows; a longer way is refused. */
 #define CHAIN_MAX LIMIT_DEAD_LETTER_CHAIN
 
@@ -32,6 +32,11 @@ const char *dead_reason_name(enum dead_reason reason)
 static struct slice target_of(const struct queue_config *c)
 {
     return queue_config_text(c, QUEUE_dead_letter);
+}
+
+struct queue *dead_letter_queue(const struct machine *m, const struct queue *q)
+{
+    return queue_find(&m->queues, target_of(&q->config));
 }
 
 /* "a -> b -> a" for the message of a refusal; cut when it is long. */
@@ -215,6 +220,34 @@ uint32_t dead_letter_list(struct machine *m, uint64_t id,
         count++;
     }
     return count;
+}
+
+bool dead_letter_last(struct machine *m, uint64_t id, const struct queue *holder,
+                      struct dead_letter *out)
+{
+    struct dead_letter letters[LIMIT_DEAD_LETTERS];
+
+    for (uint32_t i = dead_letter_list(m, id, letters); i > 0; i--) {
+        if (letters[i - 1].queue != holder->number) {
+            *out = letters[i - 1];
+            return true;
+        }
+    }
+    return false;
+}
+
+bool dead_letter_from(struct machine *m, uint64_t id, const struct queue *q,
+                      struct dead_letter *out)
+{
+    struct dead_letter letters[LIMIT_DEAD_LETTERS];
+
+    for (uint32_t i = dead_letter_list(m, id, letters); i > 0; i--) {
+        if (letters[i - 1].queue == q->number) {
+            *out = letters[i - 1];
+            return true;
+        }
+    }
+    return false;
 }
 
 uint32_t dead_letter_forget(struct machine *m, uint64_t id)

@@ -43,6 +43,9 @@ struct dead_letter {
     struct slice error;
 };
 
+/* The dead-letter queue of q; NULL: it has none, or that queue does not exist. */
+struct queue *dead_letter_queue(const struct machine *m, const struct queue *q);
+
 /* May `queue` have this dead_letter? HF_OK, or HF_E_INVALID_ARGUMENT: it is the queue
  * itself, it does not exist, or it closes a ring; `error` names them. */
 int dead_letter_check(struct machine *m, struct slice queue,
@@ -83,6 +86,13 @@ void dead_letter_undo(struct machine *m, struct queue *from, struct queue *q,
  * until the next write. */
 uint32_t dead_letter_list(struct machine *m, uint64_t id,
                           struct dead_letter out[LIMIT_DEAD_LETTERS]);
+
+/* Its last move out of a queue other than `holder`, where it is now. */
+bool dead_letter_last(struct machine *m, uint64_t id, const struct queue *holder,
+                      struct dead_letter *out);
+/* Its last move out of q. */
+bool dead_letter_from(struct machine *m, uint64_t id, const struct queue *q,
+                      struct dead_letter *out);
 
 /* HF_E_CORRUPT. */
 int dead_letter_decode(struct slice value, struct dead_letter *out);

@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/lease.h"
 
 #include "proto/check.h"
+#include "proto/error_text.h"
 #include "proto/planted.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -203,7 +204,7 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
     enum dead_reason dead;
     bool expired;
 
-    count_end(q, slot, end, reason);
+    count_end(q, slot, end, m->level >= 4 ? reason : error_text_head(reason, LIMIT_REASON));
     dead = given_up(q, slot, end);
     expired = place_is_expired(m, q, slot);
     if (expired && (dead == DEAD_NOT || !moves_on(q, slot))) {

@@ -52,6 +52,23 @@ def outcomes(t):
     assert "out of paper" in t.peek(suffix="-dead")[0]["dead_letters"][0]["last_error"]
 
 
+@case()
+def long_errors(t):
+    """A failure's reason, which may be inside a stack trace, keeps its line breaks and both its ends."""
+    t.create(max_failures=1)
+    t.put("error", "reject")
+    client = worker(t)
+    reason = "the start\n" + "  é🐰\n" * 3000 + "the end"
+    for _ in range(2):
+        received = client.begun()
+        client.finish(received, body_of(received), reason=reason)
+    t.await_stats(parked=2)
+    for stored in t.peek("parked"):
+        head, tail = stored["last_error"].split("\n[... truncated ...]\n")
+        assert "the start\n  é🐰\n" in head and "  é🐰\nthe end" in tail, stored
+        assert 2040 <= len(stored["last_error"].encode()) <= 2048 and "\ufffd" not in head + tail, stored
+
+
 @case("forward")
 def ack_and_send_in_one_transaction(t):
     t.create()

@@ -48,6 +48,8 @@ ALSO = {
     "MODIFY": {"key": "k"},
     "REPLAY": {"from": 0},
     "RECLAIM": {"consumer": "c"},
+    "FAILED_RETRY": {"all": True},
+    "FAILED_DELETE": {"all": True},
     "RECUR_SET": {"every": 3600000},
 }
 
@@ -84,6 +86,9 @@ FURTHER = {
     ],
     "TOPIC_SUBSCRIBE": [(lambda f: {}, {"topic": MANAGE, "queue": MANAGE})],
     "TOPIC_UNSUBSCRIBE": [(lambda f: {}, {"topic": MANAGE, "subscriber": MANAGE})],
+    "FAILED_LIST": [(lambda f: {"queue": f.origin}, {"origin": RECEIVE, "queue": RECEIVE})],
+    "FAILED_RETRY": [(lambda f: {"queue": f.origin}, {"origin": MANAGE, "queue": MANAGE})],
+    "FAILED_DELETE": [(lambda f: {"queue": f.origin}, {"origin": MANAGE, "queue": MANAGE})],
     "REDRIVE_START": [
         (lambda f: {"target": f.other}, {"queue": MANAGE, "other": SEND}),
         (lambda f: {}, {"queue": MANAGE, "origin": SEND}),

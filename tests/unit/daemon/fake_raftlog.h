@@ -9,6 +9,7 @@
 #define HF_TESTS_FAKE_RAFTLOG_H
 
 #include "proto/check.h"
+#include "raftlog/machine/explain.h"
 #include "raftlog/raftlog.h"
 
 #include <setjmp.h>
@@ -494,6 +495,25 @@ static void fake_peek(const struct op_peek *op, struct op_reply *reply)
     message.priority = 8;
     reply->receive.messages = &message;
     reply->receive.count = 1;
+}
+
+bool machine_count_dead_letters(struct machine *m, uint32_t budget)
+{
+    (void)m, (void)budget;
+    return false;
+}
+
+struct slice machine_dead_letter_queue(struct machine *m, struct slice name)
+{
+    (void)m, (void)name;
+    return (struct slice){0};
+}
+
+int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_ms,
+                    struct arena *arena, struct explanation *out, struct op_error *error)
+{
+    (void)m, (void)op, (void)now_ms, (void)arena, (void)out;
+    return error->status = HF_E_UNSUPPORTED;
 }
 
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,

@@ -712,31 +712,25 @@ static void settle_delays_belong_to_their_kind(void **state)
             "entries[0].delay");
 }
 
-/* A reason belongs to fail, reject and park; a long one is cut, and never inside a
- * character. */
-static void reasons_are_cut_at_a_character(void **state)
+/* A reason belongs to fail, reject and park; a long one loses its middle. */
+static void long_reasons_keep_their_ends(void **state)
 {
     struct fixture *x = *state;
-    char reason[LIMIT_REASON + 10];
+    char reason[LIMIT_ERROR + 10];
     struct op_settle_entry entry = {.receipt = slice_text("r")};
+    struct slice kept;
 
     memset(reason, 'a', sizeof reason);
-    entry.reason = slice_of(reason, LIMIT_REASON);
+    entry.reason = slice_of(reason, LIMIT_ERROR);
     accepts(x, settle_of(SETTLE_FAIL, &entry, 1));
-    assert_int_equal(x->back.settle.entries[0].reason.len, LIMIT_REASON);
+    assert_true(slice_equal(x->back.settle.entries[0].reason, entry.reason));
+    accepts(x, settle_of(SETTLE_REJECT, &entry, 1));
+    reason[sizeof reason - 1] = 'z';
     entry.reason = slice_of(reason, sizeof reason);
     accepts(x, settle_of(SETTLE_PARK, &entry, 1));
-    assert_int_equal(x->back.settle.entries[0].reason.len, LIMIT_REASON);
-    for (size_t back = 1; back <= 3;
-         back++) { /* a character of four bytes across the edge */
-        memset(reason, 'a', sizeof reason);
-        memcpy(reason + LIMIT_REASON - back, "\xf0\x9f\x90\xb0", 4);
-        accepts(x, settle_of(SETTLE_REJECT, &entry, 1));
-        assert_int_equal(x->back.settle.entries[0].reason.len, LIMIT_REASON - back);
-    }
-    memset(reason, 0x80, sizeof reason); /* no UTF-8 at all */
-    accepts(x, settle_of(SETTLE_FAIL, &entry, 1));
-    assert_int_equal(x->back.settle.entries[0].reason.len, LIMIT_REASON);
+    kept = x->back.settle.entries[0].reason;
+    assert_in_range(kept.len, LIMIT_ERROR - 1, LIMIT_ERROR);
+    assert_int_equal(kept.data[kept.len - 1], 'z');
     refuses(x, settle_of(SETTLE_ACK, &entry, 1), HF_E_INVALID_ARGUMENT,
             "entries[0].reason");
     refuses(x, settle_of(SETTLE_RELEASE, &entry, 1), HF_E_INVALID_ARGUMENT,
@@ -765,7 +759,7 @@ static void a_foreign_long_reason_is_cut(void **state)
     pack_uint(&x->buffer, FIELD_KIND);
     pack_uint(&x->buffer, SETTLE_FAIL);
     decode(x, HF_OK);
-    assert_int_equal(x->back.settle.entries[0].reason.len, LIMIT_REASON);
+    assert_in_range(x->back.settle.entries[0].reason.len, LIMIT_ERROR - 1, LIMIT_ERROR);
     drop(reason);
 }
 
@@ -1765,7 +1759,7 @@ int main(void)
         WITH_FIXTURE(keys_have_bounds),
         WITH_FIXTURE(numbered_sends_need_all_three),
         WITH_FIXTURE(settle_delays_belong_to_their_kind),
-        WITH_FIXTURE(reasons_are_cut_at_a_character),
+        WITH_FIXTURE(long_reasons_keep_their_ends),
         WITH_FIXTURE(a_foreign_long_reason_is_cut),
         WITH_FIXTURE(settle_kinds_have_bounds),
         WITH_FIXTURE(receipts_of_odd_lengths_reach_their_judge),

@@ -235,16 +235,16 @@ static void slots_round_trip(void **state)
 /* A reason that is too long is cut at a character. */
 static void long_errors_are_cut_at_a_character(void **state)
 {
-    char text[400];
+    char text[LIMIT_ERROR + 100];
     struct slot slot = {0};
 
     (void)state;
     memset(text, 'x', sizeof text);
     slot_set_error(&slot, slice_of(text, sizeof text));
-    assert_int_equal(slot.error_len, LIMIT_REASON);
-    memcpy(text + LIMIT_REASON - 1, "\xc3\xa9", 2);
+    assert_int_equal(slot.error_len, LIMIT_ERROR);
+    memcpy(text + LIMIT_ERROR - 1, "\xc3\xa9", 2);
     slot_set_error(&slot, slice_of(text, sizeof text));
-    assert_int_equal(slot.error_len, LIMIT_REASON - 1);
+    assert_int_equal(slot.error_len, LIMIT_ERROR - 1);
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)

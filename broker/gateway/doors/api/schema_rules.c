@@ -31,6 +31,10 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
     "kind=extend " in ".!delay, kind=extend " in ".delay>43200000, "                   \
     "!kind=extend|release|fail " in ".delay, "                                         \
     "!kind=release|park " in ".rank, !kind=fail|reject|park " in ".reason"
+#define SELECTING                                                                      \
+    "entries error_id, entries last_error, entries all=true, error_id last_error, "    \
+    "error_id all=true, last_error all=true, entries cursor, "                         \
+    "!entries !error_id !last_error !all=true"
 
 static const struct {
     const char *record;
@@ -60,6 +64,10 @@ static const struct {
                    "!kind=cancel include_ready=true, !kind=cancel revoke=true, "
                    "!kind=cancel include_returned=true"},
     {"op_kick", "id count"},
+    {"op_explain", "id key"},
+    {"op_failed_list", "error_id last_error"},
+    {"op_failed_retry", SELECTING},
+    {"op_failed_delete", SELECTING},
     {"op_peek", "!state=scheduled from, !state=scheduled to"},
     {"op_pause", "mode=none until"},
     {"op_replay", ONE_OF("id", "from") ", id to"},

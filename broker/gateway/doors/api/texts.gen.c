@@ -714,4 +714,39 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "Permission: any permission on some name.\n",
     },
+    [OP_EXPLAIN] = {
+        "Troubleshooting",
+        "Explain why a message is not being delivered",
+        "Without `id` and `key`, it explains the queue. A message that is gone or\n"
+        "unknown is not an error. See [Troubleshooting](troubleshooting.md) for the values of `reason`.\n"
+        "\n"
+        "Permission: `receive` on `queue`.\n",
+    },
+    [OP_FAILED_LIST] = {
+        "Troubleshooting",
+        "List the dead letters of a queue, or count them by error",
+        "They are its parked messages, and the messages in its\n"
+        "dead-letter queue that came from it. Errors are grouped by the line that names the exception. One request visits at\n"
+        "most 16384 messages, so a page may be empty although it has a `cursor`. A message that moves between two requests may\n"
+        "appear twice or not at all.\n"
+        "\n"
+        "Permission: `receive` on `queue`; also `receive` on its dead-letter queue.\n",
+    },
+    [OP_FAILED_RETRY] = {
+        "Troubleshooting",
+        "Retry dead letters of a queue",
+        "Each becomes ready in that queue in one atomic step, with its counters at 0. Select\n"
+        "them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a consumer holds it, or\n"
+        "if the queue rejects it. While the response has a `cursor`, repeat the request with it.\n"
+        "\n"
+        "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
+    },
+    [OP_FAILED_DELETE] = {
+        "Troubleshooting",
+        "Delete dead letters of a queue",
+        "They are selected as for FAILED_RETRY. A message that a consumer holds is kept. While\n"
+        "the response has a `cursor`, repeat the request with it.\n"
+        "\n"
+        "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
+    },
 };

@@ -114,7 +114,7 @@ final class Jobs {
             if (job.message.cancelled) {
                 outcome = cancelled(job);
             } else {
-                outcome = Outcome.fail(e.toString(), null);
+                outcome = Outcome.fail(e);
                 Holdfast.LOG.log(Level.WARNING, "the handler failed on " + job.message, e);
             }
         } finally {

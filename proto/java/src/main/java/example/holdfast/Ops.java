@@ -568,4 +568,40 @@ public final class Ops {
     public Wire.ExistedReply pushReport(Wire.PushReportRequest request) {
         return caller.call(request);
     }
+
+    /**
+     * Explain why a message is not being delivered. Without id and key, it explains the queue. A message that
+     * is gone or unknown is not an error. See Troubleshooting for the values of reason.
+     */
+    public Wire.ExplainReply explain(Wire.ExplainRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * List the dead letters of a queue, or count them by error. They are its parked messages, and the messages
+     * in its dead-letter queue that came from it. Errors are grouped by the line that names the exception. One
+     * request visits at most 16384 messages, so a page may be empty although it has a cursor. A message that
+     * moves between two requests may appear twice or not at all.
+     */
+    public Wire.FailedListReply failedList(Wire.FailedListRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at
+     * 0. Select them with one of entries, error_id, last_error and all. A message stays where it is if a
+     * consumer holds it, or if the queue rejects it. While the response has a cursor, repeat the request with
+     * it.
+     */
+    public Wire.FailedReply failedRetry(Wire.FailedRetryRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Delete dead letters of a queue. They are selected as for FAILED_RETRY. A message that a consumer holds
+     * is kept. While the response has a cursor, repeat the request with it.
+     */
+    public Wire.FailedReply failedDelete(Wire.FailedDeleteRequest request) {
+        return caller.call(request);
+    }
 }

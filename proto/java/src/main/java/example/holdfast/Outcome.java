@@ -1,6 +1,8 @@
 package example.holdfast;
 
 import example.holdfast.wire.Wire;
+import java.io.PrintWriter;
+import java.io.StringWriter;
 import java.time.Duration;
 import java.util.Objects;
 
@@ -9,11 +11,25 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
     static final Outcome ACK = new Outcome(Wire.SettleKind.ACK, null, null, false);
     static final Outcome NOT_STARTED = new Outcome(Wire.SettleKind.RELEASE, null, null, true);
 
-    private static final int REASON_LENGTH = 1024; // the node keeps even less
+    private static final int END_LENGTH = 2048;
 
     Outcome {
         delay = delay == null ? null : Time.atLeastZero(delay);
-        reason = reason == null ? null : reason.substring(0, Math.min(reason.length(), REASON_LENGTH));
+        reason = reason == null ? null : bothEnds(reason);
+    }
+
+    /** Bounds a reason. The node shortens it further, and marks the cut. */
+    private static String bothEnds(String reason) {
+        if (reason.length() <= 2 * END_LENGTH) {
+            return reason;
+        }
+        return reason.substring(0, END_LENGTH) + reason.substring(reason.length() - END_LENGTH);
+    }
+
+    static Outcome fail(Throwable error) {
+        StringWriter trace = new StringWriter();
+        error.printStackTrace(new PrintWriter(trace));
+        return fail(trace.toString().stripTrailing(), null);
     }
 
     static Outcome fail(String reason, Duration delay) {

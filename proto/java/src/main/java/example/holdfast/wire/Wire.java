@@ -1929,7 +1929,7 @@ public final class Wire {
         public SettleEntry delay(Duration value) { delay = value; return this; }
 
         String reason;
-        /** Why the message failed; a long text is truncated. Only for fail, reject and park. */
+        /** Why the message failed; a longer string loses its middle. Only for fail, reject and park. */
         public String reason() { return reason == null ? "" : reason; }
         public SettleEntry reason(String value) { reason = value; return this; }
 
@@ -4625,6 +4625,253 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record explain. */
+    public static final class ExplainRequest extends Request<ExplainReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public ExplainRequest queue(String value) { queue = value; return this; }
+
+        String id;
+        /** Id of the message; not together with key. Null if absent. */
+        public String id() { return id; }
+        public ExplainRequest id(String value) { id = value; return this; }
+
+        String key;
+        /** The first message that was sent with this key, in the queue or else among its dead letters. */
+        public String key() { return key == null ? "" : key; }
+        public ExplainRequest key(String value) { key = value; return this; }
+
+        @Override public int operation() { return 93; }
+        @Override public ExplainReply newReply() { return new ExplainReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, id, key});
+            out.text(1, queue);
+            out.id(27, id);
+            out.text(41, key);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 27 -> id = in.id();
+                case 41 -> key = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record failed_list. */
+    public static final class FailedListRequest extends Request<FailedListReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public FailedListRequest queue(String value) { queue = value; return this; }
+
+        Boolean byError;
+        /** Return errors instead of messages; add up the pages by error_id. */
+        public boolean byError() { return byError == null ? false : byError; }
+        public FailedListRequest byError(boolean value) { byError = value; return this; }
+
+        byte[] errorId;
+        /** Only those with this error, as in errors; not together with last_error. */
+        public byte[] errorId() { return errorId == null ? new byte[0] : errorId; }
+        public FailedListRequest errorId(byte[] value) { errorId = value; return this; }
+
+        String lastError;
+        /** Only those whose whole error, or its line, is this. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public FailedListRequest lastError(String value) { lastError = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FailedListRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public FailedListRequest limit(long value) { limit = value; return this; }
+
+        @Override public int operation() { return 94; }
+        @Override public FailedListReply newReply() { return new FailedListReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit});
+            out.text(1, queue);
+            out.bool(493, byError);
+            out.bytes(494, errorId);
+            out.text(98, lastError);
+            out.bytes(30, cursor);
+            out.unsigned(31, limit);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 493 -> byError = in.bool();
+                case 494 -> errorId = in.bytes();
+                case 98 -> lastError = in.text();
+                case 30 -> cursor = in.bytes();
+                case 31 -> limit = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record failed_entry. */
+    public static final class FailedEntry extends Fields {
+        String id;
+        /** Id of the message. Null if absent. */
+        public String id() { return id; }
+        public FailedEntry id(String value) { id = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {id});
+            out.id(27, id);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 27 -> id = in.id();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record failed_retry. */
+    public static final class FailedRetryRequest extends Request<FailedReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public FailedRetryRequest queue(String value) { queue = value; return this; }
+
+        List<FailedEntry> entries;
+        /** These messages. */
+        public List<FailedEntry> entries() { return entries == null ? List.of() : entries; }
+        public FailedRetryRequest entries(List<FailedEntry> value) { entries = value; return this; }
+
+        byte[] errorId;
+        /** All with this error, as FAILED_LIST returns it. */
+        public byte[] errorId() { return errorId == null ? new byte[0] : errorId; }
+        public FailedRetryRequest errorId(byte[] value) { errorId = value; return this; }
+
+        String lastError;
+        /** All whose whole error, or its line, is this. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public FailedRetryRequest lastError(String value) { lastError = value; return this; }
+
+        Boolean all;
+        /** All dead letters of the queue. */
+        public boolean all() { return all == null ? false : all; }
+        public FailedRetryRequest all(boolean value) { all = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; not together with entries. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FailedRetryRequest cursor(byte[] value) { cursor = value; return this; }
+
+        @Override public int operation() { return 95; }
+        @Override public FailedReply newReply() { return new FailedReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return false;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor});
+            out.text(1, queue);
+            out.records(2, entries);
+            out.bytes(494, errorId);
+            out.text(98, lastError);
+            out.bool(498, all);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 2 -> entries = in.records(FailedEntry::new);
+                case 494 -> errorId = in.bytes();
+                case 98 -> lastError = in.text();
+                case 498 -> all = in.bool();
+                case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record failed_delete. */
+    public static final class FailedDeleteRequest extends Request<FailedReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public FailedDeleteRequest queue(String value) { queue = value; return this; }
+
+        List<FailedEntry> entries;
+        /** These messages. */
+        public List<FailedEntry> entries() { return entries == null ? List.of() : entries; }
+        public FailedDeleteRequest entries(List<FailedEntry> value) { entries = value; return this; }
+
+        byte[] errorId;
+        /** All with this error, as FAILED_LIST returns it. */
+        public byte[] errorId() { return errorId == null ? new byte[0] : errorId; }
+        public FailedDeleteRequest errorId(byte[] value) { errorId = value; return this; }
+
+        String lastError;
+        /** All whose whole error, or its line, is this. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public FailedDeleteRequest lastError(String value) { lastError = value; return this; }
+
+        Boolean all;
+        /** All dead letters of the queue. */
+        public boolean all() { return all == null ? false : all; }
+        public FailedDeleteRequest all(boolean value) { all = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; not together with entries. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FailedDeleteRequest cursor(byte[] value) { cursor = value; return this; }
+
+        @Override public int operation() { return 96; }
+        @Override public FailedReply newReply() { return new FailedReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return false;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor});
+            out.text(1, queue);
+            out.records(2, entries);
+            out.bytes(494, errorId);
+            out.text(98, lastError);
+            out.bool(498, all);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 2 -> entries = in.records(FailedEntry::new);
+                case 494 -> errorId = in.bytes();
+                case 98 -> lastError = in.text();
+                case 498 -> all = in.bool();
+                case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record hello_reply. */
     public static final class HelloReply extends Fields {
         Long version;
@@ -5517,11 +5764,21 @@ public final class Wire {
         public long rateLimitedGroups() { return rateLimitedGroups == null ? 0 : rateLimitedGroups; }
         public QueueInfo rateLimitedGroups(long value) { rateLimitedGroups = value; return this; }
 
+        Long dead;
+        /** Its dead letters: parked messages, and those in its dead-letter queue that came from it. */
+        public long dead() { return dead == null ? 0 : dead; }
+        public QueueInfo dead(long value) { dead = value; return this; }
+
+        Long deadHeld;
+        /** How many of its messages are dead letters of other queues. */
+        public long deadHeld() { return deadHeld == null ? 0 : deadHeld; }
+        public QueueInfo deadHeld(long value) { deadHeld = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
-                rateLimitedUntil, rateLimitedMs, rateLimitedGroups});
+                rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -5552,6 +5809,8 @@ public final class Wire {
             out.time(440, rateLimitedUntil);
             out.unsigned(441, rateLimitedMs);
             out.unsigned(442, rateLimitedGroups);
+            out.unsigned(499, dead);
+            out.unsigned(500, deadHeld);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5586,6 +5845,8 @@ public final class Wire {
                 case 440 -> rateLimitedUntil = in.time();
                 case 441 -> rateLimitedMs = in.unsigned();
                 case 442 -> rateLimitedGroups = in.unsigned();
+                case 499 -> dead = in.unsigned();
+                case 500 -> deadHeld = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8078,6 +8339,213 @@ public final class Wire {
                 case 84 -> more = in.bool();
                 case 64 -> version = in.unsigned();
                 case 407 -> unchanged = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record explain_reply. */
+    public static final class ExplainReply extends Fields {
+        String reason;
+        /** A stable word for programs, such as scheduled or no_consumer. */
+        public String reason() { return reason == null ? "" : reason; }
+        public ExplainReply reason(String value) { reason = value; return this; }
+
+        String explanation;
+        /** One or two sentences for people; the wording may change. */
+        public String explanation() { return explanation == null ? "" : explanation; }
+        public ExplainReply explanation(String value) { explanation = value; return this; }
+
+        String id;
+        /** The message that is explained; absent if there is none. */
+        public String id() { return id == null ? "" : id; }
+        public ExplainReply id(String value) { id = value; return this; }
+
+        Instant until;
+        /** Unix ms when the delay, lease or pause that holds it back ends; 0 or absent = unknown. Null if absent. */
+        public Instant until() { return until; }
+        public ExplainReply until(Instant value) { until = value; return this; }
+
+        Long ahead;
+        /** Ready messages that come before it, counted up to 100000. */
+        public long ahead() { return ahead == null ? 0 : ahead; }
+        public ExplainReply ahead(long value) { ahead = value; return this; }
+
+        String behind;
+        /** The message of its group that it waits for. */
+        public String behind() { return behind == null ? "" : behind; }
+        public ExplainReply behind(String value) { behind = value; return this; }
+
+        String consumer;
+        /** Name of the consumer that holds it, or holds the message that it waits for. */
+        public String consumer() { return consumer == null ? "" : consumer; }
+        public ExplainReply consumer(String value) { consumer = value; return this; }
+
+        String user;
+        /** That consumer's user, if it is connected. Only for that user and those with the cluster permission. */
+        public String user() { return user == null ? "" : user; }
+        public ExplainReply user(String value) { user = value; return this; }
+
+        String movedTo;
+        /** The dead-letter queue that it moved to. */
+        public String movedTo() { return movedTo == null ? "" : movedTo; }
+        public ExplainReply movedTo(String value) { movedTo = value; return this; }
+
+        String lastError;
+        /** The whole error that the explanation mentions. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public ExplainReply lastError(String value) { lastError = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {reason, explanation, id, until, ahead, behind, consumer, user, movedTo,
+                lastError});
+            out.text(25, reason);
+            out.text(490, explanation);
+            out.id(27, id);
+            out.time(134, until);
+            out.unsigned(491, ahead);
+            out.id(492, behind);
+            out.text(97, consumer);
+            out.text(172, user);
+            out.text(58, movedTo);
+            out.text(98, lastError);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 25 -> reason = in.text();
+                case 490 -> explanation = in.text();
+                case 27 -> id = in.id();
+                case 134 -> until = in.time();
+                case 491 -> ahead = in.unsigned();
+                case 492 -> behind = in.id();
+                case 97 -> consumer = in.text();
+                case 172 -> user = in.text();
+                case 58 -> movedTo = in.text();
+                case 98 -> lastError = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record error_count. */
+    public static final class ErrorCount extends Fields {
+        byte[] errorId;
+        /** Identifies the error in requests. */
+        public byte[] errorId() { return errorId == null ? new byte[0] : errorId; }
+        public ErrorCount errorId(byte[] value) { errorId = value; return this; }
+
+        String summary;
+        /** The line that they share, up to 200 bytes; empty if no error was given. */
+        public String summary() { return summary == null ? "" : summary; }
+        public ErrorCount summary(String value) { summary = value; return this; }
+
+        String lastError;
+        /** The whole error of the first; expired or displaced if that was the cause. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public ErrorCount lastError(String value) { lastError = value; return this; }
+
+        Long count;
+        /** Number of dead letters with this error. */
+        public long count() { return count == null ? 0 : count; }
+        public ErrorCount count(long value) { count = value; return this; }
+
+        Instant failedAt;
+        /** Unix ms of the latest one; for a parked message, the start of its last delivery. Null if absent. */
+        public Instant failedAt() { return failedAt; }
+        public ErrorCount failedAt(Instant value) { failedAt = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {errorId, summary, lastError, count, failedAt});
+            out.bytes(494, errorId);
+            out.text(496, summary);
+            out.text(98, lastError);
+            out.unsigned(28, count);
+            out.time(497, failedAt);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 494 -> errorId = in.bytes();
+                case 496 -> summary = in.text();
+                case 98 -> lastError = in.text();
+                case 28 -> count = in.unsigned();
+                case 497 -> failedAt = in.time();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record failed_list_reply. */
+    public static final class FailedListReply extends Fields {
+        List<Message> messages;
+        /** Parked ones first; queue tells where each is. */
+        public List<Message> messages() { return messages == null ? List.of() : messages; }
+        public FailedListReply messages(List<Message> value) { messages = value; return this; }
+
+        List<ErrorCount> errors;
+        /** With by_error: the errors that this request found, the most frequent first. */
+        public List<ErrorCount> errors() { return errors == null ? List.of() : errors; }
+        public FailedListReply errors(List<ErrorCount> value) { errors = value; return this; }
+
+        byte[] cursor;
+        /** Repeat the request with it; absent on the last page. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FailedListReply cursor(byte[] value) { cursor = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {messages, errors, cursor});
+            out.records(89, messages);
+            out.records(495, errors);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 89 -> messages = in.records(Message::new);
+                case 495 -> errors = in.records(ErrorCount::new);
+                case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record failed_reply. */
+    public static final class FailedReply extends Fields {
+        Long count;
+        /** Number of messages retried or deleted. */
+        public long count() { return count == null ? 0 : count; }
+        public FailedReply count(long value) { count = value; return this; }
+
+        Long skipped;
+        /** Number of selected messages that were not. */
+        public long skipped() { return skipped == null ? 0 : skipped; }
+        public FailedReply skipped(long value) { skipped = value; return this; }
+
+        String explanation;
+        /** Why the last of those was skipped. */
+        public String explanation() { return explanation == null ? "" : explanation; }
+        public FailedReply explanation(String value) { explanation = value; return this; }
+
+        byte[] cursor;
+        /** Repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FailedReply cursor(byte[] value) { cursor = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {count, skipped, explanation, cursor});
+            out.unsigned(28, count);
+            out.unsigned(165, skipped);
+            out.text(490, explanation);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 28 -> count = in.unsigned();
+                case 165 -> skipped = in.unsigned();
+                case 490 -> explanation = in.text();
+                case 30 -> cursor = in.bytes();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,240 @@
+/* explain.c: EXPLAIN: add the leader's connections to what the state says, and leave out what
+ * the caller may not see.
+ *
+ * A consumer is a receive that waits, a subscription, or a connection that has received from
+ * the queue before. A gateway's connection outlives its clients, so its earlier receives count
+ * only while it has work in hand, or for a moment after one that the next may follow. */
+#include "broker/daemon/request/dispatch_inside.h"
+#include "broker/daemon/request/explain_words.h"
+#include "proto/tag_filter.h"
+
+#define GATEWAY_POLL_MS 2000
+
+struct survey {
+    struct machine *machine;
+    const struct op_explain *op;
+    const struct explanation *e;
+    const struct explain_message *next; /* the ready message that a filter must pass */
+    const struct explain_message *held; /* NULL: no holder is looked for */
+    const struct dispatch_session *holder;
+    bool holders_differ; /* several connections fit */
+    bool users_differ;
+    int64_t now_ms;
+    struct explain_consumers found;
+};
+
+static bool is_gateway(const struct dispatch_session *s)
+{
+    return slice_equal(slice_of(s->actor, s->actor_len), slice_text(USAGE_GATEWAY));
+}
+
+static void add_consumer(struct survey *v, struct slice filter, bool whole,
+                         bool waiting)
+{
+    bool of_queue = !v->op->has_id && v->op->key.data == NULL;
+    bool matches =
+        of_queue ? machine_may_receive(v->machine, v->e->queue, filter, whole)
+                 : (whole && v->e->group.len > 0) || filter_takes(filter, v->next->tag);
+
+    v->found.count++;
+    v->found.matching += matches;
+    v->found.waiting += matches && waiting;
+    if (!matches) {
+        v->found.filter = filter;
+    }
+}
+
+static void add_request(struct survey *v, const struct request *r)
+{
+    const struct receive *receive = (const struct receive *)(const void *)r;
+
+    if (r->op == OP_SUBSCRIBE && slice_equal(subscription_queue(r), v->op->queue)) {
+        add_consumer(v, subscription_filter(r), false, subscription_credit_left(r) > 0);
+    }
+    for (uint32_t i = 0; r->op == OP_RECEIVE && i < receive->waiter.want_count; i++) {
+        if (receive->waiter.wants[i].queue == v->e->queue) {
+            add_consumer(v, receive->filter, receive->whole, true);
+        }
+    }
+}
+
+/* Leases store the consumer's name and not its connection. */
+static void match_holder(struct survey *v, const struct dispatch_session *s,
+                         const struct usage_receiver *use)
+{
+    if (v->held == NULL || use->first_ms == 0 || use->first_ms > v->held->since_ms ||
+        use->last_ms < v->held->since_ms ||
+        !(use->has_many_names || slice_equal(use->consumer, v->held->consumer))) {
+        return;
+    }
+    if (v->holder != NULL) {
+        v->holders_differ = true;
+        v->users_differ |= strcmp(v->holder->auth.user, s->auth.user) != 0;
+    }
+    v->holder = s;
+}
+
+static void add_session(struct survey *v, const struct dispatch_session *s)
+{
+    uint32_t before = v->found.count;
+    struct usage_receiver use;
+    int64_t idle_ms;
+
+    for (const struct request *r = s->requests; r != NULL; r = r->next) {
+        if (!r->in_doubt) {
+            add_request(v, r);
+        }
+    }
+    if (!usage_receiver(&s->usage, v->op->queue, &use)) {
+        return;
+    }
+    match_holder(v, s, &use);
+    idle_ms = v->now_ms > use.asked_ms ? v->now_ms - use.asked_ms : 0;
+    if (is_gateway(s) && (v->found.idle_ms < 0 || idle_ms < v->found.idle_ms)) {
+        v->found.idle_ms = idle_ms;
+    }
+    if (v->found.count == before &&
+        (!is_gateway(s) || (use.holds && v->e->leased > 0) ||
+         (idle_ms < GATEWAY_POLL_MS &&
+          (use.was_served || !filter_is_open(use.filter))))) {
+        add_consumer(v, use.filter, use.whole, false);
+    }
+}
+
+static bool may(struct machine *m, struct slice viewer, uint32_t right,
+                struct slice name)
+{
+    return viewer.data == NULL || (machine_rights_implied(machine_rights(
+                                       m, viewer, name, right == RIGHT_CLUSTER)) &
+                                   right) != 0;
+}
+
+/* Users and addresses are shown as by CONNECTION_LIST, and to the user itself. */
+static void name_holder(struct survey *v, struct slice viewer)
+{
+    const struct dispatch_session *s = v->holder;
+
+    if (s == NULL || v->users_differ ||
+        !(may(v->machine, viewer, RIGHT_CLUSTER, slice_text("")) ||
+          (s->auth.known && slice_equal(viewer, slice_text(s->auth.user))))) {
+        return;
+    }
+    if (s->auth.known) {
+        v->found.user = slice_text(s->auth.user);
+    }
+    if (!v->holders_differ && !is_gateway(s)) {
+        v->found.address = slice_text(s->peer);
+    }
+}
+
+/* The name of a queue's own dead-letter queue is one of its attributes, and no secret. */
+static void hide_other_queue(struct machine *m, struct slice viewer,
+                             struct explanation *e)
+{
+    if (e->moved_to.len > 0 && !may(m, viewer, RIGHT_RECEIVE, e->moved_to)) {
+        e->message.error = (struct slice){0};
+        e->moved_to = e->is_retriable ? e->moved_to : (struct slice){0};
+        e->is_retriable = false;
+    }
+}
+
+static int find_push_target(struct dispatch *d, struct survey *v)
+{
+    const struct op_push_list op = {.queue = v->op->queue, .limit = 1};
+    struct op_reply reply = {.op = OP_PUSH_LIST};
+
+    machine_push_list(v->machine, &op, v->now_ms, &d->arena, &reply);
+    if (reply.error.status != HF_OK || reply.push_list.count == 0) {
+        return reply.error.status == HF_E_MEMORY_LOW ? HF_E_MEMORY_LOW : HF_OK;
+    }
+    v->found.push = reply.push_list.targets;
+    return push_reports_add(d, &op, &reply.push_list);
+}
+
+/* The state has nothing against the message, or against the first of its group. */
+static void blame_consumers(struct explanation *e,
+                            const struct explain_consumers *found)
+{
+    const struct op_push_target *push = found->push;
+
+    if (push == NULL) {
+        if (e->reason == EXPLAIN_READY && found->matching == 0) {
+            e->reason =
+                found->count == 0 ? EXPLAIN_NO_CONSUMER : EXPLAIN_FILTER_MISMATCH;
+        }
+    } else if (push->state == PUSH_STOPPED) {
+        e->reason = EXPLAIN_PUSH_STOPPED;
+    } else if (push->served_by == 0 && push->state != PUSH_HELD) {
+        e->reason = EXPLAIN_PUSH_NO_GATEWAY;
+    } else if (push->state != PUSH_ACTIVE) {
+        e->reason = EXPLAIN_PUSH_HELD;
+        e->until_ms = push->until;
+    }
+}
+
+static void fill_reply(const struct explanation *e, const struct survey *v,
+                       struct op_explain_reply *out)
+{
+    static const char *const reasons[] = {
+#define X(name, word) #word,
+        EXPLAIN_REASON_MAP(X)
+#undef X
+    };
+    const struct explain_message *cause =
+        e->reason == EXPLAIN_BEHIND_GROUP ? &e->other : &e->message;
+
+    out->reason = slice_text(reasons[e->reason]);
+    out->id = e->message.id;
+    out->until = e->until_ms != 0 ? e->until_ms : cause->due_ms;
+    out->ahead = e->ahead;
+    out->moved_to = e->moved_to;
+    out->user = v->found.user;
+    if (e->reason == EXPLAIN_BEHIND_GROUP) {
+        out->behind = e->other.id;
+    }
+    if (v->held != NULL) {
+        out->consumer = v->held->consumer;
+    }
+    if (cause->retry || cause->state == MESSAGE_PARKED ||
+        e->reason == EXPLAIN_DEAD_LETTERED) {
+        out->last_error = cause->error;
+    } else if (v->found.push != NULL && v->found.push->state != PUSH_ACTIVE) {
+        out->last_error = v->found.push->last_error;
+    }
+}
+
+void explain_answer(struct dispatch *d, const struct dispatch_session *s,
+                    const struct op_explain *op, struct op_reply *reply)
+{
+    struct slice viewer = gate_viewer(d, s);
+    struct explanation e;
+    struct survey v = {.machine = raftlog_machine(d->log),
+                       .op = op,
+                       .e = &e,
+                       .now_ms = reply->stamp.cluster_ms,
+                       .found.idle_ms = -1};
+
+    if (machine_explain(v.machine, op, v.now_ms, &d->arena, &e, &reply->error) !=
+        HF_OK) {
+        return;
+    }
+    hide_other_queue(v.machine, viewer, &e);
+    v.next = e.other.state == MESSAGE_READY ? &e.other : &e.message;
+    v.held = e.message.state == MESSAGE_LEASED ? &e.message
+             : e.other.state == MESSAGE_LEASED ? &e.other
+                                               : NULL;
+    for (const struct dispatch_session *one = d->listed; one != NULL;
+         one = one->listed_next) {
+        add_session(&v, one);
+    }
+    name_holder(&v, viewer);
+    if (e.reason == EXPLAIN_READY || e.other.state == MESSAGE_READY) {
+        reply->error.status = find_push_target(d, &v);
+        blame_consumers(&e, &v.found);
+    }
+    fill_reply(&e, &v, &reply->explain);
+    reply->explain.explanation = explain_words(op, &e, &v.found, v.now_ms, &d->arena);
+    if (reply->explain.explanation.data == NULL) {
+        reply->error.status = HF_E_MEMORY_LOW;
+    }
+}

@@ -1,0 +1,502 @@
+/* explain.c: see explain.h. The tests for a ready message follow those of receive.c. */
+#include "raftlog/machine/explain.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/acked.h"
+#include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lookup.h"
+#include "raftlog/machine/pause.h"
+#include "raftlog/machine/refuse.h"
+#include "raftlog/machine/schedule/due.h"
+
+struct explaining {
+    struct machine *m;
+    struct queue *q;
+    struct arena *arena;
+    struct explanation *out;
+    int64_t now_ms;
+    bool out_of_memory;
+};
+
+static struct slice keep(struct explaining *x, const uint8_t *data, uint32_t len)
+{
+    const void *copy = len > 0 ? arena_copy(x->arena, data, len) : NULL;
+
+    x->out_of_memory |= len > 0 && copy == NULL;
+    return copy != NULL ? slice_of(copy, len) : (struct slice){0};
+}
+
+static struct slice field_of(struct explaining *x, uint64_t id, enum message_field kind)
+{
+    uint8_t copy[LIMIT_GROUP > LIMIT_TAG ? LIMIT_GROUP : LIMIT_TAG];
+    struct slice field;
+
+    return message_field(x->m->store, id, kind, copy, sizeof copy, &field) == HF_OK
+               ? keep(x, field.data, field.len)
+               : (struct slice){0};
+}
+
+/* Describe a live message of the queue. False: it is not there. */
+static bool describe(struct explaining *x, struct message_id id, struct lookup *found,
+                     struct explain_message *out)
+{
+    struct op_error ignored = {0};
+    struct message message;
+
+    if (lookup_message(x->m, x->q, id, x->arena, found, &ignored) != HF_OK ||
+        !message_peek(x->m->store, id.low, &message)) {
+        return false;
+    }
+    if (!found->exact) {
+        lookup_lease(x->m, x->q, id.low, found);
+    }
+    *out = (struct explain_message){
+        .id = machine_message_id(x->m, message.sent_ms, id.low),
+        .state = found->place.state,
+        .retry = (found->slot.flags & SLOT_RETRY) != 0,
+        .failures = found->slot.failures,
+        .due_ms = found->place.due_ms,
+        .since_ms = found->slot.since_ms,
+        .consumer = keep(x, found->slot.consumer, found->slot.consumer_len),
+        .error = keep(x, found->slot.error, found->slot.error_len),
+        .tag = field_of(x, id.low, FIELD_TAG),
+    };
+    return true;
+}
+
+static void describe_other(struct explaining *x, enum message_state state, uint64_t id)
+{
+    struct lookup found;
+
+    if (id == 0 || !describe(x, (struct message_id){0, id}, &found, &x->out->other)) {
+        x->out->other.state = state;
+    }
+}
+
+/* ---- searching ---- */
+
+/* The live entries of one place of the queue, in the order of their keys. */
+struct scan {
+    struct explaining *x;
+    enum store_tree tree;
+    uint8_t prefix[12];
+    uint32_t prefix_len;
+    uint32_t seen;
+    uint64_t id;
+    struct slot slot;
+};
+
+static void scan_open(struct scan *s, struct explaining *x, enum message_state state,
+                      uint32_t bit)
+{
+    s->x = x;
+    s->tree = place_tree(state);
+    s->seen = 0;
+    bytes_put_u32(s->prefix, x->q->number | bit);
+    s->prefix[4] = state == MESSAGE_LEASED ? LANE_LEASE : LANE_SCHEDULED;
+    s->prefix_len = s->tree == TREE_DUE ? 5 : 4;
+}
+
+static bool scan_next(struct scan *s)
+{
+    struct store *store = s->x->m->store;
+    struct slice key;
+    struct slice value;
+
+    while (s->seen < EXPLAIN_SEARCHED &&
+           (s->seen++ == 0
+                ? store_seek(store, s->tree, slice_of(s->prefix, s->prefix_len), &key,
+                             &value)
+                : store_next(store, s->tree, &key, &value)) &&
+           key.len >= 20 && memcmp(key.data, s->prefix, s->prefix_len) == 0 &&
+           place_slot(s->x->m, value, &s->slot)) {
+        s->id = bytes_get_u64(key.data + key.len - 8);
+        if (!place_is_purged(s->x->q, s->id, &s->slot)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The id of the first message in a place, or 0. */
+static uint64_t first_in(struct explaining *x, enum message_state state, uint32_t bit)
+{
+    struct scan s;
+
+    scan_open(&s, x, state, bit);
+    return scan_next(&s) ? s.id : 0;
+}
+
+/* The first one with these flags that belongs to the group. No index has this. */
+static uint64_t first_of_group(struct explaining *x, enum message_state state,
+                               uint16_t flags)
+{
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
+    struct scan s;
+
+    scan_open(&s, x, state, 0);
+    for (uint32_t read = 0; read < LIMIT_CONTENTS && scan_next(&s);) {
+        if ((s.slot.flags & flags) != flags) {
+            continue;
+        }
+        read++;
+        if (message_field(x->m->store, s.id, FIELD_GROUP, copy, sizeof copy, &name) ==
+                HF_OK &&
+            slice_equal(name, x->out->group)) {
+            return s.id;
+        }
+    }
+    return 0;
+}
+
+/* The first entry of a group in `ready` or in `held`. */
+static uint64_t first_by_number(struct explaining *x, enum store_tree tree,
+                                uint32_t bit, const struct group *g)
+{
+    uint8_t prefix[12];
+    struct slice key;
+    struct slice value;
+
+    bytes_put_u32(prefix, x->q->number | bit);
+    bytes_put_u64(prefix + 4, g->number);
+    return store_seek(x->m->store, tree, slice_of(prefix, sizeof prefix), &key,
+                      &value) &&
+                   key.len == GROUPED_KEY_BYTES && memcmp(key.data, prefix, 12) == 0
+               ? bytes_get_u64(key.data + 20)
+               : 0;
+}
+
+static bool precedes(const struct scan *s, uint64_t id, const struct slot *slot)
+{
+    if (s->slot.priority != slot->priority) {
+        return s->slot.priority < slot->priority;
+    }
+    return s->slot.position_ms != slot->position_ms
+               ? s->slot.position_ms < slot->position_ms
+               : s->id < id;
+}
+
+static void count_ahead(struct explaining *x, uint64_t id, const struct slot *slot)
+{
+    struct explanation *out = x->out;
+    struct scan s;
+
+    for (scan_open(&s, x, MESSAGE_READY, 0); scan_next(&s) && precedes(&s, id, slot);) {
+        out->ahead++;
+    }
+    for (scan_open(&s, x, MESSAGE_READY, GROUPED_BIT);
+         out->ahead < EXPLAIN_SEARCHED && scan_next(&s);) {
+        out->ahead += precedes(&s, id, slot);
+    }
+    /* Groups are delivered in runs or in turns, and some may be held back. */
+    out->ahead_is_rough =
+        out->ahead > 0 &&
+        (x->q->grouped > 0 || x->q->config.value[QUEUE_priority_aging] != 0);
+}
+
+/* ---- a live message ---- */
+
+/* False: its group does not hold it back. */
+static bool explain_closed_group(struct explaining *x, const struct group *g)
+{
+    struct explanation *out = x->out;
+    int64_t most = x->q->config.value[QUEUE_max_inflight_per_group];
+
+    if (g->open) {
+        return false;
+    }
+    out->reason = EXPLAIN_BEHIND_GROUP;
+    if (group_is_blocked(x->q, g)) {
+        describe_other(x, MESSAGE_PARKED,
+                       first_of_group(x, MESSAGE_PARKED, SLOT_GROUPED));
+    } else if (g->waiting > 0) {
+        describe_other(x, MESSAGE_SCHEDULED,
+                       first_of_group(x, MESSAGE_SCHEDULED, SLOT_GROUPED | SLOT_RETRY));
+        out->other.retry = true;
+    } else if ((int64_t)g->leased >= most) {
+        describe_other(x, MESSAGE_LEASED, first_by_number(x, TREE_HELD, 0, g));
+        out->reason = most > 1 ? EXPLAIN_GROUP_INFLIGHT_LIMIT : EXPLAIN_BEHIND_GROUP;
+        out->leased = g->leased;
+        out->limit = most;
+    } else {
+        out->reason = EXPLAIN_GROUP_RATE_LIMIT;
+        out->until_ms = group_rate_waits_until(x->m, x->q, out->group);
+        out->limit = x->q->config.value[QUEUE_group_rate];
+        return out->until_ms != 0;
+    }
+    return true;
+}
+
+/* False: the queue does not hold its ready messages back. */
+static bool explain_limits(struct explaining *x)
+{
+    const struct queue *q = x->q;
+    struct explanation *out = x->out;
+
+    out->limit = q->config.value[QUEUE_max_inflight];
+    if (out->limit != 0 && q->leased >= (uint64_t)out->limit) {
+        out->reason = EXPLAIN_INFLIGHT_LIMIT;
+    } else if (rate_limited_until(q, x->now_ms) != 0) {
+        out->reason = EXPLAIN_RATE_LIMIT;
+        out->until_ms = rate_limited_until(q, x->now_ms);
+        out->limit = q->config.value[QUEUE_rate];
+    } else if (q->config.value[QUEUE_single_active_consumer] != 0 && q->leased > 0) {
+        out->reason = EXPLAIN_SINGLE_ACTIVE_CONSUMER;
+        describe_other(x, MESSAGE_LEASED, first_in(x, MESSAGE_LEASED, 0));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static bool explain_pause(struct explaining *x)
+{
+    if (!pause_holds(x->m, x->q, PAUSE_RECEIVE)) {
+        return false;
+    }
+    x->out->reason = EXPLAIN_PAUSED;
+    x->out->until_ms = x->q->paused_until;
+    x->out->pause_reason = keep(x, x->q->pause_reason, x->q->pause_reason_len);
+    return true;
+}
+
+static void explain_ready(struct explaining *x, uint64_t id, const struct slot *slot)
+{
+    struct group g = {.known = false};
+    uint64_t head = id;
+
+    if ((slot->flags & SLOT_GROUPED) != 0) {
+        x->out->group = field_of(x, id, FIELD_GROUP);
+    }
+    if (x->out->group.len > 0) {
+        group_load(x->m, x->q, x->out->group, &g);
+        head = first_by_number(x, TREE_READY, GROUPED_BIT, &g);
+    }
+    if (explain_pause(x) || (g.known && explain_closed_group(x, &g))) {
+        return;
+    }
+    count_ahead(x, id, slot);
+    if (explain_limits(x)) {
+        return;
+    }
+    if (head != id) {
+        x->out->reason = EXPLAIN_BEHIND_GROUP;
+        describe_other(x, MESSAGE_READY, head);
+        return;
+    }
+    x->out->reason = EXPLAIN_READY;
+}
+
+static bool explain_live(struct explaining *x, struct message_id id)
+{
+    struct explanation *out = x->out;
+    struct lookup found;
+
+    if (!describe(x, id, &found, &out->message)) {
+        return false;
+    }
+    switch (found.place.state) {
+    case MESSAGE_READY:
+        explain_ready(x, id.low, &found.slot);
+        break;
+    case MESSAGE_SCHEDULED:
+        out->reason = out->message.retry ? EXPLAIN_RETRYING : EXPLAIN_SCHEDULED;
+        break;
+    case MESSAGE_LEASED:
+        out->reason = EXPLAIN_LEASED;
+        break;
+    default:
+        out->reason = EXPLAIN_PARKED;
+        break;
+    }
+    return true;
+}
+
+/* ---- a message that has left ---- */
+
+/* It lives in another queue. If it was never in this one, nothing is told. */
+static void explain_elsewhere(struct explaining *x, const struct queue *holder,
+                              uint64_t id, const struct message *message)
+{
+    struct explanation *out = x->out;
+    struct dead_letter letter;
+
+    if (dead_letter_from(x->m, id, x->q, &letter)) {
+        out->reason = EXPLAIN_DEAD_LETTERED;
+        out->dead_reason = dead_reason_name(letter.reason);
+        out->gone_ms = letter.at_ms;
+        out->gone_is_exact = true;
+        out->message.failures =
+            letter.reason == DEAD_DELIVERIES ? letter.deliveries : letter.failures;
+        out->message.error = keep(x, letter.error.data, letter.error.len);
+    } else if (message->queue == x->q->number) {
+        out->reason = EXPLAIN_MOVED;
+    } else {
+        return;
+    }
+    out->message.id = machine_message_id(x->m, message->sent_ms, id);
+    out->moved_to = keep(x, holder->name, holder->name_len);
+    out->is_retriable = holder == dead_letter_queue(x->m, x->q);
+}
+
+/* WEAK: a tombstone does not name its queue, so for five minutes the id of another queue's
+ * message is explained too, as by GET, unless the totals of this queue rule it out. */
+static enum explain_reason reason_of_tombstone(struct explaining *x, uint64_t id)
+{
+    const struct queue *q = x->q;
+    const struct queue *to = dead_letter_queue(x->m, q);
+    bool may_have_left = q->dead_lettered > 0;
+    uint32_t word;
+
+    switch (gone_find_when(x->m, id, &word, &x->out->gone_ms)) {
+    case GONE_ACKED:
+        return q->acked_total > 0 || may_have_left ? EXPLAIN_ACKED : EXPLAIN_UNKNOWN;
+    case GONE_EXPIRED:
+        return q->expired > 0 || may_have_left ? EXPLAIN_EXPIRED : EXPLAIN_UNKNOWN;
+    case GONE_CANCELLED:
+        return EXPLAIN_CANCELLED;
+    case GONE_PURGED:
+        return EXPLAIN_PURGED;
+    case GONE_DEAD_LETTERED: /* to a queue that does not have it any more */
+        x->out->gone_ms = 0;
+        return word == q->number || (to != NULL && word == to->number && may_have_left)
+                   ? EXPLAIN_PURGED
+                   : EXPLAIN_UNKNOWN;
+    default:
+        return id < q->floor_id && q->purged > 0 ? EXPLAIN_PURGED : EXPLAIN_UNKNOWN;
+    }
+}
+
+static void explain_gone(struct explaining *x, struct message_id id)
+{
+    struct explanation *out = x->out;
+    struct queue *holder = place_queue(x->m, id.low);
+    struct message message;
+    struct slot slot;
+    struct place place;
+    bool stored = id.low != 0 && message_peek(x->m->store, id.low, &message);
+
+    if (id.low == 0 ||
+        (stored && id.high != 0 &&
+         id.high != machine_message_id(x->m, message.sent_ms, id.low).high)) {
+        return;
+    }
+    if (stored && holder != NULL && holder != x->q &&
+        (place_find(x->m, holder, id.low, &slot, &place) ||
+         place.state == MESSAGE_LEASED)) {
+        explain_elsewhere(x, holder, id.low, &message);
+        return;
+    }
+    if (stored && holder == x->q && acked_when(x->m, x->q, id.low, &out->gone_ms)) {
+        out->reason = EXPLAIN_ACKED;
+        out->gone_is_exact = true;
+    } else if (!stored || holder == x->q || message.queue == x->q->number) {
+        out->reason = reason_of_tombstone(x, id.low);
+    }
+    if (out->reason != EXPLAIN_UNKNOWN) {
+        out->message.id = id;
+    }
+}
+
+/* ---- the three questions ---- */
+
+static void explain_key(struct explaining *x, struct slice key)
+{
+    uint64_t first = 0;
+    uint64_t id = 0;
+    struct slot slot;
+    struct place place;
+
+    for (uint32_t n = 0; n < LIMIT_FIRE && keys_next(x->m, x->q->number, key, &id);
+         n++) {
+        if (place_find(x->m, x->q, id, &slot, &place) && x->out->peers++ == 0) {
+            first = id;
+        }
+    }
+    if (first != 0) {
+        (void)explain_live(x, (struct message_id){0, first}); /* it was just found */
+    } else if (failed_find_key(x->m, x->q, key, &id) != NULL) {
+        explain_gone(x, (struct message_id){0, id});
+    }
+}
+
+/* A ready message that could be delivered, if there is one; else any ready one. */
+static uint64_t first_ready(struct explaining *x)
+{
+    uint8_t from[READY_KEY_BYTES];
+    struct slice key;
+    struct slice value;
+    uint64_t id = first_in(x, MESSAGE_READY, 0);
+    bool more =
+        id == 0 && store_seek(x->m->store, TREE_HEAD,
+                              ready_key(from, x->q->number, 0, 0, 0), &key, &value);
+
+    for (uint32_t n = 0;
+         more && n < EXPLAIN_SEARCHED && bytes_get_u32(key.data) == x->q->number; n++) {
+        if (value.len >= 8 && bytes_get_u64(value.data) == x->q->floor_id) {
+            return bytes_get_u64(key.data + 16);
+        }
+        more = store_next(x->m->store, TREE_HEAD, &key, &value);
+    }
+    return id != 0 ? id : first_in(x, MESSAGE_READY, GROUPED_BIT);
+}
+
+static void explain_queue(struct explaining *x)
+{
+    const struct queue *q = x->q;
+    struct explanation *out = x->out;
+    enum message_state state = q->ready > 0       ? MESSAGE_READY
+                               : q->leased > 0    ? MESSAGE_LEASED
+                               : q->scheduled > 0 ? MESSAGE_SCHEDULED
+                                                  : MESSAGE_PARKED;
+    const uint64_t counts[] = {[MESSAGE_READY] = q->ready,
+                               [MESSAGE_LEASED] = q->leased,
+                               [MESSAGE_SCHEDULED] = q->scheduled,
+                               [MESSAGE_PARKED] = q->parked};
+    uint64_t id;
+
+    out->peers = counts[state];
+    if (explain_pause(x)) {
+        return;
+    }
+    if (out->peers == 0) {
+        out->reason = EXPLAIN_EMPTY;
+        return;
+    }
+    id = state == MESSAGE_READY ? first_ready(x) : first_in(x, state, 0);
+    (void)explain_live(x, (struct message_id){0, id}); /* else the reason is unknown */
+}
+
+int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_ms,
+                    struct arena *arena, struct explanation *out,
+                    struct op_error *error)
+{
+    struct explaining x = {m,    queue_find(&m->queues, op->queue), arena, out, now_ms,
+                           false};
+
+    if (x.q == NULL) {
+        return refuse_queue(arena, error, op->queue);
+    }
+    (void)machine_count_dead_letters(m,
+                                     LIMIT_FIRE); /* the daemon takes further steps */
+    *out = (struct explanation){.queue = x.q->number,
+                                .leased = x.q->leased,
+                                .period_ms = x.q->config.value[QUEUE_rate_period],
+                                .dead = x.q->parked + x.q->dead_away};
+    if (op->has_id) {
+        if (!explain_live(&x, op->id)) {
+            explain_gone(&x, op->id);
+        }
+    } else if (op->key.data != NULL) {
+        explain_key(&x, op->key);
+    } else {
+        explain_queue(&x);
+    }
+    error->status = x.out_of_memory ? HF_E_MEMORY_LOW : HF_OK;
+    return error->status;
+}

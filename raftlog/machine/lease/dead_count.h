@@ -1,0 +1,28 @@
+/* dead_count.h: how many dead letters each queue has in its dead-letter queue.
+ *
+ * The counts are derived, and kept in memory only: no command may decide by them. So they
+ * need no cluster level, and cover the dead letters of every release.
+ *
+ * A walk over the `dead` tree, in the order of ids and in bounded steps, takes the first
+ * count. Messages that it has passed are followed as they enter and leave their places. The
+ * rare events that cannot be followed start the walk again.
+ *
+ * WEAK: the counts are too low until the walk has ended, which takes about a second for a
+ * million dead letters. They are only shown. */
+#ifndef HF_RAFTLOG_DEAD_COUNT_H
+#define HF_RAFTLOG_DEAD_COUNT_H
+
+#include "raftlog/machine/place.h"
+
+/* A message enters a place of q. */
+void dead_count_enter(struct machine *m, struct queue *q, uint64_t id,
+                      const struct slot *slot);
+/* The message under the cursor of this state's tree is about to leave q. */
+void dead_count_leave(struct machine *m, struct queue *q, enum message_state state);
+/* All messages of q are purged. */
+void dead_count_purged(struct machine *m, struct queue *q);
+void dead_count_restart(struct machine *m);
+/* Let the walk pass at most `budget` messages. True: it has not ended. */
+bool dead_count_step(struct machine *m, uint32_t budget);
+
+#endif

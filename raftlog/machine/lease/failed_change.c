@@ -1,0 +1,145 @@
+/* failed_change.c: FAILED_RETRY and FAILED_DELETE (level 4).
+ *
+ * A parked message is retried as by a kick, and one in the dead-letter queue as by a redrive.
+ * Either leaves its place and enters the next within one command, so it is never lost or
+ * doubled. */
+#include "raftlog/machine/apply.h"
+#include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/pause.h"
+#include "raftlog/machine/refuse.h"
+
+/* The two requests have the same fields. */
+struct selection {
+    struct slice queue;
+    const struct op_failed_entry *entries;
+    uint32_t count;
+    struct failed_filter filter;
+    struct slice cursor;
+};
+
+#define SELECTION_OF(op)                                                               \
+    (&(struct selection){(op)->queue, (op)->entries, (op)->count,                      \
+                         failed_filter_of((op)->error_id, (op)->last_error),           \
+                         (op)->cursor})
+
+/* Retry or delete the message under the cursor. Returns NULL, or why it was skipped. */
+typedef const char *change_fn(struct machine *m, struct queue *q, struct failed *f);
+
+static const char *retry(struct machine *m, struct queue *q, struct failed *f)
+{
+    if (f->holder == q) {
+        return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
+    }
+    if (pause_holds(m, q, PAUSE_SEND)) {
+        return "the queue is paused for sending";
+    }
+    if ((int64_t)f->slot.bytes > q->config.value[QUEUE_max_message_bytes]) {
+        return "it is larger than the queue's max_message_bytes";
+    }
+    if (queue_is_full(q, f->slot.bytes)) {
+        return "the queue is full";
+    }
+    place_drop(m, f->holder, f->place.state);
+    dead_letter_bring(m, f->holder, q, f->id, &f->slot);
+    return NULL;
+}
+
+static const char *discard(struct machine *m, struct queue *q, struct failed *f)
+{
+    (void)q;
+    place_drop(m, f->holder, f->place.state);
+    gone_put(m, f->id, GONE_CANCELLED);
+    (void)place_forget(m, f->holder, f->id, &f->slot); /* the caller bounds the cost */
+    return NULL;
+}
+
+static void skip(struct op_failed_reply *reply, const char *why)
+{
+    reply->skipped++;
+    reply->explanation = slice_text(why);
+}
+
+static void change_one(struct machine *m, struct queue *q, struct failed *f,
+                       change_fn *change, struct op_failed_reply *reply)
+{
+    const char *why = f->place.state == MESSAGE_LEASED
+                          ? "a consumer of the dead-letter queue holds it"
+                          : change(m, q, f);
+
+    if (why != NULL) {
+        skip(reply, why);
+        return;
+    }
+    reply->count++;
+    m->chain = machine_mix(m->chain, f->id);
+}
+
+static int open_walk(struct machine *m, const struct selection *s,
+                     struct failed_walk *w, struct op_error *error)
+{
+    struct queue *q = queue_find(&m->queues, s->queue);
+
+    *w = (struct failed_walk){0};
+    return q == NULL ? refuse_queue(&m->arena, error, s->queue)
+                     : failed_walk_open(w, m, q, s->cursor, &m->arena, error);
+}
+
+static void change_all(struct machine *m, const struct selection *s, change_fn *change,
+                       struct op_reply *reply)
+{
+    struct failed_walk w;
+    struct failed f;
+
+    if (open_walk(m, s, &w, &reply->error) != HF_OK) {
+        return;
+    }
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (failed_find(m, w.q, s->entries[i].id, &f)) {
+            change_one(m, w.q, &f, change, &reply->failed);
+        } else {
+            skip(&reply->failed, "it is not a dead letter of this queue");
+        }
+    }
+    if (s->count > 0) {
+        return;
+    }
+    w.filter = s->filter;
+    w.budget = LIMIT_FIRE;
+    while (failed_walk_next(&w, &f)) {
+        uint32_t parts = f.slot.bytes >> 16; /* of a body that is deleted */
+
+        w.budget -= parts < w.budget ? parts : w.budget;
+        change_one(m, w.q, &f, change, &reply->failed);
+        failed_walk_pass(&w);
+    }
+    if (!failed_walk_cursor(&w, &m->arena, &reply->failed.cursor)) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
+    }
+}
+
+int check_failed_retry(struct machine *m, const struct op_failed_retry *op,
+                       struct op_error *error)
+{
+    struct failed_walk w;
+
+    return open_walk(m, SELECTION_OF(op), &w, error);
+}
+
+void apply_failed_retry(struct machine *m, const struct apply *a)
+{
+    change_all(m, SELECTION_OF(&a->request->failed_retry), retry, a->reply);
+}
+
+int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
+                        struct op_error *error)
+{
+    struct failed_walk w;
+
+    return open_walk(m, SELECTION_OF(op), &w, error);
+}
+
+void apply_failed_delete(struct machine *m, const struct apply *a)
+{
+    change_all(m, SELECTION_OF(&a->request->failed_delete), discard, a->reply);
+}

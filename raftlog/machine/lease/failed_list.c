@@ -1,0 +1,144 @@
+/* failed_list.c: FAILED_LIST: a page of the dead letters of a queue, or their errors. */
+#include "proto/bytes.h"
+#include "proto/error_text.h"
+#include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/read.h"
+#include "raftlog/machine/refuse.h"
+
+#include <stdlib.h>
+
+/* A hash table of the errors of one page, at most half full. */
+#define BUCKETS 2048u
+_Static_assert(BUCKETS >= 2 * LIMIT_LIST, "the table needs free buckets");
+
+static int list_messages(struct failed_walk *w, uint32_t limit, struct arena *arena,
+                         struct op_failed_list_reply *out)
+{
+    struct op_receive_reply page = {
+        .messages = arena_get(arena, limit * sizeof *page.messages)};
+    uint64_t bytes = 0;
+    struct failed f;
+
+    if (page.messages == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    while (failed_walk_next(w, &f) && page.count < limit) {
+        int rc = read_message(w->m, f.holder, f.id, &f.slot, f.place, arena,
+                              &page.messages[page.count]);
+
+        if (rc != HF_OK) {
+            store_expect(w->m->store, rc != HF_E_CORRUPT);
+            return rc;
+        }
+        if (!read_page_takes(&page, &bytes)) {
+            break;
+        }
+        failed_walk_pass(w);
+    }
+    out->messages = page.messages;
+    out->count = page.count;
+    return HF_OK;
+}
+
+static bool describe_error(struct slice error, uint64_t id, struct arena *arena,
+                           struct op_error_count *out)
+{
+    uint8_t *copy = arena_get(arena, ERROR_TEXT_ID_BYTES + error.len);
+
+    if (copy == NULL) {
+        return false;
+    }
+    bytes_put_u64(copy, id);
+    memcpy(copy + ERROR_TEXT_ID_BYTES, error.data, error.len);
+    out->error_id = slice_of(copy, ERROR_TEXT_ID_BYTES);
+    out->last_error = slice_of(copy + ERROR_TEXT_ID_BYTES, error.len);
+    out->summary = error_text_summary(out->last_error);
+    return true;
+}
+
+static int by_count(const void *left, const void *right)
+{
+    const struct op_error_count *a = left;
+    const struct op_error_count *b = right;
+
+    if (a->count != b->count) {
+        return a->count > b->count ? -1 : 1;
+    }
+    return memcmp(a->error_id.data, b->error_id.data, ERROR_TEXT_ID_BYTES);
+}
+
+static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *arena,
+                        struct op_failed_list_reply *out)
+{
+    struct op_error_count *buckets[BUCKETS] = {0};
+    uint64_t bytes = 0;
+    struct failed f;
+
+    out->errors = arena_get(arena, limit * sizeof *out->errors);
+    if (out->errors == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    for (; failed_walk_next(w, &f); failed_walk_pass(w)) {
+        uint64_t id = error_text_hash(error_text_line(f.error));
+        uint32_t at = (uint32_t)(machine_mix(0, id) % BUCKETS);
+
+        while (buckets[at] != NULL && bytes_get_u64(buckets[at]->error_id.data) != id) {
+            at = (at + 1) % BUCKETS;
+        }
+        if (buckets[at] == NULL) {
+            bytes += f.error.len;
+            if (out->error_count == limit || bytes > LIMIT_BATCH_BYTES) {
+                break;
+            }
+            buckets[at] = &out->errors[out->error_count++];
+            if (!describe_error(f.error, id, arena, buckets[at])) {
+                return HF_E_MEMORY_LOW;
+            }
+        }
+        buckets[at]->count++;
+        if (f.at_ms > buckets[at]->failed_at) {
+            buckets[at]->failed_at = f.at_ms;
+        }
+    }
+    qsort(out->errors, out->error_count, sizeof *out->errors, by_count);
+    return HF_OK;
+}
+
+void machine_failed_list(struct machine *m, const struct op_failed_list *op,
+                         struct arena *arena, struct op_reply *reply)
+{
+    struct op_failed_list_reply *out = &reply->failed_list;
+    struct queue *q = queue_find(&m->queues, op->queue);
+    struct failed_walk w;
+    int rc;
+
+    if (q == NULL) {
+        (void)refuse_queue(arena, &reply->error, op->queue);
+        return;
+    }
+    if (op->limit == 0 || op->limit > LIMIT_LIST) {
+        (void)refuse_bounds(arena, &reply->error, HF_E_INVALID_ARGUMENT, "limit", 1,
+                            LIMIT_LIST);
+        return;
+    }
+    if (failed_walk_open(&w, m, q, op->cursor, arena, &reply->error) != HF_OK) {
+        return;
+    }
+    w.filter = failed_filter_of(op->error_id, op->last_error);
+    w.budget = LIMIT_CONTENTS;
+    rc = op->by_error ? count_errors(&w, op->limit, arena, out)
+                      : list_messages(&w, op->limit, arena, out);
+    if (rc == HF_OK && !failed_walk_cursor(&w, arena, &out->cursor)) {
+        rc = HF_E_MEMORY_LOW;
+    }
+    reply->error.status = rc;
+}
+
+struct slice machine_dead_letter_queue(struct machine *m, struct slice name)
+{
+    const struct queue *q = queue_find(&m->queues, name);
+    const struct queue *to = q != NULL ? dead_letter_queue(m, q) : NULL;
+
+    return to != NULL ? slice_of(to->name, to->name_len) : (struct slice){0};
+}

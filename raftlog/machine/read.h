@@ -1,0 +1,16 @@
+/* read.h: what the reads that return pages of messages share. */
+#ifndef HF_RAFTLOG_READ_H
+#define HF_RAFTLOG_READ_H
+
+#include "raftlog/machine/place.h"
+
+/* Describe a message as PEEK does, with copies in the arena. HF_E_CORRUPT, HF_E_MEMORY_LOW. */
+int read_message(struct machine *m, const struct queue *q, uint64_t id,
+                 const struct slot *slot, struct place place, struct arena *arena,
+                 struct op_message *out);
+
+/* Add the message that was described behind the last one to the page, unless the page would
+ * be too large for a response. A page has at least one message. */
+bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes);
+
+#endif

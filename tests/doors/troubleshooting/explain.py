@@ -1,0 +1,415 @@
+"""`holdfast explain` and /v1/explain give the right reason, and the same sentence, in every situation."""
+
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import subprocess
+import unittest
+
+from queues import Queue, cli, eventually
+from servers import PORT, ROOT, api, grant, holdfast, new_user
+
+TRACE = 'Traceback (most recent call last):\n  File "a.py", line 1\nValueError: no such customer'
+UNTIL_2031 = {"until": 1924992000000}
+SITUATIONS = []
+running = contextlib.ExitStack()
+
+
+def situation(reason, **attributes):
+    """The function takes a queue with these attributes. It returns the question, a pattern and expected fields."""
+
+    def add(function):
+        SITUATIONS.append((function, reason, attributes))
+        return function
+
+    return add
+
+
+def start(*words, token=ROOT):
+    environment = {**os.environ, "HOLDFAST_TOKEN": token}
+    process = subprocess.Popen(
+        ["holdfast", *words], env=environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+    )
+    running.callback(process.wait)
+    running.callback(process.kill)
+    return process
+
+
+def busy_worker(q, token=ROOT):
+    """A worker that holds one message for as long as it lives. Returns the message's id."""
+    held = q.send()
+    start("worker", q.name, "--", "sh", "-c", "while kill -0 $PPID; do sleep 0.2; done", token=token)
+    eventually(lambda: q.stats()["leased"] == 1)
+    return held
+
+
+def stream(q, **fields):
+    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)
+    body = json.dumps({"queue": q.name, "credit": 1, **fields})
+    connection.request("POST", "/v1/subscribe", body, {"Authorization": "Bearer " + ROOT})
+    response = connection.getresponse()
+    running.callback(connection.close)
+    running.callback(response.close)
+    return response, connection
+
+
+def reason_of(q, **question):
+    return q.call("EXPLAIN", **question)["reason"]
+
+
+@situation("scheduled", max_delay="3650d")
+def scheduled(q):
+    message = q.send(deliver_at="2031-01-01T00:00:00Z")
+    return {"id": message}, f"scheduled for 2031-01-01 00:00:00 UTC .*schedule fire {q.name} {message}", UNTIL_2031
+
+
+@situation("retrying")
+def retrying(q):
+    q.send(keys=["k"])
+    message = q.settle("fail", reason=TRACE, delay="30m")
+    return (
+        {"key": "k"},
+        r'retry at .* after 1 failure; .* "ValueError: no such customer"',
+        {"id": message, "last_error": TRACE},
+    )
+
+
+@situation("behind_group")
+def behind_a_retry(q):
+    q.send(group="other")
+    q.settle("fail", reason="another", delay="10m")
+    first = q.send(group="G")
+    q.settle("fail", reason="boom", delay="30m")
+    return {"id": q.send(group="G")}, f'behind message {first} of its group "G", .*retry at .*"boom"', {"behind": first}
+
+
+@situation("behind_group")
+def behind_a_lease(q):
+    first = q.send(group="G")
+    q.receive(consumer="w1")
+    return {"id": q.send(group="G")}, f'{first} .* held by consumer "w1"', {"behind": first, "consumer": "w1"}
+
+
+@situation("behind_group", on_group_dead="block")
+def behind_a_parked_message(q):
+    first = q.give_up("bad", group="G")
+    return {"id": q.send(group="G")}, f'which is parked.*"bad".*kick {q.name} {first}', {"behind": first}
+
+
+@situation("behind_group")
+def behind_a_ready_message(q):
+    first = q.send(group="G")
+    return {"id": q.send(group="G")}, "which is ready. No consumer is connected", {"behind": first}
+
+
+@situation("leased")
+def held_by_a_worker(q):
+    token = new_user("wanda")["secret"]
+    grant("wanda", q.name, "receive")
+    return (
+        {"id": busy_worker(q, token)},
+        r'held by consumer ".+" \(user wanda, at 127.0.0.1:\d+\) until 20',
+        {"user": "wanda"},
+    )
+
+
+@situation("leased")
+def held_through_a_gateway(q):
+    token = new_user("gwen")["secret"]
+    grant("gwen", q.name, "receive")
+    message = q.send()
+    until = api("RECEIVE", token, queues=[q.name], consumer="web-1")[1]["messages"][0]["next_visible_at"]
+    return {"id": message}, r'held by consumer "web-1" \(user gwen\) until', {"consumer": "web-1", "until": until}
+
+
+@situation("ready")
+def ready_behind_others(q):
+    busy_worker(q)
+    q.call("SEND", entries=[{"body": "x"}] * 3)
+    message = q.send()
+    q.send()
+    q.send(priority=1)
+    return {"id": message}, "ready, with 4 messages ahead of it. The consumers are busy", {"ahead": 4}
+
+
+@situation("ready")
+def ready_for_a_busy_stream(q):
+    q.send()
+    stream(q)[0].readline()
+    return {"id": q.send()}, "ready and next in line. The consumers are busy", {}
+
+
+@situation("paused")
+def paused(q):
+    q.call("PAUSE", mode="receive", reason="upgrade", **UNTIL_2031)
+    return {"id": q.send()}, f'paused until 2031-01-01 .*"upgrade".*queue resume {q.name}', UNTIL_2031
+
+
+@situation("no_consumer")
+def paused_only_for_sending(q):
+    message = q.send()
+    q.call("PAUSE", mode="send")
+    return {"id": message}, "ready and next in line, but no consumer is connected. Start", {}
+
+
+@situation("inflight_limit", max_inflight=1)
+def inflight_limit(q):
+    q.send()
+    q.receive()
+    return {"id": q.send()}, r"1 leased \(max_inflight=1\)", {}
+
+
+@situation("group_inflight_limit", max_inflight_per_group=2)
+def group_inflight_limit(q):
+    messages = [q.send(group="G") for _ in range(3)]
+    q.receive(max=2)
+    return {"id": messages[2]}, r'group "G" .* 2 leased \(max_inflight_per_group=2\)', {}
+
+
+@situation("rate_limit", rate=1, rate_period="1h")
+def rate_limit(q):
+    q.send()
+    q.settle("ack")
+    return {"id": q.send()}, r"rate limit \(rate=1 per 1h\). The next delivery is allowed at 20", {}
+
+
+@situation("group_rate_limit", group_rate=1, rate_period="1h")
+def group_rate_limit(q):
+    q.send(group="G")
+    q.settle("ack")
+    return {"id": q.send(group="G")}, r'group "G" is at its rate limit \(group_rate=1 per 1h\)', {}
+
+
+@situation("no_consumer")
+def a_consumer_has_left_its_gateway(q):
+    message = q.send(tag="b")
+    response, connection = stream(q, filter="a")
+    eventually(lambda: reason_of(q, id=message) == "filter_mismatch")
+    response.close()
+    connection.close()
+    eventually(lambda: reason_of(q, id=message) == "no_consumer")
+    return {"id": message}, "no consumer is connected; the last receive through a gateway was", {}
+
+
+@situation("filter_mismatch")
+def another_tag(q):
+    message = q.send(tag="c")
+    start("receive", q.name, "--tag", "a || b", "--wait", "60s")
+    eventually(lambda: reason_of(q, id=message) != "no_consumer")
+    return {"id": message}, r'tag "c" matches no consumer.s filter \("a \|\| b"\)', {}
+
+
+@situation("filter_mismatch")
+def no_tag(q):
+    stream(q, filter="a")
+    q.send()
+    eventually(lambda: reason_of(q) != "no_consumer")
+    return {}, "1 message is ready, but every consumer filters by tag", {}
+
+
+@situation("single_active_consumer", single_active_consumer=True)
+def single_active_consumer(q):
+    q.send()
+    q.receive(consumer="first")
+    return {"id": q.send()}, 'single active consumer, and consumer "first".* holds 1 message', {"consumer": "first"}
+
+
+def push_target(q):
+    """Returns its version. No gateway has an allow-list, so nothing is ever sent to it."""
+    return q.call("PUSH_SET", attributes={"url": "http://127.0.0.1:9/"})["version"]
+
+
+@situation("push_no_gateway")
+def push_without_a_gateway(q):
+    push_target(q)
+    return {"id": q.send()}, "no gateway delivers to the queue's push target", {}
+
+
+@situation("push_stopped")
+def push_stopped(q):
+    push_target(q)
+    q.call("PUSH_CONTROL", kind="stop")
+    return {"id": q.send()}, f"push target is stopped.*push resume {q.name}", {}
+
+
+@situation("push_held")
+def push_held(q):
+    version = push_target(q)
+    until = q.call(
+        "PUSH_CONTROL", kind="hold", version=version, http_status=503, retry_after="5m", reason="5 times 503"
+    )["until"]
+    return {"id": q.send()}, 'push target is on hold until .*"5 times 503"', {"until": until}
+
+
+@situation("parked", max_failures=1)
+def parked(q):
+    return {"id": q.give_up("a\x1b[2J\u202eb", "fail")}, r'parked after 1 failure; .*"a\\x1b\[2J\\u202eb".*kick', {}
+
+
+@situation("dead_lettered", max_failures=1)
+def dead_lettered_by_key(q):
+    dead = Queue().name
+    Queue(dead_letter=dead).give_up("of another queue", keys=["k"])
+    q.call("QUEUE_SET", attributes={"dead_letter": dead})
+    message = q.give_up(TRACE, "fail", keys=["k"])
+    assert f"dead-lettered, to the queue {dead}" in holdfast("schedule", "get", q.name, "--key", "k").stderr
+    pattern = f"to {dead} at .* after 1 failure; .*ValueError.*failed retry {q.name} {message}"
+    return {"key": "k"}, pattern, {"id": message, "moved_to": dead}
+
+
+@situation("dead_lettered")
+def rejected_twice(q):
+    last = Queue()
+    dead = Queue(dead_letter=last.name)
+    q.call("QUEUE_SET", attributes={"dead_letter": dead.name})
+    message = q.give_up("bad")
+    dead.settle("reject", reason="worse")
+    return {"id": message}, 'a consumer rejected it; its last error was "bad".$', {"moved_to": last.name}
+
+
+@situation("moved")
+def moved(q):
+    message, target = q.send(), Queue()
+    cli("queue", "move", q.name, target.name, "--wait", "1m")
+    return {"id": message}, f"moved to {target.name}", {}
+
+
+@situation("expired")
+def expired(q):
+    message = q.send(ttl=1)
+    eventually(lambda: q.stats()["expired"])
+    return {"id": message}, r"expired at 20\S+ \d\d:\d\d UTC", {}
+
+
+@situation("acked")
+def acked(q):
+    q.send()
+    return {"id": q.settle("ack")}, r"acked at 20\S+ \d\d:\d\d UTC", {}
+
+
+@situation("acked", retain_acked="1h")
+def acked_and_kept(q):
+    q.send()
+    return {"id": q.settle("ack")}, r"acked at 20\S+ \d\d:\d\d:\d\d UTC", {}
+
+
+@situation("cancelled")
+def cancelled(q):
+    message = q.send(delay="1h")
+    q.call("MODIFY", id=message, kind="cancel")
+    return {"id": message}, "cancelled or deleted at 20", {}
+
+
+@situation("purged")
+def purged(q):
+    message = q.send()
+    q.call("QUEUE_PURGE")
+    return {"id": message}, "purged", {}
+
+
+@situation("unknown")
+def unknown_id(_):
+    return {"id": "0" * 20 + "f" * 12}, "no message with this id", {}
+
+
+@situation("unknown")
+def dead_letter_of_another_queue(_):
+    return {"id": Queue(dead_letter=Queue().name).give_up("secret")}, "no message with this id", {"moved_to": None}
+
+
+@situation("unknown")
+def unknown_key(_):
+    return {"key": "order-17"}, 'No message with the key "order-17"', {}
+
+
+@situation("empty")
+def empty(q):
+    q.call("QUEUE_SET", attributes={"dead_letter": Queue().name})
+    q.give_up("bad")
+    return {}, f"^The queue is empty. It has 1 dead letter: see 'holdfast failed list {q.name}'", {}
+
+
+@situation("paused")
+def queue_paused(q):
+    q.call("PAUSE", mode="both")
+    return {}, "^The queue is paused. To resume", {}
+
+
+@situation("no_consumer")
+def queue_without_consumer(q):
+    q.send(group="G")
+    q.send(group="G")
+    return {}, "^2 messages are ready, but no consumer is connected", {}
+
+
+@situation("scheduled")
+def queue_with_nothing_due(q):
+    q.send(delay="2h")
+    return {}, "^No message is ready; the first of 2 scheduled messages is scheduled for", {"id": q.send(delay="1h")}
+
+
+@situation("behind_group")
+def queue_with_a_stuck_group(q):
+    first = q.send(group="G")
+    q.send(group="G")
+    q.settle("fail", delay="1h")
+    return {}, f"^The only ready message waits behind message {first}", {}
+
+
+def timeless(sentence):
+    return re.sub(r"\d+ (ms|s|min|h|days)\b", "", sentence.strip())
+
+
+class Explain(unittest.TestCase):
+    def test_situations(self):
+        for function, reason, attributes in SITUATIONS:
+            with self.subTest(function.__name__), running:
+                q = Queue(**attributes)
+                question, pattern, fields = function(q)
+                words = ["explain", q.name, *(["--key"] if "key" in question else []), *question.values()]
+                by_http, by_cli = q.call("EXPLAIN", **question), json.loads(cli(*words, "--json"))
+                for response in by_http, by_cli:
+                    self.assertEqual(response["reason"], reason, response)
+                    self.assertRegex(response["explanation"], pattern)
+                    self.assertEqual({name: response.get(name) for name in fields}, fields)
+                sentence = cli(*words)
+                self.assertEqual(timeless(sentence), timeless(by_http["explanation"]))
+                self.assertIn(len(re.findall(r"\.(?: [A-Z]|$)", sentence)), (1, 2), sentence)
+                if os.environ.get("HOLDFAST_SHOW"):
+                    print(sentence, end="")
+
+    def test_every_reason_is_tried_and_documented(self):
+        reasons = set(re.findall(r"X\([A-Z_]+, (\w+)\)", pathlib.Path("raftlog/machine/explain.h").read_text()))
+        self.assertEqual({reason for _, reason, _ in SITUATIONS}, reasons)
+        page = pathlib.Path("docs/troubleshooting.md").read_text()
+        self.assertEqual([reason for reason in reasons if f"`{reason}`" not in page], [])
+
+    def test_nothing_is_told_across_permissions(self):
+        last = Queue()
+        dead = Queue(dead_letter=last.name)
+        q = Queue(dead_letter=dead.name)
+        tokens = {user: new_user(user)["secret"] for user in ("asker", "holder")}
+        for user in tokens:
+            grant(user, q.name, "receive")
+
+        def ask(user, message):
+            return json.dumps(api("EXPLAIN", tokens[user], queue=q.name, id=message)[1])
+
+        message = q.give_up("card 4711")
+        self.assertIn("dead_lettered", ask("asker", message))
+        self.assertNotIn("card 4711", ask("asker", message))
+        dead.settle("reject")
+        self.assertNotRegex(ask("asker", message), rf"\b{last.name}\b")
+        with running:
+            held = busy_worker(q, tokens["holder"])
+            self.assertIn("user holder", ask("holder", held))
+            self.assertNotRegex(ask("asker", held), r"holder|127\.0\.0\.1")
+
+    def test_bad_questions_are_errors(self):
+        q = Queue()
+        self.assertEqual(holdfast("explain", q.name, "order-17").returncode, 2)
+        self.assertIn("QueueNotFound", holdfast("explain", "nowhere").stderr)
+        self.assertEqual(api("EXPLAIN", ROOT, queue=q.name, id=q.send(), key="k")[0], "InvalidArgument")

@@ -1,0 +1,164 @@
+"""Dead letters are counted, grouped, retried and deleted; their errors keep both ends."""
+
+import json
+import os
+import pathlib
+import re
+import subprocess
+import unittest
+
+from queues import Queue, cli
+from servers import PORT, ROOT, api, holdfast, root
+
+MARK = "\n[... truncated ...]\n"
+LONG = "first line\n" + "  é🐰\n" * 2000 + "Error: last line"
+# More than one request visits. HOLDFAST_LONG tries the size that the design is meant for.
+MANY = 100000 if os.environ.get("HOLDFAST_LONG") else 17000
+
+
+def lines(*words):
+    return [json.loads(line) for line in cli(*words, "--json").splitlines()]
+
+
+def errors(q):
+    return {row["summary"]: row["count"] for row in lines("failed", "list", q.name)}
+
+
+class Failed(unittest.TestCase):
+    def setUp(self):
+        self.dead = Queue()
+        self.q, self.other = Queue(dead_letter=self.dead.name), Queue(dead_letter=self.dead.name)
+
+    def counts(self):
+        listed = {q["name"]: q for q in root("QUEUE_LIST", limit=1000)["queue_infos"]}
+        return listed[self.q.name]["dead"], listed[self.other.name]["dead"], listed[self.dead.name]["dead_held"]
+
+    def test_a_shared_queue_is_told_apart(self):
+        q = self.q
+        foreign = self.other.give_up("timeout")
+        self.dead.send()
+        timeouts = [q.give_up(f"request {i}\ntimeout") for i in range(3)] + [q.give_up("timeout", "park")]
+        bad, silent = q.give_up("bad", group="G"), q.give_up("")
+        self.assertEqual(self.counts(), (6, 1, 6))
+        self.assertEqual(lines("stats", q.name)[0]["dead"], 6)
+        self.assertEqual(errors(q), {"timeout": 4, "bad": 1, "": 1})
+        error_id = q.call("FAILED_LIST", by_error=True)["errors"][0]["error_id"]
+        for error in "timeout", error_id:
+            self.assertCountEqual([m["id"] for m in lines("failed", "list", q.name, "--error", error)], timeouts)
+        self.assertEqual(
+            [m["id"] for m in q.call("FAILED_LIST", last_error="request 1\ntimeout")["messages"]], [timeouts[1]]
+        )
+        self.assertEqual([m["id"] for m in q.call("FAILED_LIST", last_error="")["messages"]], [silent])
+
+        done = holdfast("failed", "retry", q.name, bad, foreign, bad)
+        self.assertEqual((done.returncode, done.stdout), (1, "1 retried\n"))
+        self.assertIn("2 skipped, the last because it is not a dead letter", done.stderr)
+        self.assertEqual(q.settle("ack"), bad)
+        self.assertEqual(cli("failed", "retry", q.name, "--error", error_id), "4 retried\n")
+        ready = q.call("PEEK")["messages"]
+        self.assertCountEqual([(m["id"], m["deliveries"]) for m in ready], [(i, 0) for i in timeouts])
+        self.assertEqual(q.call("FAILED_DELETE", all=True)["count"], 1)
+        self.assertEqual((self.counts(), self.dead.stats()["ready"], q.stats()["ready"]), ((0, 1, 1), 2, 4))
+
+    def test_what_cannot_move_stays(self):
+        for _ in range(4):
+            self.q.give_up("x")
+        self.dead.receive()
+        self.q.call("QUEUE_SET", attributes={"max_messages": 2})
+        done = self.q.call("FAILED_RETRY", all=True)
+        self.assertEqual((done["count"], done["skipped"], done["explanation"]), (2, 2, "the queue is full"))
+        done = self.q.call("FAILED_DELETE", all=True)
+        self.assertEqual((done["count"], done["skipped"], self.counts()[0]), (1, 1, 1))
+
+    def test_a_selection_is_required(self):
+        self.q.give_up("x")
+        self.assertEqual(holdfast("failed", "delete", self.q.name).returncode, 2)
+        for fields in (
+            {},
+            {"all": False},
+            {"entries": []},
+            {"all": True, "last_error": "x"},
+            {"all": True, "cursor": "00"},
+        ):
+            self.assertEqual(api("FAILED_DELETE", ROOT, queue=self.q.name, **fields)[0], "InvalidArgument", fields)
+        self.assertEqual(self.counts()[0], 1)
+
+    def reject_all(self):
+        number = 0
+        while messages := root("RECEIVE", queues=[self.q.name], max=250).get("messages"):
+            entries = [{"receipt": m["receipt"], "reason": f"e{(number + i) % 4}"} for i, m in enumerate(messages)]
+            self.q.call("SETTLE", kind="reject", entries=entries)
+            number += len(messages)
+        return number
+
+    def test_many(self):
+        q = self.q
+        for _ in range(MANY // 250):
+            q.call("SEND", entries=[{"body": "x"}] * 250)
+        self.reject_all()
+        self.assertEqual(self.counts(), (MANY, 0, MANY))
+        self.assertIn("cursor", q.call("FAILED_LIST", by_error=True))
+        self.assertEqual(errors(q), {f"e{i}": MANY // 4 for i in range(4)})
+        self.assertEqual(cli("failed", "delete", q.name, "--error", "e0"), f"{MANY // 4} deleted\n")
+
+        # Messages that fail again during a retry are not retried a second time.
+        step = q.call("FAILED_RETRY", all=True)
+        retried = step["count"]
+        self.assertEqual(again := self.reject_all(), retried)
+        while "cursor" in step:
+            step = q.call("FAILED_RETRY", all=True, cursor=step["cursor"])
+            retried += step["count"]
+        self.assertEqual((retried, q.stats()["ready"], q.stats()["dead"]), (MANY * 3 // 4, retried - again, again))
+
+    def check_shortened(self, error):
+        head, tail = error.split(MARK)
+        self.assertTrue(LONG.startswith(head) and LONG.endswith(tail), error)
+        self.assertIn(len(error.encode()), range(2040, 2049))
+
+    def test_an_error_keeps_its_ends(self):
+        q = self.q
+        q.give_up(LONG)
+        q.send()
+        cli("reject", q.name, q.receive()["receipt"], "--reason", LONG)
+        q.send()
+        root(
+            "TX",
+            items=[{"queue": q.name, "kind": "reject", "settle": {"receipt": q.receive()["receipt"], "reason": LONG}}],
+        )
+        q.send()
+        cli("worker", q.name, "--until-empty", "--", "sh", "-c", 'echo "$0" >&2; exit 65', LONG)
+        messages = q.call("FAILED_LIST")["messages"]
+        self.assertEqual(len(messages), 4)
+        for message in messages:
+            self.check_shortened(message["last_error"])
+            self.check_shortened(message["dead_letters"][0]["last_error"])
+        self.assertEqual(errors(q), {"Error: last line": 4})
+
+    def test_an_error_cannot_forge_output(self):
+        self.q.give_up("a\x1b[2J\r\nid 123\rb\x1b]0;x\x07")
+        self.q.send()
+        subprocess.run(
+            ["holdfast", "reject", self.q.name, self.q.receive()["receipt"], "--reason", b"a\xff"], check=True
+        )
+        for words in ("failed", "list", self.q.name, "--all"), ("peek", self.dead.name), ("receive", self.dead.name):
+            self.assertIn("last error:\n    | a.[2J\n    | id 123.b.]0;x.\n", cli(*words))
+        self.assertNotIn("\x1b", cli("failed", "list", self.q.name))
+        self.assertEqual(len(lines("failed", "list", self.q.name)), 2)
+        self.assertEqual(len(self.q.call("FAILED_LIST", by_error=True)["errors"]), 2)
+
+    def test_the_commands_of_the_manual(self):
+        page = pathlib.Path("docs/troubleshooting.md").read_text()
+        prelude = 'curl() { command curl --fail -H "Authorization: Bearer $HOLDFAST_TOKEN" "$@"; }\n'
+        environment = {**os.environ, "URL": f"http://127.0.0.1:{PORT}"}
+
+        def general(text):
+            return re.sub(r"[0-9a-f]{32}|\d{4}-[-\d]+[ T][\d:.]+|\d+ m?s ago", "", text).split()
+
+        steps = re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", page, re.MULTILINE)
+        self.assertGreater(len(steps), 5)
+        for command, expected in steps:
+            done = subprocess.run(
+                ["bash", "-c", prelude + command], env=environment, capture_output=True, text=True, check=True
+            )
+            if expected:
+                self.assertEqual(general(done.stdout), general(expected), command)

@@ -1,0 +1,251 @@
+/* model_failed.c: the dead letters of a queue: counting, retrying and deleting them. */
+#include "tests/machine/model_failed.h"
+
+#include "proto/bytes.h"
+#include "proto/error_text.h"
+#include "tests/machine/episode_inside.h"
+#include "tests/machine/model_inside.h"
+
+/* With more messages, one command might not reach the end. */
+#define WALKED_MAX 200u
+
+static int target_of(const struct model *m, int queue)
+{
+    return model_queue_of(m, slice_text(m->queues[queue].config.dead_letter));
+}
+
+/* Its error, or NULL if it is not a dead letter of this queue. */
+static const char *error_of(const struct model *m, int queue,
+                            const struct model_message *msg)
+{
+    if (msg->queue == queue) {
+        return msg->state == MESSAGE_PARKED ? msg->error : NULL;
+    }
+    for (uint32_t i = 0; msg->queue == target_of(m, queue) && i < LIMIT_DEAD_LETTERS;
+         i++) {
+        if (msg->letters[i].queue != m->queues[msg->queue].number) {
+            return msg->letters[i].queue == m->queues[queue].number
+                       ? msg->letters[i].error
+                       : NULL;
+        }
+    }
+    return NULL;
+}
+
+bool model_check_dead(struct model *m, int queue, const struct op_queue_info *info)
+{
+    uint64_t dead = 0;
+    uint64_t held = 0;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct model_message *msg = &m->messages[i];
+
+        dead += error_of(m, queue, msg) != NULL;
+        for (int other = 0; msg->queue == queue && other < MODEL_QUEUES; other++) {
+            held += other != queue && m->queues[other].exists &&
+                    error_of(m, other, msg) != NULL;
+        }
+    }
+    return (info->dead == dead && info->dead_held == held) ||
+           model_differ(m, "%s should have %llu dead letters and hold %llu",
+                        m->queues[queue].name, (unsigned long long)dead,
+                        (unsigned long long)held);
+}
+
+/* ---- drawing ---- */
+
+/* The model does not know in which order groups are walked. */
+static bool has_known_order(const struct model *m, int queue)
+{
+    int group = 0;
+
+    for (uint32_t i = 0; queue >= 0 && i < m->count; i++) {
+        const struct model_message *msg = &m->messages[i];
+
+        if (msg->group != 0 && msg->queue != queue && error_of(m, queue, msg) != NULL) {
+            if (group != 0 && group != msg->group) {
+                return false;
+            }
+            group = msg->group;
+        }
+    }
+    return m->count <= WALKED_MAX;
+}
+
+static void draw_entries(struct episode *e, int queue, struct op_failed_retry *op)
+{
+    const struct model *m = &e->model;
+
+    op->count = 1 + (uint32_t)below(e, 3);
+    op->entries = arena_get(&e->rig.arena, op->count * sizeof *op->entries);
+    for (uint32_t i = 0; i < op->count; i++) {
+        op->entries[i] = (struct op_failed_entry){true, {0, below(e, m->next_id + 1)}};
+        for (uint32_t j = 0; queue >= 0 && j < m->count; j++) {
+            if (error_of(m, queue, &m->messages[j]) != NULL && one_in(e, 2)) {
+                op->entries[i].id.low = m->messages[j].id;
+            }
+        }
+    }
+}
+
+void draw_failed(struct episode *e, struct op_request *q)
+{
+    static const char *const errors[] = {"no", "broken pipe", "", "lease_expired",
+                                         "expired"};
+    const struct model *m = &e->model;
+    struct op_failed_retry op = {.queue = draw_queue_name(e)};
+    struct slice error = slice_text(errors[below(e, 5)]);
+    uint8_t *id = arena_get(&e->rig.arena, 8);
+    int queue;
+
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        if (m->queues[i].exists && m->queues[i].dead_lettered > 0 && one_in(e, 2)) {
+            op.queue = slice_text(m->queues[i].name);
+        }
+    }
+    queue = model_queue_of(m, op.queue);
+    bytes_put_u64(id, error_text_hash(error));
+    switch (has_known_order(m, queue) ? below(e, 5) : 0) {
+    case 0:
+        draw_entries(e, queue, &op);
+        break;
+    case 1:
+        op.error_id = slice_of(id, 8);
+        break;
+    case 2:
+        op.last_error = error;
+        break;
+    default:
+        op.all = true;
+        op.cursor = one_in(e, 3) ? slice_text("not a cursor") : op.cursor;
+    }
+    if (q->op == OP_FAILED_RETRY) {
+        q->failed_retry = op;
+    } else {
+        q->failed_delete =
+            (struct op_failed_delete){op.queue,      op.entries, op.count, op.error_id,
+                                      op.last_error, op.all,     op.cursor};
+    }
+}
+
+/* ---- applying ---- */
+
+static bool change(struct model *m, int queue, struct model_message *msg, bool retries)
+{
+    if (msg->state == MESSAGE_LEASED) {
+        return false;
+    }
+    if (!retries) {
+        model_remember(m, msg->id, GONE_CANCELLED, 0);
+        model_take_away(m, msg);
+        return true;
+    }
+    if (msg->queue == queue) {
+        return model_unpark(m, msg);
+    }
+    if (model_paused(m, queue, PAUSE_SEND) || model_is_full(m, queue, msg->bytes) ||
+        (int64_t)msg->bytes > m->queues[queue].config.max_message_bytes) {
+        return false;
+    }
+    model_leave(m, msg);
+    msg->epoch++;
+    msg->redriven_ms = m->now_ms;
+    model_arrive(m, msg, queue);
+    return true;
+}
+
+/* Where the walk meets a message. */
+struct spot {
+    int64_t parts[4];
+};
+
+static struct spot spot_of(const struct model_message *msg, int queue)
+{
+    bool timed = msg->state == MESSAGE_LEASED || msg->state == MESSAGE_SCHEDULED;
+    bool plain = msg->state == MESSAGE_READY && msg->group == 0;
+    int phase = msg->queue == queue            ? 0
+                : timed                        ? (int)msg->state
+                : msg->state == MESSAGE_PARKED ? 6
+                                               : 5 - plain;
+
+    return (struct spot){{phase, plain ? msg->priority : 0,
+                          timed ? msg->due_ms : msg->position_ms, (int64_t)msg->id}};
+}
+
+static bool precedes(struct spot a, struct spot b)
+{
+    int i = 0;
+
+    while (i < 3 && a.parts[i] == b.parts[i]) {
+        i++;
+    }
+    return a.parts[i] < b.parts[i];
+}
+
+static bool is_selected(const struct op_failed_retry *op, const char *error)
+{
+    return error != NULL &&
+           (op->all || (op->error_id.data != NULL
+                            ? bytes_get_u64(op->error_id.data) ==
+                                  error_text_hash(slice_text(error))
+                            : slice_equal(op->last_error, slice_text(error))));
+}
+
+static struct model_message *next_selected(struct model *m, int queue,
+                                           const struct op_failed_retry *op,
+                                           uint64_t floor_id, struct spot *at)
+{
+    struct model_message *next = NULL;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        struct model_message *msg = &m->messages[i];
+
+        if (is_selected(op, error_of(m, queue, msg)) && msg->arrival < floor_id &&
+            precedes(*at, spot_of(msg, queue)) &&
+            (next == NULL || precedes(spot_of(msg, queue), spot_of(next, queue)))) {
+            next = msg;
+        }
+    }
+    *at = next != NULL ? spot_of(next, queue) : *at;
+    return next;
+}
+
+bool model_failed(struct model *m, const struct op_request *q,
+                  const struct op_reply *reply)
+{
+    const struct op_failed_delete *d = &q->failed_delete;
+    const bool retries = q->op == OP_FAILED_RETRY;
+    const struct op_failed_retry op =
+        retries
+            ? q->failed_retry
+            : (struct op_failed_retry){d->queue,      d->entries, d->count, d->error_id,
+                                       d->last_error, d->all,     d->cursor};
+    const uint64_t floor_id = m->next_id;
+    int queue = model_queue_of(m, op.queue);
+    struct spot at = {{-1}};
+    struct model_message *msg;
+    uint64_t selected = op.count;
+    uint64_t count = 0;
+
+    if (queue < 0 || op.cursor.len > 0) {
+        return model_same_status(m, reply->error.status,
+                                 queue < 0 ? HF_E_QUEUE_NOT_FOUND
+                                           : HF_E_INVALID_ARGUMENT);
+    }
+    for (uint32_t i = 0; i < op.count; i++) {
+        msg = model_find(m, op.entries[i].id.low);
+        count += msg != NULL && error_of(m, queue, msg) != NULL &&
+                 change(m, queue, msg, retries);
+    }
+    while (op.count == 0 &&
+           (msg = next_selected(m, queue, &op, floor_id, &at)) != NULL) {
+        selected++;
+        count += change(m, queue, msg, retries);
+    }
+    return model_same_status(m, reply->error.status, HF_OK) &&
+           ((reply->failed.count == count &&
+             reply->failed.skipped == selected - count &&
+             reply->failed.cursor.data == NULL) ||
+            model_differ(m, "%llu of %llu dead letters should have been changed",
+                         (unsigned long long)count, (unsigned long long)selected));
+}

@@ -1,0 +1,99 @@
+/* test_error_text.c: what is kept of a long error, and which line names it. */
+#include "proto/encoding.h"
+#include "proto/error_text.h"
+#include "proto/limits.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static bool is_utf8(struct slice text)
+{
+    while (text.len > 0) {
+        uint32_t code;
+        unsigned len = encoding_utf8_next(text, &code);
+
+        if (len == 0) {
+            return false;
+        }
+        text = slice_of(text.data + len, text.len - len);
+    }
+    return true;
+}
+
+/* Both cuts fall on every byte of a character of four bytes. */
+static void both_ends_are_kept_whole(void **state)
+{
+    static const uint8_t rabbit[] = {0xf0, 0x9f, 0x90, 0xb0};
+    uint8_t text[3 * LIMIT_ERROR];
+    uint8_t room[LIMIT_ERROR];
+
+    (void)state;
+    for (size_t start = 1; start <= 4; start++) {
+        for (size_t end = 1; end <= 4; end++) {
+            size_t len = start;
+            struct slice kept;
+
+            memset(text, 'a', sizeof text);
+            for (; len < 2 * (size_t)LIMIT_ERROR; len += sizeof rabbit) {
+                memcpy(text + len, rabbit, sizeof rabbit);
+            }
+            len += end;
+            kept = error_text_shorten(slice_of(text, len), sizeof room, room);
+            assert_in_range(kept.len, LIMIT_ERROR - 7, LIMIT_ERROR);
+            assert_true(is_utf8(kept));
+            assert_memory_equal(kept.data, text, 1000);
+            assert_memory_equal(kept.data + kept.len - 1000, text + len - 1000, 1000);
+            assert_non_null(
+                memmem(kept.data, kept.len, ERROR_TEXT_MARK, strlen(ERROR_TEXT_MARK)));
+        }
+    }
+    assert_ptr_equal(
+        error_text_shorten(slice_of(text, LIMIT_ERROR), sizeof room, room).data, text);
+    memset(text, 0x80, sizeof text);
+    assert_in_range(
+        error_text_shorten(slice_of(text, sizeof text), sizeof room, room).len,
+        LIMIT_ERROR - 7, LIMIT_ERROR);
+}
+
+static void the_line_names_the_exception(void **state)
+{
+    static const char *const rows[][2] = {
+        {"", ""},
+        {"timeout", "timeout"},
+        {"  indented\n", "  indented"},
+        {"12:00 starting\r\ncurl: (7) refused\r\n\r\n", "curl: (7) refused"},
+        {"Traceback (most recent call last):\n  File \"a.py\"\n    f()\nKeyError: "
+         "'x'\n",
+         "KeyError: 'x'"},
+        {"java.io.IOException: x\n\tat A.b(A.java:1)\nCaused by: y\n\tat C.d",
+         "java.io.IOException: x"},
+        {"/a.js:1\nthrow e\n^\n\nError: x\n    at f (/a.js:1:1)\n\nNode.js v18",
+         "Error: x"},
+        {"panic: x\n\ngoroutine 7 [running]:\nmain.f(0xc000)\n\t/a.go:1", "panic: x"},
+        {"Error: long" ERROR_TEXT_MARK "ong", "Error: long"},
+        {"start" ERROR_TEXT_MARK "rt\nend", "end"},
+        {"Traceback (most recent call last):\n  File" ERROR_TEXT_MARK "ong", "ong"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct slice line = error_text_line(slice_text(rows[i][0]));
+
+        assert_int_equal(line.len, strlen(rows[i][1]));
+        assert_memory_equal(line.data, rows[i][1], line.len);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(both_ends_are_kept_whole),
+        cmocka_unit_test(the_line_names_the_exception),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

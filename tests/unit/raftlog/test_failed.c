@@ -1,0 +1,89 @@
+/* test_failed.c: dead letters across a raise of the level and a restart. What the commands do
+ * is checked against the model, and in tests/doors/troubleshooting. */
+#include "proto/limits.h"
+#include "tests/lib/rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static void create_queues(struct rig *r)
+{
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
+}
+
+static void reject(struct rig *r, struct slice reason)
+{
+    struct op_settle_entry entry = {.reason = reason};
+    struct op_request request = {.op = OP_SETTLE,
+                                 .settle = {.queue = slice_text("q"),
+                                            .kind = SETTLE_REJECT,
+                                            .entries = &entry,
+                                            .count = 1}};
+
+    rig_fresh(r);
+    (void)rig_send(r, "q", "x");
+    entry.receipt = rig_receive(r, "q", 1)->messages[0].receipt;
+    assert_int_equal(rig_apply(r, &request)->settle.results[0].error.status, HF_OK);
+}
+
+static void errors_are_long_from_level_4_on(void **state)
+{
+    struct rig *r = *state;
+    char text[2 * LIMIT_ERROR];
+    const struct op_message *dead;
+
+    memset(text, 'a', sizeof text);
+    text[LIMIT_REASON - 1] = '\xc3';
+    text[LIMIT_REASON] = '\xa9';
+    text[sizeof text - 1] = 'z';
+    rig_level(r, 3);
+    create_queues(r);
+    reject(r, slice_of(text, sizeof text));
+    rig_level(r, 4);
+    reject(r, slice_of(text, sizeof text));
+    dead = rig_peek(r, "dead", MESSAGE_READY, 2)->messages;
+    assert_true(slice_equal(dead[0].last_error, slice_of(text, LIMIT_REASON - 1)));
+    assert_in_range(dead[1].last_error.len, LIMIT_ERROR - 1, LIMIT_ERROR);
+    assert_int_equal(dead[1].last_error.data[dead[1].last_error.len - 1], 'z');
+}
+
+/* Messages leave on both sides of the walk's cursor. */
+static void old_dead_letters_are_counted_after_a_restart(void **state)
+{
+    const struct op_request retry = {
+        .op = OP_FAILED_RETRY,
+        .failed_retry = {.queue = slice_text("q"), .last_error = slice_text("odd")}};
+    struct rig *r = *state;
+
+    rig_level(r, 3);
+    create_queues(r);
+    for (int i = 0; i < 20; i++) {
+        reject(r, slice_text(i % 2 != 0 ? "odd" : "even"));
+    }
+    rig_level(r, 4);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_true(machine_count_dead_letters(r->machine, 7));
+    assert_int_equal(rig_apply(r, &retry)->failed.count, 10);
+    assert_false(machine_count_dead_letters(r->machine, 20));
+    assert_int_equal(rig_stats(r, "q")->dead, 10);
+    assert_int_equal(rig_stats(r, "dead")->dead_held, 10);
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(errors_are_long_from_level_4_on),
+        T(old_dead_letters_are_counted_after_a_restart),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
