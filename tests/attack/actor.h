@@ -84,6 +84,7 @@ struct workload {
     char addresses[CLUSTER_NODES * 32];
     char queues[WORKLOAD_QUEUES][NAME_BYTES];
     char topic[NAME_BYTES];
+    uint32_t level; /* of the cluster: lower where nodes of a release take part */
     struct plans plans;
     struct actor actors[WORKLOAD_ACTORS];
     atomic_bool calm, stop_senders, drain, stop;

@@ -11,7 +11,7 @@ const struct workload_queue workload_queues[WORKLOAD_QUEUES] = {
     [QUEUE_PLAIN] = {"plain", RETRY_SLOW, 0},
     [QUEUE_STRICT] = {"strict", "strict_receipts=true " RETRY_FAST, RULE_STRICT},
     [QUEUE_PARK] = {"park", "max_failures=3 " RETRY_FAST, RULE_KICK},
-    [QUEUE_CAP] = {"cap", "max_inflight=40 lease_backoff=true " RETRY_FAST, 0},
+    [QUEUE_CAP] = {"cap", "max_inflight=40 " RETRY_FAST, 0},
     [QUEUE_LOOSE] = {"loose", RETRY_SLOW, RULE_LOOSE},
     [QUEUE_WAKE] = {"wake", "", RULE_WAKE},
     [QUEUE_ORDERS] = {"orders", RETRY_SLOW, 0},
@@ -87,6 +87,9 @@ struct judge_limits queues_limits(const struct workload *w, int queue)
 {
     struct judge_limits limits = {.burst = 1 + (int64_t)(w->o.seed % 4)};
 
+    if (w->level < 4) {
+        return limits;
+    }
     if (queue == QUEUE_CAP || queue == QUEUE_PUSH) {
         limits.rate = w->o.rate;
     }
@@ -114,20 +117,35 @@ static int make(struct workload *w, struct caller *k, int i)
     len = strlen(attributes);
     if (limits.rate != 0 || limits.group_rate != 0) {
         snprintf(attributes + len, sizeof attributes - len,
-                 " rate=%lld group_rate=%lld rate_burst=%lld", (long long)limits.rate,
-                 (long long)limits.group_rate, (long long)limits.burst);
+                 " rate=%lld group_rate=%lld rate_burst=%lld lease_backoff=%s", (long long)limits.rate,
+                 (long long)limits.group_rate, (long long)limits.burst,
+                 limits.backoff_ms != 0 ? "true" : "false");
     }
     return queue_create(k, w->queues[i], attributes);
+}
+
+static int find_level(struct workload *w, struct caller *k)
+{
+    struct op_request r = {.op = OP_NODE_STATUS};
+    struct answer a = {0};
+    int rc = caller_call(k, &r, true, &a);
+
+    w->level = rc == HF_OK ? a.reply.node_status.level : 0;
+    answer_done(&a);
+    return rc;
 }
 
 bool queues_make(struct workload *w)
 {
     struct caller k;
-    int i, rc = HF_OK;
+    int i, rc;
 
     cluster_caller(w->c, &k, "attack");
     k.timeout_ms = 30000;
-    for (i = 0; i < WORKLOAD_QUEUES && rc == HF_OK; i++) {
+    /* The first queue has no limits, and leads the caller to the leader. */
+    rc = make(w, &k, QUEUE_PLAIN);
+    rc = rc != HF_OK ? rc : find_level(w, &k);
+    for (i = QUEUE_PLAIN + 1; i < WORKLOAD_QUEUES && rc == HF_OK; i++) {
         rc = make(w, &k, i);
     }
     rc = rc != HF_OK ? rc : topic_make(w, &k);
