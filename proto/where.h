@@ -8,6 +8,7 @@
 #define HF_PROTO_WHERE_H
 
 #include "proto/decimal.h"
+#include "proto/limits.h"
 #include "proto/pack.h"
 
 #include <stddef.h>
@@ -56,6 +57,11 @@ struct where_message {
     uint8_t buckets[WHERE_BUCKETS]; /* 1 + the index of an attribute, or 0 */
     struct where_attribute attributes[WHERE_ATTRIBUTES];
 };
+
+#define WHERE_KEYS_BYTES (LIMIT_KEYS * (LIMIT_KEY + 1))
+
+/* Join the packed keys of a message by spaces. */
+struct slice where_join_keys(struct slice packed, uint8_t room[WHERE_KEYS_BYTES]);
 
 /* `keys` are joined by spaces. An empty tag, and empty keys, count as missing. */
 void where_message_init(struct where_message *m, struct slice tag, struct slice keys);

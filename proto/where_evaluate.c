@@ -7,6 +7,28 @@
 
 /* ---- messages ---- */
 
+struct slice where_join_keys(struct slice packed, uint8_t room[WHERE_KEYS_BYTES])
+{
+    struct pack_reader r;
+    struct slice key;
+    uint32_t count = 0, len = 0;
+
+    pack_reader_init(&r, packed);
+    if (packed.len == 0 || pack_read_array(&r, &count) != HF_OK) {
+        return (struct slice){0};
+    }
+    for (uint32_t i = 0; i < count && pack_read_bytes(&r, &key) == HF_OK &&
+                         len + 1 + key.len <= WHERE_KEYS_BYTES;
+         i++) {
+        if (i > 0) {
+            room[len++] = ' ';
+        }
+        memcpy(room + len, key.data, key.len);
+        len += key.len;
+    }
+    return slice_of(room, len);
+}
+
 static void set_attribute(struct where_attribute *a, const struct pack_scalar *stored)
 {
     a->stored = *stored;

@@ -146,6 +146,9 @@ bool raftlog_hands_over(const struct raftlog *r);
 bool raftlog_disk_low(const struct raftlog *r);
 /* How much of the state should be removed to stay well clear of that; usually 0. */
 uint64_t raftlog_excess_bytes(const struct raftlog *r);
+/* Something was removed for that reason. Its pages are free only after a checkpoint, so one
+ * follows soon, and until then there is no excess. */
+void raftlog_note_removal(struct raftlog *r);
 
 #define RAFTLOG_DISK_WHY 160u
 

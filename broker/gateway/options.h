@@ -29,6 +29,9 @@
       "where programs of RocketMQ 5 connect to, by TLS or in plain text; off: "        \
       "nowhere",                                                                       \
       .placeholder = "HOST:PORT", .initial = GRPC_LISTEN_USUAL, .may_be_off = true)    \
+    X(bool, reject_unknown_groups, "reject-unknown-groups", FLAG,                      \
+      "reject a RocketMQ consumer whose group does not exist, instead of creating it", \
+      .initial = "no")                                                                 \
     X(const char *, beanstalk_listen, "beanstalk-listen", ADDRESS,                     \
       "where programs of beanstalkd connect to, always in plain text; off: nowhere",   \
       .placeholder = "HOST:PORT", .initial = BEANSTALK_LISTEN_USUAL,                   \

@@ -59,6 +59,8 @@ static void *open_rocketmq(struct port *port)
                                            .logins = g->logins,
                                            .visitors = &g->visitors,
                                            .key_secret = g->options.key_secret,
+                                           .reject_unknown_groups =
+                                               g->options.reject_unknown_groups,
                                            .check_health = check_health,
                                            .answered = count_request,
                                            .ctx = port};

@@ -3,6 +3,7 @@
 
 #include "broker/message/protobuf.h"
 #include "broker/message/text.h"
+#include "proto/limits.h"
 
 #include <strings.h>
 
@@ -185,6 +186,7 @@ static bool add_properties(struct sent_attributes *all, struct sent_attribute *n
 static bool apply_rocketmq(struct sent_attributes *all, struct arena *arena)
 {
     struct sent_attribute *note = find(all, slice_text(NOTE_ROCKETMQ));
+    struct sent_attribute *tag = find(all, slice_text(NOTE_ROCKETMQ_TAG));
     struct wire_field field;
     struct slice rest;
     uint32_t count = 0;
@@ -202,6 +204,12 @@ static bool apply_rocketmq(struct sent_attributes *all, struct arena *arena)
     }
     note->note_of = PROTOCOL_ROCKETMQ;
     all->gzip = gzip;
+    all->rocketmq = note->value.bytes;
+    if (tag != NULL && tag->value.type == PACK_TEXT &&
+        tag->value.bytes.len > LIMIT_TAG) {
+        tag->note_of = PROTOCOL_ROCKETMQ;
+        all->rocketmq_tag = tag->value.bytes;
+    }
     return count == 0 || add_properties(all, note, count, arena);
 }
 

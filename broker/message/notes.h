@@ -11,6 +11,7 @@
  *     MNS.System.X  the system property X
  *     rocketmq      the Properties message of rocketmq.proto. Its field `more` has the user
  *                   properties that cannot be attributes
+ *     rocketmq.tag  a RocketMQ tag that is too long to be the message's tag
  *
  * Any producer can set these names to any value. A note that makes no sense is an ordinary
  * attribute. */
@@ -29,6 +30,7 @@
 #define NOTE_MNS_TOPIC     "MNS.Topic"
 #define NOTE_MNS_SYSTEM    "MNS.System."
 #define NOTE_ROCKETMQ      "rocketmq"
+#define NOTE_ROCKETMQ_TAG  "rocketmq.tag"
 
 /* User properties of one RocketMQ message. */
 #define NOTE_ROCKETMQ_PROPERTIES 128u
@@ -48,6 +50,8 @@ struct sent_attributes {
     uint32_t count;
     bool renamed; /* some names come from notes, so a name may occur twice */
     bool gzip;    /* a RocketMQ producer compressed the body */
+    /* The values of these notes; no data if there is none. */
+    struct slice rocketmq, rocketmq_tag;
 };
 
 /* Read a stored attribute map and apply its notes. `out` borrows from the map and the arena.

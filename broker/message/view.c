@@ -392,6 +392,9 @@ bool message_view(const struct op_message *m, const struct view_request *request
     }
     select_attributes(&b, changes);
     show_fields(&b, m);
+    if (request->protocol == PROTOCOL_ROCKETMQ && sent.rocketmq_tag.len > 0) {
+        b.view.tag = show_field(&b, "tag", sent.rocketmq_tag);
+    }
     if (b.marker != NULL) {
         b.view.marker = json_text(&b, b.marker);
     }

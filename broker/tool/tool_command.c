@@ -411,6 +411,18 @@ static const struct tool_flag topic_delete_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag group_create_flags[] = {
+    {"fifo", NULL, false, "push consumers process each message group in order"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag group_reset_flags[] = {
+    {"to", "TIME", false, "the point in time (required)"},
+    {"skip-older", NULL, false,
+     "also delete the unconsumed messages that were ready before that time"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag topic_subscribe_flags[] = {
     {"fallback", NULL, false, "receive only the messages that match no regular "
                               "subscription"},
@@ -659,6 +671,16 @@ const struct tool_command tool_commands[] = {
      "topic. Subscribing again replaces both filters.", topic_subscribe_flags,
      tool_topic_subscribe},
     GENERATED_TOPIC_COMMANDS
+    {"group create", "TOPIC GROUP [NAME=VALUE...]", 2, TOOL_WORDS_ANY,
+     "create a RocketMQ consumer group",
+     "Creates the queue TOPIC:GROUP and its dead-letter queue with the gateway's settings, "
+     "and subscribes it. NAME=VALUE overrides a queue attribute, and changes it if the "
+     "group exists. The first group of a topic gets the messages that were held for it.",
+     group_create_flags, tool_group_create},
+    {"group reset", "TOPIC GROUP", 2, 2, "reset a RocketMQ consumer group to a point in time",
+     "Delivers the consumed messages again that were sent, or were due, at or after that "
+     "time, as far as the group has kept them.",
+     group_reset_flags, tool_group_reset},
     {"publish", "TOPIC [BODY]", 1, 2,
      "publish a message, or one per line of stdin",
      "Works like 'send', but every subscribed queue whose filter matches gets a "

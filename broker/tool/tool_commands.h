@@ -59,6 +59,10 @@ int tool_topic_show(struct tool *t);
 int tool_topic_subscribe(struct tool *t);
 int tool_topic_label(struct tool *t);
 
+/* tool_group.c */
+int tool_group_create(struct tool *t);
+int tool_group_reset(struct tool *t);
+
 /* tool_receive.c */
 int tool_receive(struct tool *t);
 int tool_peek(struct tool *t);

@@ -152,7 +152,8 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
         return false;
     }
     return now - r->checkpoint_ms >= (int64_t)r->config.checkpoint_ms ||
-           (log_is_long(r) && now - r->checkpoint_ms >= NODE_SECOND_MS / 4);
+           ((log_is_long(r) || machine_durable(r->machine) < r->removal_index) &&
+            now - r->checkpoint_ms >= NODE_SECOND_MS / 4);
 }
 
 void applier_tick(struct raftlog *r)

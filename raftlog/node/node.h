@@ -248,6 +248,7 @@ struct raftlog {
     uint64_t file_bytes, live_bytes; /* of the store */
     uint64_t unseen_bytes;           /* of entries applied since */
     bool disk_full;                  /* the disk has no room for sends */
+    uint64_t removal_index;          /* of the last removal to make room */
     bool disk_low;                   /* the disk or the store has none */
     char disk_why[RAFTLOG_DISK_WHY]; /* why sends are refused; "" = they are not */
     int64_t disk_handover_ms;

@@ -144,11 +144,20 @@ void space_judge(struct raftlog *r)
     }
 }
 
+void raftlog_note_removal(struct raftlog *r)
+{
+    r->removal_index = machine_applied(r->machine);
+}
+
 uint64_t raftlog_excess_bytes(const struct raftlog *r)
 {
     uint64_t wanted = 2 * r->config.disk_refuse_bytes;
-    uint64_t excess = machine_store_excess_bytes(r->machine);
+    uint64_t excess;
 
+    if (machine_durable(r->machine) < r->removal_index) {
+        return 0;
+    }
+    excess = machine_store_excess_bytes(r->machine);
     if (r->disk_seen && r->disk_free < wanted) {
         /* The file does not grow while it has free pages. */
         uint64_t room = r->disk_free + r->file_bytes;

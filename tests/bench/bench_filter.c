@@ -1,5 +1,6 @@
 /* bench_filter.c: publish to a topic whose 256 subscriptions have tag filters or filter
- * expressions. Each message matches one of them. filters.sh counts the instructions.
+ * expressions. Each message matches one of them, and every expression is evaluated to its end.
+ * filters.sh counts the instructions.
  *
  * usage: bench_filter tags|where BATCH PUBLISHES */
 #include "proto/check.h"
@@ -16,7 +17,7 @@ static void subscribe_all(struct rig *r, bool by_where)
         char name[16], where[64];
 
         (void)snprintf(name, sizeof name, "region%03u", i);
-        (void)snprintf(where, sizeof where, "region = '%s' AND amount > 100", name);
+        (void)snprintf(where, sizeof where, "amount > 100 AND region = '%s'", name);
         CHECK(rig_create(r, name) == HF_OK);
         request = (struct op_request){
             .op = OP_TOPIC_SUBSCRIBE,

@@ -118,7 +118,9 @@ add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/com
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh "cluster;full" 300)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh cluster 300)
 add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh "cluster;full" 300)
-# The same for RocketMQ.
+# Filter expressions, and consumer groups when space is short.
+add_cluster_test(filters ${CMAKE_SOURCE_DIR}/tests/cluster/filters.py cluster 300)
+# The rules of RocketMQ, and a day of its clients.
 add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh cluster 180)
 add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh "cluster;full" 300)
 

@@ -143,6 +143,11 @@ const char *raftlog_leader_address(const struct raftlog *r, uint64_t *id)
     return "127.0.0.1:1";
 }
 
+void raftlog_note_removal(struct raftlog *r)
+{
+    (void)r;
+}
+
 uint64_t raftlog_excess_bytes(const struct raftlog *r)
 {
     (void)r;

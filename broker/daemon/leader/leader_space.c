@@ -2,12 +2,11 @@
  *
  * Only queues with retain_acked_low_disk=delete lose any. Disks differ between nodes, so the
  * leader decides, and logs ordinary purges. It removes as much as the last look asked for,
- * and then waits until the measurements show the result. */
+ * and then waits for a checkpoint, which frees the pages. */
 #include "broker/base/log.h"
 #include "broker/daemon/leader/leader_inside.h"
 
 #define LOOK_MS    20
-#define SETTLE_MS  100  /* after a purge, until the store has committed it */
 #define IDLE_MS    1000 /* after a search of all queues that found nothing */
 #define LOG_MS     60000
 #define STEP_BYTES (8u << 20)
@@ -18,7 +17,9 @@ static void on_purged(void *ctx, int status, const struct op_reply *reply)
 
     (void)reply;
     l->space.purging = false;
-    if (status != HF_OK) {
+    if (status == HF_OK && l->log != NULL) {
+        raftlog_note_removal(l->log);
+    } else {
         l->space.left_bytes = 0;
     }
     leader_free_space(l);
@@ -63,7 +64,7 @@ void leader_free_space(struct leader *l)
     }
     if (l->space.left_bytes > 0) {
         l->space.purging = purge(l, clock_ms);
-        l->space.look_ms = clock_ms + (l->space.purging ? SETTLE_MS : IDLE_MS);
+        l->space.look_ms = clock_ms + (l->space.purging ? LOOK_MS : IDLE_MS);
         l->space.left_bytes = l->space.purging ? l->space.left_bytes : 0;
     }
 }

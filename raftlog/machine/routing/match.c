@@ -9,28 +9,6 @@ void match_init(struct match *match, const struct op_send_entry *entry)
     match->is_read = false;
 }
 
-static struct slice join_keys(struct match *match)
-{
-    struct pack_reader r;
-    struct slice key;
-    uint32_t count = 0, len = 0;
-
-    pack_reader_init(&r, match->entry->keys);
-    if (match->entry->keys.len == 0 || pack_read_array(&r, &count) != HF_OK) {
-        return (struct slice){0};
-    }
-    for (uint32_t i = 0; i < count && pack_read_bytes(&r, &key) == HF_OK &&
-                         len + 1 + key.len <= sizeof match->keys;
-         i++) {
-        if (i > 0) {
-            match->keys[len++] = ' ';
-        }
-        memcpy(match->keys + len, key.data, key.len);
-        len += key.len;
-    }
-    return slice_of(match->keys, len);
-}
-
 static void read_message(struct match *match)
 {
     struct pack_reader r;
@@ -39,7 +17,8 @@ static void read_message(struct match *match)
     uint32_t count = 0;
 
     match->is_read = true;
-    where_message_init(&match->message, match->entry->tag, join_keys(match));
+    where_message_init(&match->message, match->entry->tag,
+                       where_join_keys(match->entry->keys, match->keys));
     pack_reader_init(&r, match->entry->attributes);
     if (match->entry->attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
         return;

@@ -9,7 +9,7 @@ struct match {
     const struct op_send_entry *entry;
     bool is_read;
     struct where_message message;
-    uint8_t keys[LIMIT_KEYS * (LIMIT_KEY + 1)];
+    uint8_t keys[WHERE_KEYS_BYTES];
 };
 
 /* Borrows the entry. */

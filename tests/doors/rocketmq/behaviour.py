@@ -2,7 +2,7 @@
 
 usage: python3 tests/doors/rocketmq/behaviour.py HOST:PORT HOLDFAST [NAME...]
     the gRPC port of a gateway, and the tool with its cluster in HOLDFAST_CLUSTER; only these functions
-    OTHER_GATEWAY is the gRPC port of a second gateway, and GATEWAY_LOG the log of the first
+    OTHER_GATEWAY is the gRPC port of a second gateway that rejects unknown groups; GATEWAY_LOG is the first one's log
 """
 
 import json
@@ -12,6 +12,7 @@ import socket
 import struct
 import subprocess
 import sys
+import tempfile
 import time
 import traceback
 import urllib.request
@@ -24,6 +25,8 @@ TOPIC, GROUP, TAG, MESSAGE_GROUP, ID = 40002, 40003, 40004, 40006, 40009
 FILTER, INVISIBLE, TIME, RECEIPT = 40010, 40011, 40012, 40013
 TOO_LARGE, TOO_MANY = 41301, 42900
 NO_MESSAGE, NO_TOPIC, NO_BODY, TOO_MANY_PROPERTIES, NOT_THERE = 40401, 40402, 41302, 43101, 50100
+NO_GROUP = 40403
+SQL = 2
 PRODUCER, PUSH, SIMPLE = 1, 2, 3
 
 address, tool = "", ""
@@ -89,8 +92,8 @@ class Topic:
         self.group = {"name": group}
         holdfast("topic", "create", self.name["name"])
 
-    def settings(self, kind=SIMPLE, group=None, client="a-client", filter="*", topic=None, **more):
-        entry = {"topic": topic or self.name, "filter": {"type": 1, "expression": filter}}
+    def settings(self, kind=SIMPLE, group=None, client="a-client", filter="*", topic=None, filter_kind=1, **more):
+        entry = {"topic": topic or self.name, "filter": {"type": filter_kind, "expression": filter}}
         settings = {"client": kind, "subscription": {"group": group or self.group, "entries": [entry]}, **more}
         return ask("Telemetry", "Command", "Command", client, settings=settings)
 
@@ -254,7 +257,7 @@ def settings_have_all_that_clients_need():
 def the_commands_of_the_page_work():
     lines = re.findall(r"```sh\n(.*?)```", open("docs/rocketmq.md").read(), re.S)
     lines = [text for text in lines if "user grant" not in text]  # keys.py types those
-    assert len(lines) == 3, lines
+    assert len(lines) == 4, lines
     typed = {
         "shell": True,
         "check": True,
@@ -278,6 +281,7 @@ def the_commands_of_the_page_work():
         ]
     assert settings["retry"]["attempts"] == 5 and settings["retry"]["exponential"]["initial"]["seconds"] == 10, settings
     assert settings["subscription"]["fifo"] == 1, settings
+    subprocess.run("set -e\n" + lines[3], stdout=subprocess.DEVNULL, **typed)
 
 
 # ---- messages ----
@@ -333,7 +337,7 @@ def wrong_messages_are_refused():
     t.settings()
     t.refused(NO_BODY, body="")
     t.refused(TAG, tag="a|b")
-    t.refused(TAG, tag="x" * 65)
+    t.refused(TOO_MANY_PROPERTIES, tag="x" * 16385)
     t.refused(MESSAGE_GROUP, group="x" * 129)
     t.refused(ID, message_id="x" * 129)
     t.refused(TOO_MANY_PROPERTIES, user={str(i): "" for i in range(129)})
@@ -538,10 +542,7 @@ def a_message_group_keeps_its_order_when_the_first_group_comes():
 def a_group_is_made_by_hand_after_the_first_send():
     t = Topic("late", "mail")
     t.send("old")
-    holdfast("queue", "create", "late:mail")
-    holdfast("topic", "subscribe", "late", "late:mail")
-    for command in re.findall(r"`holdfast ([^`]*orders:\.held[^`]*)`", open("docs/rocketmq.md").read()):
-        holdfast(*command.replace("orders", "late").split())
+    holdfast("group", "create", "late", "mail")
     t.send("new")
     seen = []
     while len(seen) < 2:
@@ -578,7 +579,7 @@ def tags_are_filtered():
     for tag in ("a", "b", "c"):
         t.send("with " + tag, tag=tag)
     assert t.bodies(filter="a || c") == ["with a", "with c"]
-    t.refused_receive(FILTER, filter="a > 1", kind=2)
+    t.refused_receive(FILTER, filter="a", kind=3)
     t.refused_receive(FILTER, filter=" || ")
     many = " || ".join(f"tag-number-{n:03}" for n in range(100))
     for expression, wanted in (
@@ -594,6 +595,127 @@ def tags_are_filtered():
         ask("SendMessage", "SendRequest", "SendAnswer", messages=messages)
         assert t.settings(filter=expression)["status"]["code"] == OK, expression
         assert t.bodies(filter=expression, invisible=3600) == ["m" + tag for tag in wanted], expression
+
+
+@rule
+def sql_filters_see_properties_tag_and_keys():
+    t = Topic("sql")
+    t.settings()
+    many = {f"p{n}": str(n) for n in range(128)}
+    sent = {
+        "cheap": {"user": {"price": "10", "region": "eu"}, "tag": "a"},
+        "dear": {"user": {"price": "30.5", "order.id": "7"}, "tag": "b" * 100, "group": "g"},
+        "text": {"user": {"price": "x"}, "keys": [f"k{n}" for n in range(12)]},
+        "many": {"user": many},
+    }
+    for expression, wanted in (
+        ("TRUE", [*sent, "native"]),
+        ("price > 20", ["dear", "native"]),
+        ("(price BETWEEN 10 AND 100) AND region IS NOT NUll", ["cheap"]),
+        ("region <> 'eu'", []),
+        ("TAGS IN ('a', '" + "b" * 100 + "') AND rocketmq IS NULL", ["cheap", "dear"]),
+        ("KEYS ENDSWITH 'k10 k11' OR KEYS = 'n1 n2'", ["text", "native"]),
+        ("[order.id] = 7 AND __SHARDINGKEY = 'g'", ["dear"]),
+        (" AND ".join(f"{name} = {value}" for name, value in many.items()), ["many"]),
+    ):
+        ask("SendMessage", "SendRequest", "SendAnswer", messages=[t.message(body, **p) for body, p in sent.items()])
+        holdfast("publish", "sql", "native", "--attr", "price=21", "--key", "n1", "--key", "n2")
+        assert t.settings(filter=expression, filter_kind=SQL)["status"]["code"] == OK, expression
+        messages = t.receive(filter=expression, kind=SQL)
+        assert [m["body"].decode() for m in messages] == wanted, expression
+        if messages:
+            t.ack(*messages)
+    for wrong in ("", "*", "price >", "price > 20 price"):
+        t.refused_receive(FILTER, filter=wrong, kind=SQL)
+    holdfast("queue", "set", "sql:readers", "label.rocketmq.unmatched=keep")
+    assert t.settings(filter="TRUE", filter_kind=SQL)["status"]["code"] == FILTER
+
+
+@rule
+def an_sql_filter_passes_over_a_backlog_but_not_a_retry():
+    t = Topic("sql-retry")
+    t.settings()
+    for _ in range(3):
+        t.send(*map(str, range(200)), user={"a": "0"})
+    t.send("wanted", user={"a": "1"})
+    [message] = t.receive(filter="a = 1", kind=SQL, count=1, wait=20, renew=True)
+    assert message["body"] == b"wanted" and t.invisible(message, 0)["status"]["code"] == OK
+    assert t.bodies(filter="a = 2", kind=SQL, wait=20) == ["wanted"]
+    assert t.bodies() == []
+
+
+@rule
+def unknown_groups_are_logged_or_rejected():
+    global address
+    t = Topic("strict")
+    own, address = address, os.environ["OTHER_GATEWAY"]
+    try:
+        status = t.settings(PUSH)["status"]
+        assert status["code"] == NO_GROUP and "holdfast group create strict readers" in status["message"], status
+        t.refused_receive(NO_GROUP)
+        assert "strict" not in holdfast("queue", "list")
+        holdfast("group", "create", "strict", "readers", "--fifo", "max_failures=3")
+        settings = t.settings(PUSH)["settings"]
+        assert settings["subscription"]["fifo"] and settings["retry"]["attempts"] == 3, settings
+    finally:
+        address = own
+    for group in ("readers", "typo", "typo"):
+        t.settings(group={"name": group})
+    assert [line.split()[-1] for line in logged("created a consumer group", "topic=strict ")] == ["group=typo"]
+    holdfast("topic", "create", "shop/strict")
+    holdfast("group", "create", "shop/strict", "readers")
+    assert shown("shop/strict:readers")["attributes"]["dead_letter"] == "shop/dlq:readers"
+
+
+@rule
+def a_group_is_reset_to_a_point_in_time():
+    t = Topic("reset")
+    t.settings()
+    attributes = shown("reset:readers")["attributes"]
+    assert attributes["retain_acked"] == 3 * 86400000 and attributes["retain_acked_bytes"] == 1 << 30, attributes
+    for body in ("before", "at", "after"):
+        t.send(body)
+    messages = t.receive()
+    t.ack(*messages)  # all are consumed after that time
+    stored = messages[1]["properties"]["stored"]
+    at = str(stored["seconds"] * 1000 + stored["nanos"] // 1000000)
+    for _ in range(2):
+        holdfast("group", "reset", "reset", "readers", "--to", at)
+        messages = t.receive()
+        assert [(m["body"], m["properties"]["attempt"]) for m in messages] == [(b"at", 1), (b"after", 1)], messages
+        t.ack(*messages)
+    t.send("backlog")
+    later = str(int(now() * 1000) + 60000)
+    for flags, left in (([], 1), (["--skip-older"], 0)):
+        holdfast("group", "reset", "reset", "readers", "--to", later, *flags)
+        assert shown("reset:readers")["ready"] == left
+
+
+@rule
+def the_largest_message_is_scheduled_retried_and_dead_lettered():
+    t = Topic("largest", group="large")
+    body, tag = "x" * (4 << 20), "t" * 8000
+    user = {f"p{n:03}": "v" * 60 for n in range(127)} | {"rocketmq.tag": "mine"}
+    t.send(body, tag=tag, user=user, deliver_at=stamp(now() + 1), type=3)  # before the group exists
+    t.send("other", tag=tag + "t")
+    holdfast("group", "create", "largest", "large", "max_failures=2")
+    t.refused(TOO_LARGE, body + "x")
+    t.refused(TOO_MANY_PROPERTIES, body, tag=tag, user=user, keys=["k" * 400])
+
+    def whole(**asked):
+        [message] = t.receive(wait=20, **asked)
+        assert message["body"] == body.encode() and message["properties"]["tag"] == tag and message["user"] == user
+        return message
+
+    for _ in range(2):
+        assert t.invisible(whole(renew=True, filter=tag), 0)["status"]["code"] == OK
+    letters = {"name": "%DLQ%large"}
+    holdfast("release", "dlq:large", whole(topic=letters)["properties"]["receipt"][2:])
+    holdfast("redrive", "start", "dlq:large", "--wait", "60s")
+    with tempfile.TemporaryDirectory() as folder:
+        holdfast("cluster", "backup", folder + "/backup")
+        holdfast("cluster", "check-backup", folder + "/backup")
+    assert t.ack(whole(filter=tag))["status"]["code"] == OK
 
 
 @rule
@@ -640,11 +762,11 @@ def what_another_consumer_wants_is_not_passed_over():
 @rule
 def a_consumer_that_cannot_work_does_not_start():
     t, other = Topic("unfit"), Topic("unfit-too")
-    entries = [{"topic": other.name}, {"topic": t.name, "filter": {"type": 2, "expression": "a = '1'"}}]
+    entries = [{"topic": other.name}, {"topic": t.name, "filter": {"type": 2, "expression": "a LIKE '1'"}}]
     settings = {"client": PUSH, "subscription": {"group": t.group, "entries": entries}}
     for _ in range(3):
         assert ask("Telemetry", "Command", "Command", settings=settings)["status"]["code"] == FILTER
-    assert len(logged("SQL", "topic=unfit group=readers")) == 1
+    assert len(logged("SQL", "position 3", "topic=unfit group=readers")) == 1
     assert t.settings(PUSH, filter="||", group={"name": "bars"})["status"]["code"] == FILTER
     assert t.settings(PUSH, group={"name": "g" * 123})["status"]["code"] == GROUP
     assert logged("127", "topic=unfit group=" + "g" * 123)

@@ -21,6 +21,9 @@ for topic in days tage; do
     done
 done
 
+"$build/holdfast" topic create sql-java >/dev/null
+"$build/holdfast" topic create sql-python >/dev/null
+
 if [[ $(curl --version) == *HTTP2* ]]; then
     PATH=$build:$PATH python3 tests/doors/rocketmq/keys.py "$endpoints" "$key_id" "$key_secret" "$work/keys"
 else
@@ -31,9 +34,12 @@ if can_use javac && can_use_tool rocketmq-java; then
     # In so short a run the second compiler of Java only takes the processor from the consumers.
     day Java java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$tools/rocketmq-java/jars/*" \
         tests/doors/rocketmq/Day.java "$endpoints" "$key_id" "$key_secret"
+    java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$tools/rocketmq-java/jars/*" \
+        tests/doors/rocketmq/Filters.java "$endpoints" "$key_id" "$key_secret"
 fi
 if can_use_tool rocketmq-python; then
     day Python env HOME="$work" "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/day.py \
         "$endpoints" "$key_id" "$key_secret"
+    HOME=$work "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/filters.py "$endpoints" "$key_id" "$key_secret"
 fi
 finish

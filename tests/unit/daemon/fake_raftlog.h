@@ -53,7 +53,6 @@ static struct {
     bool serving;
     bool may_read;
     bool hands_over;
-    uint64_t excess_bytes;
     bool disk_low;
     int64_t now_ms;
     int64_t clock_ms;
@@ -212,10 +211,15 @@ const char *raftlog_leader_address(const struct raftlog *r, uint64_t *node)
     return fake.leader_address;
 }
 
+void raftlog_note_removal(struct raftlog *r)
+{
+    (void)r;
+}
+
 uint64_t raftlog_excess_bytes(const struct raftlog *r)
 {
     (void)r;
-    return fake.excess_bytes;
+    return 0;
 }
 
 bool raftlog_disk_low(const struct raftlog *r)

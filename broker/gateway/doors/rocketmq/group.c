@@ -11,8 +11,10 @@
  *                                 `--yes--> does a queue hold? take it over */
 #include "broker/gateway/doors/rocketmq/group.h"
 
+#include "broker/base/log.h"
 #include "broker/gateway/codec/pairs.h"
 #include "broker/gateway/doors/rocketmq/move.h"
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
@@ -28,6 +30,7 @@ struct finding {
     group_fn done;
     int64_t until_ms;
     unsigned rounds;
+    enum group_part part; /* of the settings that its queue is created with */
     bool subscribed;
     bool holds; /* a queue holds for the first group */
 };
@@ -112,56 +115,84 @@ static void look_again(void *ctx, const struct op_reply *reply)
     look(ctx);
 }
 
-static void on_made(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
+static void add_settings(struct pairs *attributes, enum group_part part)
 {
-    struct rocketmq_call *c = ctx;
-
-    if (reply == NULL) {
-        call_refuse(&c->call, error);
-    } else {
-        look(c);
+    for (const struct group_setting *s = group_settings; s->name != NULL; s++) {
+        if (s->part == part && s->text != NULL) {
+            pairs_text(attributes, s->name, slice_text(s->text));
+        } else if (s->part == part) {
+            pairs_number(attributes, s->name, s->number);
+        }
     }
-}
-
-static void add_text(struct pairs *p, const char *name, const char *text)
-{
-    pairs_text(p, name, slice_text(text));
-}
-
-/* What a queue with consumers has. */
-static void add_retries(struct pairs *attributes, struct slice dead)
-{
-    pairs_number(attributes, "retention", GROUP_RETENTION_MS);
-    pairs_number(attributes, "max_failures", GROUP_ATTEMPTS);
-    add_text(attributes, "retry", "steps");
-    add_text(attributes, "retry_steps", GROUP_RETRIES);
-    pairs_number(attributes, "retry_jitter", 0);
-    pairs_text(attributes, "dead_letter", dead);
 }
 
 void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
                                  struct pairs *attributes, struct pairs *labels,
                                  call_done_fn done)
 {
-    pairs_number(attributes, "max_message_bytes", LIMIT_MESSAGE_BYTES);
-    add_text(attributes, "on_delay_overflow", "deliver_now");
+    add_settings(attributes, GROUP_ANY_QUEUE);
     call_ensure_queue(&c->call, queue, attributes, labels, done, c);
+}
+
+static void create_own_queue(struct rocketmq_call *c, enum group_part part);
+
+static void on_made(void *ctx, const struct op_error *error,
+                    const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    const struct finding *f = c->group;
+    const struct names *names = &f->group.names;
+
+    if (reply != NULL) {
+        /* For a queue that existed with other attributes, the reply is empty. */
+        if (reply->op == OP_QUEUE_CREATE && !reply->existed.existed) {
+            log_line(LOG_INFO, "rocketmq",
+                     "created a consumer group: topic=%.*s group=%.*s",
+                     (int)names->topic.len, (const char *)names->topic.data,
+                     (int)names->group.len, (const char *)names->group.data);
+        }
+        look(c);
+    } else if (f->part == GROUP_KEEPING && (error->status == HF_E_UNSUPPORTED ||
+                                            error->status == HF_E_INVALID_ARGUMENT)) {
+        create_own_queue(c, GROUP_RETRYING); /* an older cluster */
+    } else {
+        call_refuse(&c->call, error);
+    }
+}
+
+static void create_own_queue(struct rocketmq_call *c, enum group_part part)
+{
+    struct finding *f = c->group;
+    struct pairs attributes = {0}, labels = {0};
+
+    f->part = part;
+    add_settings(&attributes, GROUP_RETRYING);
+    if (part == GROUP_KEEPING) {
+        add_settings(&attributes, GROUP_KEEPING);
+    }
+    pairs_text(&attributes, "dead_letter", f->group.names.dead);
+    rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
 }
 
 static void on_dead_made(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
-    const struct finding *f = c->group;
-    struct pairs attributes = {0}, labels = {0};
 
     if (reply == NULL) {
         call_refuse(&c->call, error);
-        return;
+    } else {
+        create_own_queue(c, GROUP_KEEPING);
     }
-    add_retries(&attributes, f->group.names.dead);
-    rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
+}
+
+static void refuse_unknown(struct rocketmq_call *c, const struct names *names)
+{
+    rocketmq_refuse(c, CODE_GROUP_NOT_FOUND,
+                    "the consumer group does not exist: create it with "
+                    "'holdfast group create %.*s %.*s'",
+                    (int)names->topic.len, (const char *)names->topic.data,
+                    (int)names->group.len, (const char *)names->group.data);
 }
 
 static void subscribe(struct rocketmq_call *c, struct slice topic, struct slice queue)
@@ -355,6 +386,8 @@ static void on_queue(void *ctx, const struct op_reply *reply)
 
     if (reply == NULL && f->group.names.topic.data == NULL) {
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "there are no dead letters of it");
+    } else if (reply == NULL && c->door->reject_unknown_groups) {
+        refuse_unknown(c, &f->group.names);
     } else if (reply == NULL) {
         rocketmq_group_create_queue(c, f->group.names.dead, &attributes, &labels,
                                     on_dead_made);

@@ -12,8 +12,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define KEY_BYTES    (16u << 10)
-#define SHARDING_KEY "__SHARDINGKEY" /* the property that repeats the message group */
+/* RocketMQ's limit for the tag, keys and properties of a message together. */
+#define PROPERTIES_BYTES (16u << 10)
 
 enum { IDENTITY = 1, GZIP = 2 }; /* encodings of the body */
 enum { MD5 = 2 };
@@ -131,7 +131,7 @@ static bool check_keys(const Rmq__Properties *p, struct message_refusal *refusal
             return refuse(refusal, CODE_ILLEGAL_KEY,
                           "a key must not contain control characters");
         }
-        if (strlen(p->keys[i]) > KEY_BYTES) {
+        if (strlen(p->keys[i]) > PROPERTIES_BYTES) {
             return refuse(refusal, CODE_PROPERTIES_TOO_LARGE, "a key has up to 16 KiB");
         }
     }
@@ -144,10 +144,9 @@ static bool check(const Rmq__Message *m, const Rmq__Properties *p,
     if (m->body.len == 0) {
         return refuse(refusal, CODE_BODY_EMPTY, "the message has no body");
     }
-    if (strlen(p->tag) > LIMIT_TAG || strchr(p->tag, '|') != NULL ||
-        has_control(p->tag)) {
+    if (strchr(p->tag, '|') != NULL || has_control(p->tag)) {
         return refuse(refusal, CODE_ILLEGAL_TAG,
-                      "a tag has up to 64 bytes, and no | or control character");
+                      "a tag must not contain | or control characters");
     }
     if (strlen(p->group) > LIMIT_GROUP) {
         return refuse(refusal, CODE_ILLEGAL_MESSAGE_GROUP,
@@ -167,6 +166,25 @@ static bool check(const Rmq__Message *m, const Rmq__Properties *p,
                       "and priorities are not there");
     }
     return true;
+}
+
+/* Release 0.2.0 had no such limit, so it applies only to what that release rejected. */
+static bool check_properties_size(const Rmq__Message *m, const Rmq__Properties *p,
+                                  struct message_refusal *refusal)
+{
+    size_t bytes = strlen(p->tag);
+
+    for (size_t i = 0; i < p->n_keys; i++) {
+        bytes += strlen(p->keys[i]);
+    }
+    for (size_t i = 0; i < m->n_user; i++) {
+        bytes += strlen(m->user[i]->key) + strlen(m->user[i]->value);
+    }
+    return bytes <= PROPERTIES_BYTES ||
+           refuse(refusal, CODE_PROPERTIES_TOO_LARGE,
+                  "the tag, keys and properties can have 16 KiB together if the tag "
+                  "has more "
+                  "than 64 bytes or the message more than 4 MiB");
 }
 
 /* Those that the cluster finds messages by, 8 at most. A scheduled one can be recalled by
@@ -235,12 +253,16 @@ static struct slice read_attributes(struct rocketmq_call *c, const Rmq__Message 
 
     note.more = more;
     note.n_more = 0;
+    if (strlen(p->tag) > LIMIT_TAG) {
+        pairs_text(&map, NOTE_ROCKETMQ_TAG, slice_text(p->tag));
+    }
     for (size_t i = 0; i < m->n_user; i++) {
         const Rmq__Message__UserEntry *user = m->user[i];
 
         if (map.count + 1 < LIMIT_ATTRIBUTES &&
             strlen(user->key) <= LIMIT_ATTRIBUTE_NAME &&
-            strcmp(user->key, NOTE_ROCKETMQ) != 0) {
+            strcmp(user->key, NOTE_ROCKETMQ) != 0 &&
+            strcmp(user->key, NOTE_ROCKETMQ_TAG) != 0) {
             pairs_text(&map, user->key, slice_text(user->value));
         } else {
             rmq__properties__more_entry__init(&entries[i]);
@@ -272,7 +294,7 @@ bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
     }
     *out = (struct op_send_entry){.body = slice_of(m->body.data, m->body.len),
                                   .keys = read_keys(c, p)};
-    if (p->tag[0] != '\0') {
+    if (p->tag[0] != '\0' && strlen(p->tag) <= LIMIT_TAG) {
         out->tag = slice_text(p->tag);
     }
     if (p->group[0] != '\0') {
@@ -285,8 +307,16 @@ bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
             true, at_ms < LIMIT_TIME_MAX_MS ? at_ms : LIMIT_TIME_MAX_MS};
     }
     out->attributes = read_attributes(c, m, p);
-    return out->attributes.data != NULL ||
-           refuse(refusal, CODE_TOO_MANY_REQUESTS, "the gateway is short of memory");
+    if (out->attributes.data == NULL) {
+        return refuse(refusal, CODE_TOO_MANY_REQUESTS,
+                      "the gateway is short of memory");
+    }
+    /* RocketMQ counts only the body. Smaller messages do without, as level 3 requires. */
+    if (m->body.len + out->attributes.len > LIMIT_MESSAGE_BYTES) {
+        out->counted_bytes = out->body.len;
+    }
+    return (out->counted_bytes == 0 && strlen(p->tag) <= LIMIT_TAG) ||
+           check_properties_size(m, p, refusal);
 }
 
 /* ---- to a client ---- */
@@ -329,9 +359,11 @@ static bool show_properties(struct rocketmq_call *c, const struct message_view *
         if (!add_property(c, out, a->name, a->text)) {
             return false;
         }
-        add_group = add_group && !slice_equal(a->name, slice_text(SHARDING_KEY));
+        add_group =
+            add_group && !slice_equal(a->name, slice_text(MESSAGE_SHARDING_KEY));
     }
-    return !add_group || add_property(c, out, slice_text(SHARDING_KEY), view->group);
+    return !add_group ||
+           add_property(c, out, slice_text(MESSAGE_SHARDING_KEY), view->group);
 }
 
 /* For a message that no RocketMQ producer has sent. NULL: out of memory. */

@@ -8,6 +8,9 @@
 
 #include "broker/gateway/doors/rocketmq/names.h"
 
+#define MESSAGE_SHARDING_KEY                                                           \
+    "__SHARDINGKEY" /* the property that repeats the message group */
+
 /* What of it cannot be, and why. */
 struct message_refusal {
     enum code code;

@@ -1,20 +1,15 @@
 /* names.c: see names.h. */
 #include "broker/gateway/doors/rocketmq/names.h"
 
-#include "broker/gateway/codec/encode.h"
+#include "broker/base/consumer_group.h"
 #include "proto/crc32c.h"
 #include "proto/limits.h"
 
 #include <string.h>
 
-#define DEAD_LETTERS "dlq"
-
-/* The same signs as RocketMQ's, but for % and |. The queues of a topic DEAD_LETTERS would
- * have names of another meaning. */
 static bool is_name(const char *text)
 {
-    return text[0] != '\0' && text[0] != '-' && is_word(text) &&
-           strcmp(text, DEAD_LETTERS) != 0;
+    return group_name_is_valid(slice_text(text));
 }
 
 static struct slice join(struct rocketmq_call *c, const char *space, const char *a,
@@ -53,20 +48,20 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
     if (!is_name(name) || (space[0] != '\0' && !is_name(space))) {
         rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
                         "the name of a topic has letters, digits, - and _, and is not "
-                        "'" DEAD_LETTERS "'");
+                        "'" GROUP_DEAD_LETTERS "'");
         return false;
     }
     if (dead) {
-        out->queue = join(c, space, DEAD_LETTERS, ":", name);
+        out->queue = join(c, space, GROUP_DEAD_LETTERS, ":", name);
     } else {
         out->topic = join(c, space, name, "", "");
-        out->held = join(c, space, name, ":.held", "");
+        out->held = join(c, space, name, GROUP_HELD_SUFFIX, "");
     }
     if (dead ? out->queue.data == NULL : out->held.data == NULL) {
         rocketmq_refuse(
             c, CODE_ILLEGAL_TOPIC,
             "a topic's name and its namespace can have at most %zu characters",
-            LIMIT_QUEUE_NAME - strlen(":.held"));
+            LIMIT_QUEUE_NAME - strlen(GROUP_HELD_SUFFIX));
         return false;
     }
     if (group != NULL) {
@@ -82,7 +77,7 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
     }
     if (is_name(group->name)) {
         out->queue = join(c, space, name, ":", group->name);
-        out->dead = join(c, space, DEAD_LETTERS, ":", group->name);
+        out->dead = join(c, space, GROUP_DEAD_LETTERS, ":", group->name);
     }
     if (out->queue.data == NULL || out->dead.data == NULL) {
         rocketmq_refuse(c, CODE_ILLEGAL_GROUP,

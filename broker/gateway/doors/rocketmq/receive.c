@@ -115,6 +115,13 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
 {
     const struct receiving *r = c->state;
 
+    /* Only the gateway can apply an SQL filter, so such a consumer cannot leave messages. */
+    if (r->filter.sql.data != NULL && !r->group.keeps &&
+        rocketmq_consumers_disagree(c, &r->group.names, &r->filter)) {
+        rocketmq_warn("the consumers of a group have different filters",
+                      "one with an SQL filter skips messages that others may want",
+                      r->group.names.topic, r->group.names.group);
+    }
     if (r->filter.tags.data == NULL || r->group.keeps) {
         return r->group.keeps;
     }
@@ -136,17 +143,20 @@ static uint32_t choose(const struct rocketmq_call *c,
 {
     const struct receiving *r = c->state;
     bool keeps = keeps_unmatched(c); /* a consumer may have come during the wait */
-    bool run_has_one = false;
+    bool run_has_one = false, undecided = false;
     uint32_t sent = 0;
 
     for (uint32_t i = 0; i < received->count; i++) {
         const struct op_message *m = &received->messages[i];
+        enum filter_verdict verdict = rocketmq_filter_judge(&r->filter, m);
 
         run_has_one = run_has_one && m->follows;
-        if (!rocketmq_filter_takes(&r->filter, m)) {
+        undecided = undecided || verdict == FILTER_NO_MEMORY;
+        if (verdict == FILTER_SKIPS) {
             outcomes[i] =
                 keeps && m->group.len == 0 ? OUTCOME_RELEASED : OUTCOME_PASSED_OVER;
-        } else if (c->grpc->gone || sent == r->max || (run_has_one && !r->group.fifo)) {
+        } else if (undecided || c->grpc->gone || sent == r->max ||
+                   (run_has_one && !r->group.fifo)) {
             outcomes[i] = OUTCOME_RELEASED;
         } else {
             outcomes[i] = OUTCOME_SENT;
@@ -315,12 +325,8 @@ static void ask(struct rocketmq_call *c, const struct group *group)
         return;
     }
     cluster_filters = r->filter.tags.data != NULL && (r->last || keeps_unmatched(c));
-    if (cluster_filters && !r->filter.cluster_takes) {
-        rocketmq_refuse(
-            c, CODE_ILLEGAL_FILTER,
-            "this group keeps unmatched messages, so a filter can have at most "
-            "%u bytes, and no * or tag of more than %u bytes",
-            LIMIT_FILTER, LIMIT_TAG);
+    if ((cluster_filters || group->keeps) &&
+        !rocketmq_filter_fits_cluster(c, &r->filter)) {
         return;
     }
     r->receive.filter = cluster_filters ? r->filter.tags : (struct slice){0};

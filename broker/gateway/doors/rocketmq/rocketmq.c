@@ -3,6 +3,7 @@
 
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/dispatch.h"
+#include "broker/gateway/doors/rocketmq/filter.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/session.h"
 #include "broker/gateway/net/grpc.h"
@@ -53,5 +54,6 @@ void rocketmq_close(void *server)
     struct rocketmq *r = server;
 
     grpc_close(r->grpc);
+    rocketmq_filter_forget();
     free(r);
 }

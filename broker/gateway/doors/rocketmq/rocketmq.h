@@ -16,6 +16,7 @@ struct rocketmq_config {
     struct logins *logins;
     struct visitors *visitors;
     const char *key_secret; /* "": signatures are not checked */
+    bool reject_unknown_groups;
     /* For the metrics: a call ended after `us`, with the equivalent of this HTTP code. */
     void (*answered)(void *ctx, unsigned code, bool waited, bool gone, uint64_t us);
     /* Takes the health checks of load balancers. */

@@ -10,9 +10,6 @@
 
 #include <stdio.h>
 
-/* What is left of a message for its properties. */
-#define PROPERTIES_BYTES (64 << 10)
-
 enum { PUSH_CONSUMER = 2 };
 
 /* As RocketMQ's own settings. */
@@ -129,6 +126,9 @@ static void on_group(struct rocketmq_call *c, const struct group *group)
     Rmq__Settings *settings = ((Rmq__Command *)c->input)->settings;
     struct subscribing *s = c->state;
 
+    if (group->keeps && !rocketmq_filter_fits_cluster(c, &s->topics[s->next].filter)) {
+        return;
+    }
     if (s->next == 0) {
         settings->retry = retry_of(c, group->attributes);
     }
@@ -215,8 +215,7 @@ void rocketmq_telemetry(struct rocketmq_call *c)
         set_up_consumer(c, settings);
     } else {
         if (settings->kind_case == RMQ__SETTINGS__KIND_PUBLISHING) {
-            settings->publishing->max_body =
-                (int32_t)LIMIT_MESSAGE_BYTES - PROPERTIES_BYTES;
+            settings->publishing->max_body = (int32_t)LIMIT_MESSAGE_BYTES;
             settings->publishing->check_type = true;
             settings->retry =
                 exponential(c, SEND_ATTEMPTS, SEND_FIRST_MS, SEND_LAST_MS, 2);

@@ -1,0 +1,34 @@
+/* consumer_group.c: see consumer_group.h. */
+#include "broker/base/consumer_group.h"
+
+#include "proto/limits.h"
+
+#include <ctype.h>
+
+const struct group_setting group_settings[] = {
+    {GROUP_ANY_QUEUE, "max_message_bytes", NULL, LIMIT_MESSAGE_BYTES},
+    {GROUP_ANY_QUEUE, "on_delay_overflow", "deliver_now", 0},
+    {GROUP_RETRYING, "retention", NULL, GROUP_RETENTION_MS},
+    {GROUP_RETRYING, "max_failures", NULL, GROUP_ATTEMPTS},
+    {GROUP_RETRYING, "retry", "steps", 0},
+    {GROUP_RETRYING, "retry_steps", GROUP_RETRIES, 0},
+    {GROUP_RETRYING, "retry_jitter", NULL, 0},
+    /* All three or none: below level 4, consumed messages could fill the disk. */
+    {GROUP_KEEPING, "retain_acked", NULL, 3 * 86400000ll},
+    {GROUP_KEEPING, "retain_acked_bytes", NULL, 1ll << 30},
+    {GROUP_KEEPING, "retain_acked_low_disk", "delete", 0},
+    {GROUP_ANY_QUEUE, NULL, NULL, 0},
+};
+
+/* RocketMQ's characters, except % and |. The queues of a topic named GROUP_DEAD_LETTERS would
+ * have names of another meaning. */
+bool group_name_is_valid(struct slice name)
+{
+    for (uint32_t i = 0; i < name.len; i++) {
+        if (!isalnum(name.data[i]) && name.data[i] != '-' && name.data[i] != '_') {
+            return false;
+        }
+    }
+    return name.len > 0 && name.data[0] != '-' &&
+           !slice_equal(name, slice_text(GROUP_DEAD_LETTERS));
+}

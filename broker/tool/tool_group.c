@@ -1,0 +1,252 @@
+/* tool_group.c: group create and group reset, for the consumer groups of RocketMQ. */
+#include "broker/base/consumer_group.h"
+#include "broker/tool/tool_command.h"
+#include "broker/tool/tool_commands.h"
+#include "proto/limits.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#define GIVEN_MAX    48u
+#define SETTINGS_MAX 64u
+#define MOVE_POLL_US 50000
+
+struct group {
+    struct hf_client *client;
+    const char *topic;
+    char queue[LIMIT_QUEUE_NAME + 1], dead[LIMIT_QUEUE_NAME + 1];
+    char held[LIMIT_QUEUE_NAME + sizeof GROUP_HELD_SUFFIX];
+    struct hf_attribute given[GIVEN_MAX];
+    size_t given_count;
+    struct hf_error error;
+};
+
+/* False: the words are wrong or there is no client, and that was reported. */
+static bool read_names(struct tool *t, struct group *g)
+{
+    const char *topic = t->words[0], *group = t->words[1];
+    const char *slash = strchr(topic, '/');
+    int space = slash != NULL ? (int)(slash - topic) + 1 : 0; /* with the slash */
+
+    if (!group_name_is_valid(slice_text(topic + space)) ||
+        !group_name_is_valid(slice_text(group)) ||
+        (space > 0 && !group_name_is_valid(slice_of(topic, (size_t)space - 1)))) {
+        (void)tool_usage(t,
+                         "give TOPIC or NAMESPACE/TOPIC, and GROUP: each name has only "
+                         "letters, digits, - and _, and is not " GROUP_DEAD_LETTERS);
+        return false;
+    }
+    if (snprintf(g->queue, sizeof g->queue, "%s:%s", topic, group) >
+            (int)LIMIT_QUEUE_NAME ||
+        snprintf(g->dead, sizeof g->dead, "%.*s" GROUP_DEAD_LETTERS ":%s", space, topic,
+                 group) > (int)LIMIT_QUEUE_NAME) {
+        (void)tool_usage(t, "the topic and the group can have %u characters together",
+                         LIMIT_QUEUE_NAME - 1);
+        return false;
+    }
+    (void)snprintf(g->held, sizeof g->held, "%.*s" GROUP_HELD_SUFFIX,
+                   (int)LIMIT_QUEUE_NAME, topic);
+    g->topic = topic;
+    g->client = tool_client(t);
+    return g->client != NULL;
+}
+
+/* ---- create ---- */
+
+static struct hf_attribute attribute_of(const char *name, const char *text,
+                                        int64_t number)
+{
+    return (struct hf_attribute){.name = hf_text(name),
+                                 .type = text != NULL ? HF_TEXT : HF_INT,
+                                 .bytes = hf_text(text != NULL ? text : ""),
+                                 .integer = number};
+}
+
+static bool read_given(struct tool *t, struct group *g)
+{
+    char why[FORMAT_WHY];
+
+    if (t->word_count - 2 >= GIVEN_MAX) {
+        (void)tool_usage(t, "give fewer than %u attributes", GIVEN_MAX);
+        return false;
+    }
+    for (size_t i = 2; i < t->word_count; i++) {
+        if (!format_read_setting(t->words[i], &g->given[g->given_count++], why)) {
+            (void)tool_usage(t, "%s", why);
+            return false;
+        }
+    }
+    if (tool_flag(t, "fifo") != NULL) {
+        g->given[g->given_count++] = attribute_of("label." GROUP_LABEL_FIFO, "yes", 0);
+    }
+    return true;
+}
+
+static bool has_text(struct hf_bytes bytes, const char *text)
+{
+    return slice_equal(slice_of(bytes.data, bytes.len), slice_text(text));
+}
+
+static void add_default(struct hf_attribute *all, size_t *count, const char *name,
+                        const char *text, int64_t number)
+{
+    for (size_t i = 0; i < *count; i++) {
+        if (has_text(all[i].name, name)) {
+            return;
+        }
+    }
+    all[(*count)++] = attribute_of(name, text, number);
+}
+
+/* A queue that exists stays as it is. */
+static int create_queue(struct group *g, enum group_part part, int *existed)
+{
+    struct hf_attribute all[SETTINGS_MAX];
+    bool own = part != GROUP_ANY_QUEUE;
+    size_t count = own ? g->given_count : 0;
+    int rc;
+
+    memcpy(all, g->given, count * sizeof all[0]);
+    for (const struct group_setting *s = group_settings; s->name != NULL; s++) {
+        if (s->part <= part) {
+            add_default(all, &count, s->name, s->text, s->number);
+        }
+    }
+    if (own) {
+        add_default(all, &count, "dead_letter", g->dead, 0);
+    }
+    rc = hf_queue_create(g->client, own ? g->queue : g->dead, all, count, existed,
+                         &g->error);
+    *existed = *existed || rc == HF_E_QUEUE_EXISTS;
+    return rc == HF_E_QUEUE_EXISTS ? HF_OK : rc;
+}
+
+static int create_queues(struct group *g, int *existed)
+{
+    int dead_existed = 0;
+    int rc = create_queue(g, GROUP_ANY_QUEUE, &dead_existed);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    rc = create_queue(g, GROUP_KEEPING, existed);
+    /* An older cluster does not know one of the attributes. */
+    if (rc == HF_E_UNSUPPORTED || rc == HF_E_INVALID_ARGUMENT) {
+        rc = create_queue(g, GROUP_RETRYING, existed);
+        if (rc == HF_OK && !*existed) {
+            (void)fputs(
+                "warning: the group does not keep consumed messages: that needs "
+                "cluster level 4, and no policy that overrides it\n",
+                stderr);
+        }
+    }
+    if (rc == HF_OK && *existed && g->given_count > 0) {
+        rc = hf_queue_set(g->client, g->queue, g->given, g->given_count, &g->error);
+    }
+    return rc;
+}
+
+static bool subscribes(const struct hf_topic *topic, const char *queue)
+{
+    for (size_t i = 0; i < topic->subscription_count; i++) {
+        if (has_text(topic->subscriptions[i].queue, queue)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Give the group what was sent before it existed. Waits for the end of the move, so that a
+ * consumer that starts afterwards gets the messages in order. */
+static int take_held(struct group *g)
+{
+    const struct hf_redrive_start start = {.queue = g->held, .target = g->queue};
+    struct hf_redrives *move = NULL;
+    int rc = hf_topic_unsubscribe(g->client, g->topic, g->held, &g->error);
+
+    if (rc == HF_OK) {
+        rc = hf_queue_move(g->client, &start, &move, &g->error);
+    }
+    while (rc == HF_OK && move->count == 1 &&
+           move->items[0].state == HF_REDRIVE_RUNNING) {
+        uint64_t number = move->items[0].number;
+
+        hf_redrives_free(move);
+        (void)usleep(MOVE_POLL_US);
+        rc = hf_redrive_list(g->client, number, g->held, &move, &g->error);
+    }
+    if (rc == HF_OK) {
+        hf_redrives_free(move);
+    }
+    return rc;
+}
+
+int tool_group_create(struct tool *t)
+{
+    struct group g = {0};
+    struct hf_topics *shown;
+    int existed = 0;
+    int rc;
+
+    if (!read_given(t, &g) || !read_names(t, &g)) {
+        return TOOL_USAGE;
+    }
+    if (hf_topic_show(g.client, g.topic, &shown, &g.error) != HF_OK) {
+        return tool_refused(t, g.topic, &g.error);
+    }
+    rc = create_queues(&g, &existed);
+    if (rc == HF_OK && !subscribes(shown->items, g.queue)) {
+        rc = hf_topic_subscribe(g.client, g.topic, g.queue, NULL, NULL, &g.error);
+    }
+    if (rc == HF_OK && subscribes(shown->items, g.held)) {
+        rc = take_held(&g);
+    }
+    hf_topics_free(shown);
+    if (rc != HF_OK) {
+        return tool_refused(t, g.queue, &g.error);
+    }
+    if (t->json) {
+        tool_print(json_pack("{s:s, s:b}", "queue", g.queue, "existed", existed));
+    } else {
+        printf("%s %s\n", g.queue,
+               !existed            ? "created"
+               : g.given_count > 0 ? "changed"
+                                   : "already exists");
+    }
+    return TOOL_DONE;
+}
+
+/* ---- reset ---- */
+
+int tool_group_reset(struct tool *t)
+{
+    struct hf_purge older = {.states = 1u << HF_MESSAGE_READY, .has_before = 1};
+    uint64_t replayed = 0, skipped = 0;
+    struct group g = {0};
+    bool has_time;
+
+    if (!tool_flag_time(t, "to", &has_time, &older.before_ms)) {
+        return TOOL_USAGE;
+    }
+    if (!has_time) {
+        return tool_usage(t, "give the point in time with --to");
+    }
+    if (!read_names(t, &g)) {
+        return TOOL_USAGE;
+    }
+    /* The purge comes second, so that nothing is deleted if the group cannot be reset. */
+    if (hf_replay_due(g.client, g.queue, older.before_ms, &replayed, &g.error) !=
+            HF_OK ||
+        (tool_flag(t, "skip-older") != NULL &&
+         hf_queue_purge_some(g.client, g.queue, &older, &skipped, &g.error) != HF_OK)) {
+        return tool_refused(t, g.queue, &g.error);
+    }
+    if (t->json) {
+        tool_print(json_pack("{s:s, s:I, s:I}", "queue", g.queue, "replayed",
+                             (json_int_t)replayed, "skipped", (json_int_t)skipped));
+    } else {
+        printf("%s: %" PRIu64 " replayed, %" PRIu64 " skipped\n", g.queue, replayed,
+               skipped);
+    }
+    return TOOL_DONE;
+}
