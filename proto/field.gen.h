@@ -291,6 +291,13 @@
     X(RATE_LIMITED_UNTIL, 440, "rate_limited_until", "int") \
     X(RATE_LIMITED_MS, 441, "rate_limited_ms", "uint") \
     X(RATE_LIMITED_GROUPS, 442, "rate_limited_groups", "uint") \
+    X(ROUTE_WHEN_DUE, 450, "route_when_due", "bool") \
+    X(CHECK_AFTER, 451, "check_after", "int") \
+    X(CHECK_INTERVAL, 452, "check_interval", "int") \
+    X(CHECK_MAX, 453, "check_max", "uint") \
+    X(MAX_HELD, 454, "max_held", "int") \
+    X(PREPARED, 455, "prepared", "bool") \
+    X(UNDECIDED, 456, "undecided", "uint") \
     X(WHERE, 480, "where", "text") \
     X(DUE_FROM, 481, "due_from", "int") \
     X(EXPLANATION, 490, "explanation", "text") \

@@ -89,7 +89,8 @@ enum hf_status {
     HF_E_NOT_FOUND = -34,
     HF_E_VERSION_MISMATCH = -35,
     HF_E_IN_USE = -36,
-    HF_E_PUSH_TARGET_CHANGED = -37
+    HF_E_PUSH_TARGET_CHANGED = -37,
+    HF_E_ALREADY_DECIDED = -39
 };
 /* END statuses */
 #endif
@@ -177,7 +178,9 @@ enum hf_gone {
     HF_GONE_DEAD_LETTERED = 3,
     HF_GONE_CANCELLED = 4,
     HF_GONE_PURGED = 5,
-    HF_GONE_QUEUE_DELETED = 6
+    HF_GONE_QUEUE_DELETED = 6,
+    HF_GONE_ROUTED = 7, /* a topic held it, and it became due or was committed */
+    HF_GONE_ROLLED_BACK = 8
 };
 
 /* ---- the client ---- */
@@ -469,7 +472,7 @@ struct hf_topics {
 /* *existed (may be NULL): it was there. */
 HF_API int hf_topic_create(struct hf_client *client, const char *topic, int *existed,
                            struct hf_error *error);
-/* HF_E_IN_USE: queues subscribe to it and force is 0. HF_E_NOT_FOUND. */
+/* HF_E_IN_USE: queues subscribe to it or it holds messages, and force is 0. HF_E_NOT_FOUND. */
 HF_API int hf_topic_delete(struct hf_client *client, const char *topic, int force,
                            struct hf_error *error);
 /* filter: NULL for every message, a tag, or tags with || between. Again replaces it. */
@@ -777,6 +780,66 @@ struct hf_changed {
 HF_API int hf_change(struct hf_client *client, const char *queue,
                      const struct hf_change *change, struct hf_changed *out,
                      struct hf_error *error);
+
+/* ---- messages that a topic holds: timers and transactions (cluster level 4) ---- */
+
+/* As hf_publish_batch, but the topic holds each message until its delay is over, and the
+ * subscribers of that moment get it. `queues` of the results is 0. Entries may have a dedup_id.
+ * HF_E_UNSUPPORTED below level 4. */
+HF_API int hf_publish_when_due(struct hf_client *client, const char *topic,
+                               const struct hf_send_entry *entries, size_t count,
+                               struct hf_publish_result *results, struct hf_error *error);
+/* As hf_change, for such timers: cancel, reschedule or fire now. For one that was routed,
+ * error->gone is HF_GONE_ROUTED. */
+HF_API int hf_topic_change(struct hf_client *client, const char *topic,
+                           const struct hf_change *change, struct hf_changed *out,
+                           struct hf_error *error);
+
+/* Store a message that no queue gets until it is committed. The entry has no delay.
+ * check_after_ms: until its first check; negative = as the topic says. duplicate may be NULL. */
+HF_API int hf_topic_prepare(struct hf_client *client, const char *topic,
+                            const struct hf_send_entry *entry, int64_t check_after_ms,
+                            struct hf_id *id, int *duplicate, struct hf_error *error);
+/* The first decision counts. A repeat succeeds and sets *already; the opposite one fails with
+ * HF_E_ALREADY_DECIDED and the outcome in error->gone. queues and already may be NULL. */
+HF_API int hf_topic_commit(struct hf_client *client, const char *topic, struct hf_id id,
+                           unsigned *queues, int *already, struct hf_error *error);
+HF_API int hf_topic_rollback(struct hf_client *client, const char *topic, struct hf_id id,
+                             int *already, struct hf_error *error);
+/* Wait up to wait_ms for at most `max` prepared messages whose check is due. Commit or roll back
+ * each one whose outcome you know; the others come again. Gives messages without receipts,
+ * possibly none: hf_messages_free. */
+HF_API int hf_topic_check(struct hf_client *client, const char *topic, unsigned max,
+                          int64_t wait_ms, struct hf_messages **out, struct hf_error *error);
+
+struct hf_topic_peek {
+    int prepared;           /* prepared messages instead of timers */
+    const struct hf_id *id; /* only this message; or NULL */
+    const char *key;        /* only messages with this key; or NULL */
+    struct hf_due due;      /* for a list of timers */
+    struct hf_bytes cursor; /* from the last answer, or absent */
+    unsigned limit;         /* 0 = 100 */
+};
+
+/* List or find what a topic holds. Gives messages: hf_messages_free. */
+HF_API int hf_topic_peek(struct hf_client *client, const char *topic,
+                         const struct hf_topic_peek *peek, struct hf_messages **out,
+                         struct hf_error *error);
+
+struct hf_topic_held {
+    uint64_t scheduled; /* timers */
+    uint64_t undecided; /* prepared messages */
+    uint64_t parked;    /* of these, past their last check */
+    uint64_t bytes;
+    int64_t check_after_ms; /* the settings: see hf_topic_set */
+    int64_t check_interval_ms;
+    unsigned check_max; /* 0: the node is of release 0.2.0 or earlier */
+    uint64_t max_held;
+};
+
+/* What topics->items[which] holds. */
+HF_API void hf_topic_held(const struct hf_topics *topics, size_t which,
+                          struct hf_topic_held *out);
 
 /* ---- recurring messages ---- */
 
@@ -1144,6 +1207,11 @@ HF_API int hf_publish_begin(struct hf_client *client, const char *topic,
                             const struct hf_send_entry *entries, size_t count,
                             hf_publish_fn done, void *ctx, struct hf_error *error);
 
+/* Nodes of release 0.2.0 or earlier treat it as hf_publish_begin. */
+HF_API int hf_publish_when_due_begin(struct hf_client *client, const char *topic,
+                                     const struct hf_send_entry *entries, size_t count,
+                                     hf_publish_fn done, void *ctx, struct hf_error *error);
+
 /* messages: given, hf_messages_free; NULL unless HF_OK. */
 typedef void (*hf_receive_fn)(void *ctx, const struct hf_error *error,
                               struct hf_messages *messages);
@@ -1429,6 +1497,16 @@ HF_API int hf_grant_list(struct hf_client *client, const char *user, const char 
 HF_API void hf_grants_free(struct hf_grants *grants);
 
 /* BEGIN functions, generated by proto/spec/generate */
+/* Change the settings of a topic. A setting that is absent stays as it is.
+ * check_after (NULL to leave it out): time from a prepare to its first check; 6 s at
+ * first. check_interval_ms (0 to leave it out): time from one check to the next; 30
+ * s at first. check_max (0 to leave it out): checks before a prepared message is
+ * parked; 15 at first. max_held (NULL to leave it out): the most timers, and the
+ * most prepared messages, that it holds; 0 = no limit, as at first. */
+HF_API int hf_topic_set(struct hf_client *client, const char *topic,
+                        const int64_t *check_after, int64_t check_interval_ms,
+                        unsigned check_max, const int64_t *max_held,
+                        struct hf_error *error);
 /* END functions */
 
 #ifdef __cplusplus

@@ -86,6 +86,9 @@
 #define LIMIT_CONSUMER_IDLE_MS 3600000 /* without leases and heartbeats */
 #define LIMIT_DEDUP_WINDOW_MS 2592000000ll /* 30 days */
 #define LIMIT_EVERY_MIN_MS 1000         /* shortest interval of a recurring message */
+#define LIMIT_CHECK_AFTER_DEFAULT_MS 6000 /* checks of a topic's prepared messages, unless set */
+#define LIMIT_CHECK_INTERVAL_DEFAULT_MS 30000
+#define LIMIT_CHECKS_DEFAULT 15u
 #define LIMIT_GRACE_MS 5000
 #define LIMIT_STEP_GRACE_MS 60000 /* after cluster time stepped forward */
 

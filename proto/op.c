@@ -1559,6 +1559,57 @@ static int check_reclaim(struct decode *d, const struct op_reclaim *reclaim)
     return HF_OK;
 }
 
+static int check_topic_prepare(struct decode *d, const struct op_topic_prepare *prepare)
+{
+    const struct op_send_entry *e = prepare->send;
+    int rc = check_numbering(d, prepare->session, prepare->epoch, prepare->sequence);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    d->inside = "send";
+    rc = e->delay.set || e->deliver_at.set
+             ? refuse(d, HF_E_INVALID_ARGUMENT, e->delay.set ? "delay" : "deliver_at",
+                      "has no meaning here: a prepared message is routed at its commit")
+             : check_send_entry(d, e);
+    d->inside = NULL;
+    return rc;
+}
+
+static int check_topic_peek(struct decode *d, const struct op_topic_peek *peek)
+{
+    bool named = peek->has_id || peek->key.data != NULL;
+
+    if ((peek->from.set || peek->to.set) && (named || peek->prepared)) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, peek->from.set ? "from" : "to",
+                      "bounds a list of timers: leave out id, key and prepared");
+    }
+    return named ? check_get(d, &(struct op_get){.has_id = peek->has_id,
+                                                 .key = peek->key,
+                                                 .cursor = peek->cursor})
+                 : check_from_to(d, peek->from, peek->to);
+}
+
+struct op_modify op_as_modify(const struct op_topic_modify *op)
+{
+    return (struct op_modify){.queue = op->topic,
+                              .kind = op->kind,
+                              .has_id = op->has_id,
+                              .id = op->id,
+                              .key = op->key,
+                              .deliver_at = op->deliver_at,
+                              .delay = op->delay,
+                              .if_version = op->if_version,
+                              .cursor = op->cursor};
+}
+
+static int check_topic_modify(struct decode *d, const struct op_topic_modify *op)
+{
+    const struct op_modify modify = op_as_modify(op);
+
+    return check_modify(d, &modify);
+}
+
 static int check_request(struct decode *d, struct op_request *request)
 {
     switch (request->op) {
@@ -1603,6 +1654,12 @@ static int check_request(struct decode *d, struct op_request *request)
         return check_redrive_start(d, &request->redrive_start);
     case OP_PUBLISH:
         return check_publish(d, &request->publish);
+    case OP_TOPIC_PREPARE:
+        return check_topic_prepare(d, &request->topic_prepare);
+    case OP_TOPIC_PEEK:
+        return check_topic_peek(d, &request->topic_peek);
+    case OP_TOPIC_MODIFY:
+        return check_topic_modify(d, &request->topic_modify);
     case OP_HEARTBEAT:
         return check_queues(d, request->heartbeat.queues,
                             request->heartbeat.queue_count);

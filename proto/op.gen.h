@@ -85,6 +85,12 @@
     X(PUSH_CONTROL, 84, LOGGED) \
     X(PUSH_LIST, 85, READ) \
     X(PUSH_REPORT, 86, OTHER) \
+    X(TOPIC_PREPARE, 87, LOGGED) \
+    X(TOPIC_DECIDE, 88, LOGGED) \
+    X(TOPIC_CHECK, 89, LOGGED) \
+    X(TOPIC_PEEK, 90, READ) \
+    X(TOPIC_MODIFY, 91, LOGGED) \
+    X(TOPIC_SET, 92, LOGGED) \
     X(EXPLAIN, 93, READ) \
     X(FAILED_LIST, 94, READ) \
     X(FAILED_RETRY, 95, LOGGED) \
@@ -127,6 +133,8 @@
     X(SIGN_IN_SET) \
     X(PUSH_SET) \
     X(PUSH_REMOVE) \
+    X(TOPIC_MODIFY) \
+    X(TOPIC_SET) \
     X(FAILED_RETRY) \
     X(FAILED_DELETE)
 
@@ -151,6 +159,13 @@ enum gone_reason {
     GONE_CANCELLED = 4,
     GONE_PURGED = 5,
     GONE_QUEUE_DELETED = 6,
+    GONE_ROUTED = 7, /* a topic held it, and it became due or was committed */
+    GONE_ROLLED_BACK = 8,
+};
+
+enum decision {
+    DECISION_COMMIT = 1,
+    DECISION_ROLLBACK = 2,
 };
 
 /* What a paused queue does not do: hand out messages, take them in, or either. */
@@ -286,7 +301,8 @@ struct op_error {
     struct slice leader; /* client address of the leader, `HOST:PORT` */
     uint64_t leader_id; /* node id of the leader */
     enum message_state state; /* StaleReceipt, InFlight: the message's current state */
-    enum gone_reason gone; /* MessageNotFound: the reason why the message is gone */
+    /* MessageNotFound, AlreadyDecided: the reason why the message is gone */
+    enum gone_reason gone;
     /* MessageNotFound: the dead-letter queue that the message moved to */
     struct slice moved_to;
     bool has_item;
@@ -779,6 +795,8 @@ struct op_publish {
     uint64_t sequence;
     struct op_send_entry *entries; /* the messages; 1..LIMIT_BATCH */
     uint32_t count;
+    /* choose the subscribers when a message is due, not when it is published */
+    bool route_when_due;
 };
 
 /* The one request with several replies: each has its id, and `more` but the last. */
@@ -878,7 +896,7 @@ struct op_topic_create {
 
 struct op_topic_delete {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
-    bool force; /* delete it even if it has subscriptions */
+    bool force; /* delete it even if it has subscriptions or holds messages */
 };
 
 struct op_topic_show {
@@ -1200,6 +1218,87 @@ struct op_push_report {
     struct slice reason;
     struct op_push_report_entry *reports; /* new or changed entries; 0..LIMIT_BATCH */
     uint32_t count;
+};
+
+struct op_topic_prepare {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    struct op_send_entry *send; /* the message, without `delay` and `deliver_at` */
+    /* ms until its first check; absent = the topic's `check_after`;
+     * 0..LIMIT_DELAY_HARD_MS */
+    struct optional_ms check_after;
+    struct slice session; /* producer session, for an idempotent request; 16 bytes */
+    /* with `session`: the epoch that SESSION_OPEN returned; 1..UINT32_MAX */
+    uint32_t epoch;
+    /* with `session`: number of this request, as for SEND; 1..INT64_MAX */
+    uint64_t sequence;
+};
+
+struct op_topic_decide {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    bool has_id;
+    struct message_id id; /* the id that TOPIC_PREPARE returned */
+    enum decision kind; /* 1 commit, 2 roll back; 1..2 */
+};
+
+struct op_topic_check {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    uint32_t max; /* maximum number of messages; 1..LIMIT_BATCH; default 1 */
+    int64_t wait_ms; /* ms to wait if no check is due; 0..LIMIT_WAIT_MS */
+};
+
+struct op_topic_peek {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    bool prepared; /* look at prepared messages instead of timers */
+    bool has_id;
+    struct message_id id; /* only the message with this id */
+    /* only messages with this key; not together with `id`; 1..LIMIT_KEY bytes */
+    struct slice key;
+    /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+    /* a list of timers only: due at or after this time, in Unix ms;
+     * 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms from;
+    /* a list of timers only: due before this time, in Unix ms; must be later than
+     * `from`; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms to;
+};
+
+struct op_topic_modify {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    enum modify_kind kind; /* 1 cancel, 2 reschedule, 3 fire now; 1..3 */
+    bool has_id;
+    /* the `topic_message_id` that PUBLISH returned; give this or `key` */
+    struct message_id id;
+    /* all timers with this key; give this or `id`; 1..LIMIT_KEY bytes */
+    struct slice key;
+    /* reschedule only: Unix ms when it is routed; a past time = at once;
+     * 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms deliver_at;
+    /* reschedule only: ms until it is routed, instead of `deliver_at`;
+     * 0..LIMIT_DELAY_HARD_MS */
+    struct optional_ms delay;
+    /* fail with VersionMismatch unless the message has this version; 1..INT64_MAX */
+    uint64_t if_version;
+    /* with `key`: from the previous response; absent = from the start;
+     * 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
+struct op_topic_set {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    /* time from a prepare to its first check; 6 s at first; 0..LIMIT_LEASE_MAX_MS */
+    struct optional_ms check_after;
+    /* time from one check to the next; 30 s at first;
+     * LIMIT_LEASE_MIN_MS..LIMIT_LEASE_MAX_MS */
+    int64_t check_interval_ms;
+    /* checks before a prepared message is parked; 15 at first; 1..1000000 */
+    uint32_t check_max;
+    bool has_max_held;
+    /* the most timers, and the most prepared messages, that it holds; 0 = no limit,
+     * as at first; 0..1000000000000 */
+    int64_t max_held;
 };
 
 struct op_explain {
@@ -1716,6 +1815,8 @@ struct op_publish_result {
     /* an earlier request published the message; the other fields are from that
      * request */
     bool duplicate;
+    /* with `route_when_due`: Unix ms when it is routed; `count` is 0 then */
+    int64_t due_ms;
 };
 
 struct op_publish_reply {
@@ -1782,6 +1883,18 @@ struct op_topic_info {
      * 0..LIMIT_LABELS */
     struct slice labels;
     uint64_t unrouted; /* published messages that matched no queue */
+    uint64_t scheduled; /* timers: messages that it routes when they are due */
+    /* prepared messages that are neither committed nor rolled back */
+    uint64_t undecided;
+    uint64_t parked; /* undecided messages that have had their last check */
+    /* size of the bodies and attributes of its timers and undecided messages */
+    uint64_t bytes;
+    int64_t check_after_ms; /* ms from a prepare to its first check */
+    int64_t check_interval_ms; /* ms from one check to the next */
+    uint32_t check_max; /* checks before a prepared message is parked */
+    /* the most timers, and the most prepared messages, that it holds; 0 or absent =
+     * no limit */
+    int64_t max_held;
 };
 
 struct op_topic_list_reply {
@@ -1987,6 +2100,19 @@ struct op_push_list_reply {
     bool unchanged; /* `version` equals `if_version` */
 };
 
+struct op_topic_prepare_reply {
+    /* pass it to TOPIC_DECIDE. After a commit it is the `topic_message_id` of the
+     * copies */
+    struct message_id id;
+    /* an earlier request prepared the message; `id` is from that request */
+    bool duplicate;
+};
+
+struct op_topic_decide_reply {
+    uint32_t queues; /* number of queues that got a copy; 0 with `already` */
+    bool already; /* an earlier request made the same decision */
+};
+
 struct op_explain_reply {
     /* a stable word for programs, such as `scheduled` or `no_consumer` */
     struct slice reason;
@@ -2117,6 +2243,12 @@ struct op_failed_reply {
     struct op_push_control push_control; \
     struct op_push_list push_list; \
     struct op_push_report push_report; \
+    struct op_topic_prepare topic_prepare; \
+    struct op_topic_decide topic_decide; \
+    struct op_topic_check topic_check; \
+    struct op_topic_peek topic_peek; \
+    struct op_topic_modify topic_modify; \
+    struct op_topic_set topic_set; \
     struct op_explain explain; \
     struct op_failed_list failed_list; \
     struct op_failed_retry failed_retry; \
@@ -2134,9 +2266,9 @@ struct op_failed_reply {
     struct op_queue_contents_reply queue_contents; /* QUEUE_CONTENTS */ \
     struct op_session_open_reply session_open; /* SESSION_OPEN */ \
     struct op_send_reply send; /* SEND */ \
-    struct op_receive_reply receive; /* RECEIVE, PEEK, GET */ \
+    struct op_receive_reply receive; /* RECEIVE, PEEK, GET, TOPIC_CHECK, TOPIC_PEEK */ \
     struct op_settle_reply settle; /* SETTLE */ \
-    struct op_modify_reply modify; /* MODIFY */ \
+    struct op_modify_reply modify; /* MODIFY, TOPIC_MODIFY */ \
     struct op_schedule_count_reply schedule_count; /* SCHEDULE_COUNT */ \
     struct op_tx_reply tx; /* TX */ \
     struct op_heartbeat_reply heartbeat; /* HEARTBEAT */ \
@@ -2158,6 +2290,8 @@ struct op_failed_reply {
     struct op_push_set_reply push_set; /* PUSH_SET */ \
     struct op_push_control_reply push_control; /* PUSH_CONTROL */ \
     struct op_push_list_reply push_list; /* PUSH_LIST */ \
+    struct op_topic_prepare_reply topic_prepare; /* TOPIC_PREPARE */ \
+    struct op_topic_decide_reply topic_decide; /* TOPIC_DECIDE */ \
     struct op_explain_reply explain; /* EXPLAIN */ \
     struct op_failed_list_reply failed_list; /* FAILED_LIST */ \
     struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */

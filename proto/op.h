@@ -147,4 +147,21 @@ int op_decode_logged(struct slice fields, enum op_code op, uint32_t level,
                      struct arena *arena, struct op_request *request,
                      struct op_error *error);
 
+/* The same change as a MODIFY; its `queue` is the name of the topic. */
+struct op_modify op_as_modify(const struct op_topic_modify *op);
+
+/* The operation leases messages, and may wait for them. */
+static inline bool op_polls(enum op_code op)
+{
+    return op == OP_RECEIVE || op == OP_TOPIC_CHECK;
+}
+
+/* How long the request asks to wait for messages; may be OP_WAIT_QUEUE. */
+static inline int64_t op_wait_ms(const struct op_request *request)
+{
+    return request->op == OP_RECEIVE       ? request->receive.wait_ms
+           : request->op == OP_TOPIC_CHECK ? request->topic_check.wait_ms
+                                           : 0;
+}
+
 #endif

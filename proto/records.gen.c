@@ -8,6 +8,7 @@
 
 _Static_assert(sizeof(enum message_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum gone_reason) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum decision) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum pause_mode) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum history_range) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum queue_order) == 4, "decoded as KIND_U32");
@@ -27,7 +28,7 @@ _Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
 static const struct enumeration message_state_names = {"message_state",
                                                        "deleted|ready|leased|scheduled|parked|acked"};
 static const struct enumeration gone_reason_names = {"gone_reason",
-                                                     "unknown|acked|expired|dead-lettered|cancelled|purged|queue deleted"};
+                                                     "unknown|acked|expired|dead-lettered|cancelled|purged|queue deleted|routed|rolled back"};
 static const struct enumeration history_range_names = {"history_range",
                                                        "none|hour|day"};
 static const struct enumeration pause_mode_names = {"pause_mode",
@@ -47,6 +48,7 @@ static const struct enumeration recur_catch_up_names = {"recur_catch_up",
 static const struct enumeration recur_overlap_names = {"recur_overlap", "|allow|skip"};
 static const struct enumeration push_control_names = {"push_control",
                                                       "|hold|recover|note|stop|resume"};
+static const struct enumeration decision_names = {"decision", "|commit|rollback"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration redrive_state_names = {"redrive_state",
@@ -90,7 +92,7 @@ static const struct field op_error_fields[] = {
      .meaning = "StaleReceipt, InFlight: the message's current [state](#states)"},
     {.number = FIELD_GONE, .kind = KIND_U32, .offset = offsetof(struct op_error, gone),
      .high = UINT32_MAX, .enumeration = &gone_reason_names,
-     .meaning = "MessageNotFound: the [reason](#why-a-message-is-gone) why the message is gone"},
+     .meaning = "MessageNotFound, AlreadyDecided: the [reason](#why-a-message-is-gone) why the message is gone"},
     {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
      .offset = offsetof(struct op_error, moved_to), .high = LIMIT_FRAME_BYTES,
      .meaning = "MessageNotFound: the dead-letter queue that the message moved to"},
@@ -761,6 +763,9 @@ static const struct field op_publish_fields[] = {
     {.number = FIELD_SEQUENCE, .kind = KIND_U64,
      .offset = offsetof(struct op_publish, sequence), .low = 1, .high = INT64_MAX,
      .meaning = "with `session`: number of this request, from 1, without gaps"},
+    {.number = FIELD_ROUTE_WHEN_DUE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_publish, route_when_due), .high = 1,
+     .meaning = "choose the subscribers when a message is due, not when it is published"},
 };
 
 static const struct field op_subscribe_fields[] = {
@@ -892,7 +897,7 @@ static const struct field op_topic_delete_fields[] = {
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
     {.number = FIELD_FORCE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_topic_delete, force), .high = 1,
-     .meaning = "delete it even if it has subscriptions"},
+     .meaning = "delete it even if it has subscriptions or holds messages"},
 };
 
 static const struct field op_topic_show_fields[] = {
@@ -1395,6 +1400,141 @@ static const struct field op_push_report_fields[] = {
      .offset = offsetof(struct op_push_report, reports),
      .offset_more = offsetof(struct op_push_report, count), .high = LIMIT_BATCH,
      .record = &op_push_report_entry_record, .meaning = "new or changed entries"},
+};
+
+static const struct field op_topic_prepare_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_topic_prepare, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_SEND, .kind = KIND_RECORD, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_topic_prepare, send),
+     .record = &op_send_entry_record,
+     .meaning = "the message, without `delay` and `deliver_at`"},
+    {.number = FIELD_CHECK_AFTER, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_prepare, check_after),
+     .high = LIMIT_DELAY_HARD_MS,
+     .meaning = "ms until its first check; absent = the topic's `check_after`"},
+    {.number = FIELD_SESSION, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_topic_prepare, session), .low = 16, .high = 16,
+     .meaning = "producer session, for an idempotent request"},
+    {.number = FIELD_EPOCH, .kind = KIND_U32,
+     .offset = offsetof(struct op_topic_prepare, epoch), .low = 1, .high = UINT32_MAX,
+     .meaning = "with `session`: the epoch that SESSION_OPEN returned"},
+    {.number = FIELD_SEQUENCE, .kind = KIND_U64,
+     .offset = offsetof(struct op_topic_prepare, sequence), .low = 1,
+     .high = INT64_MAX,
+     .meaning = "with `session`: number of this request, as for SEND"},
+};
+
+static const struct field op_topic_decide_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_topic_decide, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_topic_decide, id),
+     .offset_more = offsetof(struct op_topic_decide, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "the id that TOPIC_PREPARE returned"},
+    {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_topic_decide, kind), .low = 1, .high = 2,
+     .words = "commit|rollback", .enumeration = &decision_names,
+     .meaning = "1 commit, 2 roll back"},
+};
+
+static const struct field op_topic_check_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_topic_check, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_MAX, .kind = KIND_U32,
+     .offset = offsetof(struct op_topic_check, max), .low = 1, .high = LIMIT_BATCH,
+     .absent = 1, .meaning = "maximum number of messages"},
+    {.number = FIELD_WAIT, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_check, wait_ms), .high = LIMIT_WAIT_MS,
+     .meaning = "ms to wait if no check is due"},
+};
+
+static const struct field op_topic_peek_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_topic_peek, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_PREPARED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_topic_peek, prepared), .high = 1,
+     .meaning = "look at prepared messages instead of timers"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_topic_peek, id),
+     .offset_more = offsetof(struct op_topic_peek, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "only the message with this id"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_topic_peek, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "only messages with this key; not together with `id`"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_topic_peek, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; absent = from the start"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_topic_peek, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+    {.number = FIELD_FROM, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_peek, from), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "a list of timers only: due at or after this time, in Unix ms"},
+    {.number = FIELD_TO, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_peek, to), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "a list of timers only: due before this time, in Unix ms; must be later than `from`"},
+};
+
+static const struct field op_topic_modify_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_topic_modify, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_topic_modify, kind), .low = 1, .high = 3,
+     .words = "cancel|reschedule|fire", .enumeration = &modify_kind_names,
+     .meaning = "1 cancel, 2 reschedule, 3 fire now"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_topic_modify, id),
+     .offset_more = offsetof(struct op_topic_modify, has_id), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "the `topic_message_id` that PUBLISH returned; give this or `key`"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_topic_modify, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "all timers with this key; give this or `id`"},
+    {.number = FIELD_DELIVER_AT, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_modify, deliver_at), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "reschedule only: Unix ms when it is routed; a past time = at once"},
+    {.number = FIELD_DELAY, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_modify, delay), .high = LIMIT_DELAY_HARD_MS,
+     .meaning = "reschedule only: ms until it is routed, instead of `deliver_at`"},
+    {.number = FIELD_IF_VERSION, .kind = KIND_U64,
+     .offset = offsetof(struct op_topic_modify, if_version), .low = 1,
+     .high = INT64_MAX,
+     .meaning = "fail with VersionMismatch unless the message has this version"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_topic_modify, cursor), .high = LIMIT_CURSOR,
+     .meaning = "with `key`: from the previous response; absent = from the start"},
+};
+
+static const struct field op_topic_set_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_topic_set, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_CHECK_AFTER, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_set, check_after), .high = LIMIT_LEASE_MAX_MS,
+     .meaning = "time from a prepare to its first check; 6 s at first"},
+    {.number = FIELD_CHECK_INTERVAL, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_set, check_interval_ms),
+     .low = LIMIT_LEASE_MIN_MS, .high = LIMIT_LEASE_MAX_MS,
+     .meaning = "time from one check to the next; 30 s at first"},
+    {.number = FIELD_CHECK_MAX, .kind = KIND_U32,
+     .offset = offsetof(struct op_topic_set, check_max), .low = 1, .high = 1000000,
+     .meaning = "checks before a prepared message is parked; 15 at first"},
+    {.number = FIELD_MAX_HELD, .kind = KIND_BOUND,
+     .offset = offsetof(struct op_topic_set, max_held),
+     .offset_more = offsetof(struct op_topic_set, has_max_held), .high = 1000000000000,
+     .meaning = "the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first"},
 };
 
 static const struct field op_explain_fields[] = {
@@ -2083,7 +2223,7 @@ static const struct field op_send_result_fields[] = {
     {.number = FIELD_GONE, .kind = KIND_U32,
      .offset = offsetof(struct op_send_result, error.gone), .high = UINT32_MAX,
      .enumeration = &gone_reason_names,
-     .meaning = "MessageNotFound: the [reason](#why-a-message-is-gone) why the message is gone"},
+     .meaning = "MessageNotFound, AlreadyDecided: the [reason](#why-a-message-is-gone) why the message is gone"},
     {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
      .offset = offsetof(struct op_send_result, error.moved_to),
      .high = LIMIT_FRAME_BYTES,
@@ -2298,7 +2438,7 @@ static const struct field op_settle_result_fields[] = {
     {.number = FIELD_GONE, .kind = KIND_U32,
      .offset = offsetof(struct op_settle_result, error.gone), .high = UINT32_MAX,
      .enumeration = &gone_reason_names,
-     .meaning = "MessageNotFound: the [reason](#why-a-message-is-gone) why the message is gone"},
+     .meaning = "MessageNotFound, AlreadyDecided: the [reason](#why-a-message-is-gone) why the message is gone"},
     {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
      .offset = offsetof(struct op_settle_result, error.moved_to),
      .high = LIMIT_FRAME_BYTES,
@@ -2470,6 +2610,10 @@ static const struct field op_publish_result_fields[] = {
     {.number = FIELD_DUPLICATE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_publish_result, duplicate), .high = 1,
      .meaning = "an earlier request published the message; the other fields are from that request"},
+    {.number = FIELD_DUE, .kind = KIND_I64,
+     .offset = offsetof(struct op_publish_result, due_ms), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "with `route_when_due`: Unix ms when it is routed; `count` is 0 then"},
     {.number = FIELD_STATUS, .kind = KIND_STATUS,
      .offset = offsetof(struct op_publish_result, error.status), .high = UINT32_MAX,
      .meaning = "how this entry ended; absent = 0 = OK"},
@@ -2505,7 +2649,7 @@ static const struct field op_publish_result_fields[] = {
     {.number = FIELD_GONE, .kind = KIND_U32,
      .offset = offsetof(struct op_publish_result, error.gone), .high = UINT32_MAX,
      .enumeration = &gone_reason_names,
-     .meaning = "MessageNotFound: the [reason](#why-a-message-is-gone) why the message is gone"},
+     .meaning = "MessageNotFound, AlreadyDecided: the [reason](#why-a-message-is-gone) why the message is gone"},
     {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
      .offset = offsetof(struct op_publish_result, error.moved_to),
      .high = LIMIT_FRAME_BYTES,
@@ -2631,6 +2775,31 @@ static const struct field op_topic_info_fields[] = {
     {.number = FIELD_UNROUTED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_topic_info, unrouted),
      .meaning = "published messages that matched no queue"},
+    {.number = FIELD_SCHEDULED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, scheduled),
+     .meaning = "timers: messages that it routes when they are due"},
+    {.number = FIELD_UNDECIDED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, undecided),
+     .meaning = "prepared messages that are neither committed nor rolled back"},
+    {.number = FIELD_PARKED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, parked),
+     .meaning = "undecided messages that have had their last check"},
+    {.number = FIELD_BYTES, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, bytes),
+     .meaning = "size of the bodies and attributes of its timers and undecided messages"},
+    {.number = FIELD_CHECK_AFTER, .kind = KIND_I64, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, check_after_ms), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "ms from a prepare to its first check"},
+    {.number = FIELD_CHECK_INTERVAL, .kind = KIND_I64, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, check_interval_ms), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "ms from one check to the next"},
+    {.number = FIELD_CHECK_MAX, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_info, check_max), .high = UINT32_MAX,
+     .meaning = "checks before a prepared message is parked"},
+    {.number = FIELD_MAX_HELD, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_info, max_held), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "the most timers, and the most prepared messages, that it holds; 0 or absent = no limit"},
 };
 
 static const struct record op_topic_info_record = RECORD(op_topic_info);
@@ -3042,6 +3211,24 @@ static const struct field op_push_list_reply_fields[] = {
      .meaning = "`version` equals `if_version`"},
 };
 
+static const struct field op_topic_prepare_reply_fields[] = {
+    {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_prepare_reply, id),
+     .meaning = "pass it to TOPIC_DECIDE. After a commit it is the `topic_message_id` of the copies"},
+    {.number = FIELD_DUPLICATE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_topic_prepare_reply, duplicate), .high = 1,
+     .meaning = "an earlier request prepared the message; `id` is from that request"},
+};
+
+static const struct field op_topic_decide_reply_fields[] = {
+    {.number = FIELD_COUNT, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_topic_decide_reply, queues), .high = UINT32_MAX,
+     .meaning = "number of queues that got a copy; 0 with `already`"},
+    {.number = FIELD_ALREADY, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_topic_decide_reply, already), .high = 1,
+     .meaning = "an earlier request made the same decision"},
+};
+
 static const struct field op_explain_reply_fields[] = {
     {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_explain_reply, reason), .high = LIMIT_FRAME_BYTES,
@@ -3209,6 +3396,12 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_PUSH_CONTROL] = RECORD(op_push_control),
     [OP_PUSH_LIST] = RECORD(op_push_list),
     [OP_PUSH_REPORT] = RECORD(op_push_report),
+    [OP_TOPIC_PREPARE] = RECORD(op_topic_prepare),
+    [OP_TOPIC_DECIDE] = RECORD(op_topic_decide),
+    [OP_TOPIC_CHECK] = RECORD(op_topic_check),
+    [OP_TOPIC_PEEK] = RECORD(op_topic_peek),
+    [OP_TOPIC_MODIFY] = RECORD(op_topic_modify),
+    [OP_TOPIC_SET] = RECORD(op_topic_set),
     [OP_EXPLAIN] = RECORD(op_explain),
     [OP_FAILED_LIST] = RECORD(op_failed_list),
     [OP_FAILED_RETRY] = RECORD(op_failed_retry),
@@ -3294,6 +3487,12 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_PUSH_CONTROL] = RECORD(op_push_control_reply),
     [OP_PUSH_LIST] = RECORD(op_push_list_reply),
     [OP_PUSH_REPORT] = RECORD(op_existed_reply),
+    [OP_TOPIC_PREPARE] = RECORD(op_topic_prepare_reply),
+    [OP_TOPIC_DECIDE] = RECORD(op_topic_decide_reply),
+    [OP_TOPIC_CHECK] = RECORD(op_receive_reply),
+    [OP_TOPIC_PEEK] = RECORD(op_receive_reply),
+    [OP_TOPIC_MODIFY] = RECORD(op_modify_reply),
+    [OP_TOPIC_SET] = {.name = "nothing"},
     [OP_EXPLAIN] = RECORD(op_explain_reply),
     [OP_FAILED_LIST] = RECORD(op_failed_list_reply),
     [OP_FAILED_RETRY] = RECORD(op_failed_reply),

@@ -44,6 +44,11 @@
     X(PUSH_SET, push_set, 1, true) \
     X(PUSH_REMOVE, push_remove, 1, false) \
     X(PUSH_CONTROL, push_control, 1, false) \
+    X(TOPIC_PREPARE, topic_prepare, 1, true) \
+    X(TOPIC_DECIDE, topic_decide, 1, false) \
+    X(TOPIC_CHECK, topic_check, request->topic_check.max, false) \
+    X(TOPIC_MODIFY, topic_modify, LIMIT_FIRE, false) \
+    X(TOPIC_SET, topic_set, 1, true) \
     X(FAILED_RETRY, failed_retry, LIMIT_FIRE, true) \
     X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false)
 

@@ -52,6 +52,8 @@
  *      a subscription takes `where`; a replay takes `due_from`; the queue attribute `retain_acked_low_disk`
  *      a message with `counted_bytes` may exceed 4 MiB by LIMIT_UNCOUNTED_BYTES
  *      the commands FAILED_RETRY and FAILED_DELETE; the error of a failure keeps 2 KiB of both its ends
+ *      a topic holds messages (holding.h): a publish with `route_when_due`; the commands TOPIC_PREPARE,
+ *      TOPIC_DECIDE, TOPIC_CHECK, TOPIC_MODIFY and TOPIC_SET
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -300,3 +300,24 @@ void metrics_push_value(struct op_buffer *out, enum metrics_push figure, struct 
     text(out, "holdfast_%s{queue=\"%s\"} %" PRIu32 "\n", push_figures[figure].name, label,
          value);
 }
+
+void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out)
+{
+    static const char *const states[] = {"scheduled", "prepared", "parked"};
+
+    if (count == 0) {
+        return;
+    }
+    metrics_head(out, "topic_messages", "gauge",
+                 "Messages that a topic holds: scheduled, prepared, or parked after their last check");
+    for (const struct op_topic_info *t = topics; t < topics + count; t++) {
+        const uint64_t values[] = {t->scheduled, t->undecided - t->parked, t->parked};
+        char label[LIMIT_QUEUE_NAME + 1];
+
+        label_clean(t->name, label, sizeof label);
+        for (unsigned s = 0; s < sizeof states / sizeof states[0]; s++) {
+            text(out, "holdfast_topic_messages{topic=\"%s\",state=\"%s\"} %" PRIu64 "\n",
+                 label, states[s], values[s]);
+        }
+    }
+}

@@ -168,6 +168,8 @@ void metrics_histogram(struct op_buffer *out, const char *name, const char *labe
 void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
                   uint64_t node, const struct op_queue_list_reply *queues,
                   struct op_buffer *out);
+/* Append what topics hold. */
+void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out);
 
 /* The metrics of push targets, whose values the caller adds line by line. */
 enum metrics_push { METRICS_PUSH_STATE, METRICS_PUSH_GATEWAYS, METRICS_PUSH_FIGURES };

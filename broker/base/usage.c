@@ -107,6 +107,9 @@ void usage_request(struct usage *u, const struct op_request *request)
     case OP_PUBLISH:
         add(u, true, request->publish.topic, request->publish.count, 0);
         break;
+    case OP_TOPIC_PREPARE:
+        add(u, true, request->topic_prepare.topic, 1, 0);
+        break;
     case OP_SETTLE:
         add(u, false, request->settle.queue, 0,
             request->settle.kind != SETTLE_EXTEND ? request->settle.count : 0);

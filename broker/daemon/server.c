@@ -618,6 +618,42 @@ static void server_queues(void *ctx, const struct op_stats *op, struct arena *ar
     reply->stamp.index = machine_applied(m);
 }
 
+/* Up to SERVER_METRIC_QUEUES topics. Those with parked messages push others out: an alert
+ * depends on them. */
+struct metric_topics {
+    struct op_topic_info *items;
+    uint32_t count;
+    uint32_t replaced;
+};
+
+static void server_note_topic(void *ctx, const struct op_topic_info *topic)
+{
+    struct metric_topics *list = ctx;
+
+    if (list->count < SERVER_METRIC_QUEUES) {
+        list->items[list->count++] = *topic;
+        return;
+    }
+    while (list->replaced < list->count && list->items[list->replaced].parked > 0) {
+        list->replaced++;
+    }
+    if (topic->parked > 0 && list->replaced < list->count) {
+        list->items[list->replaced] = *topic;
+    }
+}
+
+static void server_topic_metrics(struct server *s, struct op_buffer *out)
+{
+    struct machine *m = raftlog_machine(s->log);
+    struct metric_topics list = {
+        .items = arena_get(&s->arena, SERVER_METRIC_QUEUES * sizeof *list.items)};
+
+    if (m != NULL && list.items != NULL) {
+        machine_each_holding(m, server_note_topic, &list);
+        metrics_topics(list.items, list.count, out);
+    }
+}
+
 static void server_metrics(void *ctx, struct op_buffer *out)
 {
     struct server *s = ctx;
@@ -635,6 +671,7 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     metrics_text(&s->metrics, &gauges, (uint64_t)s->config->node_id,
                  reply.error.status == HF_OK ? &reply.queue_list : NULL, out);
     dispatch_push_metrics(s->dispatch, out);
+    server_topic_metrics(s, out);
 }
 
 static void server_status(void *ctx, struct raftlog_status *status,

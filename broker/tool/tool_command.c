@@ -66,26 +66,51 @@ static const struct tool_flag queue_delete_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+#define SEND_FLAGS \
+    {"file", "FILE", false, "read the body from FILE (- for stdin)"}, \
+    {"lines", NULL, false, "send each line of stdin as a message"}, \
+    {"raw", NULL, false, \
+     "with --lines, keep carriage returns and a byte order mark in the messages"}, \
+    {"delay", "DURATION", false, "deliver after this delay; overrides the queue's delay, " \
+                          "even if 0"}, \
+    {"at", "TIME", false, "deliver at this time"}, \
+    {"key", "KEY", true, "a key for looking up or cancelling the message; at most 8"}, \
+    {"tag", "TAG", false, "a tag that consumers can filter by"}, \
+    {"group", "GROUP", false, "message group; the messages of a group are delivered in " \
+                          "order"}, \
+    {"priority", "N", false, "priority, from 1 (highest) to 16 (lowest)"}, \
+    {"ttl", "DURATION", false, "expire the message this long after it becomes ready"}, \
+    {"dedup-id", "ID", false, \
+     "deduplication ID; the queue's dedup_* attributes decide how a duplicate is " \
+     "handled. With --lines, each line's number and checksum are appended to ID"}, \
+    {"attr", "NAME=VALUE", true, \
+     "a message attribute: a number, true, false or a string; a value in \"double " \
+     "quotes\" is always a string"}
+
 static const struct tool_flag send_flags[] = {
-    {"file", "FILE", false, "read the body from FILE (- for stdin)"},
-    {"lines", NULL, false, "send each line of stdin as a message"},
-    {"raw", NULL, false,
-     "with --lines, keep carriage returns and a byte order mark in the messages"},
-    {"delay", "DURATION", false, "deliver after this delay; overrides the queue's delay, "
-                          "even if 0"},
-    {"at", "TIME", false, "deliver at this time"},
-    {"key", "KEY", true, "a key for looking up or cancelling the message; at most 8"},
-    {"tag", "TAG", false, "a tag that consumers can filter by"},
-    {"group", "GROUP", false, "message group; the messages of a group are delivered in "
-                          "order"},
-    {"priority", "N", false, "priority, from 1 (highest) to 16 (lowest)"},
-    {"ttl", "DURATION", false, "expire the message this long after it becomes ready"},
-    {"dedup-id", "ID", false,
-     "deduplication ID; the queue's dedup_* attributes decide how a duplicate is "
-     "handled. With --lines, each line's number and checksum are appended to ID"},
-    {"attr", "NAME=VALUE", true,
-     "a message attribute: a number, true, false or a string; a value in \"double "
-     "quotes\" is always a string"},
+    SEND_FLAGS,
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag publish_flags[] = {
+    SEND_FLAGS,
+    {"route-when-due", NULL, false,
+     "the topic holds it until --delay or --at; the subscribers of that moment get it"},
+    {"prepare", NULL, false, "the topic holds it until 'topic commit' or 'topic rollback'"},
+    {"check-after", "D", false, "with --prepare: its first check is due after D"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag topic_check_flags[] = {
+    {"max", "N", false, "at most N messages, 1 to 256 (1)"},
+    {"wait", "D", false, "wait up to D for the first (0)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag topic_undecided_flags[] = {
+    {"key", "K", false, "only messages with the key K"},
+    {"limit", "N", false, "at most N messages (100)"},
+    STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -183,8 +208,11 @@ static const struct tool_flag peek_flags[] = {
                                   "by 'schedule list' and 'schedule get'"   \
     }
 
+#define TOPIC_FLAG {"topic", NULL, false, "Q is a topic: its messages published with --route-when-due"}
+
 static const struct tool_flag schedule_list_flags[] = {
     KEY_FLAG,
+    TOPIC_FLAG,
     {"from", "TIME", false, "only messages due at or after this time"},
     {"to", "TIME", false, "only messages due before this time"},
     {"limit", "N", false, "show up to N messages (default: 100)"},
@@ -203,12 +231,14 @@ static const struct tool_flag schedule_count_flags[] = {
 
 static const struct tool_flag schedule_get_flags[] = {
     KEY_FLAG,
+    TOPIC_FLAG,
     STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag schedule_cancel_flags[] = {
     KEY_FLAG,
+    TOPIC_FLAG,
     {"include-ready", NULL, false,
      "also cancel parked messages, and ready messages that were never delivered"},
     {"revoke", NULL, false,
@@ -219,6 +249,7 @@ static const struct tool_flag schedule_cancel_flags[] = {
 
 static const struct tool_flag schedule_reschedule_flags[] = {
     KEY_FLAG,
+    TOPIC_FLAG,
     {"at", "TIME", false, "the new delivery time; a time in the past means now"},
     {"delay", "DURATION", false, "the new delay, counted from now"},
     VERSION_FLAG,
@@ -227,6 +258,7 @@ static const struct tool_flag schedule_reschedule_flags[] = {
 
 static const struct tool_flag schedule_fire_flags[] = {
     KEY_FLAG,
+    TOPIC_FLAG,
     VERSION_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -670,6 +702,18 @@ const struct tool_command tool_commands[] = {
      "The queue gets a copy of every matching message that is published to the "
      "topic. Subscribing again replaces both filters.", topic_subscribe_flags,
      tool_topic_subscribe},
+    {"topic commit", "T ID", 2, 2, "give a prepared message to the topic's subscribers",
+     "ID is what 'publish --prepare' printed. A repeat within five minutes succeeds.", NULL,
+     tool_topic_commit},
+    {"topic rollback", "T ID", 2, 2, "discard a prepared message",
+     "A repeat within five minutes succeeds.", NULL, tool_topic_rollback},
+    {"topic undecided", "T", 1, 1, "list prepared messages that are not decided yet",
+     "Parked ones come first: they have had their last check and wait for you.",
+     topic_undecided_flags, tool_topic_undecided},
+    {"topic check", "T", 1, 1, "take prepared messages whose check is due",
+     "Commit or roll back each one whose outcome you know. The others come again after the "
+     "topic's check interval. Each time counts as a check.",
+     topic_check_flags, tool_topic_check},
     GENERATED_TOPIC_COMMANDS
     {"group create", "TOPIC GROUP [NAME=VALUE...]", 2, TOOL_WORDS_ANY,
      "create a RocketMQ consumer group",
@@ -686,7 +730,7 @@ const struct tool_command tool_commands[] = {
      "Works like 'send', but every subscribed queue whose filter matches gets a "
      "copy. If one of these queues cannot accept the message, none of them gets it. "
      "Prints the ID that all copies share.",
-     send_flags, tool_send},
+     publish_flags, tool_send},
     {"push set", "QUEUE URL [NAME=VALUE...]", 2, 65, "deliver a queue to an HTTP endpoint",
      "Gateways post each message to URL. The command prints the signing secret, and "
      "which gateways deliver the target or which allow-list line they lack. A queue "

@@ -63,6 +63,16 @@ int tool_topic_label(struct tool *t);
 int tool_group_create(struct tool *t);
 int tool_group_reset(struct tool *t);
 
+/* tool_held.c */
+int tool_topic_commit(struct tool *t);
+int tool_topic_rollback(struct tool *t);
+int tool_topic_check(struct tool *t);
+int tool_topic_undecided(struct tool *t);
+/* For publish: whether its flags about holding fit together and the cluster, and --prepare. */
+struct hf_send_entry;
+int tool_check_holding(struct tool *t);
+int tool_prepare(struct tool *t, const struct hf_send_entry *entry);
+
 /* tool_receive.c */
 int tool_receive(struct tool *t);
 int tool_peek(struct tool *t);

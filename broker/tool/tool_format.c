@@ -378,7 +378,7 @@ const char *format_gone(int gone)
 {
     static const char *const names[] = {"unknown",       "acked",     "expired",
                                         "dead-lettered", "cancelled", "purged",
-                                        "queue deleted"};
+                                        "queue deleted", "routed", "rolled back"};
 
     return gone >= 0 && gone < (int)(sizeof names / sizeof *names) ? names[gone]
                                                                    : "unknown";

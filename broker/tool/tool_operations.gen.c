@@ -25,3 +25,44 @@ int tool_topic_unsubscribe(struct tool *t)
     };
     return tool_plain_print(t, "topic", "unsubscribed", out);
 }
+
+const struct tool_flag tool_topic_set_flags[] = {
+    {"check-after", "D", false, "time from a prepare to its first check; 6 s at first"},
+    {"check-interval", "D", false, "time from one check to the next; 30 s at first"},
+    {"check-max", "N", false,
+     "checks before a prepared message is parked; 15 at first"},
+    {"max-held", "N", false,
+     "the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first"},
+    {NULL, NULL, false, NULL},
+};
+
+int tool_topic_set(struct tool *t)
+{
+    struct tool_plain_argument in[] = {
+        {.name = "topic", .type = TOOL_PLAIN_TEXT, .required = true},
+        {.name = "check-after", .type = TOOL_PLAIN_DURATION, .is_flag = true, .low = 0,
+         .high = LIMIT_LEASE_MAX_MS},
+        {.name = "check-interval", .type = TOOL_PLAIN_DURATION, .is_flag = true,
+         .low = LIMIT_LEASE_MIN_MS, .high = LIMIT_LEASE_MAX_MS},
+        {.name = "check-max", .type = TOOL_PLAIN_NUMBER, .is_flag = true, .low = 1,
+         .high = 1000000},
+        {.name = "max-held", .type = TOOL_PLAIN_NUMBER, .is_flag = true, .low = 0,
+         .high = 1000000000000},
+        {.name = NULL},
+    };
+    struct hf_error error;
+
+    if (!tool_plain_read(t, in) || tool_client(t) == NULL) {
+        return TOOL_USAGE;
+    }
+    if (hf_topic_set(tool_client(t), in[0].text,
+                     in[1].text != NULL ? &in[1].number : NULL,
+                     in[2].number, (unsigned)in[3].number,
+                     in[4].text != NULL ? &in[4].number : NULL, &error) != HF_OK) {
+        return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
+    }
+    const struct tool_plain_result out[] = {
+        {.name = NULL},
+    };
+    return tool_plain_print(t, "topic", "changed", out);
+}

@@ -7,6 +7,8 @@
 #include "broker/tool/tool_command.h"
 
 int tool_topic_unsubscribe(struct tool *t);
+int tool_topic_set(struct tool *t);
+extern const struct tool_flag tool_topic_set_flags[];
 
 #define GENERATED_QUEUE_COMMANDS
 #define GENERATED_SCHEDULE_COMMANDS
@@ -15,7 +17,10 @@ int tool_topic_unsubscribe(struct tool *t);
 #define GENERATED_POLICY_COMMANDS
 #define GENERATED_TOPIC_COMMANDS \
     {"topic unsubscribe", "TOPIC QUEUE", 2, 2, "unsubscribe a queue from a topic", NULL, \
-     NULL, tool_topic_unsubscribe},
+     NULL, tool_topic_unsubscribe}, \
+    {"topic set", "T", 1, 1, \
+     "set how a topic checks prepared messages, and how many it holds", NULL, \
+     tool_topic_set_flags, tool_topic_set},
 #define GENERATED_USER_COMMANDS
 #define GENERATED_CONNECTION_COMMANDS
 #define GENERATED_CLUSTER_COMMANDS

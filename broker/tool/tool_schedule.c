@@ -22,6 +22,30 @@ static bool read_due(struct tool *t, struct hf_due *due)
     return true;
 }
 
+/* The first word names a topic, and the messages are its timers. */
+static bool of_topic(const struct tool *t)
+{
+    return tool_flag(t, "topic") != NULL;
+}
+
+/* A page of the messages that `which` selects, in the queue or topic. */
+static int look(struct tool *t, const struct hf_topic_peek *which, struct hf_messages **out,
+                struct hf_error *error)
+{
+    struct hf_client *client = tool_client(t);
+    const char *name = t->words[0];
+
+    if (of_topic(t)) {
+        return hf_topic_peek(client, name, which, out, error);
+    }
+    if (which->key != NULL) {
+        return hf_get_keyed(client, name, which->key, which->cursor, which->limit, out, error);
+    }
+    return which->id != NULL ? hf_get(client, name, *which->id, out, error)
+                             : hf_schedule_list(client, name, &which->due, which->cursor,
+                                                which->limit, out, error);
+}
+
 static bool is_due(const struct hf_message *m, const struct hf_due *due)
 {
     return m->state == HF_MESSAGE_SCHEDULED &&
@@ -41,8 +65,7 @@ static int walk_key(struct tool *t, const char *key, const struct hf_due *due,
 
     *count = 0;
     do {
-        int rc = hf_get_keyed(tool_client(t), t->words[0], key, cursor, PAGE, &messages,
-                              &error);
+        int rc = look(t, &(struct hf_topic_peek){.key = key, .cursor = cursor, .limit = PAGE}, &messages, &error);
 
         if (rc == HF_E_MESSAGE_NOT_FOUND) {
             return TOOL_DONE; /* none is an answer, as without a key */
@@ -95,8 +118,7 @@ int tool_schedule_list(struct tool *t)
     do {
         unsigned page = limit < PAGE ? (unsigned)limit : PAGE;
 
-        if (hf_schedule_list(client, t->words[0], &due, cursor, page, &messages,
-                             &error) != HF_OK) {
+        if (look(t, &(struct hf_topic_peek){.due = due, .cursor = cursor, .limit = page}, &messages, &error) != HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }
         tool_show_peeked(t, messages);
@@ -219,9 +241,7 @@ int tool_schedule_get(struct tool *t)
         return TOOL_USAGE;
     }
     do {
-        rc = key != NULL ? hf_get_keyed(client, t->words[0], key, cursor, PAGE,
-                                        &messages, &error)
-                         : hf_get(client, t->words[0], id, &messages, &error);
+        rc = look(t, &(struct hf_topic_peek){.id = key == NULL ? &id : NULL, .key = key, .cursor = cursor, .limit = PAGE}, &messages, &error);
         if (rc != HF_OK) {
             return tool_refused(t, key != NULL ? key : t->words[1], &error);
         }
@@ -267,7 +287,7 @@ static void print_changed(const struct hf_change *change,
     if (before != NULL) { /* else by the try whose answer was lost */
         printf(", was %s", before);
     }
-    if (changed->state == HF_MESSAGE_SCHEDULED) {
+    if (changed->state == HF_MESSAGE_SCHEDULED && change->kind != HF_CHANGE_FIRE_NOW) {
         format_time(changed->due_ms, due);
         printf(", due %s", due);
     } else if (change->kind == HF_CHANGE_RESCHEDULE) {
@@ -290,14 +310,14 @@ static int change(struct tool *t, struct hf_change *change)
         return TOOL_USAGE;
     }
     change->if_version = (uint64_t)version;
-    if (hf_change(client, t->words[0], change, &changed, &error) != HF_OK) {
+    if ((of_topic(t) ? hf_topic_change : hf_change)(client, t->words[0], change, &changed, &error) != HF_OK) {
         return tool_refused(t, change->key != NULL ? change->key : t->words[1], &error);
     }
     if (!t->json) {
         print_changed(change, &changed);
         return TOOL_DONE;
     }
-    line = json_pack("{s:s, s:s, s:I, s:s, s:s}", "queue", t->words[0],
+    line = json_pack("{s:s, s:s, s:I, s:s, s:s}", of_topic(t) ? "topic" : "queue", t->words[0],
                      change->key != NULL ? "key" : "id",
                      change->key != NULL ? change->key : t->words[1], "messages",
                      (json_int_t)changed.count, "state_before",
@@ -321,6 +341,10 @@ int tool_schedule_cancel(struct tool *t)
         .revoke = tool_flag(t, "revoke") != NULL,
     };
 
+    if (of_topic(t) && (what.include_ready || what.revoke)) {
+        return tool_usage(t, "--include-ready and --revoke are for queues: a timer that "
+                             "was routed has left its topic");
+    }
     return change(t, &what);
 }
 

@@ -33,6 +33,11 @@ static bool to_topic(const struct tool *t)
     return strcmp(t->command->name, "publish") == 0;
 }
 
+static bool when_due(const struct tool *t)
+{
+    return to_topic(t) && tool_flag(t, "route-when-due") != NULL;
+}
+
 /* ---- one message ---- */
 
 static void print_sent(const struct tool *t, const struct hf_send_result *r)
@@ -67,6 +72,10 @@ static void print_published(const struct tool *t, const struct hf_publish_result
                              (int)r->queues, "duplicate", r->duplicate));
         return;
     }
+    if (when_due(t)) {
+        printf("%s held until it is due%s\n", id, r->duplicate ? " (was published before)" : "");
+        return;
+    }
     printf("%s to %u queue%s%s\n", id, r->queues, r->queues == 1 ? "" : "s",
            r->duplicate ? " (was published before)" : "");
 }
@@ -77,7 +86,7 @@ static int publish_one(struct tool *t, struct hf_client *client,
     struct hf_publish_result result;
     struct hf_error error;
 
-    if (hf_publish_batch(client, t->words[0], entry, 1, &result, &error) != HF_OK) {
+    if ((when_due(t) ? hf_publish_when_due : hf_publish_batch)(client, t->words[0], entry, 1, &result, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     if (result.error.status != HF_OK) {
@@ -101,7 +110,8 @@ static int send_one(struct tool *t, const struct template *m, struct hf_bytes bo
     }
     entry.body = body;
     if (to_topic(t)) {
-        return publish_one(t, client, &entry);
+        return tool_flag(t, "prepare") != NULL ? tool_prepare(t, &entry)
+ : publish_one(t, client, &entry);
     }
     if (hf_send_batch(client, t->words[0], &entry, 1, &result, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
@@ -257,7 +267,7 @@ static void send_batch(struct lines *l)
     *b = (struct batch){l, l->first, l->entry_count};
     l->begun += l->entry_count;
     rc = to_topic(l->t)
-             ? hf_publish_begin(l->client, l->t->words[0], l->entries, l->entry_count,
+             ? (when_due(l->t) ? hf_publish_when_due_begin : hf_publish_begin)(l->client, l->t->words[0], l->entries, l->entry_count,
                                 on_published, b, &error)
              : hf_send_begin(l->client, l->t->words[0], l->entries, l->entry_count,
                              on_sent, b, &error);
@@ -565,6 +575,9 @@ int tool_send(struct tool *t)
     }
     if (tool_flag(t, "raw") != NULL && !lines) {
         return tool_usage(t, "--raw requires --lines");
+    }
+    if (to_topic(t) && (rc = tool_check_holding(t)) != TOOL_DONE) {
+        return rc;
     }
     if (lines) {
         return send_lines(t, &m);

@@ -1,6 +1,7 @@
 /* tool_topic.c: topic create, delete, label, list, show, subscribe, unsubscribe. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "proto/limits.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -141,6 +142,42 @@ static void print_labels(struct hf_topics *shown, size_t which)
     }
 }
 
+static void add_held(json_t *json, const struct hf_topics *shown)
+{
+    struct hf_topic_held h;
+
+    hf_topic_held(shown, 0, &h);
+    (void)json_object_update_new(
+        json, json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "scheduled",
+                        (json_int_t)h.scheduled, "undecided", (json_int_t)h.undecided,
+                        "parked", (json_int_t)h.parked, "bytes", (json_int_t)h.bytes,
+                        "check_after", (json_int_t)h.check_after_ms, "check_interval",
+                        (json_int_t)h.check_interval_ms, "check_max",
+                        (json_int_t)h.check_max, "max_held", (json_int_t)h.max_held));
+}
+
+static void print_held(const struct hf_topics *shown)
+{
+    struct hf_topic_held h;
+    char after[FORMAT_SPAN];
+    char interval[FORMAT_SPAN];
+
+    hf_topic_held(shown, 0, &h);
+    if (h.scheduled + h.undecided > 0) {
+        printf("  holds %" PRIu64 " scheduled, %" PRIu64 " undecided (%" PRIu64
+               " past their last check), %" PRIu64 " bytes\n",
+               h.scheduled, h.undecided, h.parked, h.bytes);
+    }
+    if (h.check_max != 0 &&
+        (h.undecided > 0 || h.max_held != 0 || h.check_after_ms != LIMIT_CHECK_AFTER_DEFAULT_MS ||
+         h.check_interval_ms != LIMIT_CHECK_INTERVAL_DEFAULT_MS || h.check_max != LIMIT_CHECKS_DEFAULT)) {
+        format_span(h.check_after_ms, after);
+        format_span(h.check_interval_ms, interval);
+        printf("  check_after=%s check_interval=%s check_max=%u max_held=%" PRIu64 "\n",
+               after, interval, h.check_max, h.max_held);
+    }
+}
+
 /* `shown`: the whole of it; NULL: it is one of a list. */
 static void print_topic(const struct tool *t, const struct hf_topic *topic,
                         struct hf_topics *shown)
@@ -159,6 +196,7 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
             json_object_set_new(json, "subscriptions", subscriptions(shown));
             json_object_set_new(json, "unrouted",
                                 json_integer((json_int_t)hf_topic_unrouted(shown, 0)));
+            add_held(json, shown);
         }
         tool_print(json);
         return;
@@ -174,6 +212,7 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
     if (hf_topic_unrouted(shown, 0) > 0) {
         printf("  %" PRIu64 " taken by no queue\n", hf_topic_unrouted(shown, 0));
     }
+    print_held(shown);
     print_labels(shown, 0);
     for (size_t i = 0; i < topic->subscription_count; i++) {
         const struct hf_subscription *s = &topic->subscriptions[i];

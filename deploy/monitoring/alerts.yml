@@ -53,6 +53,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.queue }} is dead-lettering messages"
+      - alert: HoldfastUndecided
+        expr: max by (topic) (holdfast_topic_messages{state="parked"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} prepared messages of {{ $labels.topic }} are undecided after their last check"
       - alert: HoldfastUnreadIsDeleted
         expr: >-
           max by (queue) (holdfast_queue_first_deletion_seconds) > 0

@@ -97,3 +97,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: "0 leaders instead of one: the cluster is unavailable"}
+  - name: a prepared message has had its last check
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_topic_messages{topic="orders",state="prepared"}', values: "7x20"}
+      - {series: 'holdfast_topic_messages{topic="orders",state="parked"}', values: "0x5 2x15"}
+    alert_rule_test:
+      - {eval_time: 20s, alertname: HoldfastUndecided, exp_alerts: []}
+      - eval_time: 60s
+        alertname: HoldfastUndecided
+        exp_alerts:
+          - exp_labels: {severity: warning, topic: orders}
+            exp_annotations: {summary: "2 prepared messages of orders are undecided after their last check"}

@@ -27,13 +27,14 @@ static void write_call(struct hf_client *c, struct client_call *call, unsigned n
     struct hf_error error;
     int rc;
 
-    if (call->request.op == OP_RECEIVE &&
-        call->request.receive.wait_ms != OP_WAIT_QUEUE) {
+    if (op_polls(call->request.op) && op_wait_ms(&call->request) != OP_WAIT_QUEUE) {
+        int64_t *wait_ms = call->request.op == OP_RECEIVE ? &call->request.receive.wait_ms
+                                                          : &call->request.topic_check.wait_ms;
         int64_t left_ms =
             call->wait_until_ms != 0 ? call->wait_until_ms - client_now_ms() : 0;
 
         left_ms = left_ms < LIMIT_WAIT_MS ? left_ms : LIMIT_WAIT_MS;
-        call->request.receive.wait_ms = left_ms > 0 ? left_ms : 0;
+        *wait_ms = left_ms > 0 ? left_ms : 0;
     }
     rc = link_request(link, &call->request);
     if (rc == HF_OK) {

@@ -160,6 +160,7 @@ struct hf_client {
     struct hf_stamp stamp;
     int64_t polled_ms; /* when the sockets were last looked at */
     int64_t late_ms;   /* what arrived now may have been there for so long */
+    uint32_t known_level; /* the cluster has at least this one */
     bool knows_clock;
     int64_t clock_offset_ms; /* cluster time minus client_now_ms */
     unsigned forks;          /* see client_fork.c */
@@ -532,5 +533,8 @@ int client_read_texts(struct slice raw, struct arena *arena,
 /* HF_E_UNSUPPORTED if the cluster is below this level. Ask before you send a field that
  * must not be ignored: a node of an older release skips the fields that it does not know. */
 int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error);
+/* client_receive.c: as client_ask, for a call whose answer is messages. */
+int client_ask_messages(struct hf_client *c, struct client_call *call,
+                        struct hf_messages **out, struct hf_error *error);
 
 #endif

@@ -119,7 +119,7 @@ static void table_remove(struct hf_client *c, struct client_call *call)
 
 bool client_is_poll(const struct client_call *call)
 {
-    return call->request.op == OP_RECEIVE && call->wait_until_ms != 0;
+    return op_polls(call->request.op) && call->wait_until_ms != 0;
 }
 
 static void count_flying(struct hf_client *c, const struct client_call *call, bool up)
@@ -205,9 +205,9 @@ void client_begin(struct hf_client *c, struct client_call *call)
     if (call->deadline_ms == 0) {
         call->deadline_ms = now_ms + c->timeout_ms;
     }
-    if (call->request.op == OP_RECEIVE && call->request.receive.wait_ms > 0) {
-        call->wait_until_ms = now_ms + call->request.receive.wait_ms;
-        call->deadline_ms += call->request.receive.wait_ms;
+    if (op_wait_ms(&call->request) > 0) {
+        call->wait_until_ms = now_ms + op_wait_ms(&call->request);
+        call->deadline_ms += op_wait_ms(&call->request);
     } else if (call->request.op == OP_RECEIVE &&
                call->request.receive.wait_ms == OP_WAIT_QUEUE) {
         /* Only the queue knows how long it waits: see client_take_off. */

@@ -255,11 +255,17 @@ static size_t without_twins(struct hf_node *nodes, size_t count)
 
 int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error)
 {
-    struct client_call *call = client_call_new(OP_NODE_STATUS);
+    struct client_call *call;
     struct op_reply reply;
-    int rc = call != NULL ? client_ask_numbers(c, call, &reply, error)
-                          : client_out_of_memory(error);
+    int rc;
 
+    if (c->known_level >= level) { /* it never falls */
+        return HF_OK;
+    }
+    call = client_call_new(OP_NODE_STATUS);
+    rc = call != NULL ? client_ask_numbers(c, call, &reply, error)
+                      : client_out_of_memory(error);
+    c->known_level = rc == HF_OK ? (uint32_t)reply.node_status.level : c->known_level;
     if (rc == HF_OK && reply.node_status.level < level) {
         return client_error(error, HF_E_UNSUPPORTED,
                             "this needs cluster level %u: upgrade all nodes", level);

@@ -15,7 +15,7 @@ int client_forward(struct hf_client *c, const struct op_request *request,
     if (call == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    if (request->op == OP_RECEIVE && request->receive.wait_ms != 0) {
+    if (op_wait_ms(request) != 0) {
         c = client_lane(c);
     }
     call->request = *request;
@@ -29,6 +29,9 @@ int client_forward(struct hf_client *c, const struct op_request *request,
         break;
     case OP_PUBLISH:
         call->numbered = request->publish.session.data == NULL && !c->unnumbered;
+        break;
+    case OP_TOPIC_PREPARE:
+        call->numbered = request->topic_prepare.session.data == NULL && !c->unnumbered;
         break;
     case OP_TX:
         call->numbered = request->tx.session.data == NULL && !c->unnumbered;

@@ -58,6 +58,10 @@ bool client_may_repeat(const struct op_request *r)
     case OP_PUSH_CONTROL:
     case OP_PUSH_LIST:
     case OP_PUSH_REPORT:
+    case OP_TOPIC_DECIDE:
+    case OP_TOPIC_CHECK:
+    case OP_TOPIC_PEEK:
+    case OP_TOPIC_SET:
     case OP_EXPLAIN:
     case OP_FAILED_LIST:
         return true;
@@ -81,6 +85,11 @@ bool client_may_repeat(const struct op_request *r)
         return r->transfer.node != 0;
     case OP_PUSH_SET:
         return r->push_set.rotate == 0;
+    case OP_TOPIC_PREPARE:
+        return r->topic_prepare.session.len != 0;
+    case OP_TOPIC_MODIFY:
+        return (r->topic_modify.kind == 1) ||
+               ((r->topic_modify.kind == 2) && r->topic_modify.if_version == 0);
     default:
         return false;
     }
@@ -361,5 +370,35 @@ int hf_push_remove(struct hf_client *client, const char *queue, int *existed,
     if (rc == HF_OK && existed != NULL) {
         *existed = reply.existed.existed;
     }
+    return rc;
+}
+
+int hf_topic_set(struct hf_client *client, const char *topic,
+                 const int64_t *check_after, int64_t check_interval_ms,
+                 unsigned check_max, const int64_t *max_held, struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc;
+
+    rc = client_check_name(topic, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_TOPIC_SET);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request.topic_set.topic = slice_text(topic);
+    if (check_after != NULL) {
+        call->request.topic_set.check_after = client_optional(1, *check_after);
+    }
+    call->request.topic_set.check_interval_ms = check_interval_ms;
+    call->request.topic_set.check_max = check_max;
+    if (max_held != NULL) {
+        call->request.topic_set.max_held = *max_held;
+        call->request.topic_set.has_max_held = true;
+    }
+    rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }

@@ -197,7 +197,7 @@ int hf_receive_begin(struct hf_client *c, const struct hf_receive *receive,
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
 }
 
-static int ask(struct hf_client *c, struct client_call *call, struct hf_messages **out,
+int client_ask_messages(struct hf_client *c, struct client_call *call, struct hf_messages **out,
                struct hf_error *error)
 {
     struct client_answer *answer;
@@ -219,7 +219,7 @@ int hf_receive(struct hf_client *c, const struct hf_receive *receive,
         return rc;
     }
     call = prepare_receive(c, receive, false);
-    return call != NULL ? ask(c, call, out, error) : client_out_of_memory(error);
+    return call != NULL ? client_ask_messages(c, call, out, error) : client_out_of_memory(error);
 }
 
 /* A read whose answer is messages. */
@@ -227,7 +227,7 @@ static int look(struct hf_client *c, struct client_call *call, struct hf_message
                 struct hf_error *error)
 {
     call->read = true;
-    return ask(c, call, out, error);
+    return client_ask_messages(c, call, out, error);
 }
 
 static int peek(struct hf_client *c, const char *queue, enum message_state state,

@@ -37,11 +37,18 @@ bool client_rejection_is_certain(const struct client_call *call,
     switch (request->op) {
     case OP_SEND: /* the producer session remembers a success */
     case OP_PUBLISH:
+    case OP_TOPIC_PREPARE:
     case OP_TX:
         return error->status != HF_E_SEQUENCE_TOO_OLD;
     case OP_RECEIVE: /* no lease outlives its queue */
     case OP_HEARTBEAT:
+    case OP_TOPIC_CHECK:
         return true;
+    case OP_TOPIC_DECIDE: /* the topic remembers decisions */
+        return error->status != HF_E_NOT_FOUND;
+    case OP_TOPIC_MODIFY:
+        return request->topic_modify.kind == MODIFY_CANCEL &&
+               request->topic_modify.has_id && error->status != HF_E_NOT_FOUND;
     case OP_MODIFY: /* the queue remembers which ids were cancelled */
         return request->modify.kind == MODIFY_CANCEL && request->modify.has_id &&
                error->status != HF_E_QUEUE_NOT_FOUND;
@@ -66,6 +73,9 @@ static bool is_removed(const struct op_request *request, const struct op_error *
         return request->modify.kind == MODIFY_CANCEL &&
                error->status == HF_E_MESSAGE_NOT_FOUND &&
                (error->gone == GONE_CANCELLED || !request->modify.has_id);
+    case OP_TOPIC_MODIFY: /* by key, a timer may as well have been routed */
+        return request->topic_modify.kind == MODIFY_CANCEL &&
+               error->status == HF_E_MESSAGE_NOT_FOUND && error->gone == GONE_CANCELLED;
     default:
         return false;
     }
@@ -146,6 +156,9 @@ void client_judge_repeat(const struct client_call *call, struct op_reply *reply)
             .id = reply->id, .op = request->op, .stamp = reply->stamp};
         if (request->op == OP_MODIFY && request->modify.has_id) {
             reply->modify.id = request->modify.id;
+            reply->modify.count = 1;
+        } else if (request->op == OP_TOPIC_MODIFY) {
+            reply->modify.id = request->topic_modify.id;
             reply->modify.count = 1;
         }
     } else if (request->op == OP_SETTLE && reply->error.status == HF_OK) {

@@ -70,11 +70,11 @@ static struct hf_changed changed(const struct op_modify_reply *reply)
 }
 
 /* *last: the answer to the page before, NULL for the first; takes it, and gives the next. */
-static int change_page(struct hf_client *c, const char *queue,
+static int change_page(struct hf_client *c, enum op_code code, const char *queue,
                        const struct hf_change *change, struct client_answer **last,
                        struct hf_error *error)
 {
-    struct client_call *call = client_call_new(OP_MODIFY);
+    struct client_call *call = client_call_new(code);
     struct client_answer *next = NULL;
     struct op_modify *op;
     int rc;
@@ -101,14 +101,28 @@ static int change_page(struct hf_client *c, const char *queue,
     op->include_ready = change->include_ready != 0;
     op->revoke = change->revoke != 0;
     op->if_version = change->if_version;
+    if (code == OP_TOPIC_MODIFY) {
+        const struct op_modify same = *op;
+
+        call->request.topic_modify = (struct op_topic_modify){.topic = same.queue,
+                                                              .kind = same.kind,
+                                                              .has_id = same.has_id,
+                                                              .id = same.id,
+                                                              .key = same.key,
+                                                              .deliver_at = same.deliver_at,
+                                                              .delay = same.delay,
+                                                              .if_version = same.if_version,
+                                                              .cursor = same.cursor};
+    }
     rc = client_ask(c, call, NULL, &next, error);
     client_answer_free(*last);
     *last = next;
     return rc;
 }
 
-int hf_change(struct hf_client *c, const char *queue, const struct hf_change *change,
-              struct hf_changed *out, struct hf_error *error)
+static int change_all(struct hf_client *c, enum op_code code, const char *queue,
+                      const struct hf_change *change, struct hf_changed *out,
+                      struct hf_error *error)
 {
     struct client_answer *page = NULL;
     struct hf_changed first = {.count = 0};
@@ -123,7 +137,7 @@ int hf_change(struct hf_client *c, const char *queue, const struct hf_change *ch
         return rc;
     }
     do {
-        rc = change_page(c, queue, change, &page, error);
+        rc = change_page(c, code, queue, change, &page, error);
         if (rc == HF_OK && first.count > 0) {
             first.count += page->reply.modify.count;
         } else if (rc == HF_OK) {
@@ -142,6 +156,18 @@ int hf_change(struct hf_client *c, const char *queue, const struct hf_change *ch
         *out = first;
     }
     return rc;
+}
+
+int hf_change(struct hf_client *c, const char *queue, const struct hf_change *change,
+              struct hf_changed *out, struct hf_error *error)
+{
+    return change_all(c, OP_MODIFY, queue, change, out, error);
+}
+
+int hf_topic_change(struct hf_client *c, const char *topic, const struct hf_change *change,
+                    struct hf_changed *out, struct hf_error *error)
+{
+    return change_all(c, OP_TOPIC_MODIFY, topic, change, out, error);
 }
 
 int hf_cancel(struct hf_client *c, const char *queue, struct hf_id id,

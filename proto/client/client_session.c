@@ -114,6 +114,10 @@ static void set_number(struct client_call *call, uint32_t epoch, uint64_t sequen
         call->request.publish.session = session;
         call->request.publish.epoch = epoch;
         call->request.publish.sequence = sequence;
+    } else if (call->request.op == OP_TOPIC_PREPARE) {
+        call->request.topic_prepare.session = session;
+        call->request.topic_prepare.epoch = epoch;
+        call->request.topic_prepare.sequence = sequence;
     } else if (call->request.op == OP_TX) {
         call->request.tx.session = session;
         call->request.tx.epoch = epoch;

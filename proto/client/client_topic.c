@@ -251,32 +251,62 @@ static void on_published(struct client_call *call, const struct hf_error *error,
     }
 }
 
-int hf_publish_begin(struct hf_client *c, const char *topic,
-                     const struct hf_send_entry *entries, size_t count,
-                     hf_publish_fn done, void *ctx, struct hf_error *error)
+static int publish_begin(struct hf_client *c, const char *topic, bool when_due,
+                         const struct hf_send_entry *entries, size_t count,
+                         hf_publish_fn done, void *ctx, struct hf_error *error)
 {
     struct client_call *call;
-    int rc =
-        client_make_send(c, OP_PUBLISH, topic, entries, count, true, &call, error);
+    int rc = client_make_send(c, OP_PUBLISH, topic, entries, count, true, &call, error);
 
     if (rc != HF_OK) {
         return rc;
     }
+    call->request.publish.route_when_due = when_due;
     call->done = on_published;
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
+}
+
+static int publish(struct hf_client *c, const char *topic, bool when_due,
+                   const struct hf_send_entry *entries, size_t count,
+                   struct hf_publish_result *results, struct hf_error *error)
+{
+    struct client_call *call;
+    int rc = client_make_send(c, OP_PUBLISH, topic, entries, count, false, &call, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call->request.publish.route_when_due = when_due;
+    call->done = on_published;
+    return client_ask_results(c, call, results, error);
+}
+
+int hf_publish_begin(struct hf_client *c, const char *topic,
+                     const struct hf_send_entry *entries, size_t count,
+                     hf_publish_fn done, void *ctx, struct hf_error *error)
+{
+    return publish_begin(c, topic, false, entries, count, done, ctx, error);
+}
+
+int hf_publish_when_due_begin(struct hf_client *c, const char *topic,
+                              const struct hf_send_entry *entries, size_t count,
+                              hf_publish_fn done, void *ctx, struct hf_error *error)
+{
+    return publish_begin(c, topic, true, entries, count, done, ctx, error);
 }
 
 int hf_publish_batch(struct hf_client *c, const char *topic,
                      const struct hf_send_entry *entries, size_t count,
                      struct hf_publish_result *results, struct hf_error *error)
 {
-    struct client_call *call;
-    int rc =
-        client_make_send(c, OP_PUBLISH, topic, entries, count, false, &call, error);
+    return publish(c, topic, false, entries, count, results, error);
+}
 
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->done = on_published;
-    return client_ask_results(c, call, results, error);
+int hf_publish_when_due(struct hf_client *c, const char *topic,
+                        const struct hf_send_entry *entries, size_t count,
+                        struct hf_publish_result *results, struct hf_error *error)
+{
+    int rc = client_require_level(c, 4, error);
+
+    return rc != HF_OK ? rc : publish(c, topic, true, entries, count, results, error);
 }

@@ -257,8 +257,8 @@ func (o Ops) TopicCreate(ctx context.Context, request wire.TopicCreateRequest) (
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }
 
-// TopicDelete: Delete a topic. Without force, it fails with InUse while the topic has subscriptions. Messages
-// that were already published stay in their queues.
+// TopicDelete: Delete a topic. Without force, it fails with InUse while the topic has subscriptions or holds
+// timers or prepared messages. Messages that were already routed stay in their queues.
 func (o Ops) TopicDelete(ctx context.Context, request wire.TopicDeleteRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
@@ -416,8 +416,8 @@ func (o Ops) GrantDependents(ctx context.Context, request wire.GrantDependentsRe
 
 // TopicRecall: Take back a scheduled publish. Cancels, all or none, the copies with this key that are SCHEDULED
 // and were never delivered, in the queues that subscribe to the topic. A queue with several topics is included
-// only for a publish that also reached a queue with just this one. If more is set, ask again. An unknown topic
-// gives NotFound.
+// only for a publish that also reached a queue with just this one. Timers with this key that the topic holds are
+// cancelled first, and count once each. If more is set, ask again. An unknown topic gives NotFound.
 func (o Ops) TopicRecall(ctx context.Context, request wire.TopicRecallRequest) (*wire.CountReply, error) {
 	return ask[wire.CountReply](ctx, o.client, &request)
 }
@@ -459,6 +459,51 @@ func (o Ops) PushList(ctx context.Context, request wire.PushListRequest) (*wire.
 // permission are ignored.
 func (o Ops) PushReport(ctx context.Context, request wire.PushReportRequest) (*wire.ExistedReply, error) {
 	return ask[wire.ExistedReply](ctx, o.client, &request)
+}
+
+// TopicPrepare: Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never
+// dropped. A repeat with the same sequence, or within five minutes with the same dedup_id, stores nothing and
+// returns the first id. The request fails as a publish would if a matching subscriber is full or paused, or the
+// message is too large for it. It fails with QueueFull if the topic is at max_held, and with NotFound if the
+// topic does not exist.
+func (o Ops) TopicPrepare(ctx context.Context, request wire.TopicPrepareRequest) (*wire.TopicPrepareReply, error) {
+	return ask[wire.TopicPrepareReply](ctx, o.client, &request)
+}
+
+// TopicDecide: Commit or roll back a prepared message. A commit gives a copy to each matching subscriber of this
+// moment, atomically, even if one is full or paused. The first decision counts, and is remembered for at least
+// five minutes: a repeat succeeds with already, and the opposite decision fails with AlreadyDecided and the
+// outcome in gone. Any other id gives MessageNotFound.
+func (o Ops) TopicDecide(ctx context.Context, request wire.TopicDecideRequest) (*wire.TopicDecideReply, error) {
+	return ask[wire.TopicDecideReply](ctx, o.client, &request)
+}
+
+// TopicCheck: Take prepared messages whose check is due. Find out what became of each transaction, and answer
+// with TOPIC_DECIDE; if you cannot tell, do nothing. Each message is leased for the topic's check_interval and
+// then offered again. It has no receipt, and deliveries counts its checks. After check_max checks it is parked
+// until somebody decides it. wait works as for RECEIVE.
+func (o Ops) TopicCheck(ctx context.Context, request wire.TopicCheckRequest) (*wire.ReceiveReply, error) {
+	return ask[wire.ReceiveReply](ctx, o.client, &request)
+}
+
+// TopicPeek: List or find the messages that a topic holds. Timers are ordered by due time. Prepared messages are
+// ordered by state: parked (no checks are left), leased (being checked), ready (a check is due), scheduled
+// (before the first check). With id or key it works as GET does. queue of each message is the name of the topic.
+func (o Ops) TopicPeek(ctx context.Context, request wire.TopicPeekRequest) (*wire.ReceiveReply, error) {
+	return ask[wire.ReceiveReply](ctx, o.client, &request)
+}
+
+// TopicModify: Cancel, reschedule or fire a topic's timers by id or key. A timer is a message that was published
+// with route_when_due. The rules are those of MODIFY for scheduled messages. A timer that was routed gives
+// MessageNotFound with gone = routed. One that becomes due stays scheduled in the response, and is routed at
+// once.
+func (o Ops) TopicModify(ctx context.Context, request wire.TopicModifyRequest) (*wire.ModifyReply, error) {
+	return ask[wire.ModifyReply](ctx, o.client, &request)
+}
+
+// TopicSet: Change the settings of a topic. A setting that is absent stays as it is.
+func (o Ops) TopicSet(ctx context.Context, request wire.TopicSetRequest) error {
+	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
 // Explain: Explain why a message is not being delivered. Without id and key, it explains the queue. A message

@@ -239,7 +239,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     }
     must_be_moved = slot.arrival != 0 || slot.version != 0 ||
                     (state == MESSAGE_SCHEDULED && slot.position_ms != at_ms) ||
-                    (state == MESSAGE_LEASED && (slot.flags & SLOT_KEYED) != 0);
+                    (state == MESSAGE_LEASED && ((slot.flags & SLOT_KEYED) != 0 || queue_is_holding(q)));
     if (((slot.flags & SLOT_MOVED) != 0) != must_be_moved &&
         (must_be_moved || state != MESSAGE_LEASED)) {
         return wrong(v, "message %llu in state %d %s a record of its place",
@@ -763,6 +763,18 @@ static int see_consumer(void *ctx, struct slice key, struct slice value)
     return HF_OK;
 }
 
+/* I26. */
+static bool holds_for_topic(struct verify *v, const struct queue *q)
+{
+    const struct slice name = slice_of(q->name, q->name_len);
+    const uint32_t kind = q->flags & (QUEUE_TIMERS | QUEUE_PREPARED);
+    struct slice topic;
+
+    return store_get(v->m->store, TREE_TOPIC, name, &topic) &&
+           queue_find_holding(&v->m->queues, name, kind) == q &&
+           (kind == QUEUE_PREPARED || q->scheduled == queue_messages(q));
+}
+
 static int compare_queue(struct verify *v, const struct queue *q, const struct tally *t)
 {
     if (q->ready != t->ready || q->leased != t->leased ||
@@ -803,6 +815,10 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
     }
     if ((q->flags & QUEUE_DELETED) != 0) {
         return HF_OK;
+    }
+    if (queue_is_holding(q) && !holds_for_topic(v, q)) {
+        return wrong(v, "queue %u holds messages for no topic, or a timer that is not scheduled",
+                     q->number);
     }
     if (age_is_complete(q) && t->ranked != t->aged) {
         return wrong(v, "queue %u has %llu ranked messages, %llu are found by age",
@@ -878,7 +894,7 @@ static int compare(struct verify *v)
         if (rc != HF_OK) {
             return rc;
         }
-        named += v->m->queues.all[i]->name_len != 0;
+        named += v->m->queues.all[i]->name_len != 0 && !queue_is_holding(v->m->queues.all[i]);
         paused += v->m->queues.all[i]->paused != PAUSE_NONE;
     }
     if (named != v->names) {

@@ -327,15 +327,10 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
     return HF_OK;
 }
 
-void apply_queue_delete(struct machine *m, const struct apply *a)
+uint64_t admin_delete(struct machine *m, struct queue *q)
 {
-    const struct op_queue_delete *op = &a->request->queue_delete;
-    struct queue *q;
+    uint64_t count;
 
-    if (check_queue_delete(m, op, &a->reply->error) != HF_OK) {
-        return;
-    }
-    q = queue_find(&m->queues, op->queue);
     target_forget(m, q);
     if (q->dead_away + q->dead_held > 0) {
         dead_count_restart(m);
@@ -343,14 +338,24 @@ void apply_queue_delete(struct machine *m, const struct apply *a)
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);
     pause_forget(m, q);
-    a->reply->count.count = raise_floor(m, q, UINT64_MAX);
-    m->chain = machine_mix(m->chain, a->reply->count.count);
+    count = raise_floor(m, q, UINT64_MAX);
+    m->chain = machine_mix(m->chain, count);
     if (q->rate.group_due_ms != 0) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);
     }
     if ((q->flags & QUEUE_SWEEPING) == 0 && !once_any(m, q)) {
         queue_remove(&m->queues, m->store, q);
+    }
+    return count;
+}
+
+void apply_queue_delete(struct machine *m, const struct apply *a)
+{
+    const struct op_queue_delete *op = &a->request->queue_delete;
+
+    if (check_queue_delete(m, op, &a->reply->error) == HF_OK) {
+        a->reply->count.count = admin_delete(m, queue_find(&m->queues, op->queue));
     }
 }
 

@@ -177,6 +177,26 @@ int check_push_control(struct machine *m, const struct op_push_control *op,
                        struct op_error *error);
 void apply_push_control(struct machine *m, const struct apply *a);
 
+int check_topic_prepare(struct machine *m, const struct op_topic_prepare *op,
+                        struct op_error *error);
+void apply_topic_prepare(struct machine *m, const struct apply *a);
+
+int check_topic_decide(struct machine *m, const struct op_topic_decide *op,
+                       struct op_error *error);
+void apply_topic_decide(struct machine *m, const struct apply *a);
+
+int check_topic_check(struct machine *m, const struct op_topic_check *op,
+                      struct op_error *error);
+void apply_topic_check(struct machine *m, const struct apply *a);
+
+int check_topic_modify(struct machine *m, const struct op_topic_modify *op,
+                       struct op_error *error);
+void apply_topic_modify(struct machine *m, const struct apply *a);
+
+int check_topic_set(struct machine *m, const struct op_topic_set *op,
+                    struct op_error *error);
+void apply_topic_set(struct machine *m, const struct apply *a);
+
 int check_failed_retry(struct machine *m, const struct op_failed_retry *op,
                        struct op_error *error);
 void apply_failed_retry(struct machine *m, const struct apply *a);

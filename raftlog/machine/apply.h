@@ -26,6 +26,11 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
 
 /* Give a queue other attributes, which were checked. */
 void admin_configure(struct machine *m, struct queue *q, const struct queue_config *config);
+/* Delete a queue; `q` may be freed. Returns how many messages it had. */
+uint64_t admin_delete(struct machine *m, struct queue *q);
+
+/* Lease up to `max` ready messages of a holding queue, and answer with them, without receipts. */
+void receive_checks(struct machine *m, const struct apply *a, struct queue *q, uint32_t max);
 
 /* Make the parked message under the cursor ready, with its counters at 0. Returns 1, or 0 if
  * it has expired instead. */
@@ -68,6 +73,10 @@ int send_check_copy(struct machine *m, struct queue *q,
  * `shared`: its payload is stored under that id. */
 void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                int64_t due_ms, uint64_t original, bool shared, struct slice notice);
+/* A copy of a message that a topic has held since `sent_ms`. The queue takes it whatever its
+ * limits say. Returns how many messages it displaced. */
+uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                        int64_t sent_ms, uint64_t original, struct slice notice);
 
 /* An array of the reply; the store fails with HF_E_MEMORY_LOW when there is no memory.
  */

@@ -77,6 +77,9 @@ int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
             message.original != 0 ? message.original : id - message.since_publish);
         rc = notice_of_message(m, &message, arena, &out->notice);
     }
+    if (queue_is_holding(q)) {
+        out->topic_message_id = out->id;
+    }
     out->queue = slice_of(q->name, q->name_len);
     out->body = message.body;
     out->attributes = message.field[FIELD_ATTRIBUTES];

@@ -101,6 +101,11 @@ void gone_put(struct machine *m, uint64_t id, enum gone_reason reason)
     put_one(m, id, reason, 0);
 }
 
+void gone_put_marked(struct machine *m, uint64_t id, enum gone_reason reason, uint32_t mark)
+{
+    put_one(m, id, reason, mark);
+}
+
 void gone_moved(struct machine *m, uint64_t id, uint32_t queue)
 {
     put_one(m, id, GONE_DEAD_LETTERED, queue);

@@ -7,7 +7,8 @@
  * `gone`, key: bucket u32 (minute of the event), kind u8, number u64
  *     kind 1: number = id / 256; value: 32 bytes, one bit per id: acked with epoch 1
  *     kind 2: number = id; value: u8 reason (enum gone_reason), u32 epoch of the
- *             ack, number of the queue it moved to (GONE_DEAD_LETTERED), or 0
+ *             ack, number of the queue it moved to (GONE_DEAD_LETTERED), mark of a
+ *             decision (routing/prepared.c), or 0
  * Buckets are in time order: forgetting is a bounded delete at the low end. A record
  * is forgotten when LIMIT_ACK_MEMORY_MS have passed since the end of its minute.
  *
@@ -39,10 +40,11 @@ struct gone_cache {
 
 void gone_acked(struct machine *m, uint64_t id, uint32_t epoch);
 void gone_put(struct machine *m, uint64_t id, enum gone_reason reason);
+void gone_put_marked(struct machine *m, uint64_t id, enum gone_reason reason, uint32_t mark);
 void gone_moved(struct machine *m, uint64_t id, uint32_t queue);
 
-/* GONE_UNKNOWN: nothing is remembered. *word is the epoch of the ack, or the
- * queue it moved to, 0 for other reasons. */
+/* GONE_UNKNOWN: nothing is remembered. *word is the epoch of the ack, the
+ * queue it moved to, or the mark; 0 for other reasons. */
 enum gone_reason gone_find(struct machine *m, uint64_t id, uint32_t *word);
 /* The same, with the start of the minute in which it happened; else *minute_ms is 0. */
 enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,

@@ -53,7 +53,7 @@ static int refuse_gone(struct machine *m, struct queue *q, uint64_t id,
                       to == NULL ? "" : (const char *)to->name);
     }
     return refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
-                  "there is no such message in this queue");
+                  "there is no such message in this %s", queue_noun(q));
 }
 
 int lookup_message(struct machine *m, struct queue *q, struct message_id id,
@@ -67,7 +67,7 @@ int lookup_message(struct machine *m, struct queue *q, struct message_id id,
     if (there && id.high != 0 &&
         id.high != machine_message_id(m, message.sent_ms, id.low).high) {
         return refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
-                      "there is no message with this id in this queue");
+                      "there is no message with this id in this %s", queue_noun(q));
     }
     if (there) {
         out->exact = place_find(m, q, id.low, &out->slot, &out->place);

@@ -133,6 +133,14 @@ uint64_t machine_leased_message(struct machine *m, uint32_t queue, struct slice 
 
 /* HF_E_QUEUE_NOT_FOUND. */
 int machine_find_queue(struct machine *m, struct slice name, struct machine_queue *out);
+/* The queue that a TOPIC_CHECK waits on. False: the topic has none; a logged check creates it. */
+bool machine_find_checks(struct machine *m, struct slice topic, struct machine_queue *out);
+/* Does the topic hold a timer with this key? */
+bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key);
+/* Each topic that has ever held a message, with its name and what it holds. Reads memory only. */
+void machine_each_holding(struct machine *m,
+                          void (*each)(void *ctx, const struct op_topic_info *topic),
+                          void *ctx);
 /* The number of queues that subscribe to a topic; 0 if there is no such topic. */
 uint32_t machine_topic_subscriptions(struct machine *m, struct slice name);
 /* Was a receive with this attempt id applied lately? Then a repeat has to go through
@@ -217,6 +225,8 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
  * returns the status and fills `error`. */
 int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
                            struct arena *arena, struct op_tx *tx, struct op_error *error);
+void machine_topic_peek(struct machine *m, const struct op_topic_peek *op,
+                        struct arena *arena, struct op_reply *reply);
 void machine_topic_list(struct machine *m, const struct op_topic_list *op,
                         struct arena *arena, struct op_reply *reply);
 

@@ -14,6 +14,7 @@
 #define MESSAGE_COPY     2u
 #define MESSAGE_ORIGINAL 4u
 #define MESSAGE_GROUPED  8u
+#define MESSAGE_UNRANKED 16u
 #define ORIGINAL_BYTES   8u /* payload of a copy */
 
 /* ---- slots ---- */
@@ -270,10 +271,21 @@ static uint32_t put_parts(struct store *s, uint64_t id, bool fresh,
     return c.crc;
 }
 
-static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
+enum put { PUT_NEW, PUT_AGAIN, PUT_HELD };
+
+static uint8_t flags_of(enum put how, const struct op_send_entry *e)
+{
+    if (how == PUT_HELD) {
+        return !e->has_rank && e->priority == 0 ? MESSAGE_UNRANKED : 0;
+    }
+    return e->group.data != NULL ? MESSAGE_GROUPED : 0;
+}
+
+static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queue,
                        int64_t sent_ms, int64_t position_ms, uint32_t priority,
                        uint64_t published, const struct op_send_entry *e)
 {
+    const bool fresh = how != PUT_AGAIN;
     struct slice field[FIELDS];
     uint8_t header[HEADER_BYTES] = {0};
     uint8_t ttl[8];
@@ -292,7 +304,7 @@ static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
     bytes_put_u32(header + 4, 1);
     header[8] = 1;
     header[9] = (uint8_t)((cut ? MESSAGE_CUT : 0) | (queue == 0 ? MESSAGE_ORIGINAL : 0) |
-                          (e->group.data != NULL ? MESSAGE_GROUPED : 0));
+                          flags_of(how, e));
     bytes_put_u32(header + 12, queue);
     bytes_put_i64(header + 16, sent_ms);
     bytes_put_i64(header + 24, position_ms);
@@ -324,32 +336,50 @@ static bool put_record(struct store *s, uint64_t id, bool fresh, uint32_t queue,
 bool message_put(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                  int64_t position_ms, uint32_t priority, const struct op_send_entry *e)
 {
-    return put_record(s, id, true, queue, sent_ms, position_ms, priority, 0, e);
+    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, 0, e);
 }
 
 bool message_put_again(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                        int64_t position_ms, uint32_t priority,
                        const struct op_send_entry *e)
 {
-    return put_record(s, id, false, queue, sent_ms, position_ms, priority, 0, e);
+    return put_record(s, id, PUT_AGAIN, queue, sent_ms, position_ms, priority, 0, e);
 }
 
 bool message_put_published(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                            int64_t position_ms, uint32_t priority, uint64_t published,
                            const struct op_send_entry *e)
 {
-    return put_record(s, id, true, queue, sent_ms, position_ms, priority, published, e);
+    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, published, e);
+}
+
+bool message_put_held(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
+                      int64_t position_ms, uint32_t priority, const struct op_send_entry *e)
+{
+    return put_record(s, id, PUT_HELD, queue, sent_ms, position_ms, priority, 0, e);
+}
+
+static void put_original(struct store *s, uint64_t id, enum put how, int64_t sent_ms,
+                         uint32_t references, const struct op_send_entry *e)
+{
+    uint8_t key[8];
+    uint8_t value[4];
+
+    (void)put_record(s, id, how, 0, sent_ms, sent_ms, 0, 0, e);
+    bytes_put_u32(value, references);
+    store_put(s, TREE_SHARED, id_key(key, id), slice_of(value, sizeof value));
 }
 
 void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
                           uint32_t references, const struct op_send_entry *e)
 {
-    uint8_t key[8];
-    uint8_t value[4];
+    put_original(s, id, PUT_NEW, sent_ms, references, e);
+}
 
-    (void)put_record(s, id, true, 0, sent_ms, sent_ms, 0, 0, e);
-    bytes_put_u32(value, references);
-    store_put(s, TREE_SHARED, id_key(key, id), slice_of(value, sizeof value));
+void message_put_original_again(struct store *s, uint64_t id, int64_t sent_ms,
+                                uint32_t references, const struct op_send_entry *e)
+{
+    put_original(s, id, PUT_AGAIN, sent_ms, references, e);
 }
 
 void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
@@ -391,6 +421,7 @@ static bool header_decode(struct slice value, struct message *m)
     }
     m->cut = (at[9] & MESSAGE_CUT) != 0;
     m->grouped = (at[9] & MESSAGE_GROUPED) != 0;
+    m->unranked = (at[9] & MESSAGE_UNRANKED) != 0;
     m->is_original = (at[9] & MESSAGE_ORIGINAL) != 0;
     m->original = 0;
     m->queue = bytes_get_u32(at + 12);

@@ -10,7 +10,8 @@
  *     8  u8  version = 1    9  u8 flags: 1 = the payload is in parts, 2 = a copy: the
  *        payload is the u64 id of its original, 4 = an original: it stands in no queue, 8 = it has a
  *        group. From level 4 on, version = 2: a copy whose notice (routing/notice.h)
- *        follows that id
+ *        follows that id. Flag 16, from level 4 on: a topic holds it and its sender gave no priority.
+ *        A held message never has flag 8
  *    10  u16 reserved (0)
  *    12  u32 queue it was sent to
  *    16  i64 sent: the stamp of the send    24  i64 position: max(sent, deliver_at)
@@ -131,6 +132,7 @@ struct message {
     uint32_t since_publish; /* its id less that of the publish that made it alone; else 0 */
     bool is_original;
     bool grouped;
+    bool unranked; /* held, and its copies get the default priority of their queues */
     struct slice payload; /* empty when cut and only the header was read */
     struct slice field[FIELDS];
     struct slice body;
@@ -149,6 +151,12 @@ bool message_put_again(struct store *s, uint64_t id, uint32_t queue, int64_t sen
 bool message_put_published(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                            int64_t position_ms, uint32_t priority, uint64_t published,
                            const struct op_send_entry *e);
+/* As message_put, for a holding queue (routing/holding.h). */
+bool message_put_held(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
+                      int64_t position_ms, uint32_t priority, const struct op_send_entry *e);
+/* As message_put_original, for an id whose record was deleted. */
+void message_put_original_again(struct store *s, uint64_t id, int64_t sent_ms,
+                                uint32_t references, const struct op_send_entry *e);
 /* What several messages share: written once, in no queue. */
 void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
                           uint32_t references, const struct op_send_entry *e);

@@ -222,7 +222,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
             move_ttl(c, id, slot, c->due_ms - slot->position_ms);
             slot->position_ms = c->due_ms;
         }
-        if (c->due_ms > c->m->now_ms) {
+        if (c->due_ms > c->m->now_ms || (c->q->flags & QUEUE_TIMERS) != 0) {
             place.state = MESSAGE_SCHEDULED;
             place.due_ms = c->due_ms;
         } else {
@@ -357,7 +357,7 @@ static int change_keyed(struct change *c, struct op_modify_reply *out,
 
         refuse_printable(op->key, shown);
         first = refuse(&c->m->arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
-                       "no message of this queue carries the key %s", shown);
+                       "no message of this %s carries the key %s", queue_noun(c->q), shown);
     }
     return first;
 }

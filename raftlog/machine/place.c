@@ -89,7 +89,7 @@ static void note_moved(struct machine *m, const struct queue *q, uint64_t id,
     bool needed =
         away || slot->version != 0 ||
         (place.state == MESSAGE_LEASED
-             ? place.extended || keyed || again
+             ? place.extended || keyed || again || queue_is_holding(q)
              : place.state == MESSAGE_SCHEDULED && place.due_ms != slot->position_ms);
     uint8_t key[8];
 
@@ -449,7 +449,7 @@ struct queue *place_queue(struct machine *m, uint64_t id)
     q = queue_find_number(&m->queues, read_moved(m, id, &moved) && moved.queue != 0
                                           ? moved.queue
                                           : message.queue);
-    return q != NULL && (q->flags & QUEUE_DELETED) == 0 ? q : NULL;
+    return q != NULL && (q->flags & QUEUE_DELETED) == 0 && !queue_is_holding(q) ? q : NULL;
 }
 
 struct queue *place_moved_to(struct machine *m, uint64_t id)

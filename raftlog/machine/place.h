@@ -14,7 +14,8 @@
  * place that can be derived neither from a receipt nor from the message record: an
  * extended lease, a retry delay, every place in another queue and of a message that was
  * modified (its version is not 0); and the lease of a message with keys, which is found
- * without a receipt. From level 4 on, also the lease of every delivery but the first.
+ * without a receipt. From level 4 on, also the lease of every delivery but the first,
+ * and every lease in a holding queue.
  *
  * I4: each live message has exactly one entry, counted in its queue's hot record.
  * I5: a slot carries SLOT_MOVED exactly when there is a `moved` record. */
@@ -82,7 +83,8 @@ bool place_slot(struct machine *m, struct slice value, struct slot *slot);
 bool place_find(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                 struct place *place);
 
-/* The only queue in which place_find can find the message; NULL if there is none. */
+/* The only queue in which place_find can find the message; NULL if there is none, or a topic
+ * holds it. */
 struct queue *place_queue(struct machine *m, uint64_t id);
 /* The queue that a message has last moved to, without reading its record; NULL: none. */
 struct queue *place_moved_to(struct machine *m, uint64_t id);

@@ -442,7 +442,8 @@ static void unlink_name(struct queue_table *t, struct queue *q)
     q->next_by_name = NULL;
 }
 
-struct queue *queue_find(const struct queue_table *t, struct slice name)
+struct queue *queue_find_holding(const struct queue_table *t, struct slice name,
+                                 uint32_t kind)
 {
     struct queue *q;
 
@@ -450,10 +451,16 @@ struct queue *queue_find(const struct queue_table *t, struct slice name)
         return NULL;
     }
     q = *bucket_by_name(t, name);
-    while (q != NULL && !slice_equal(name_of(q), name)) {
+    while (q != NULL && ((q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != kind ||
+                         !slice_equal(name_of(q), name))) {
         q = q->next_by_name;
     }
     return q;
+}
+
+struct queue *queue_find(const struct queue_table *t, struct slice name)
+{
+    return queue_find_holding(t, name, 0);
 }
 
 struct queue *queue_find_number(const struct queue_table *t, uint32_t number)
@@ -587,9 +594,9 @@ void queue_table_done(struct queue_table *t)
     memset(t, 0, sizeof *t);
 }
 
-struct queue *queue_add(struct queue_table *t, struct store *s, uint32_t number,
-                        struct slice name, const struct queue_config *config,
-                        uint64_t salt)
+struct queue *queue_add_holding(struct queue_table *t, struct store *s, uint32_t number,
+                                struct slice name, uint32_t kind,
+                                const struct queue_config *config, uint64_t salt)
 {
     struct queue *q = calloc(1, sizeof *q);
     uint8_t value[4];
@@ -599,6 +606,7 @@ struct queue *queue_add(struct queue_table *t, struct store *s, uint32_t number,
         return NULL;
     }
     q->number = number;
+    q->flags = kind;
     q->config = *config;
     q->config.labels = (struct slice){0};
     if (!own_labels(q, config->labels)) {
@@ -616,11 +624,20 @@ struct queue *queue_add(struct queue_table *t, struct store *s, uint32_t number,
         queue_free(q);
         return NULL;
     }
-    store_put(s, TREE_QNAME, name, number_key(value, number));
+    if (!queue_is_holding(q)) {
+        store_put(s, TREE_QNAME, name, number_key(value, number));
+    }
     config_store(q, s);
     queue_changed(t, q);
     queue_touch(t, q);
     return q;
+}
+
+struct queue *queue_add(struct queue_table *t, struct store *s, uint32_t number,
+                        struct slice name, const struct queue_config *config,
+                        uint64_t salt)
+{
+    return queue_add_holding(t, s, number, name, 0, config, salt);
 }
 
 void queue_configure(struct queue_table *t, struct store *s, struct queue *q,
@@ -670,7 +687,9 @@ bool queue_is_full(const struct queue *q, uint64_t bytes)
 void queue_unname(struct queue_table *t, struct store *s, struct queue *q)
 {
     if (q->name_len != 0) {
-        (void)store_delete(s, TREE_QNAME, name_of(q));
+        if (!queue_is_holding(q)) {
+            (void)store_delete(s, TREE_QNAME, name_of(q));
+        }
         unlink_name(t, q);
         unlink_source(q);
         q->name_len = 0;

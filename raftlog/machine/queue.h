@@ -57,6 +57,8 @@ enum lane {
 #define QUEUE_OF_POLICY 4u /* it was made under a policy (policy.h) */
 #define QUEUE_UNPARKING 0x100u /* lease/stranded.h */
 #define QUEUE_AGE_INDEXED 8u /* its index by age is complete, or a sweep completes it (age.h) */
+#define QUEUE_TIMERS   0x10000u /* it holds the timers of a topic (routing/holding.h) */
+#define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */
 
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
@@ -117,6 +119,17 @@ struct queue {
     uint8_t name[LIMIT_QUEUE_NAME];
 };
 
+static inline bool queue_is_holding(const struct queue *q)
+{
+    return (q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != 0;
+}
+
+/* What an error calls it. */
+static inline const char *queue_noun(const struct queue *q)
+{
+    return queue_is_holding(q) ? "topic" : "queue";
+}
+
 static inline uint64_t queue_messages(const struct queue *q)
 {
     return q->ready + q->leased + q->scheduled + q->parked;
@@ -161,12 +174,18 @@ int queue_table_load(struct queue_table *t, struct store *s);
 void queue_table_done(struct queue_table *t);
 
 struct queue *queue_find(const struct queue_table *t, struct slice name);
+/* `kind` is QUEUE_TIMERS or QUEUE_PREPARED. queue_find never finds these. */
+struct queue *queue_find_holding(const struct queue_table *t, struct slice topic,
+                                 uint32_t kind);
 struct queue *queue_find_number(const struct queue_table *t, uint32_t number);
 
 /* Make a queue, in memory and in the store. NULL: out of memory. */
 struct queue *queue_add(struct queue_table *t, struct store *s, uint32_t number,
                         struct slice name, const struct queue_config *config,
                         uint64_t salt);
+struct queue *queue_add_holding(struct queue_table *t, struct store *s, uint32_t number,
+                                struct slice topic, uint32_t kind,
+                                const struct queue_config *config, uint64_t salt);
 /* Change the attributes. */
 void queue_configure(struct queue_table *t, struct store *s, struct queue *q,
                      const struct queue_config *config);

@@ -110,6 +110,16 @@ int machine_find_queue(struct machine *m, struct slice name, struct machine_queu
     return HF_OK;
 }
 
+bool machine_find_checks(struct machine *m, struct slice topic, struct machine_queue *out)
+{
+    const struct queue *q = queue_find_holding(&m->queues, topic, QUEUE_PREPARED);
+
+    if (q != NULL) {
+        describe_queue(m, q, out);
+    }
+    return q != NULL;
+}
+
 void machine_note_empty_receive(struct machine *m, uint32_t queue)
 {
     struct queue *q = queue_find_number(&m->queues, queue);
@@ -613,14 +623,21 @@ void machine_peek(struct machine *m, const struct op_peek *op, int64_t now_ms,
                   struct arena *arena, struct op_reply *reply)
 {
     const struct queue *q = queue_find(&m->queues, op->queue);
-    struct range r;
-    struct range grouped = {.prefix_len = 0};
 
     (void)now_ms; /* a peek shows what the log decided, not what the clock says */
     if (q == NULL) {
         (void)refuse_queue(arena, &reply->error, op->queue);
         return;
     }
+    read_peek(m, q, op, arena, reply);
+}
+
+void read_peek(struct machine *m, const struct queue *q, const struct op_peek *op,
+               struct arena *arena, struct op_reply *reply)
+{
+    struct range r;
+    struct range grouped = {.prefix_len = 0};
+
     if (op->limit == 0 || op->limit > LIMIT_LIST) {
         (void)refuse_bounds(arena, &reply->error, HF_E_INVALID_ARGUMENT, "limit", 1,
                             LIMIT_LIST);
@@ -755,12 +772,19 @@ void machine_get(struct machine *m, const struct op_get *op, struct arena *arena
                  struct op_reply *reply)
 {
     struct queue *q = queue_find(&m->queues, op->queue);
-    uint32_t limit = op->has_id ? 1 : op->limit;
 
     if (q == NULL) {
         (void)refuse_queue(arena, &reply->error, op->queue);
         return;
     }
+    read_get(m, q, op, arena, reply);
+}
+
+void read_get(struct machine *m, struct queue *q, const struct op_get *op,
+              struct arena *arena, struct op_reply *reply)
+{
+    uint32_t limit = op->has_id ? 1 : op->limit;
+
     if (limit == 0 || limit > LIMIT_LIST) {
         (void)refuse_bounds(arena, &reply->error, HF_E_INVALID_ARGUMENT, "limit", 1,
                             LIMIT_LIST);
@@ -811,6 +835,7 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         ROW(RECUR_LIST, machine_recur_list, &request->recur_list);
         ROW(REDRIVE_LIST, machine_redrive_list, &request->redrive_list);
         ROW(TOPIC_SHOW, machine_topic_show, &request->topic_show);
+        ROW(TOPIC_PEEK, machine_topic_peek, &request->topic_peek);
         ROW(TOPIC_LIST, machine_topic_list, &request->topic_list);
         ROW(USER_LIST, machine_user_list, &request->user_list);
         ROW(TOKEN_LIST, machine_token_list, &request->token_list);

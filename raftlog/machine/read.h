@@ -13,4 +13,10 @@ int read_message(struct machine *m, const struct queue *q, uint64_t id,
  * be too large for a response. A page has at least one message. */
 bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes);
 
+/* PEEK and GET in a queue that the caller has found; `op->queue` is not used. */
+void read_peek(struct machine *m, const struct queue *q, const struct op_peek *op,
+               struct arena *arena, struct op_reply *reply);
+void read_get(struct machine *m, struct queue *q, const struct op_get *op,
+              struct arena *arena, struct op_reply *reply);
+
 #endif

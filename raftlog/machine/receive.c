@@ -421,6 +421,29 @@ void apply_receive(struct machine *m, const struct apply *a)
     }
 }
 
+void receive_checks(struct machine *m, const struct apply *a, struct queue *q, uint32_t max)
+{
+    const struct op_request plain = {.op = OP_RECEIVE};
+    const struct apply receive = {.command = a->command, .request = &plain};
+    struct taking t = {.m = m, .a = &receive, .capacity = max};
+
+    t.claims = apply_array(m, max, sizeof *t.claims);
+    if (t.claims == NULL) {
+        return;
+    }
+    take(&t, q);
+    for (uint32_t i = 0; i < t.count; i++) {
+        m->chain = machine_mix(m->chain, t.claims[i].id);
+    }
+    if (a->wanted) {
+        answer(m, t.claims, t.count, &a->reply->receive);
+    }
+    for (uint32_t i = 0; i < a->reply->receive.count; i++) {
+        a->reply->receive.messages[i].receipt = (struct slice){0};
+        a->reply->receive.messages[i].follows = false;
+    }
+}
+
 /* ---- before it becomes a command ---- */
 
 uint64_t machine_receiver(const struct op_receive *op)

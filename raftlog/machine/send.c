@@ -202,6 +202,10 @@ static bool write_message(struct machine *m, const struct queue *q,
                           const struct once *once, int64_t due_ms, uint32_t priority,
                           const struct op_send_entry *e)
 {
+    if (queue_is_holding(q)) {
+        return message_put_held(m->store, once->id, q->number, once->sent_ms, due_ms,
+                                priority, e);
+    }
     return once->kind == ONCE_REPLACE
                ? message_put_again(m->store, once->id, q->number, once->sent_ms, due_ms,
                                    priority, e)
@@ -277,6 +281,12 @@ static int check_whole(struct machine *m, const struct queue *q,
 
 static int refuse_full(struct machine *m, const struct queue *q, struct op_error *error)
 {
+    if (queue_is_holding(q)) {
+        return refuse(&m->arena, error, HF_E_QUEUE_FULL, "topic",
+                      "the topic holds %llu %s: wait, or raise its max_held",
+                      (unsigned long long)queue_messages(q),
+                      (q->flags & QUEUE_TIMERS) != 0 ? "timers" : "undecided messages");
+    }
     return refuse(&m->arena, error, HF_E_QUEUE_FULL, "queue",
                   "the queue holds %llu messages and %llu bytes: consume or raise "
                   "max_messages and max_bytes",
@@ -292,7 +302,8 @@ static uint32_t priority_of(const struct queue *q, const struct op_send_entry *e
                             : (uint32_t)q->config.value[QUEUE_priority_default];
 }
 
-/* The record is written: index, ttl, place and counters. Returns the state. */
+/* The record is written: index, ttl, place and counters. Returns the state. The group and ttl
+ * of a held message are for its copies. */
 static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
                                 const struct op_send_entry *e, int64_t due_ms,
                                 struct slot *slot)
@@ -303,17 +314,17 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
     slot->bytes = e->body.len + e->attributes.len;
     slot->position_ms = due_ms;
     slot->flags |= e->retry.data != NULL ? SLOT_OWN_RETRY : 0;
-    slot->flags |= e->group.data != NULL ? SLOT_GROUPED : 0;
+    slot->flags |= e->group.data != NULL && !queue_is_holding(q) ? SLOT_GROUPED : 0;
     slot->flags |= e->tag.data != NULL ? SLOT_TAGGED : 0;
     if (keys_any(e->keys)) {
         slot->flags |= SLOT_KEYED;
         keys_put(m, q->number, id, e->keys);
     }
-    if (e->ttl.set) {
+    if (e->ttl.set && !queue_is_holding(q)) {
         slot->expires_ms = due_ms + e->ttl.value;
         due_put(m, q, LANE_EXPIRE, slot->expires_ms, id, slice_of(nothing, 1));
     }
-    if (due_ms > m->now_ms) {
+    if (due_ms > m->now_ms || (q->flags & QUEUE_TIMERS) != 0) {
         place.state = MESSAGE_SCHEDULED;
         place.due_ms = due_ms;
     }
@@ -409,6 +420,28 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
     }
     (void)enter(m, q, id, e, due_ms, &slot);
     q->sent++;
+}
+
+uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                        int64_t sent_ms, uint64_t original, struct slice notice)
+{
+    struct slot slot = {.flags = SLOT_COPY, .priority = priority_of(q, e)};
+    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
+    uint64_t displaced = q->displaced;
+    struct op_error none = {0};
+    int64_t due_ms = m->now_ms;
+    uint64_t id;
+
+    (void)send_decide_due(m, q, e, &due_ms, &none); /* its delay is absent or 0 */
+    if (queue_is_full(q, bytes) && displace_is_possible(m, q, bytes)) {
+        displace_oldest(m, q, bytes);
+    }
+    id = m->next_id++;
+    message_put_copy(m->store, id, q->number, sent_ms, due_ms, slot.priority, original,
+                     notice, e);
+    (void)enter(m, q, id, e, due_ms, &slot);
+    q->sent++;
+    return (uint32_t)(q->displaced - displaced);
 }
 
 void send_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,

@@ -56,7 +56,7 @@ struct session_number {
 };
 
 /* Whose results are remembered under a number. Stored. */
-enum session_kind { SESSION_SEND = 0, SESSION_TX = 1, SESSION_PUBLISH = 2 };
+enum session_kind { SESSION_SEND = 0, SESSION_TX = 1, SESSION_PUBLISH = 2, SESSION_PREPARE = 3 };
 
 #define SESSION_COUNT_MAX 4095u
 

@@ -18,6 +18,8 @@ HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 "$build/holdfast" queue create mail >/dev/null # metrics of queues need one
 "$build/holdfast" send mail hello >/dev/null
+"$build/holdfast" topic create news >/dev/null
+"$build/holdfast" publish news hello --prepare >/dev/null
 first=${HOLDFAST_CLUSTER%%,*}
 curl -sS "http://${first%:*}:$((${first##*:} + 2))/metrics" >"$work/metrics"
 names -h "$work/metrics" >"$work/there"

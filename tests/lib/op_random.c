@@ -489,6 +489,37 @@ static void make_grant(struct dice *r, struct arena *arena, struct op_grant_set 
     grant->rights &= ~(uint32_t)RIGHT_CLUSTER;
 }
 
+static void make_prepare(struct dice *r, struct op_topic_prepare *prepare)
+{
+    make_send_entry(r, prepare->send);
+    prepare->send->delay.set = prepare->send->deliver_at.set = false;
+    make_numbering(&prepare->session, &prepare->epoch, &prepare->sequence);
+}
+
+static void make_topic_peek(struct op_topic_peek *peek)
+{
+    if (peek->has_id) {
+        peek->key = peek->cursor = (struct slice){0};
+    }
+    if (peek->has_id || peek->key.data != NULL || peek->prepared) {
+        peek->from.set = peek->to.set = false;
+    }
+    make_from_to(&peek->from, &peek->to);
+}
+
+static void make_topic_modify(struct dice *r, struct op_topic_modify *op)
+{
+    struct op_modify modify = op_as_modify(op);
+
+    make_modify(r, &modify);
+    op->has_id = modify.has_id;
+    op->id = modify.id;
+    op->key = modify.key;
+    op->deliver_at = modify.deliver_at;
+    op->delay = modify.delay;
+    op->cursor = modify.cursor;
+}
+
 /* Fields that exclude or need each other. */
 static void make_consistent(struct dice *r, struct arena *arena,
                             struct op_request *request)
@@ -523,6 +554,15 @@ static void make_consistent(struct dice *r, struct arena *arena,
             make_tx_item(r, arena, &tx->items[i]);
         }
         make_numbering(&tx->session, &tx->epoch, &tx->sequence);
+        break;
+    case OP_TOPIC_PREPARE:
+        make_prepare(r, &request->topic_prepare);
+        break;
+    case OP_TOPIC_PEEK:
+        make_topic_peek(&request->topic_peek);
+        break;
+    case OP_TOPIC_MODIFY:
+        make_topic_modify(r, &request->topic_modify);
         break;
     case OP_USER_SET:
         make_user(&request->user_set);

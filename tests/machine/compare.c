@@ -250,6 +250,26 @@ static bool compare_topic(struct episode *e)
     return model_check_topic(&e->model, topic, reply) || episode_fail(e, "topic");
 }
 
+static bool compare_held(struct episode *e)
+{
+    int topic = (int)below(e, MODEL_TOPICS);
+    const char name[] = {'t', (char)('0' + topic), 0};
+    struct op_topic_peek op = {
+        .topic = slice_text(name), .prepared = one_in(e, 2), .limit = 1 + (uint32_t)below(e, 5)};
+    struct pages *p = pages_begin(
+        e, model_held_count(&e->model, e->model.topics[topic].holder[op.prepared], 0));
+    struct op_reply *page;
+
+    do {
+        page = arena_get(&e->rig.arena, sizeof *page);
+        CHECK(page != NULL);
+        machine_topic_peek(e->rig.machine, &op, &e->rig.arena, page);
+        op.cursor = page->receive.cursor;
+    } while (pages_add(p, page));
+    return model_check_held(&e->model, topic, op.prepared, &p->all.receive) ||
+           episode_fail(e, "held messages");
+}
+
 static bool compare_attributes(struct episode *e, int queue)
 {
     struct op_queue_show op = {.queue = slice_text(e->model.queues[queue].name)};
@@ -269,7 +289,7 @@ bool episode_compare(struct episode *e)
                                                 MESSAGE_SCHEDULED, MESSAGE_PARKED};
 
     if (!compare_tasks(e) || !compare_users(e) || !compare_id(e) || !compare_names(e) ||
-        !compare_topic(e)) {
+        !compare_topic(e) || !compare_held(e)) {
         return false;
     }
     for (int i = 0; i < MODEL_QUEUES; i++) {

@@ -530,6 +530,8 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         draw_group(e, q, config);
     } else if (e->model.level >= 4 && one_in(e, 8)) {
         draw_push(e, q);
+    } else if (e->model.level >= 4 && one_in(e, 8)) {
+        draw_held(e, q);
     } else if (dice < 25) {
         draw_heartbeat(e, q);
     } else if (dice < 60) {

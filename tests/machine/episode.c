@@ -185,6 +185,15 @@ static void fire_all(struct episode *e)
     model_consumer_fire(&e->model);
     model_recur_fire(&e->model);
     model_redrive_fire(&e->model);
+    for (int i = 0; i < MODEL_TOPICS; i++) {
+        for (int k = 0; k < 2; k++) {
+            uint32_t holder = e->model.topics[i].holder[k];
+
+            while (holder != 0 && rig_fire(&e->rig, holder) > 0) {
+            }
+        }
+        model_held_fire(&e->model, i);
+    }
     /* In one order for both: where a dead-letter queue has little room it counts who
      * comes first. */
     for (int i = 0; i < MODEL_QUEUES; i++) {

@@ -7,6 +7,7 @@
  *   draw_group.c  requests that concentrate on one group
  *   draw_push.c   push targets, and receives for them
  *   draw_task.c   topics, redrives, recurring messages
+ *   draw_held.c   timers and prepared messages of topics
  *   draw_user.c   users, tokens, rights
  *   draw_count.c  counts of all that */
 #ifndef HF_TESTS_MACHINE_EPISODE_INSIDE_H
@@ -89,6 +90,8 @@ void draw_pause(struct episode *e, struct op_request *q);
 void draw_purge(struct episode *e, struct op_request *q);
 void draw_topic(struct episode *e, struct op_request *q);
 void draw_publish(struct episode *e, struct op_request *q);
+/* Only from level 4 on. */
+void draw_held(struct episode *e, struct op_request *q);
 void draw_redrive(struct episode *e, struct op_request *q);
 void draw_recur(struct episode *e, struct op_request *q);
 void draw_user(struct episode *e, struct op_request *q);

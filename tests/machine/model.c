@@ -78,6 +78,7 @@ void model_done(struct model *m)
     free(m->acked);
     free(m->recurs);
     free(m->redrives);
+    model_held_done(m);
 }
 
 void model_time(struct model *m, int64_t now_ms)
@@ -280,6 +281,12 @@ bool model_apply(struct model *m, const struct op_request *request,
         return model_topic(m, request, reply);
     case OP_PUBLISH:
         return model_publish(m, &request->publish, reply);
+    case OP_TOPIC_PREPARE:
+    case OP_TOPIC_DECIDE:
+    case OP_TOPIC_CHECK:
+    case OP_TOPIC_MODIFY:
+    case OP_TOPIC_SET:
+        return model_held(m, request, reply);
     case OP_REDRIVE_START:
         return model_redrive_start(m, &request->redrive_start, reply);
     case OP_REDRIVE_CONTROL:

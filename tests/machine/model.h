@@ -210,7 +210,7 @@ struct model_result {
     } entries[8];
 };
 
-enum { MODEL_SEND = 0, MODEL_TX = 1, MODEL_PUBLISH = 2 };
+enum { MODEL_SEND = 0, MODEL_TX = 1, MODEL_PUBLISH = 2, MODEL_PREPARE = 3 };
 
 struct model_session {
     bool exists;
@@ -275,6 +275,22 @@ struct model_topic {
     bool fallback[MODEL_QUEUES];
     int where[MODEL_QUEUES]; /* in model_wheres */
     uint64_t published, unrouted;
+    uint32_t holder[2]; /* queue numbers: of its timers, of its prepared messages; 0 = none yet */
+    struct optional_ms check_after;
+    int64_t check_interval_ms; /* 0 = never set */
+    uint32_t check_max;        /* the same */
+    uint64_t max_held;
+};
+
+/* A message that a topic holds, or held. */
+struct model_held {
+    uint64_t id;
+    uint32_t queue;           /* one of the topic's `holder` */
+    enum message_state state; /* DELETED: it has left */
+    int64_t sent_ms, first_due_ms, position_ms, due_ms;
+    uint32_t checks, version;
+    struct op_send_entry entry; /* its slices are in `bytes` */
+    uint8_t *bytes;
 };
 
 enum model_stage { MODEL_RULES, MODEL_SCHEDULED, MODEL_READY };
@@ -339,6 +355,8 @@ struct model {
     uint32_t recur_count;
     uint64_t next_recur;
     struct model_topic topics[MODEL_TOPICS];
+    struct model_held *held;
+    uint32_t held_count;
     struct model_redrive *redrives;
     uint32_t redrive_count;
     struct model_user users[MODEL_USERS];
@@ -393,6 +411,11 @@ bool model_check_redrives(struct model *m, const struct op_redrive_list_reply *p
 bool model_check_push(struct model *m, const struct op_push_list_reply *page);
 bool model_check_topics(struct model *m, const struct op_topic_list_reply *page);
 bool model_check_topic(struct model *m, int topic, const struct op_reply *reply);
+/* FIRE of both holding queues of a topic. */
+void model_held_fire(struct model *m, int topic);
+/* All that a TOPIC_PEEK lists. */
+bool model_check_held(struct model *m, int topic, bool prepared,
+                      const struct op_receive_reply *all);
 bool model_check_names(struct model *m, const struct op_queue_list *op,
                        const struct op_queue_list_reply *page);
 uint64_t model_count_key(const struct model *m, int queue, int key);

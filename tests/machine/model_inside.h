@@ -12,6 +12,7 @@
  *   model_modify.c  schedule control, and looking messages up by key
  *   model_recur.c   recurring messages
  *   model_topic.c   topics, publishes
+ *   model_held.c    timers and prepared messages of topics
  *   model_redrive.c redrives
  *   model_push.c    push targets
  *   model_failed.c  the dead letters of a queue
@@ -263,6 +264,17 @@ bool model_topic(struct model *m, const struct op_request *q,
 bool model_publish(struct model *m, const struct op_publish *op,
                    const struct op_reply *reply);
 void model_topic_drop_queue(struct model *m, int queue);
+/* The queues that want a message, in the order of their numbers; or -1 and why none gets it.
+ * Without `status` none is asked whether it can take it. */
+int model_targets(const struct model *m, const struct model_topic *t,
+                  const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status);
+
+bool model_held(struct model *m, const struct op_request *q, const struct op_reply *reply);
+bool model_hold_timer(struct model *m, struct model_topic *t, const struct op_send_entry *e,
+                      const struct op_publish_result *got, bool *accepted);
+/* In a holding queue; state 0: in any. */
+uint64_t model_held_count(const struct model *m, uint32_t queue, enum message_state state);
+void model_held_done(struct model *m);
 
 bool model_redrive_start(struct model *m, const struct op_redrive_start *op,
                          const struct op_reply *reply);

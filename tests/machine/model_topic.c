@@ -102,7 +102,9 @@ bool model_topic(struct model *m, const struct op_request *q,
         return model_same_status(m, reply->error.status, HF_E_NOT_FOUND);
     }
     if (q->op == OP_TOPIC_DELETE) {
-        if (subscribers(t) != 0 && !q->topic_delete.force) {
+        if (!q->topic_delete.force &&
+            (subscribers(t) != 0 || model_held_count(m, t->holder[0], 0) != 0 ||
+             model_held_count(m, t->holder[1], 0) != 0)) {
             return model_same_status(m, reply->error.status, HF_E_IN_USE);
         }
         memset(t, 0, sizeof *t);
@@ -145,11 +147,8 @@ static bool wants(const struct model_topic *t, int queue, const struct op_send_e
            where_holds(t->where[queue], e);
 }
 
-/* The queues that want it, in the order of their numbers; or -1 and why none gets it.
- */
-static int targets_of(const struct model *m, const struct model_topic *t,
-                      const struct op_send_entry *e, int targets[MODEL_QUEUES],
-                      int64_t due_ms[MODEL_QUEUES], int *status)
+int model_targets(const struct model *m, const struct model_topic *t,
+                  const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status)
 {
     uint32_t after = 0;
     int count = 0;
@@ -171,8 +170,8 @@ static int targets_of(const struct model *m, const struct model_topic *t,
         if (next < 0) {
             return count;
         }
-        *status = model_send_verdict(m, next, e, &due_ms[count]);
-        if (*status != HF_OK) {
+        if (status != NULL &&
+            (*status = model_send_verdict(m, next, e, &due_ms[count])) != HF_OK) {
             return -1;
         }
         after = m->queues[next].number;
@@ -188,7 +187,7 @@ static bool publish_one(struct model *m, struct model_topic *t,
     int64_t due_ms[MODEL_QUEUES];
     int status = HF_E_INVALID_ARGUMENT;
     int count =
-        e->dedup_id.data != NULL ? -1 : targets_of(m, t, e, targets, due_ms, &status);
+        e->dedup_id.data != NULL ? -1 : model_targets(m, t, e, targets, due_ms, &status);
     uint64_t original;
 
     if (count < 0) {
@@ -219,7 +218,7 @@ static bool check_repeat(struct model *m, const struct model_result *r,
         if (got->count != r->count || g->error.status != r->entries[i].status ||
             (g->error.status == HF_OK &&
              (g->topic_message_id.low != r->entries[i].id ||
-              (int64_t)g->queues != r->entries[i].due_ms || !g->duplicate))) {
+              g->queues + g->due_ms != r->entries[i].due_ms || !g->duplicate))) {
             return model_differ(m, "result %u of a repeated publish differs", i);
         }
     }
@@ -253,7 +252,7 @@ bool model_publish(struct model *m, const struct op_publish *op,
         return model_differ(m, "%u results for %u entries", got->count, op->count);
     }
     for (uint32_t i = 0; i < op->count; i++) {
-        if (!publish_one(m, t, &op->entries[i], &got->results[i], &accepted)) {
+        if (!(op->route_when_due ? model_hold_timer : publish_one)(m, t, &op->entries[i], &got->results[i], &accepted)) {
             return false;
         }
     }
@@ -268,7 +267,7 @@ bool model_publish(struct model *m, const struct op_publish *op,
         known->kind = MODEL_PUBLISH;
         known->entries[i].status = got->results[i].error.status;
         known->entries[i].id = got->results[i].topic_message_id.low;
-        known->entries[i].due_ms = got->results[i].queues;
+        known->entries[i].due_ms = got->results[i].queues + got->results[i].due_ms;
     }
     return true;
 }
@@ -285,6 +284,9 @@ bool model_check_topics(struct model *m, const struct op_topic_list_reply *page)
             continue;
         }
         if (n++ == page->count || got->name.data[1] - '0' != i ||
+            got->scheduled != model_held_count(m, t->holder[0], 0) ||
+            got->undecided != model_held_count(m, t->holder[1], 0) ||
+            got->parked != model_held_count(m, t->holder[1], MESSAGE_PARKED) ||
             got->unrouted != t->unrouted ||
             got->published != t->published || got->subscribers != subscribers(t)) {
             return model_differ(m, "topic t%d is not shown as it is", i);

@@ -17,6 +17,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Drawn from level 4 on. */
+static const unsigned holding[] = {OP_TOPIC_PREPARE, OP_TOPIC_DECIDE, OP_TOPIC_CHECK,
+                                   OP_TOPIC_MODIFY, OP_TOPIC_SET, OP_PUBLISH};
+
 static const unsigned logged[] = {
     OP_QUEUE_CREATE, OP_QUEUE_SET,    OP_QUEUE_DELETE, OP_QUEUE_PURGE, OP_SESSION_OPEN, OP_SESSION_CLOSE, OP_RECEIVE_CANCEL,
     OP_SEND,         OP_SEND,         OP_SEND,         OP_RECEIVE,     OP_RECEIVE,
@@ -34,6 +38,7 @@ struct hostile {
     struct dice dice;
     uint8_t receipts[64][RECEIPT_BYTES];
     uint64_t receipt_count;
+    struct message_id prepared; /* the last one */
     uint64_t accepted;
     bool raised; /* the level, to 2 */
 };
@@ -194,6 +199,29 @@ static void aim_topic(struct hostile *h, struct op_request *q)
             q->topic_label.queue = some_queue(h);
         }
         break;
+    case OP_TOPIC_PREPARE:
+        q->topic_prepare.topic = topic;
+        q->topic_prepare.session = (struct slice){NULL, 0};
+        q->topic_prepare.epoch = 0;
+        q->topic_prepare.sequence = 0;
+        aim_entry(h, q->topic_prepare.send);
+        break;
+    case OP_TOPIC_DECIDE:
+        q->topic_decide.topic = topic;
+        q->topic_decide.id = dice_below(&h->dice, 4) != 0 ? h->prepared : q->topic_decide.id;
+        break;
+    case OP_TOPIC_CHECK:
+        q->topic_check.topic = topic;
+        break;
+    case OP_TOPIC_MODIFY:
+        q->topic_modify.topic = topic;
+        if (!q->topic_modify.has_id) {
+            q->topic_modify.key = some_key(h);
+        }
+        break;
+    case OP_TOPIC_SET:
+        q->topic_set.topic = topic;
+        break;
     default:
         q->publish.topic = topic;
         q->publish.session = (struct slice){NULL, 0};
@@ -326,6 +354,11 @@ static void aim(struct hostile *h, struct op_request *q)
     case OP_TOPIC_SUBSCRIBE:
     case OP_TOPIC_UNSUBSCRIBE:
     case OP_TOPIC_LABEL:
+    case OP_TOPIC_PREPARE:
+    case OP_TOPIC_DECIDE:
+    case OP_TOPIC_CHECK:
+    case OP_TOPIC_MODIFY:
+    case OP_TOPIC_SET:
     case OP_PUBLISH:
         aim_topic(h, q);
         break;
@@ -408,6 +441,9 @@ static void one_command(struct hostile *h)
     if (op >= OP_PUSH_SET && op <= OP_PUSH_CONTROL && machine_level(h->leader.machine) < 4) {
         return;
     }
+    if (machine_level(h->leader.machine) >= 4 && dice_below(&h->dice, 6) == 0) {
+        op = holding[dice_below(&h->dice, sizeof holding / sizeof holding[0])];
+    }
     rig_fresh(&h->leader);
     op_random_request(&h->dice, op, OP_FILL_RANDOM, &h->leader.arena, &q);
     q.op = (enum op_code)op;
@@ -418,6 +454,9 @@ static void one_command(struct hostile *h)
     }
     op_buffer_done(&fields);
     reply = rig_apply(&h->leader, &q);
+    if (op == OP_TOPIC_PREPARE && reply->error.status == HF_OK) {
+        h->prepared = reply->topic_prepare.id;
+    }
     h->accepted += reply->error.status == HF_OK;
     for (uint32_t i = 0;
          op == OP_RECEIVE && reply->error.status == HF_OK && i < reply->receive.count;

@@ -365,6 +365,10 @@ static int content_needs(const struct asking *q, const struct op_request *r)
         return has(q, RIGHT_MANAGE, r->topic_unsubscribe.queue)
                    ? HF_OK
                    : needs(q, RIGHT_MANAGE, r->topic_unsubscribe.topic);
+    case OP_TOPIC_MODIFY:
+        return r->topic_modify.kind == MODIFY_CANCEL
+                   ? HF_OK
+                   : needs(q, RIGHT_MANAGE, r->topic_modify.topic);
     case OP_POLICY_SET:
         return attributes_need(q, r->policy_set.attributes);
     case OP_QUEUE_HISTORY:

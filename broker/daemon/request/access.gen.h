@@ -83,6 +83,12 @@
     [OP_PUSH_CONTROL] = {.needs = RIGHT_RECEIVE, .name = OF(push_control.queue)}, \
     [OP_PUSH_LIST] = {.needs = RIGHT_RECEIVE | OR_ALL, .name = OF(push_list.queue)}, \
     [OP_PUSH_REPORT] = {.needs = ANYBODY}, \
+    [OP_TOPIC_PREPARE] = {.needs = RIGHT_SEND, .name = OF(topic_prepare.topic)}, \
+    [OP_TOPIC_DECIDE] = {.needs = RIGHT_SEND, .name = OF(topic_decide.topic)}, \
+    [OP_TOPIC_CHECK] = {.needs = RIGHT_SEND, .name = OF(topic_check.topic)}, \
+    [OP_TOPIC_PEEK] = {.needs = RIGHT_MANAGE, .name = OF(topic_peek.topic)}, \
+    [OP_TOPIC_MODIFY] = {.needs = RIGHT_SEND, .name = OF(topic_modify.topic)}, \
+    [OP_TOPIC_SET] = {.needs = RIGHT_MANAGE, .name = OF(topic_set.topic)}, \
     [OP_EXPLAIN] = {.needs = RIGHT_RECEIVE, .name = OF(explain.queue)}, \
     [OP_FAILED_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(failed_list.queue)}, \
     [OP_FAILED_RETRY] = {.needs = RIGHT_MANAGE, .name = OF(failed_retry.queue)}, \

@@ -291,6 +291,12 @@ void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
             put_number(&w, "count=", r->kick.count);
         }
         break;
+    case OP_TOPIC_MODIFY: {
+        const struct op_modify modify = op_as_modify(&r->topic_modify);
+
+        put_modify(&w, &modify);
+        break;
+    }
     case OP_MODIFY:
         put_modify(&w, &r->modify);
         break;

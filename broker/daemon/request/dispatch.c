@@ -9,6 +9,7 @@
  * zone compiled. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "broker/base/zoneinfo.h"
+#include "broker/daemon/request/access.h"
 #include "proto/check.h"
 #include "proto/planted.h"
 
@@ -338,7 +339,8 @@ static void count_outcome(struct metrics *m, const struct op_reply *reply)
         for (uint32_t i = 0; i < reply->publish.count; i++) {
             const struct op_publish_result *r = &reply->publish.results[i];
 
-            m->unrouted += r->error.status == HF_OK && r->queues == 0 && !r->duplicate;
+            m->unrouted += r->error.status == HF_OK && r->queues == 0 && !r->duplicate &&
+                           r->due_ms == 0;
         }
     }
 }
@@ -748,9 +750,10 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
                   ? command_for_consumer(d, s, OP_MODIFY, fields, request->modify.consumer)
                   : command_of(d, s, request->op, fields);
     command.records = command_records(request);
-    if (request->op == OP_PUBLISH) { /* each message: an original and its copies */
+    if (request->op == OP_PUBLISH || request->op == OP_TOPIC_DECIDE) {
+        /* Each message: an original and its copies. */
         command.records *= 1 + machine_topic_subscriptions(raftlog_machine(d->log),
-                                                           request->publish.topic);
+                                                           access_target(request));
     }
     if (PLANTED(ack_before_commit) && request->op == OP_SETTLE &&
         request->settle.kind == SETTLE_ACK) {
@@ -935,6 +938,9 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         break;
     case OP_RECEIVE:
         receive_begin(d, s, request, fields, start_ns);
+        break;
+    case OP_TOPIC_CHECK:
+        receive_begin_check(d, s, request, fields, start_ns);
         break;
     case OP_SUBSCRIBE:
         subscription_begin(d, s, request, start_ns);
@@ -1132,7 +1138,7 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
 
         if (r->op == OP_SUBSCRIBE && !r->in_doubt) {
             subscription_close(d, r);
-        } else if (r->op == OP_RECEIVE && !receive->claiming && !r->in_doubt) {
+        } else if (op_polls(r->op) && !receive->claiming && !r->in_doubt) {
             leader_forget(d->leader, &receive->waiter);
             request_unlink(r);
             free(r);

@@ -51,6 +51,7 @@ struct receive {
     bool whole;         /* as in op_receive */
     uint64_t push_version;
     struct slice filter; /* behind the fields; absent: every message */
+    struct slice topic; /* of a TOPIC_CHECK, behind the fields; else absent */
     struct slice consumer; /* behind the fields; empty: the actor of the session */
     uint32_t fields_len;
     uint8_t fields[];
@@ -225,6 +226,9 @@ void recall_begin(struct dispatch *d, struct dispatch_session *s,
 /* May one more receive or subscription wait? Else HF_E_TOO_MANY_WAITERS, and the limit. */
 int check_waiters(struct dispatch *d, const struct dispatch_session *s,
                   struct op_error *error);
+void receive_begin_check(struct dispatch *d, struct dispatch_session *s,
+                         const struct op_request *request, struct slice fields,
+                         uint64_t start_ns);
 void receive_begin(struct dispatch *d, struct dispatch_session *s,
                    const struct op_request *request, struct slice fields,
                    uint64_t start_ns);

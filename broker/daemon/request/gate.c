@@ -297,9 +297,9 @@ static bool may_wait(struct dispatch *d, struct dispatch_session *s,
     memset(&request, 0, sizeof request);
     if (r->op == OP_SUBSCRIBE) {
         request.subscribe.queue = subscription_queue(r);
-    } else if (r->op != OP_RECEIVE ||
+    } else if (!op_polls(r->op) ||
                op_decode_fields(slice_of(receive->fields, receive->fields_len),
-                                OP_RECEIVE, &d->arena, &request, &error) != HF_OK) {
+                                r->op, &d->arena, &request, &error) != HF_OK) {
         return true;
     }
     request.op = r->op;

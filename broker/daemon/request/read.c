@@ -105,7 +105,7 @@ static struct request *take_held(struct dispatch *d)
         d->in_doubt_end = &d->in_doubt;
     }
     r->in_doubt = false;
-    if (r->session != NULL && r->op != OP_RECEIVE) {
+    if (r->session != NULL && !op_polls(r->op)) {
         r->session->in_doubt--;
     }
     return r;
@@ -119,7 +119,7 @@ static void answer_held(struct dispatch *d, struct request *r)
     struct op_request request;
     int rc;
 
-    if (r->op == OP_RECEIVE) {
+    if (op_polls(r->op)) {
         receive_answer_empty(r);
         return;
     }

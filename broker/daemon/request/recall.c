@@ -1,5 +1,6 @@
 /* recall.c: TOPIC_RECALL. The leader finds the copies and logs a transaction that cancels
- * them, so the operation needs no command and no level of its own. */
+ * them, so the operation needs no command and no level of its own. For timers that the topic
+ * holds it logs a TOPIC_MODIFY. */
 #include "broker/daemon/request/dispatch_inside.h"
 
 static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
@@ -19,8 +20,38 @@ static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
     (void)request_answer(r, &reply);
 }
 
+static void answer_timers(struct request *r, int status, const struct op_reply *outcome,
+                          bool more)
+{
+    struct op_reply reply;
+
+    if (status != HF_OK) {
+        request_refuse(r, status);
+        return;
+    }
+    reply = outcome_reply(r, outcome);
+    if (reply.error.status == HF_E_MESSAGE_NOT_FOUND) { /* routed in the meantime */
+        reply.error = (struct op_error){0};
+    }
+    reply.count = (struct op_count_reply){.count = outcome->modify.count,
+                                          .more = more || outcome->modify.more};
+    (void)request_answer(r, &reply);
+}
+
+static void on_timers_cancelled(void *ctx, int status, const struct op_reply *outcome)
+{
+    answer_timers(ctx, status, outcome, false);
+}
+
+/* Scheduled copies have the key too, and are left for the next request. */
+static void on_timers_cancelled_first(void *ctx, int status,
+                                      const struct op_reply *outcome)
+{
+    answer_timers(ctx, status, outcome, true);
+}
+
 static int propose_cancels(struct dispatch *d, struct request *r,
-                           const struct op_request *tx)
+                           const struct op_request *tx, raftlog_done_fn done)
 {
     struct command command;
 
@@ -30,31 +61,39 @@ static int propose_cancels(struct dispatch *d, struct request *r,
         return HF_E_MEMORY_LOW;
     }
     command =
-        command_of(d, r->session, OP_TX, slice_of(d->scratch.data, d->scratch.len));
+        command_of(d, r->session, tx->op, slice_of(d->scratch.data, d->scratch.len));
     command.records = command_records(tx);
-    return raftlog_propose(d->log, &command, on_cancelled, r);
+    return raftlog_propose(d->log, &command, done, r);
 }
 
 void recall_begin(struct dispatch *d, struct dispatch_session *s,
                   const struct op_request *request, uint64_t start_ns)
 {
+    const struct op_topic_recall *op = &request->topic_recall;
+    raftlog_done_fn done = on_cancelled;
     struct op_reply nothing = reply_begin(d, request->id, request->op);
     struct op_request tx = {.op = OP_TX};
     struct op_error error = {0};
     struct request *r;
-    int rc = machine_recall_cancels(raftlog_machine(d->log), &request->topic_recall,
-                                    &d->arena, &tx.tx, &error);
+    int rc =
+        machine_recall_cancels(raftlog_machine(d->log), op, &d->arena, &tx.tx, &error);
 
     if (rc != HF_OK) {
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
-    if (tx.tx.count == 0) {
+    if (machine_holds_timer(raftlog_machine(d->log), op->topic, op->key)) {
+        done = tx.tx.count > 0 ? on_timers_cancelled_first : on_timers_cancelled;
+        tx = (struct op_request){.op = OP_TOPIC_MODIFY,
+                                 .topic_modify = {.topic = op->topic,
+                                                  .kind = MODIFY_CANCEL,
+                                                  .key = op->key}};
+    } else if (tx.tx.count == 0) {
         (void)session_send(d, s, &nothing, start_ns);
         return;
     }
     r = request_new(d, s, request, start_ns);
-    rc = r != NULL ? propose_cancels(d, r, &tx) : HF_OK;
+    rc = r != NULL ? propose_cancels(d, r, &tx, done) : HF_OK;
     if (rc != HF_OK) {
         request_refuse(r, rc);
     }

@@ -4,7 +4,10 @@
  *     in line; or timeout, gone, or the session is closed
  *
  * The command carries the field map as it came; only a receive that is offered less
- * than it asked for is encoded anew, with the smaller max. */
+ * than it asked for is encoded anew, with the smaller max.
+ *
+ * A TOPIC_CHECK is a receive from the queue of a topic's prepared messages. It has no receipts,
+ * so nothing of it is held or given back. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "proto/check.h"
 
@@ -29,7 +32,7 @@ static void receive_park(struct receive *r, bool parked)
 
 void receive_answer_empty(struct request *r)
 {
-    struct op_reply reply = reply_begin(r->dispatch, r->id, OP_RECEIVE);
+    struct op_reply reply = reply_begin(r->dispatch, r->id, r->op);
 
     r->dispatch->metrics->receives_empty++;
     request_answer(r, &reply);
@@ -57,6 +60,35 @@ static void receive_count_wait(struct receive *r)
     }
 }
 
+/* Put a new receive in line. */
+static void receive_wait(struct dispatch *d, struct receive *r, int64_t deadline_ms)
+{
+    bool parked;
+    int rc = leader_wait(d->leader, &r->waiter, deadline_ms, &parked);
+
+    if (rc != HF_OK) {
+        request_refuse(&r->request, rc);
+    } else if (parked && deadline_ms > 0) {
+        receive_park(r, true);
+        r->parked_ns = r->request.start_ns;
+        d->metrics->receives_parked++;
+    }
+}
+
+/* False: the topic has no queue of prepared messages yet. */
+static bool receive_resolve_check(struct dispatch *d, struct receive *r)
+{
+    struct machine_queue q;
+
+    if (!machine_find_checks(raftlog_machine(d->log), r->topic, &q)) {
+        return false;
+    }
+    leader_see(d->leader, &q);
+    r->waiter.wants[0].queue = q.number;
+    r->waiter.want_count = 1;
+    return true;
+}
+
 static void receive_on_claimed(void *ctx, int status, const struct op_reply *outcome)
 {
     struct receive *r = ctx;
@@ -75,13 +107,21 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
         d->metrics->claims_empty++;
         if (r->request.session == NULL) {
             request_answer(&r->request, &reply);
+        } else if (r->waiter.want_count == 0) { /* this check has created its queue */
+            if (leader_active(d->leader) && receive_resolve_check(d, r)) {
+                receive_wait(d, r, r->waiter.timeout.deadline_ms);
+            } else {
+                request_answer(&r->request, &reply);
+            }
         } else {
             receive_park(r, true); /* unless a callback says otherwise */
             leader_return(d->leader, &r->waiter, true);
         }
         return;
     }
-    if (reply.error.status == HF_OK && r->request.session == NULL) {
+    if (r->request.op == OP_TOPIC_CHECK) {
+        receive_count_wait(r);
+    } else if (reply.error.status == HF_OK && r->request.session == NULL) {
         release_undelivered(d, &reply.receive);
     } else if (reply.error.status == HF_OK && session_is_full(r->request.session)) {
         /* Its client asks for more than it reads: better given back than held here. */
@@ -111,10 +151,9 @@ static int receive_fields(struct dispatch *d, struct receive *r, uint32_t max,
         return HF_OK;
     }
     arena_init(&arena, DISPATCH_ARENA_BYTES);
-    rc = op_decode_fields(*fields, OP_RECEIVE, &arena, &request, &error);
+    rc = op_decode_fields(*fields, r->request.op, &arena, &request, &error);
     if (rc == HF_OK) {
-        request.op = OP_RECEIVE;
-        request.receive.max = max;
+        *(request.op == OP_RECEIVE ? &request.receive.max : &request.topic_check.max) = max;
         d->scratch.len = 0;
         rc = op_encode_fields(&request, &d->scratch);
         *fields = slice_of(d->scratch.data, d->scratch.len);
@@ -158,7 +197,7 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
         return;
     }
     if (rc == HF_OK) {
-        command = command_for_consumer(d, r->request.session, OP_RECEIVE, fields,
+        command = command_for_consumer(d, r->request.session, r->request.op, fields,
                                        r->consumer);
         command.records = max;
         rc = raftlog_propose(d->log, &command, receive_on_claimed, r);
@@ -228,6 +267,9 @@ void receive_on_gone(void *ctx, struct waiter *w, int status)
 {
     (void)ctx;
     receive_park(RECEIVE_OF(w), false);
+    if (RECEIVE_OF(w)->request.op == OP_TOPIC_CHECK && status == HF_E_QUEUE_NOT_FOUND) {
+        status = HF_E_NOT_FOUND; /* its topic was deleted */
+    }
     request_refuse(&RECEIVE_OF(w)->request, status);
 }
 
@@ -292,7 +334,6 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
     struct receive *r;
     int64_t deadline_ms = 0;
     int64_t wait_ms;
-    bool parked;
     int rc;
 
     rc = check_waiters(d, s, &error);
@@ -344,12 +385,38 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     r->checks_attempt = wait_ms > 0 && op->session.data != NULL && op->attempt.data != NULL;
-    rc = leader_wait(d->leader, &r->waiter, deadline_ms, &parked);
-    if (rc != HF_OK) {
-        request_refuse(&r->request, rc);
-    } else if (parked && deadline_ms > 0) {
-        receive_park(r, true);
-        r->parked_ns = start_ns;
-        d->metrics->receives_parked++;
+    receive_wait(d, r, deadline_ms);
+}
+
+void receive_begin_check(struct dispatch *d, struct dispatch_session *s,
+                         const struct op_request *request, struct slice fields,
+                         uint64_t start_ns)
+{
+    const struct op_topic_check *op = &request->topic_check;
+    int64_t deadline_ms = op->wait_ms > 0 ? raftlog_now_ms(d->log) + op->wait_ms + 1 : 0;
+    struct op_error error = {0};
+    struct receive *r = NULL;
+    int rc = check_waiters(d, s, &error);
+
+    if (rc == HF_OK) {
+        rc = machine_check(raftlog_machine(d->log), request, &error);
     }
+    if (rc == HF_OK) {
+        r = calloc(1, sizeof *r + fields.len + op->topic.len);
+    }
+    if (r == NULL) {
+        session_refuse(d, s, request, rc != HF_OK ? rc : HF_E_MEMORY_LOW, &error, start_ns);
+        return;
+    }
+    r->fields_len = receive_keep(r->fields, fields).len;
+    r->topic = receive_keep(r->fields + fields.len, op->topic);
+    r->waiter.max = op->max;
+    request_begin(d, s, &r->request, request->id, OP_TOPIC_CHECK, start_ns);
+    if (receive_resolve_check(d, r)) {
+        receive_wait(d, r, deadline_ms);
+        return;
+    }
+    r->waiter.timeout.deadline_ms = deadline_ms;
+    r->repeat = true; /* it goes through the log, which creates the queue to wait on */
+    receive_on_offer(d, &r->waiter, op->max);
 }

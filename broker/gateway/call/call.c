@@ -200,7 +200,7 @@ static void on_error(const struct step *step, const struct client_call *sent,
      * another gateway next. */
     if (step->waits && *step->call->stopping &&
         (error.status == HF_E_CLOSED || error.status == HF_E_UNKNOWN_OUTCOME)) {
-        finish(step, NULL, &(struct op_reply){.op = OP_RECEIVE});
+        finish(step, NULL, &(struct op_reply){.op = sent->request.op});
     } else {
         /* The door can go on from this state, whichever attempt brought it about. */
         if (step->expected != HF_OK && sent->retry_status == step->expected) {
@@ -224,7 +224,8 @@ static void hide_retry(const struct client_call *sent, const struct op_reply *re
         return; /* the client numbers its sends, and may have repeated this one */
     }
     for (uint32_t i = 0; reply->op == OP_PUBLISH && i < reply->publish.count; i++) {
-        reply->publish.results[i].duplicate = false;
+        reply->publish.results[i].duplicate &=
+            i < request->publish.count && request->publish.entries[i].dedup_id.len > 0;
     }
     for (uint32_t i = 0;
          reply->op == OP_SEND && i < reply->send.count && i < request->send.count;
@@ -335,7 +336,7 @@ static void begin(struct step wanted, const struct op_request *request)
         return;
     }
     step->user = visitor_user(call->cluster);
-    step->waits = request->op == OP_RECEIVE && request->receive.wait_ms != 0;
+    step->waits = op_wait_ms(request) != 0;
     if (step->waits) {
         begin_wait(step);
     }

@@ -447,8 +447,7 @@ bool logins_are_busy(const struct logins *l)
 
 static bool is_long_poll(const struct client_call *c)
 {
-    return client_is_poll(c) ||
-           (c->request.op == OP_RECEIVE && c->request.receive.wait_ms != 0);
+    return client_is_poll(c) || op_wait_ms(&c->request) != 0;
 }
 
 static struct client_call *first_poll(const struct hf_client *client)

@@ -284,8 +284,8 @@ static struct visitor_entry *entry_use(const struct visitor *v, const char *user
 
 static bool is_about_messages(enum op_code op)
 {
-    return op == OP_SEND || op == OP_PUBLISH || op == OP_RECEIVE ||
-           op == OP_SUBSCRIBE || op == OP_SETTLE || op == OP_TX;
+    return op == OP_SEND || op == OP_PUBLISH || op == OP_TOPIC_PREPARE ||
+           op == OP_RECEIVE || op == OP_SUBSCRIBE || op == OP_SETTLE || op == OP_TX;
 }
 
 void visitor_note(const struct visitor *v, const char *user,

@@ -164,6 +164,18 @@ const (
 	OpPushList Op = 85
 	// OpPushReport: PUSH_REPORT.
 	OpPushReport Op = 86
+	// OpTopicPrepare: TOPIC_PREPARE.
+	OpTopicPrepare Op = 87
+	// OpTopicDecide: TOPIC_DECIDE.
+	OpTopicDecide Op = 88
+	// OpTopicCheck: TOPIC_CHECK.
+	OpTopicCheck Op = 89
+	// OpTopicPeek: TOPIC_PEEK.
+	OpTopicPeek Op = 90
+	// OpTopicModify: TOPIC_MODIFY.
+	OpTopicModify Op = 91
+	// OpTopicSet: TOPIC_SET.
+	OpTopicSet Op = 92
 	// OpExplain: EXPLAIN.
 	OpExplain Op = 93
 	// OpFailedList: FAILED_LIST.
@@ -332,6 +344,18 @@ func (v Op) String() string {
 		return "PUSH_LIST"
 	case OpPushReport:
 		return "PUSH_REPORT"
+	case OpTopicPrepare:
+		return "TOPIC_PREPARE"
+	case OpTopicDecide:
+		return "TOPIC_DECIDE"
+	case OpTopicCheck:
+		return "TOPIC_CHECK"
+	case OpTopicPeek:
+		return "TOPIC_PEEK"
+	case OpTopicModify:
+		return "TOPIC_MODIFY"
+	case OpTopicSet:
+		return "TOPIC_SET"
 	case OpExplain:
 		return "EXPLAIN"
 	case OpFailedList:
@@ -424,6 +448,8 @@ const (
 	StatusInUse Status = 36
 	// StatusPushTargetChanged: the push target was changed or removed.
 	StatusPushTargetChanged Status = 37
+	// StatusAlreadyDecided: the prepared message was decided the other way.
+	StatusAlreadyDecided Status = 39
 )
 
 func (v Status) String() string {
@@ -504,6 +530,8 @@ func (v Status) String() string {
 		return "InUse"
 	case StatusPushTargetChanged:
 		return "PushTargetChanged"
+	case StatusAlreadyDecided:
+		return "AlreadyDecided"
 	}
 	return fmt.Sprintf("Status(%d)", uint32(v))
 }
@@ -587,6 +615,8 @@ func (v Status) Class() Class {
 		return ClassClient
 	case StatusPushTargetChanged:
 		return ClassClient
+	case StatusAlreadyDecided:
+		return ClassClient
 	}
 	return ClassFatal
 }
@@ -645,6 +675,10 @@ const (
 	GonePurged GoneReason = 5
 	// GoneQueueDeleted: queue deleted.
 	GoneQueueDeleted GoneReason = 6
+	// GoneRouted: a topic held it, and it became due or was committed.
+	GoneRouted GoneReason = 7
+	// GoneRolledBack: rolled back.
+	GoneRolledBack GoneReason = 8
 )
 
 func (v GoneReason) String() string {
@@ -663,8 +697,32 @@ func (v GoneReason) String() string {
 		return "purged"
 	case GoneQueueDeleted:
 		return "queue deleted"
+	case GoneRouted:
+		return "routed"
+	case GoneRolledBack:
+		return "rolled back"
 	}
 	return fmt.Sprintf("GoneReason(%d)", uint32(v))
+}
+
+// Decision: the values of a field.
+type Decision uint32
+
+const (
+	// DecisionCommit: commit.
+	DecisionCommit Decision = 1
+	// DecisionRollback: rollback.
+	DecisionRollback Decision = 2
+)
+
+func (v Decision) String() string {
+	switch v {
+	case DecisionCommit:
+		return "commit"
+	case DecisionRollback:
+		return "rollback"
+	}
+	return fmt.Sprintf("Decision(%d)", uint32(v))
 }
 
 // PauseMode: What a paused queue does not do: hand out messages, take them in, or either.

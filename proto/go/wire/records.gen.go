@@ -22,7 +22,7 @@ type ErrorDetail struct {
 	LeaderID uint64
 	// MessageState: StaleReceipt, InFlight: the message's current state.
 	MessageState MessageState
-	// Gone: MessageNotFound: the reason why the message is gone.
+	// Gone: MessageNotFound, AlreadyDecided: the reason why the message is gone.
 	Gone GoneReason
 	// MovedTo: MessageNotFound: the dead-letter queue that the message moved to.
 	MovedTo string
@@ -1887,6 +1887,8 @@ type PublishRequest struct {
 	Epoch uint32
 	// Sequence: with session: number of this request, from 1, without gaps.
 	Sequence uint64
+	// RouteWhenDue: choose the subscribers when a message is due, not when it is published.
+	RouteWhenDue bool
 }
 
 func (r *PublishRequest) encode(e *encoder) {
@@ -1907,6 +1909,10 @@ func (r *PublishRequest) encode(e *encoder) {
 		e.field(&m, 16)
 		e.uint(r.Sequence)
 	}
+	if r.RouteWhenDue {
+		e.field(&m, 450)
+		e.bool(r.RouteWhenDue)
+	}
 	e.endRecord(m)
 }
 
@@ -1923,6 +1929,8 @@ func (r *PublishRequest) decode(d *decoder) {
 			r.Epoch = uint32(d.uint())
 		case 16:
 			r.Sequence = d.uint()
+		case 450:
+			r.RouteWhenDue = d.bool()
 		default:
 			d.skip()
 		}
@@ -2339,7 +2347,7 @@ func (r *TopicCreateRequest) decode(d *decoder) {
 type TopicDeleteRequest struct {
 	// Topic: name of the topic.
 	Topic string
-	// Force: delete it even if it has subscriptions.
+	// Force: delete it even if it has subscriptions or holds messages.
 	Force bool
 }
 
@@ -3769,6 +3777,360 @@ func (r *PushReportRequest) decode(d *decoder) {
 			r.Reason = d.text()
 		case 418:
 			r.Reports = decodeList[PushReportEntry](d)
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicPrepareRequest is the protocol's record topic_prepare.
+type TopicPrepareRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// Send: the message, without delay and deliver_at.
+	Send *SendEntry
+	// CheckAfter: ms until its first check; absent = the topic's check_after.
+	CheckAfter *time.Duration
+	// Session: producer session, for an idempotent request.
+	Session []byte
+	// Epoch: with session: the epoch that SESSION_OPEN returned.
+	Epoch uint32
+	// Sequence: with session: number of this request, as for SEND.
+	Sequence uint64
+}
+
+func (r *TopicPrepareRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	if r.Send != nil {
+		e.field(&m, 123)
+		r.Send.encode(e)
+	}
+	if r.CheckAfter != nil {
+		e.field(&m, 451)
+		e.duration(*r.CheckAfter)
+	}
+	if r.Session != nil {
+		e.field(&m, 14)
+		e.bytes(r.Session)
+	}
+	if r.Epoch != 0 {
+		e.field(&m, 15)
+		e.uint(uint64(r.Epoch))
+	}
+	if r.Sequence != 0 {
+		e.field(&m, 16)
+		e.uint(r.Sequence)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicPrepareRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 123:
+			r.Send = decodeOne[SendEntry](d)
+		case 451:
+			r.CheckAfter = Ptr(d.duration())
+		case 14:
+			r.Session = d.bytes()
+		case 15:
+			r.Epoch = uint32(d.uint())
+		case 16:
+			r.Sequence = d.uint()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicDecideRequest is the protocol's record topic_decide.
+type TopicDecideRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// ID: the id that TOPIC_PREPARE returned.
+	ID ID
+	// Kind: 1 commit, 2 roll back.
+	Kind Decision
+}
+
+func (r *TopicDecideRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	e.field(&m, 27)
+	e.id(r.ID)
+	e.field(&m, 23)
+	e.uint(uint64(r.Kind))
+	e.endRecord(m)
+}
+
+func (r *TopicDecideRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 27:
+			r.ID = d.id()
+		case 23:
+			r.Kind = Decision(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicCheckRequest is the protocol's record topic_check.
+type TopicCheckRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// Max: maximum number of messages. Default: 1.
+	Max uint32
+	// Wait: ms to wait if no check is due.
+	Wait time.Duration
+}
+
+func (r *TopicCheckRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	if r.Max != 0 {
+		e.field(&m, 18)
+		e.uint(uint64(r.Max))
+	}
+	if r.Wait != 0 {
+		e.field(&m, 19)
+		e.duration(r.Wait)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicCheckRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 18:
+			r.Max = uint32(d.uint())
+		case 19:
+			r.Wait = d.duration()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicPeekRequest is the protocol's record topic_peek.
+type TopicPeekRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// Prepared: look at prepared messages instead of timers.
+	Prepared bool
+	// ID: only the message with this id.
+	ID *ID
+	// Key: only messages with this key; not together with id.
+	Key string
+	// Cursor: from the previous response; absent = from the start.
+	Cursor []byte
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+	// From: a list of timers only: due at or after this time, in Unix ms.
+	From time.Time
+	// To: a list of timers only: due before this time, in Unix ms; must be later than from.
+	To time.Time
+}
+
+func (r *TopicPeekRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	if r.Prepared {
+		e.field(&m, 455)
+		e.bool(r.Prepared)
+	}
+	if r.ID != nil {
+		e.field(&m, 27)
+		e.id(*r.ID)
+	}
+	if r.Key != "" {
+		e.field(&m, 41)
+		e.text(r.Key)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	if !r.From.IsZero() {
+		e.field(&m, 43)
+		e.time(r.From)
+	}
+	if !r.To.IsZero() {
+		e.field(&m, 44)
+		e.time(r.To)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicPeekRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 455:
+			r.Prepared = d.bool()
+		case 27:
+			r.ID = Ptr(d.id())
+		case 41:
+			r.Key = d.text()
+		case 30:
+			r.Cursor = d.bytes()
+		case 31:
+			r.Limit = uint32(d.uint())
+		case 43:
+			r.From = d.time()
+		case 44:
+			r.To = d.time()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicModifyRequest is the protocol's record topic_modify.
+type TopicModifyRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// Kind: 1 cancel, 2 reschedule, 3 fire now.
+	Kind ModifyKind
+	// ID: the topic_message_id that PUBLISH returned; give this or key.
+	ID *ID
+	// Key: all timers with this key; give this or id.
+	Key string
+	// DeliverAt: reschedule only: Unix ms when it is routed; a past time = at once.
+	DeliverAt time.Time
+	// Delay: reschedule only: ms until it is routed, instead of deliver_at.
+	Delay *time.Duration
+	// IfVersion: fail with VersionMismatch unless the message has this version.
+	IfVersion uint64
+	// Cursor: with key: from the previous response; absent = from the start.
+	Cursor []byte
+}
+
+func (r *TopicModifyRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	e.field(&m, 23)
+	e.uint(uint64(r.Kind))
+	if r.ID != nil {
+		e.field(&m, 27)
+		e.id(*r.ID)
+	}
+	if r.Key != "" {
+		e.field(&m, 41)
+		e.text(r.Key)
+	}
+	if !r.DeliverAt.IsZero() {
+		e.field(&m, 12)
+		e.time(r.DeliverAt)
+	}
+	if r.Delay != nil {
+		e.field(&m, 11)
+		e.duration(*r.Delay)
+	}
+	if r.IfVersion != 0 {
+		e.field(&m, 42)
+		e.uint(r.IfVersion)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicModifyRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 23:
+			r.Kind = ModifyKind(d.uint())
+		case 27:
+			r.ID = Ptr(d.id())
+		case 41:
+			r.Key = d.text()
+		case 12:
+			r.DeliverAt = d.time()
+		case 11:
+			r.Delay = Ptr(d.duration())
+		case 42:
+			r.IfVersion = d.uint()
+		case 30:
+			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicSetRequest is the protocol's record topic_set.
+type TopicSetRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// CheckAfter: time from a prepare to its first check; 6 s at first.
+	CheckAfter *time.Duration
+	// CheckInterval: time from one check to the next; 30 s at first.
+	CheckInterval time.Duration
+	// CheckMax: checks before a prepared message is parked; 15 at first.
+	CheckMax uint32
+	// MaxHeld: the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first.
+	MaxHeld *int64
+}
+
+func (r *TopicSetRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	if r.CheckAfter != nil {
+		e.field(&m, 451)
+		e.duration(*r.CheckAfter)
+	}
+	if r.CheckInterval != 0 {
+		e.field(&m, 452)
+		e.duration(r.CheckInterval)
+	}
+	if r.CheckMax != 0 {
+		e.field(&m, 453)
+		e.uint(uint64(r.CheckMax))
+	}
+	if r.MaxHeld != nil {
+		e.field(&m, 454)
+		e.int(*r.MaxHeld)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicSetRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 451:
+			r.CheckAfter = Ptr(d.duration())
+		case 452:
+			r.CheckInterval = d.duration()
+		case 453:
+			r.CheckMax = uint32(d.uint())
+		case 454:
+			r.MaxHeld = Ptr(d.int())
 		default:
 			d.skip()
 		}
@@ -6627,6 +6989,8 @@ type PublishResult struct {
 	Count uint32
 	// Duplicate: an earlier request published the message; the other fields are from that request.
 	Duplicate bool
+	// Due: with route_when_due: Unix ms when it is routed; count is 0 then.
+	Due time.Time
 	// Status: how this entry ended; absent = 0 = OK.
 	Status Status
 	// ErrorDetail explains a Status other than StatusOK.
@@ -6646,6 +7010,10 @@ func (r *PublishResult) encode(e *encoder) {
 	if r.Duplicate {
 		e.field(&m, 88)
 		e.bool(r.Duplicate)
+	}
+	if !r.Due.IsZero() {
+		e.field(&m, 87)
+		e.time(r.Due)
 	}
 	if r.Status != 0 {
 		e.field(&m, 48)
@@ -6707,6 +7075,8 @@ func (r *PublishResult) decode(d *decoder) {
 			r.Count = uint32(d.uint())
 		case 88:
 			r.Duplicate = d.bool()
+		case 87:
+			r.Due = d.time()
 		case 48:
 			r.Status = Status(d.uint())
 		case 49:
@@ -7030,6 +7400,22 @@ type TopicInfo struct {
 	Labels map[string]any
 	// Unrouted: published messages that matched no queue.
 	Unrouted uint64
+	// Scheduled: timers: messages that it routes when they are due.
+	Scheduled uint64
+	// Undecided: prepared messages that are neither committed nor rolled back.
+	Undecided uint64
+	// Parked: undecided messages that have had their last check.
+	Parked uint64
+	// Bytes: size of the bodies and attributes of its timers and undecided messages.
+	Bytes uint64
+	// CheckAfter: ms from a prepare to its first check.
+	CheckAfter time.Duration
+	// CheckInterval: ms from one check to the next.
+	CheckInterval time.Duration
+	// CheckMax: checks before a prepared message is parked.
+	CheckMax uint32
+	// MaxHeld: the most timers, and the most prepared messages, that it holds; 0 or absent = no limit.
+	MaxHeld int64
 }
 
 func (r *TopicInfo) encode(e *encoder) {
@@ -7062,6 +7448,38 @@ func (r *TopicInfo) encode(e *encoder) {
 		e.field(&m, 238)
 		e.uint(r.Unrouted)
 	}
+	if r.Scheduled != 0 {
+		e.field(&m, 73)
+		e.uint(r.Scheduled)
+	}
+	if r.Undecided != 0 {
+		e.field(&m, 456)
+		e.uint(r.Undecided)
+	}
+	if r.Parked != 0 {
+		e.field(&m, 74)
+		e.uint(r.Parked)
+	}
+	if r.Bytes != 0 {
+		e.field(&m, 76)
+		e.uint(r.Bytes)
+	}
+	if r.CheckAfter != 0 {
+		e.field(&m, 451)
+		e.duration(r.CheckAfter)
+	}
+	if r.CheckInterval != 0 {
+		e.field(&m, 452)
+		e.duration(r.CheckInterval)
+	}
+	if r.CheckMax != 0 {
+		e.field(&m, 453)
+		e.uint(uint64(r.CheckMax))
+	}
+	if r.MaxHeld != 0 {
+		e.field(&m, 454)
+		e.int(r.MaxHeld)
+	}
 	e.endRecord(m)
 }
 
@@ -7082,6 +7500,22 @@ func (r *TopicInfo) decode(d *decoder) {
 			r.Labels = d.values()
 		case 238:
 			r.Unrouted = d.uint()
+		case 73:
+			r.Scheduled = d.uint()
+		case 456:
+			r.Undecided = d.uint()
+		case 74:
+			r.Parked = d.uint()
+		case 76:
+			r.Bytes = d.uint()
+		case 451:
+			r.CheckAfter = d.duration()
+		case 452:
+			r.CheckInterval = d.duration()
+		case 453:
+			r.CheckMax = uint32(d.uint())
+		case 454:
+			r.MaxHeld = d.int()
 		default:
 			d.skip()
 		}
@@ -8271,6 +8705,74 @@ func (r *PushListReply) decode(d *decoder) {
 			r.Version = d.uint()
 		case 407:
 			r.Unchanged = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicPrepareReply is the protocol's record topic_prepare_reply.
+type TopicPrepareReply struct {
+	// ID: pass it to TOPIC_DECIDE. After a commit it is the topic_message_id of the copies.
+	ID ID
+	// Duplicate: an earlier request prepared the message; id is from that request.
+	Duplicate bool
+}
+
+func (r *TopicPrepareReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ID != (ID{}) {
+		e.field(&m, 27)
+		e.id(r.ID)
+	}
+	if r.Duplicate {
+		e.field(&m, 88)
+		e.bool(r.Duplicate)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicPrepareReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 27:
+			r.ID = d.id()
+		case 88:
+			r.Duplicate = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicDecideReply is the protocol's record topic_decide_reply.
+type TopicDecideReply struct {
+	// Count: number of queues that got a copy; 0 with already.
+	Count uint32
+	// Already: an earlier request made the same decision.
+	Already bool
+}
+
+func (r *TopicDecideReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Count != 0 {
+		e.field(&m, 28)
+		e.uint(uint64(r.Count))
+	}
+	if r.Already {
+		e.field(&m, 100)
+		e.bool(r.Already)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicDecideReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 28:
+			r.Count = uint32(d.uint())
+		case 100:
+			r.Already = d.bool()
 		default:
 			d.skip()
 		}

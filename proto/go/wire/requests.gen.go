@@ -161,6 +161,18 @@ func Records(op Op) (Request, Record) {
 		return &PushListRequest{}, &PushListReply{}
 	case OpPushReport:
 		return &PushReportRequest{}, &ExistedReply{}
+	case OpTopicPrepare:
+		return &TopicPrepareRequest{}, &TopicPrepareReply{}
+	case OpTopicDecide:
+		return &TopicDecideRequest{}, &TopicDecideReply{}
+	case OpTopicCheck:
+		return &TopicCheckRequest{}, &ReceiveReply{}
+	case OpTopicPeek:
+		return &TopicPeekRequest{}, &ReceiveReply{}
+	case OpTopicModify:
+		return &TopicModifyRequest{}, &ModifyReply{}
+	case OpTopicSet:
+		return &TopicSetRequest{}, &Empty{}
 	case OpExplain:
 		return &ExplainRequest{}, &ExplainReply{}
 	case OpFailedList:
@@ -1347,6 +1359,96 @@ func (r *PushReportRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *PushReportRequest) ReadOnly() bool {
 	return true
+}
+
+// Op returns OpTopicPrepare.
+func (r *TopicPrepareRequest) Op() Op {
+	return OpTopicPrepare
+}
+
+// Repeatable implements [Request].
+func (r *TopicPrepareRequest) Repeatable() bool {
+	return len(r.Session) > 0
+}
+
+// ReadOnly implements [Request].
+func (r *TopicPrepareRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpTopicDecide.
+func (r *TopicDecideRequest) Op() Op {
+	return OpTopicDecide
+}
+
+// Repeatable implements [Request].
+func (r *TopicDecideRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *TopicDecideRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpTopicCheck.
+func (r *TopicCheckRequest) Op() Op {
+	return OpTopicCheck
+}
+
+// Repeatable implements [Request].
+func (r *TopicCheckRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *TopicCheckRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpTopicPeek.
+func (r *TopicPeekRequest) Op() Op {
+	return OpTopicPeek
+}
+
+// Repeatable implements [Request].
+func (r *TopicPeekRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *TopicPeekRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpTopicModify.
+func (r *TopicModifyRequest) Op() Op {
+	return OpTopicModify
+}
+
+// Repeatable implements [Request].
+func (r *TopicModifyRequest) Repeatable() bool {
+	return (r.Kind == 1) || (r.Kind == 2) && !(r.IfVersion != 0)
+}
+
+// ReadOnly implements [Request].
+func (r *TopicModifyRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpTopicSet.
+func (r *TopicSetRequest) Op() Op {
+	return OpTopicSet
+}
+
+// Repeatable implements [Request].
+func (r *TopicSetRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *TopicSetRequest) ReadOnly() bool {
+	return false
 }
 
 // Op returns OpExplain.

@@ -20,6 +20,14 @@ export const GoneReason: {
   readonly CANCELLED: 4;
   readonly PURGED: 5;
   readonly QUEUE_DELETED: 6;
+  /** a topic held it, and it became due or was committed */
+  readonly ROUTED: 7;
+  readonly ROLLED_BACK: 8;
+};
+
+export const Decision: {
+  readonly COMMIT: 1;
+  readonly ROLLBACK: 2;
 };
 
 /** What a paused queue does not do: hand out messages, take them in, or either. */

@@ -17,6 +17,13 @@ export const GoneReason = Object.freeze({
   CANCELLED: 4,
   PURGED: 5,
   QUEUE_DELETED: 6,
+  ROUTED: 7,
+  ROLLED_BACK: 8,
+});
+
+export const Decision = Object.freeze({
+  COMMIT: 1,
+  ROLLBACK: 2,
 });
 
 export const PauseMode = Object.freeze({

@@ -186,3 +186,8 @@ export class InUse extends HoldfastError {
 export class PushTargetChanged extends HoldfastError {
   readonly status: "PushTargetChanged";
 }
+
+/** The prepared message was decided the other way. */
+export class AlreadyDecided extends HoldfastError {
+  readonly status: "AlreadyDecided";
+}

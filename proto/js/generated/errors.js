@@ -223,3 +223,9 @@ export class PushTargetChanged extends HoldfastError {
   static status = "PushTargetChanged";
   static category = "client";
 }
+
+export class AlreadyDecided extends HoldfastError {
+  static code = 39;
+  static status = "AlreadyDecided";
+  static category = "client";
+}

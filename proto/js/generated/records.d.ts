@@ -521,6 +521,8 @@ export interface PublishInput {
   epoch?: number | bigint;
   /** with `session`: number of this request, from 1, without gaps */
   sequence?: number | bigint;
+  /** choose the subscribers when a message is due, not when it is published */
+  routeWhenDue?: boolean;
 }
 
 export interface ReclaimInput {
@@ -581,7 +583,7 @@ export interface TopicCreateInput {
 export interface TopicDeleteInput {
   /** name of the topic */
   topic: string;
-  /** delete it even if it has subscriptions */
+  /** delete it even if it has subscriptions or holds messages */
   force?: boolean;
 }
 
@@ -920,6 +922,90 @@ export interface PushReportInput {
   reports?: PushReportEntryInput[];
 }
 
+export interface TopicPrepareInput {
+  /** name of the topic */
+  topic: string;
+  /** the message, without `delay` and `deliver_at` */
+  send: SendEntryInput;
+  /** ms until its first check; absent = the topic's `check_after` */
+  checkAfter?: Duration;
+  /** producer session, for an idempotent request */
+  session?: Uint8Array;
+  /** with `session`: the epoch that SESSION_OPEN returned */
+  epoch?: number | bigint;
+  /** with `session`: number of this request, as for SEND */
+  sequence?: number | bigint;
+}
+
+export interface TopicDecideInput {
+  /** name of the topic */
+  topic: string;
+  /** the id that TOPIC_PREPARE returned */
+  id: string;
+  /** 1 commit, 2 roll back (see `Decision`) */
+  kind: number | bigint;
+}
+
+export interface TopicCheckInput {
+  /** name of the topic */
+  topic: string;
+  /** maximum number of messages */
+  max?: number | bigint;
+  /** ms to wait if no check is due */
+  wait?: Duration;
+}
+
+export interface TopicPeekInput {
+  /** name of the topic */
+  topic: string;
+  /** look at prepared messages instead of timers */
+  prepared?: boolean;
+  /** only the message with this id */
+  id?: string;
+  /** only messages with this key; not together with `id` */
+  key?: string;
+  /** from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+  /** maximum number of results */
+  limit?: number | bigint;
+  /** a list of timers only: due at or after this time, in Unix ms */
+  from?: Date;
+  /** a list of timers only: due before this time, in Unix ms; must be later than `from` */
+  to?: Date;
+}
+
+export interface TopicModifyInput {
+  /** name of the topic */
+  topic: string;
+  /** 1 cancel, 2 reschedule, 3 fire now (see `ModifyKind`) */
+  kind: number | bigint;
+  /** the `topic_message_id` that PUBLISH returned; give this or `key` */
+  id?: string;
+  /** all timers with this key; give this or `id` */
+  key?: string;
+  /** reschedule only: Unix ms when it is routed; a past time = at once */
+  deliverAt?: Date;
+  /** reschedule only: ms until it is routed, instead of `deliver_at` */
+  delay?: Duration;
+  /** fail with VersionMismatch unless the message has this version */
+  ifVersion?: number | bigint;
+  /** with `key`: from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+}
+
+export interface TopicSetInput {
+  /** name of the topic */
+  topic: string;
+  /** time from a prepare to its first check; 6 s at first */
+  checkAfter?: Duration;
+  /** time from one check to the next; 30 s at first */
+  checkInterval?: Duration;
+  /** checks before a prepared message is parked; 15 at first */
+  checkMax?: number | bigint;
+  /** the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first */
+  maxHeld?: number | bigint;
+}
+
 export interface ExplainInput {
   /** name of the queue */
   queue: string;
@@ -996,7 +1082,7 @@ export interface ErrorDetails {
   leaderId: number;
   /** StaleReceipt, InFlight: the message's current state (see `MessageState`) */
   messageState: number;
-  /** MessageNotFound: the reason why the message is gone (see `GoneReason`) */
+  /** MessageNotFound, AlreadyDecided: the reason why the message is gone (see `GoneReason`) */
   gone: number;
   /** MessageNotFound: the dead-letter queue that the message moved to */
   movedTo: string;
@@ -1357,7 +1443,7 @@ export interface SendResult {
   leaderId: number;
   /** StaleReceipt, InFlight: the message's current state (see `MessageState`) */
   messageState: number;
-  /** MessageNotFound: the reason why the message is gone (see `GoneReason`) */
+  /** MessageNotFound, AlreadyDecided: the reason why the message is gone (see `GoneReason`) */
   gone: number;
   /** MessageNotFound: the dead-letter queue that the message moved to */
   movedTo: string;
@@ -1492,7 +1578,7 @@ export interface SettleResult {
   leaderId: number;
   /** StaleReceipt, InFlight: the message's current state (see `MessageState`) */
   messageState: number;
-  /** MessageNotFound: the reason why the message is gone (see `GoneReason`) */
+  /** MessageNotFound, AlreadyDecided: the reason why the message is gone (see `GoneReason`) */
   gone: number;
   /** MessageNotFound: the dead-letter queue that the message moved to */
   movedTo: string;
@@ -1601,6 +1687,8 @@ export interface PublishResult {
   count: number;
   /** an earlier request published the message; the other fields are from that request */
   duplicate: boolean;
+  /** with `route_when_due`: Unix ms when it is routed; `count` is 0 then */
+  due?: Date;
   /** how this entry ended; absent = 0 = OK */
   status: number;
   /** a sentence that describes the error */
@@ -1619,7 +1707,7 @@ export interface PublishResult {
   leaderId: number;
   /** StaleReceipt, InFlight: the message's current state (see `MessageState`) */
   messageState: number;
-  /** MessageNotFound: the reason why the message is gone (see `GoneReason`) */
+  /** MessageNotFound, AlreadyDecided: the reason why the message is gone (see `GoneReason`) */
   gone: number;
   /** MessageNotFound: the dead-letter queue that the message moved to */
   movedTo: string;
@@ -1691,6 +1779,22 @@ export interface TopicInfo {
   labels: Attributes;
   /** published messages that matched no queue */
   unrouted: number;
+  /** timers: messages that it routes when they are due */
+  scheduled: number;
+  /** prepared messages that are neither committed nor rolled back */
+  undecided: number;
+  /** undecided messages that have had their last check */
+  parked: number;
+  /** size of the bodies and attributes of its timers and undecided messages */
+  bytes: number;
+  /** ms from a prepare to its first check */
+  checkAfter: number;
+  /** ms from one check to the next */
+  checkInterval: number;
+  /** checks before a prepared message is parked */
+  checkMax: number;
+  /** the most timers, and the most prepared messages, that it holds; 0 or absent = no limit */
+  maxHeld: number;
 }
 
 export interface TopicListReply {
@@ -1997,6 +2101,20 @@ export interface PushListReply {
   unchanged: boolean;
 }
 
+export interface TopicPrepareReply {
+  /** pass it to TOPIC_DECIDE. After a commit it is the `topic_message_id` of the copies */
+  id: string;
+  /** an earlier request prepared the message; `id` is from that request */
+  duplicate: boolean;
+}
+
+export interface TopicDecideReply {
+  /** number of queues that got a copy; 0 with `already` */
+  count: number;
+  /** an earlier request made the same decision */
+  already: boolean;
+}
+
 export interface ExplainReply {
   /** a stable word for programs, such as `scheduled` or `no_consumer` */
   reason: string;
@@ -2245,8 +2363,8 @@ export interface Ops {
   /** Create a topic. It is not an error if the topic exists. */
   topicCreate(request: TopicCreateInput): Promise<ExistedReply>;
   /**
-   * Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions. Messages that were
-   * already published stay in their queues.
+   * Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions or holds timers or
+   * prepared messages. Messages that were already routed stay in their queues.
    */
   topicDelete(request: TopicDeleteInput): Promise<unknown>;
   /** Show a topic and its subscriptions. */
@@ -2357,8 +2475,8 @@ export interface Ops {
   /**
    * Take back a scheduled publish. Cancels, all or none, the copies with this key that are SCHEDULED and were
    * never delivered, in the queues that subscribe to the topic. A queue with several topics is included only for a
-   * publish that also reached a queue with just this one. If `more` is set, ask again. An unknown topic gives
-   * NotFound.
+   * publish that also reached a queue with just this one. Timers with this key that the topic holds are cancelled
+   * first, and count once each. If `more` is set, ask again. An unknown topic gives NotFound.
    */
   topicRecall(request: TopicRecallInput): Promise<CountReply>;
   /**
@@ -2389,6 +2507,43 @@ export interface Ops {
    * are ignored.
    */
   pushReport(request: PushReportInput): Promise<ExistedReply>;
+  /**
+   * Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A
+   * repeat with the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns
+   * the first id. The request fails as a publish would if a matching subscriber is full or paused, or the message
+   * is too large for it. It fails with QueueFull if the topic is at `max_held`, and with NotFound if the topic
+   * does not exist.
+   */
+  topicPrepare(request: TopicPrepareInput): Promise<TopicPrepareReply>;
+  /**
+   * Commit or roll back a prepared message. A commit gives a copy to each matching subscriber of this moment,
+   * atomically, even if one is full or paused. The first decision counts, and is remembered for at least five
+   * minutes: a repeat succeeds with `already`, and the opposite decision fails with AlreadyDecided and the outcome
+   * in `gone`. Any other id gives MessageNotFound.
+   */
+  topicDecide(request: TopicDecideInput): Promise<TopicDecideReply>;
+  /**
+   * Take prepared messages whose check is due. Find out what became of each transaction, and answer with
+   * TOPIC_DECIDE; if you cannot tell, do nothing. Each message is leased for the topic's `check_interval` and then
+   * offered again. It has no receipt, and `deliveries` counts its checks. After `check_max` checks it is parked
+   * until somebody decides it. `wait` works as for RECEIVE.
+   */
+  topicCheck(request: TopicCheckInput): Promise<ReceiveReply>;
+  /**
+   * List or find the messages that a topic holds. Timers are ordered by due time. Prepared messages are ordered by
+   * state: parked (no checks are left), leased (being checked), ready (a check is due), scheduled (before the
+   * first check). With `id` or `key` it works as GET does. `queue` of each message is the name of the topic.
+   */
+  topicPeek(request: TopicPeekInput): Promise<ReceiveReply>;
+  /**
+   * Cancel, reschedule or fire a topic's timers by id or key. A timer is a message that was published with
+   * `route_when_due`. The rules are those of MODIFY for scheduled messages. A timer that was routed gives
+   * MessageNotFound with `gone` = routed. One that becomes due stays scheduled in the response, and is routed at
+   * once.
+   */
+  topicModify(request: TopicModifyInput): Promise<ModifyReply>;
+  /** Change the settings of a topic. A setting that is absent stays as it is. */
+  topicSet(request: TopicSetInput): Promise<unknown>;
   /**
    * Explain why a message is not being delivered. Without `id` and `key`, it explains the queue. A message that is
    * gone or unknown is not an error. See Troubleshooting for the values of `reason`.

@@ -316,6 +316,7 @@ export const publishRecord = {
   session: { number: 14, type: "bytes" },
   epoch: { number: 15, type: "uint" },
   sequence: { number: 16, type: "uint" },
+  routeWhenDue: { number: 450, type: "bool" },
 };
 
 /** @type {Table} */
@@ -641,6 +642,63 @@ export const pushReportRecord = {
   gateway: { number: 405, type: "text" },
   reason: { number: 25, type: "text" },
   reports: { number: 418, type: "maps", record: pushReportEntryRecord },
+};
+
+/** @type {Table} */
+export const topicPrepareRecord = {
+  topic: { number: 45, type: "text" },
+  send: { number: 123, type: "fields", staysAbsent: true, record: sendEntryRecord },
+  checkAfter: { number: 451, type: "duration", staysAbsent: true },
+  session: { number: 14, type: "bytes" },
+  epoch: { number: 15, type: "uint" },
+  sequence: { number: 16, type: "uint" },
+};
+
+/** @type {Table} */
+export const topicDecideRecord = {
+  topic: { number: 45, type: "text" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  kind: { number: 23, type: "uint" },
+};
+
+/** @type {Table} */
+export const topicCheckRecord = {
+  topic: { number: 45, type: "text" },
+  max: { number: 18, type: "uint" },
+  wait: { number: 19, type: "duration" },
+};
+
+/** @type {Table} */
+export const topicPeekRecord = {
+  topic: { number: 45, type: "text" },
+  prepared: { number: 455, type: "bool" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  key: { number: 41, type: "text" },
+  cursor: { number: 30, type: "bytes" },
+  limit: { number: 31, type: "uint" },
+  from: { number: 43, type: "time", staysAbsent: true },
+  to: { number: 44, type: "time", staysAbsent: true },
+};
+
+/** @type {Table} */
+export const topicModifyRecord = {
+  topic: { number: 45, type: "text" },
+  kind: { number: 23, type: "uint" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  key: { number: 41, type: "text" },
+  deliverAt: { number: 12, type: "time", staysAbsent: true },
+  delay: { number: 11, type: "duration", staysAbsent: true },
+  ifVersion: { number: 42, type: "uint" },
+  cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+export const topicSetRecord = {
+  topic: { number: 45, type: "text" },
+  checkAfter: { number: 451, type: "duration", staysAbsent: true },
+  checkInterval: { number: 452, type: "duration" },
+  checkMax: { number: 453, type: "uint" },
+  maxHeld: { number: 454, type: "int", staysAbsent: true },
 };
 
 /** @type {Table} */
@@ -1072,6 +1130,7 @@ export const publishResultRecord = {
   topicMessageId: { number: 60, type: "hex" },
   count: { number: 28, type: "uint" },
   duplicate: { number: 88, type: "bool" },
+  due: { number: 87, type: "time", staysAbsent: true },
   status: { number: 48, type: "uint" },
   message: { number: 49, type: "text" },
   element: { number: 50, type: "text" },
@@ -1140,6 +1199,14 @@ export const topicInfoRecord = {
   subscriptions: { number: 141, type: "maps", record: subscriptionRecord },
   labels: { number: 230, type: "map" },
   unrouted: { number: 238, type: "uint" },
+  scheduled: { number: 73, type: "uint" },
+  undecided: { number: 456, type: "uint" },
+  parked: { number: 74, type: "uint" },
+  bytes: { number: 76, type: "uint" },
+  checkAfter: { number: 451, type: "duration" },
+  checkInterval: { number: 452, type: "duration" },
+  checkMax: { number: 453, type: "uint" },
+  maxHeld: { number: 454, type: "int" },
 };
 
 /** @type {Table} */
@@ -1327,6 +1394,18 @@ export const pushListReplyRecord = {
   more: { number: 84, type: "bool" },
   version: { number: 64, type: "uint" },
   unchanged: { number: 407, type: "bool" },
+};
+
+/** @type {Table} */
+export const topicPrepareReplyRecord = {
+  id: { number: 27, type: "hex" },
+  duplicate: { number: 88, type: "bool" },
+};
+
+/** @type {Table} */
+export const topicDecideReplyRecord = {
+  count: { number: 28, type: "uint" },
+  already: { number: 100, type: "bool" },
 };
 
 /** @type {Table} */
@@ -1914,6 +1993,48 @@ export const Op = {
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
+  TOPIC_PREPARE: {
+    number: 87,
+    kind: "logged",
+    request: topicPrepareRecord,
+    reply: topicPrepareReplyRecord,
+    mayRepeat: (/** @type {Fields} */ fields) => present(fields.session),
+  },
+  TOPIC_DECIDE: {
+    number: 88,
+    kind: "logged",
+    request: topicDecideRecord,
+    reply: topicDecideReplyRecord,
+    mayRepeat: () => true,
+  },
+  TOPIC_CHECK: {
+    number: 89,
+    kind: "logged",
+    request: topicCheckRecord,
+    reply: receiveReplyRecord,
+    mayRepeat: () => true,
+  },
+  TOPIC_PEEK: {
+    number: 90,
+    kind: "read",
+    request: topicPeekRecord,
+    reply: receiveReplyRecord,
+    mayRepeat: () => true,
+  },
+  TOPIC_MODIFY: {
+    number: 91,
+    kind: "logged",
+    request: topicModifyRecord,
+    reply: modifyReplyRecord,
+    mayRepeat: (/** @type {Fields} */ fields) => [1].includes(fields.kind) || [2].includes(fields.kind) && !present(fields.ifVersion),
+  },
+  TOPIC_SET: {
+    number: 92,
+    kind: "logged",
+    request: topicSetRecord,
+    reply: noFields,
+    mayRepeat: () => true,
+  },
   EXPLAIN: {
     number: 93,
     kind: "read",
@@ -2016,6 +2137,12 @@ export const publicOperations = {
   pushControl: Op.PUSH_CONTROL,
   pushList: Op.PUSH_LIST,
   pushReport: Op.PUSH_REPORT,
+  topicPrepare: Op.TOPIC_PREPARE,
+  topicDecide: Op.TOPIC_DECIDE,
+  topicCheck: Op.TOPIC_CHECK,
+  topicPeek: Op.TOPIC_PEEK,
+  topicModify: Op.TOPIC_MODIFY,
+  topicSet: Op.TOPIC_SET,
   explain: Op.EXPLAIN,
   failedList: Op.FAILED_LIST,
   failedRetry: Op.FAILED_RETRY,

@@ -52,6 +52,7 @@ from .errors import (
     VersionMismatch,
     InUse,
     PushTargetChanged,
+    AlreadyDecided,
 )
 
 # END imported errors
@@ -118,5 +119,6 @@ __all__ = [
     "VersionMismatch",
     "InUse",
     "PushTargetChanged",
+    "AlreadyDecided",
     # END exported errors
 ]

@@ -643,6 +643,7 @@ def publish(
     session: bytes | None = None,
     epoch: int | None = None,
     sequence: int | None = None,
+    route_when_due: bool | None = None,
 ) -> Plan[records.PublishReply]:
     """Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy, atomically. The
     copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND, but
@@ -658,6 +659,8 @@ def publish(
         fields[15] = epoch
     if sequence is not None:
         fields[16] = sequence
+    if route_when_due is not None:
+        fields[450] = route_when_due
     return records.PublishReply.decode((yield Request(Op.PUBLISH, fields)).fields)
 
 
@@ -816,8 +819,8 @@ def topic_delete(
     topic: str,
     force: bool | None = None,
 ) -> Plan[None]:
-    """Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions. Messages that were
-    already published stay in their queues."""
+    """Delete a topic. Without `force`, it fails with InUse while the topic has subscriptions or holds timers or
+    prepared messages. Messages that were already routed stay in their queues."""
     fields: Fields = {}
     fields[45] = topic
     if force is not None:
@@ -1317,7 +1320,8 @@ def topic_recall(
 ) -> Plan[records.CountReply]:
     """Take back a scheduled publish. Cancels, all or none, the copies with this key that are SCHEDULED and were never
     delivered, in the queues that subscribe to the topic. A queue with several topics is included only for a publish
-    that also reached a queue with just this one. If `more` is set, ask again. An unknown topic gives NotFound."""
+    that also reached a queue with just this one. Timers with this key that the topic holds are cancelled first, and
+    count once each. If `more` is set, ask again. An unknown topic gives NotFound."""
     fields: Fields = {}
     fields[45] = topic
     fields[41] = key
@@ -1458,6 +1462,169 @@ def push_report(
     if reports is not None:
         fields[418] = [item.encode() for item in reports]
     return records.ExistedReply.decode((yield Request(Op.PUSH_REPORT, fields)).fields)
+
+
+def topic_prepare(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    send: records.SendEntry,
+    check_after: timedelta | None = None,
+    session: bytes | None = None,
+    epoch: int | None = None,
+    sequence: int | None = None,
+) -> Plan[records.TopicPrepareReply]:
+    """Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat
+    with the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id.
+    The request fails as a publish would if a matching subscriber is full or paused, or the message is too large for it.
+    It fails with QueueFull if the topic is at `max_held`, and with NotFound if the topic does not exist."""
+    fields: Fields = {}
+    fields[45] = topic
+    fields[123] = send.encode()
+    if check_after is not None:
+        fields[451] = milliseconds(check_after)
+    if session is not None:
+        fields[14] = session
+    if epoch is not None:
+        fields[15] = epoch
+    if sequence is not None:
+        fields[16] = sequence
+    return records.TopicPrepareReply.decode((yield Request(Op.TOPIC_PREPARE, fields)).fields)
+
+
+def topic_decide(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    id: str,
+    kind: records.Decision,
+) -> Plan[records.TopicDecideReply]:
+    """Commit or roll back a prepared message. A commit gives a copy to each matching subscriber of this moment,
+    atomically, even if one is full or paused. The first decision counts, and is remembered for at least five minutes: a
+    repeat succeeds with `already`, and the opposite decision fails with AlreadyDecided and the outcome in `gone`. Any
+    other id gives MessageNotFound."""
+    fields: Fields = {}
+    fields[45] = topic
+    fields[27] = bytes.fromhex(id)
+    fields[23] = kind
+    return records.TopicDecideReply.decode((yield Request(Op.TOPIC_DECIDE, fields)).fields)
+
+
+def topic_check(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    max: int | None = None,
+    wait: timedelta | None = None,
+) -> Plan[records.ReceiveReply]:
+    """Take prepared messages whose check is due. Find out what became of each transaction, and answer with
+    TOPIC_DECIDE; if you cannot tell, do nothing. Each message is leased for the topic's `check_interval` and then
+    offered again. It has no receipt, and `deliveries` counts its checks. After `check_max` checks it is parked until
+    somebody decides it. `wait` works as for RECEIVE."""
+    fields: Fields = {}
+    fields[45] = topic
+    if max is not None:
+        fields[18] = max
+    if wait is not None:
+        fields[19] = milliseconds(wait)
+    return records.ReceiveReply.decode((yield Request(Op.TOPIC_CHECK, fields)).fields)
+
+
+def topic_peek(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    prepared: bool | None = None,
+    id: str | None = None,
+    key: str | None = None,
+    cursor: bytes | None = None,
+    limit: int | None = None,
+    from_: datetime | None = None,
+    to: datetime | None = None,
+) -> Plan[records.ReceiveReply]:
+    """List or find the messages that a topic holds. Timers are ordered by due time. Prepared messages are ordered by
+    state: parked (no checks are left), leased (being checked), ready (a check is due), scheduled (before the first
+    check). With `id` or `key` it works as GET does. `queue` of each message is the name of the topic."""
+    fields: Fields = {}
+    fields[45] = topic
+    if prepared is not None:
+        fields[455] = prepared
+    if id is not None:
+        fields[27] = bytes.fromhex(id)
+    if key is not None:
+        fields[41] = key
+    if cursor is not None:
+        fields[30] = cursor
+    if limit is not None:
+        fields[31] = limit
+    if from_ is not None:
+        fields[43] = unix_ms(from_)
+    if to is not None:
+        fields[44] = unix_ms(to)
+    return records.ReceiveReply.decode((yield Request(Op.TOPIC_PEEK, fields)).fields)
+
+
+def topic_modify(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    kind: records.ModifyKind,
+    id: str | None = None,
+    key: str | None = None,
+    deliver_at: datetime | None = None,
+    delay: timedelta | None = None,
+    if_version: int | None = None,
+    cursor: bytes | None = None,
+) -> Plan[records.ModifyReply]:
+    """Cancel, reschedule or fire a topic's timers by id or key. A timer is a message that was published with
+    `route_when_due`. The rules are those of MODIFY for scheduled messages. A timer that was routed gives
+    MessageNotFound with `gone` = routed. One that becomes due stays scheduled in the response, and is routed at
+    once."""
+    fields: Fields = {}
+    fields[45] = topic
+    fields[23] = kind
+    if id is not None:
+        fields[27] = bytes.fromhex(id)
+    if key is not None:
+        fields[41] = key
+    if deliver_at is not None:
+        fields[12] = unix_ms(deliver_at)
+    if delay is not None:
+        fields[11] = milliseconds(delay)
+    if if_version is not None:
+        fields[42] = if_version
+    if cursor is not None:
+        fields[30] = cursor
+    return records.ModifyReply.decode((yield Request(Op.TOPIC_MODIFY, fields)).fields)
+
+
+def topic_set(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    check_after: timedelta | None = None,
+    check_interval: timedelta | None = None,
+    check_max: int | None = None,
+    max_held: int | None = None,
+) -> Plan[None]:
+    """Change the settings of a topic. A setting that is absent stays as it is."""
+    fields: Fields = {}
+    fields[45] = topic
+    if check_after is not None:
+        fields[451] = milliseconds(check_after)
+    if check_interval is not None:
+        fields[452] = milliseconds(check_interval)
+    if check_max is not None:
+        fields[453] = check_max
+    if max_held is not None:
+        fields[454] = max_held
+    yield Request(Op.TOPIC_SET, fields)
 
 
 def explain(
@@ -1639,6 +1806,12 @@ class Ops(SyncCaller):
     push_control = blocking(push_control)
     push_list = blocking(push_list)
     push_report = blocking(push_report)
+    topic_prepare = blocking(topic_prepare)
+    topic_decide = blocking(topic_decide)
+    topic_check = blocking(topic_check)
+    topic_peek = blocking(topic_peek)
+    topic_modify = blocking(topic_modify)
+    topic_set = blocking(topic_set)
     explain = blocking(explain)
     failed_list = blocking(failed_list)
     failed_retry = blocking(failed_retry)
@@ -1718,6 +1891,12 @@ class AsyncOps(AsyncCaller):
     push_control = awaitable(push_control)
     push_list = awaitable(push_list)
     push_report = awaitable(push_report)
+    topic_prepare = awaitable(topic_prepare)
+    topic_decide = awaitable(topic_decide)
+    topic_check = awaitable(topic_check)
+    topic_peek = awaitable(topic_peek)
+    topic_modify = awaitable(topic_modify)
+    topic_set = awaitable(topic_set)
     explain = awaitable(explain)
     failed_list = awaitable(failed_list)
     failed_retry = awaitable(failed_retry)

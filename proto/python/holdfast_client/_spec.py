@@ -86,6 +86,12 @@ class Op:
     PUSH_CONTROL: Final = 84
     PUSH_LIST: Final = 85
     PUSH_REPORT: Final = 86
+    TOPIC_PREPARE: Final = 87
+    TOPIC_DECIDE: Final = 88
+    TOPIC_CHECK: Final = 89
+    TOPIC_PEEK: Final = 90
+    TOPIC_MODIFY: Final = 91
+    TOPIC_SET: Final = 92
     EXPLAIN: Final = 93
     FAILED_LIST: Final = 94
     FAILED_RETRY: Final = 95
@@ -379,6 +385,13 @@ class Field:
     RATE_LIMITED_UNTIL: Final = 440
     RATE_LIMITED_MS: Final = 441
     RATE_LIMITED_GROUPS: Final = 442
+    ROUTE_WHEN_DUE: Final = 450
+    CHECK_AFTER: Final = 451
+    CHECK_INTERVAL: Final = 452
+    CHECK_MAX: Final = 453
+    MAX_HELD: Final = 454
+    PREPARED: Final = 455
+    UNDECIDED: Final = 456
     WHERE: Final = 480
     DUE_FROM: Final = 481
     EXPLANATION: Final = 490
@@ -410,7 +423,7 @@ class Limit:
 READS: Final = frozenset({
     Op.QUEUE_SHOW, Op.QUEUE_LIST, Op.QUEUE_CONTENTS, Op.PEEK, Op.STATS, Op.GET, Op.SCHEDULE_COUNT, Op.TOPIC_SHOW,
     Op.TOPIC_LIST, Op.REDRIVE_LIST, Op.RECUR_LIST, Op.POLICY_LIST, Op.USER_LIST, Op.TOKEN_LIST, Op.GRANT_LIST,
-    Op.GRANT_DEPENDENTS, Op.PUSH_LIST, Op.EXPLAIN, Op.FAILED_LIST
+    Op.GRANT_DEPENDENTS, Op.PUSH_LIST, Op.TOPIC_PEEK, Op.EXPLAIN, Op.FAILED_LIST
 })
 
 
@@ -422,7 +435,8 @@ REPEATABLE: Final = frozenset({
     Op.TOPIC_LABEL, Op.RECUR_SET, Op.RECUR_REMOVE, Op.RECUR_LIST, Op.POLICY_SET, Op.POLICY_LIST, Op.SESSION_CLOSE,
     Op.RECEIVE_CANCEL, Op.USER_SET, Op.USER_REMOVE, Op.USER_LIST, Op.TOKEN_CREATE, Op.TOKEN_REVOKE, Op.TOKEN_LIST,
     Op.GRANT_SET, Op.GRANT_LIST, Op.USER_LIMIT, Op.GRANT_DEPENDENTS, Op.SIGN_IN_SET, Op.PUSH_REMOVE, Op.PUSH_CONTROL,
-    Op.PUSH_LIST, Op.PUSH_REPORT, Op.EXPLAIN, Op.FAILED_LIST
+    Op.PUSH_LIST, Op.PUSH_REPORT, Op.TOPIC_DECIDE, Op.TOPIC_CHECK, Op.TOPIC_PEEK, Op.TOPIC_SET, Op.EXPLAIN,
+    Op.FAILED_LIST
 })
 
 
@@ -452,4 +466,8 @@ def may_repeat(op: int, fields: Fields) -> bool:
         return bool(fields.get(Field.NODE))
     if op == Op.PUSH_SET:
         return not fields.get(Field.ROTATE)
+    if op == Op.TOPIC_PREPARE:
+        return bool(fields.get(Field.SESSION))
+    if op == Op.TOPIC_MODIFY:
+        return fields.get(Field.KIND) in {1} or fields.get(Field.KIND) in {2} and not fields.get(Field.IF_VERSION)
     return op in REPEATABLE

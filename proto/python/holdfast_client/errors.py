@@ -151,3 +151,7 @@ class InUse(HoldfastError, code=36, category="client"):
 
 class PushTargetChanged(HoldfastError, code=37, category="client"):
     """The push target was changed or removed."""
+
+
+class AlreadyDecided(HoldfastError, code=39, category="client"):
+    """The prepared message was decided the other way."""

@@ -30,6 +30,14 @@ class GoneReason(OpenEnum):
     CANCELLED = 4
     PURGED = 5
     QUEUE_DELETED = 6
+    ROUTED = 7
+    """a topic held it, and it became due or was committed"""
+    ROLLED_BACK = 8
+
+
+class Decision(OpenEnum):
+    COMMIT = 1
+    ROLLBACK = 2
 
 
 class PauseMode(OpenEnum):
@@ -270,7 +278,7 @@ class Error:
     message_state: MessageState
     """StaleReceipt, InFlight: the message's current state"""
     gone: GoneReason
-    """MessageNotFound: the reason why the message is gone"""
+    """MessageNotFound, AlreadyDecided: the reason why the message is gone"""
     moved_to: str
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
@@ -1161,7 +1169,7 @@ class SendResult:
     message_state: MessageState
     """StaleReceipt, InFlight: the message's current state"""
     gone: GoneReason
-    """MessageNotFound: the reason why the message is gone"""
+    """MessageNotFound, AlreadyDecided: the reason why the message is gone"""
     moved_to: str
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
@@ -1378,7 +1386,7 @@ class SettleResult:
     message_state: MessageState
     """StaleReceipt, InFlight: the message's current state"""
     gone: GoneReason
-    """MessageNotFound: the reason why the message is gone"""
+    """MessageNotFound, AlreadyDecided: the reason why the message is gone"""
     moved_to: str
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
@@ -1593,6 +1601,8 @@ class PublishResult:
     """number of queues that got a copy"""
     duplicate: bool
     """an earlier request published the message; the other fields are from that request"""
+    due: datetime | None
+    """with `route_when_due`: Unix ms when it is routed; `count` is 0 then"""
     status: int
     """how this entry ended; absent = 0 = OK"""
     message: str
@@ -1612,7 +1622,7 @@ class PublishResult:
     message_state: MessageState
     """StaleReceipt, InFlight: the message's current state"""
     gone: GoneReason
-    """MessageNotFound: the reason why the message is gone"""
+    """MessageNotFound, AlreadyDecided: the reason why the message is gone"""
     moved_to: str
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
@@ -1624,6 +1634,7 @@ class PublishResult:
             topic_message_id=fields.get(60, b"").hex(),
             count=fields.get(28, 0),
             duplicate=fields.get(88, False),
+            due=to_datetime(fields[87]) if fields.get(87) else None,
             status=fields.get(48, 0),
             message=fields.get(49, ""),
             element=fields.get(50, ""),
@@ -1772,6 +1783,22 @@ class TopicInfo:
     """TOPIC_SHOW only: strings that users keep with the topic"""
     unrouted: int
     """published messages that matched no queue"""
+    scheduled: int
+    """timers: messages that it routes when they are due"""
+    undecided: int
+    """prepared messages that are neither committed nor rolled back"""
+    parked: int
+    """undecided messages that have had their last check"""
+    bytes: int
+    """size of the bodies and attributes of its timers and undecided messages"""
+    check_after: timedelta
+    """ms from a prepare to its first check"""
+    check_interval: timedelta
+    """ms from one check to the next"""
+    check_max: int
+    """checks before a prepared message is parked"""
+    max_held: int
+    """the most timers, and the most prepared messages, that it holds; 0 or absent = no limit"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1783,6 +1810,14 @@ class TopicInfo:
             subscriptions=[Subscription.decode(item) for item in fields.get(141, [])],
             labels=fields.get(230, {}),
             unrouted=fields.get(238, 0),
+            scheduled=fields.get(73, 0),
+            undecided=fields.get(456, 0),
+            parked=fields.get(74, 0),
+            bytes=fields.get(76, 0),
+            check_after=timedelta(milliseconds=fields.get(451, 0)),
+            check_interval=timedelta(milliseconds=fields.get(452, 0)),
+            check_max=fields.get(453, 0),
+            max_held=fields.get(454, 0),
         )
 
 
@@ -2279,6 +2314,36 @@ class PushListReply:
             more=fields.get(84, False),
             version=fields.get(64, 0),
             unchanged=fields.get(407, False),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class TopicPrepareReply:
+    id: str
+    """pass it to TOPIC_DECIDE. After a commit it is the `topic_message_id` of the copies"""
+    duplicate: bool
+    """an earlier request prepared the message; `id` is from that request"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            id=fields.get(27, b"").hex(),
+            duplicate=fields.get(88, False),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class TopicDecideReply:
+    count: int
+    """number of queues that got a copy; 0 with `already`"""
+    already: bool
+    """an earlier request made the same decision"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            count=fields.get(28, 0),
+            already=fields.get(100, False),
         )
 
 

@@ -1,11 +1,19 @@
 /* publish.c: one message to every queue that subscribes and wants it: all of them, or
  * none. */
+#include "raftlog/machine/routing/publish.h"
+
+#include "proto/bytes.h"
 #include "proto/planted.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/notice.h"
-#include "raftlog/machine/routing/topic.h"
+#include "raftlog/machine/routing/holding.h"
+#include "raftlog/machine/once.h"
+
+/* The work of routing a held message, in scheduled messages that a FIRE makes ready. */
+#define HELD_COST 3u
+#define COPY_COST 1u
 
 /* A send as far as producer sessions see it. */
 static struct op_send as_send(const struct op_publish *op)
@@ -30,6 +38,9 @@ int check_publish(struct machine *m, const struct op_publish *op,
     }
     if (!topic_find(m, op->topic, &topic)) {
         return topic_refuse(m, op->topic, error);
+    }
+    if (op->route_when_due && holding_check(m, op->topic, QUEUE_TIMERS, error) != HF_OK) {
+        return error->status;
     }
     copies = (uint64_t)op->count * topic.subscriptions;
     if (copies > LIMIT_COPIES) {
@@ -57,7 +68,7 @@ struct target {
 };
 
 /* Every queue that wants the entry can take it? The number of them, or -1 with `error`
- * filled. */
+ * filled. Without `error` no queue is asked. */
 static int find_targets(struct machine *m, const struct topic_subscription *subs,
                         uint32_t count, bool fallback, const struct op_send_entry *e,
                         struct target *targets, struct op_error *error)
@@ -75,7 +86,7 @@ static int find_targets(struct machine *m, const struct topic_subscription *subs
         }
         t->queue = subs[i].queue;
         t->notice = subs[i].notice;
-        if (send_check_copy(m, t->queue, e, &t->due_ms, error) != HF_OK) {
+        if (error != NULL && send_check_copy(m, t->queue, e, &t->due_ms, error) != HF_OK) {
             refuse_printable(slice_of(t->queue->name, t->queue->name_len), shown);
             error->element = slice_of(t->queue->name, t->queue->name_len);
             error->message = refuse_text(&m->arena, "queue %s: %.*s", shown,
@@ -126,7 +137,7 @@ static void publish_one(struct machine *m, struct slice topic,
 
     if (e->dedup_id.data != NULL) {
         (void)refuse(&m->arena, &result->error, HF_E_INVALID_ARGUMENT, "dedup_id",
-                     "a topic has no window of dedup ids: number the publishes with a "
+                     "a dedup id needs route_when_due: number other publishes with a "
                      "producer session");
         return;
     }
@@ -162,13 +173,147 @@ static void publish_one(struct machine *m, struct slice topic,
     result->queues = (uint32_t)found;
 }
 
-/* The result of a session's memory: `due` holds how many queues took it. */
+bool publish_audience(struct machine *m, struct slice topic, struct audience *out)
+{
+    struct topic_subscription *subs = out->subs;
+    int rc = topic_subscriptions(m, topic, &m->arena, subs, &out->count);
+
+    for (uint32_t i = 0; m->level >= 4 && rc == HF_OK && i < out->count; i++) {
+        rc = notice_find(m, topic, subs[i].queue->number, &m->arena, &subs[i].notice);
+    }
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+        return false;
+    }
+    out->count -= PLANTED(publish_short) && out->count > 1;
+    return true;
+}
+
+/* ---- messages that the topic holds ---- */
+
+void publish_hold(struct machine *m, struct queue *q, const struct audience *audience,
+                  const struct op_send_entry *e, struct op_send_result *result)
+{
+    struct target targets[LIMIT_SUBSCRIPTIONS];
+    struct op_send_entry copy = *e;
+    struct once once = {.kind = ONCE_NEW};
+
+    if (e->dedup_id.data != NULL) {
+        once_find(m, q, e, &once); /* a repeat needs no room */
+    }
+    copy.delay.set = copy.deliver_at.set = false;
+    if (once.kind == ONCE_DUPLICATE ||
+        route(m, audience->subs, audience->count, &copy, targets, &result->error) >= 0) {
+        send_message(m, q, e, result);
+    }
+}
+
+/* A held message as an entry, in `arena`: its record is about to be deleted. */
+static int read_held(struct machine *m, uint64_t id, struct arena *arena,
+                     struct op_send_entry *e, int64_t *sent_ms)
+{
+    struct message held;
+    struct slice *const parts[] = {&e->body, &e->attributes, &e->tag,
+                                   &e->keys, &e->group,      &e->retry};
+    const uint8_t *own;
+    int rc = message_read(m->store, id, arena, &held);
+
+    if (rc != HF_OK) {
+        return rc == HF_E_MESSAGE_NOT_FOUND ? HF_E_CORRUPT : rc;
+    }
+    *sent_ms = held.sent_ms;
+    *e = (struct op_send_entry){.body = held.body,
+                                .attributes = held.field[FIELD_ATTRIBUTES],
+                                .tag = held.field[FIELD_TAG],
+                                .keys = held.field[FIELD_KEYS],
+                                .group = held.field[FIELD_GROUP],
+                                .retry = held.field[FIELD_RETRY],
+                                .has_rank = !held.unranked,
+                                .rank = held.priority};
+    if (held.field[FIELD_TTL].len == 8) {
+        e->ttl.set = true;
+        e->ttl.value = bytes_get_i64(held.field[FIELD_TTL].data);
+    }
+    if (held.cut || held.payload.len == 0) {
+        e->body = held.cut ? e->body : slice_text("");
+        return HF_OK;
+    }
+    own = arena_copy(arena, held.payload.data, held.payload.len);
+    for (size_t i = 0; own != NULL && i < sizeof parts / sizeof parts[0]; i++) {
+        if (parts[i]->data != NULL) {
+            parts[i]->data = own + (parts[i]->data - held.payload.data);
+        }
+    }
+    return own != NULL ? HF_OK : HF_E_MEMORY_LOW;
+}
+
+uint32_t publish_held(struct machine *m, struct queue *q, const struct audience *audience,
+                      struct topic *topic, uint64_t id, const struct slot *slot,
+                      uint32_t *cost)
+{
+    struct target targets[LIMIT_SUBSCRIPTIONS];
+    struct op_send_entry e;
+    struct arena arena;
+    int64_t sent_ms = 0;
+    int found;
+    int rc;
+
+    arena_init(&arena, 2u * LIMIT_FRAME_BYTES);
+    rc = read_held(m, id, &arena, &e, &sent_ms);
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+        arena_done(&arena);
+        *cost += LIMIT_FIRE;
+        return 0;
+    }
+    /* A timer has had its delay; a commit is a publish without one. */
+    e.delay.set = (q->flags & QUEUE_TIMERS) != 0;
+    found = route(m, audience->subs, audience->count, &e, targets, NULL);
+    (void)complete_notices(&e, targets, found);
+    (void)place_forget(m, q, id, slot); /* counted below, by its bytes */
+    if (found > 0) {
+        message_put_original_again(m->store, id, sent_ms, (uint32_t)found, &e);
+    }
+    for (int i = 0; i < found; i++) {
+        *cost += COPY_COST + send_held_copy(m, targets[i].queue, &e, sent_ms, id,
+                                            targets[i].notice);
+    }
+    *cost += HELD_COST + audience->count / 8 + slot->bytes / STORE_PAGE;
+    topic->published++;
+    topic->unrouted += found == 0;
+    m->chain = machine_mix(m->chain, id ^ ((uint64_t)found << 48));
+    arena_done(&arena);
+    return (uint32_t)found;
+}
+
+static void hold_one(struct machine *m, struct queue *timers,
+                     const struct audience *audience, const struct op_send_entry *e,
+                     struct op_publish_result *result)
+{
+    struct op_send_result sent = {0};
+
+    publish_hold(m, timers, audience, e, &sent);
+    *result = (struct op_publish_result){.error = sent.error,
+                                         .topic_message_id = sent.id,
+                                         .duplicate = sent.duplicate,
+                                         .due_ms = sent.due_ms};
+}
+
+/* ---- the command ---- */
+
+/* The result of a session's memory: `due` holds how many queues took it, unless the state says
+ * that the topic holds it. */
 static void remember(const struct op_publish_reply *from, struct op_send_reply *to)
 {
     for (uint32_t i = 0; i < from->count; i++) {
         to->results[i].error.status = from->results[i].error.status;
         to->results[i].id = from->results[i].topic_message_id;
         to->results[i].due_ms = from->results[i].queues;
+        if (from->results[i].due_ms != 0) {
+            to->results[i].state = MESSAGE_SCHEDULED;
+            to->results[i].due_ms = from->results[i].due_ms;
+            to->results[i].duplicate = from->results[i].duplicate;
+        }
     }
     to->count = from->count;
 }
@@ -178,7 +323,11 @@ static void recall(const struct op_send_reply *from, struct op_publish_reply *to
     for (uint32_t i = 0; i < from->count; i++) {
         to->results[i].error.status = from->results[i].error.status;
         to->results[i].topic_message_id = from->results[i].id;
-        to->results[i].queues = (uint32_t)from->results[i].due_ms;
+        if (from->results[i].state == MESSAGE_SCHEDULED) {
+            to->results[i].due_ms = from->results[i].due_ms;
+        } else {
+            to->results[i].queues = (uint32_t)from->results[i].due_ms;
+        }
         to->results[i].duplicate = from->results[i].duplicate;
     }
     to->count = from->count;
@@ -191,11 +340,10 @@ void apply_publish(struct machine *m, const struct apply *a)
     struct op_publish_reply *reply = &a->reply->publish;
     struct session_results known = {.count = 0};
     struct op_send_reply memory = {.count = 0};
-    struct topic_subscription subs[LIMIT_SUBSCRIPTIONS];
+    struct queue *timers = NULL;
+    struct audience audience;
     struct session session;
     struct topic topic;
-    uint32_t count;
-    int rc;
 
     if (check_publish(m, op, &a->reply->error) != HF_OK) {
         return;
@@ -219,22 +367,23 @@ void apply_publish(struct machine *m, const struct apply *a)
     if (memory.results == NULL || !topic_find(m, op->topic, &topic)) {
         return; /* it was there when it was checked */
     }
-    rc = topic_subscriptions(m, op->topic, &m->arena, subs, &count);
-    for (uint32_t i = 0; m->level >= 4 && rc == HF_OK && i < count; i++) {
-        rc = notice_find(m, op->topic, subs[i].queue->number, &m->arena, &subs[i].notice);
+    if (op->route_when_due) {
+        timers = holding_open(m, op->topic, QUEUE_TIMERS, a->command->random);
     }
-    if (rc != HF_OK) {
-        store_fail(m->store, rc);
+    if (!publish_audience(m, op->topic, &audience) || store_status(m->store) != HF_OK) {
         return;
     }
-    count -= PLANTED(publish_short) && count > 1;
     reply->count = op->count;
     for (uint32_t i = 0; i < op->count; i++) {
         struct op_publish_result *r = &reply->results[i];
 
-        publish_one(m, op->topic, subs, count, &op->entries[i], r);
-        topic.published += r->error.status == HF_OK;
-        topic.unrouted += m->level >= 2 && r->error.status == HF_OK && r->queues == 0;
+        if (timers != NULL) {
+            hold_one(m, timers, &audience, &op->entries[i], r);
+        } else {
+            publish_one(m, op->topic, audience.subs, audience.count, &op->entries[i], r);
+            topic.published += r->error.status == HF_OK;
+            topic.unrouted += m->level >= 2 && r->error.status == HF_OK && r->queues == 0;
+        }
         m->chain = machine_mix(m->chain, r->topic_message_id.low ^
                                              ((uint64_t)(-r->error.status) << 56));
     }

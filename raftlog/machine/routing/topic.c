@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/routing/filter.h"
+#include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/labels.h"
 #include "raftlog/machine/refuse.h"
 
@@ -304,6 +305,12 @@ int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
                       "it with force",
                       topic.subscriptions);
     }
+    if (holding_count(m, op->topic) != 0 && !op->force) {
+        return refuse(&m->arena, error, HF_E_IN_USE, "topic",
+                      "the topic holds %llu timers or undecided messages: cancel or "
+                      "decide them, or delete it with force",
+                      (unsigned long long)holding_count(m, op->topic));
+    }
     return HF_OK;
 }
 
@@ -441,6 +448,7 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
         store_delete(m->store, TREE_QUEUESUB, back_key(back, queue, op->topic));
         more = store_next(m->store, TREE_TOPICSUB, &key, &value);
     }
+    holding_delete(m, op->topic);
     store_delete(m->store, TREE_TOPIC, op->topic);
     set_count(m, count_topics(m) - 1);
 }
@@ -531,7 +539,7 @@ static int by_queue_name(const void *a, const void *b)
 }
 
 /* False: the arena is full. */
-static bool show_topic(struct slice name, const struct topic *topic, struct arena *arena,
+static bool show_topic(const struct machine *m, struct slice name, const struct topic *topic, struct arena *arena,
                        struct op_topic_info *info)
 {
     const void *copy = arena_copy(arena, name.data, name.len);
@@ -545,6 +553,7 @@ static bool show_topic(struct slice name, const struct topic *topic, struct aren
     info->published = topic->published;
     info->unrouted = topic->unrouted;
     info->subscribers = topic->subscriptions;
+    holding_describe(m, info);
     return true;
 }
 
@@ -574,7 +583,7 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
     }
     list->topics = arena_get(arena, sizeof *list->topics);
     if (list->topics != NULL &&
-        show_topic(op->topic, &topic, arena, &list->topics[0])) {
+        show_topic(m, op->topic, &topic, arena, &list->topics[0])) {
         list->topics[0].subscriptions =
             arena_get(arena, (count + 1) * sizeof *list->topics[0].subscriptions);
     }
@@ -650,7 +659,7 @@ void machine_topic_list(struct machine *m, const struct op_topic_list *op,
             store_fail(m->store, HF_E_CORRUPT);
             return;
         }
-        if (!show_topic(key, &topic, arena, &list->topics[list->count])) {
+        if (!show_topic(m, key, &topic, arena, &list->topics[list->count])) {
             reply->error.status = HF_E_MEMORY_LOW;
             return;
         }

@@ -20,6 +20,7 @@
 #include "raftlog/machine/schedule/recur.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/machine/lease/stranded.h"
+#include "raftlog/machine/routing/timers.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/sweep.h"
 #include "raftlog/machine/lease/group_rate.h"
@@ -183,7 +184,7 @@ static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
         age_begin(m, q);
     }
     if (q->earliest_ms[LANE_SCHEDULED] <= m->now_ms) {
-        fire_scheduled(m, q, budget);
+        ((q->flags & QUEUE_TIMERS) != 0 ? timers_fire : fire_scheduled)(m, q, budget);
     }
     if (q->earliest_ms[LANE_EXPIRE] <= m->now_ms) {
         fire_ttl(m, q, budget);

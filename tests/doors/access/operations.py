@@ -39,6 +39,8 @@ SAMPLES = {
     "labels": Text(a="b"),
     "template": {"body": "x"},
     "entries": [{"body": "x"}],
+    "send": {"body": "x"},
+    "id": b"i" * 16,
     "SETTLE.entries": [RECEIPT],
 }
 
@@ -46,6 +48,7 @@ SAMPLES = {
 ALSO = {
     "GET": {"key": "k"},
     "MODIFY": {"key": "k"},
+    "TOPIC_MODIFY": {"key": "k"},
     "REPLAY": {"from": 0},
     "RECLAIM": {"consumer": "c"},
     "FAILED_RETRY": {"all": True},
@@ -89,6 +92,7 @@ FURTHER = {
     "FAILED_LIST": [(lambda f: {"queue": f.origin}, {"origin": RECEIVE, "queue": RECEIVE})],
     "FAILED_RETRY": [(lambda f: {"queue": f.origin}, {"origin": MANAGE, "queue": MANAGE})],
     "FAILED_DELETE": [(lambda f: {"queue": f.origin}, {"origin": MANAGE, "queue": MANAGE})],
+    "TOPIC_MODIFY": [(lambda f: {"kind": 3}, {"topic": MANAGE})],
     "REDRIVE_START": [
         (lambda f: {"target": f.other}, {"queue": MANAGE, "other": SEND}),
         (lambda f: {}, {"queue": MANAGE, "origin": SEND}),

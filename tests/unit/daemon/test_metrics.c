@@ -30,6 +30,7 @@ static char *text_of(const struct op_queue_list_reply *queues)
         metrics_push_head(&out, figure);
         metrics_push_value(&out, figure, slice_text("q"), 1);
     }
+    metrics_topics(&(struct op_topic_info){.name = slice_text("t")}, queues != NULL, &out);
     op_buffer_append(&out, "", 1);
     assert_false(out.failed);
     return (char *)out.data;

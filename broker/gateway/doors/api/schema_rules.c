@@ -47,6 +47,13 @@ static const struct {
     {"op_send", NUMBERED},
     {"op_publish", NUMBERED},
     {"op_tx", NUMBERED},
+    {"op_topic_prepare", NUMBERED ", send.delay, send.deliver_at"},
+    {"op_topic_peek", "id key, id cursor, id from, id to, key from, key to, "
+                      "prepared=true from, prepared=true to"},
+    {"op_topic_modify",
+     ONE_OF("id",
+            "key") ", id cursor, delay deliver_at, !kind=reschedule delay, "
+                   "!kind=reschedule deliver_at, kind=reschedule !delay !deliver_at"},
     {"op_tx_item", "kind=send !send, !kind=send send, kind=cancel !cancel, "
                    "!kind=cancel cancel, kind=send|cancel settle, "
                    "!kind=send|cancel !settle, " SETTLING("settle")},

@@ -312,6 +312,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "entry fails for all queues and `element` names that queue. Fails with NotFound if the topic does not exist. A topic\n"
         "without subscriptions accepts messages and discards them.\n"
         "\n"
+        "With `route_when_due`, the topic holds each message until its `delay` or `deliver_at`, and the subscribers of that\n"
+        "moment get it, even if one is full or paused. Such a message may have a `dedup_id`, which counts for five minutes.\n"
+        "\n"
         "Permission: `send` on `topic`.\n",
     },
     [OP_SUBSCRIBE] = {
@@ -422,8 +425,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_TOPIC_DELETE] = {
         "Topics",
         "Delete a topic",
-        "Without `force`, it fails with InUse while the topic has subscriptions. Messages that were already\n"
-        "published stay in their queues.\n"
+        "Without `force`, it fails with InUse while the topic has subscriptions or holds timers or\n"
+        "prepared messages. Messages that were already routed stay in their queues.\n"
         "\n"
         "Permission: `manage` on `topic`.\n",
     },
@@ -655,7 +658,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Take back a scheduled publish",
         "Cancels, all or none, the copies with this key that are SCHEDULED and were never\n"
         "delivered, in the queues that subscribe to the topic. A queue with several topics is included only for a publish that\n"
-        "also reached a queue with just this one. If `more` is set, ask again. An unknown topic gives NotFound.\n"
+        "also reached a queue with just this one. Timers with this key that the topic holds are cancelled first, and count once\n"
+        "each. If `more` is set, ask again. An unknown topic gives NotFound.\n"
         "\n"
         "Permission: `send` on `topic`.\n",
     },
@@ -713,6 +717,61 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "leader has no earlier reports: send them again. Entries for queues without the `receive` permission are ignored.\n"
         "\n"
         "Permission: any permission on some name.\n",
+    },
+    [OP_TOPIC_PREPARE] = {
+        "Held",
+        "Prepare a message for a topic",
+        "No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat with\n"
+        "the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id. The\n"
+        "request fails as a publish would if a matching subscriber is full or paused, or the message is too large for it. It\n"
+        "fails with QueueFull if the topic is at `max_held`, and with NotFound if the topic does not exist.\n"
+        "\n"
+        "Permission: `send` on `topic`.\n",
+    },
+    [OP_TOPIC_DECIDE] = {
+        "Held",
+        "Commit or roll back a prepared message",
+        "A commit gives a copy to each matching subscriber of this moment, atomically,\n"
+        "even if one is full or paused. The first decision counts, and is remembered for at least five minutes: a repeat\n"
+        "succeeds with `already`, and the opposite decision fails with AlreadyDecided and the outcome in `gone`. Any other id\n"
+        "gives MessageNotFound.\n"
+        "\n"
+        "Permission: `send` on `topic`.\n",
+    },
+    [OP_TOPIC_CHECK] = {
+        "Held",
+        "Take prepared messages whose check is due",
+        "Find out what became of each transaction, and answer with TOPIC_DECIDE; if\n"
+        "you cannot tell, do nothing. Each message is leased for the topic's `check_interval` and then offered again. It has no\n"
+        "receipt, and `deliveries` counts its checks. After `check_max` checks it is parked until somebody decides it. `wait`\n"
+        "works as for RECEIVE.\n"
+        "\n"
+        "Permission: `send` on `topic`.\n",
+    },
+    [OP_TOPIC_PEEK] = {
+        "Held",
+        "List or find the messages that a topic holds",
+        "Timers are ordered by due time. Prepared messages are ordered by state:\n"
+        "parked (no checks are left), leased (being checked), ready (a check is due), scheduled (before the first check). With\n"
+        "`id` or `key` it works as GET does. `queue` of each message is the name of the topic.\n"
+        "\n"
+        "Permission: `manage` on `topic`.\n",
+    },
+    [OP_TOPIC_MODIFY] = {
+        "Held",
+        "Cancel, reschedule or fire a topic's timers by id or key",
+        "A timer is a message that was published with\n"
+        "`route_when_due`. The rules are those of MODIFY for scheduled messages. A timer that was routed gives MessageNotFound\n"
+        "with `gone` = routed. One that becomes due stays scheduled in the response, and is routed at once.\n"
+        "\n"
+        "Permission: `send` on `topic`; also `manage` on `topic` to reschedule or fire.\n",
+    },
+    [OP_TOPIC_SET] = {
+        "Held",
+        "Change the settings of a topic",
+        "A setting that is absent stays as it is.\n"
+        "\n"
+        "Permission: `manage` on `topic`.\n",
     },
     [OP_EXPLAIN] = {
         "Troubleshooting",

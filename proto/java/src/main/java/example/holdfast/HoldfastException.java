@@ -64,6 +64,7 @@ public class HoldfastException extends RuntimeException {
             case VERSION_MISMATCH -> new VersionMismatch(detail);
             case IN_USE -> new InUse(detail);
             case PUSH_TARGET_CHANGED -> new PushTargetChanged(detail);
+            case ALREADY_DECIDED -> new AlreadyDecided(detail);
             default -> new HoldfastException(status, detail);
         };
     }
@@ -288,5 +289,11 @@ public class HoldfastException extends RuntimeException {
     public static final class PushTargetChanged extends HoldfastException {
         private static final long serialVersionUID = 1;
         PushTargetChanged(Wire.ErrorDetail detail) { super(Wire.Status.PUSH_TARGET_CHANGED, detail); }
+    }
+
+    /** The prepared message was decided the other way. */
+    public static final class AlreadyDecided extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        AlreadyDecided(Wire.ErrorDetail detail) { super(Wire.Status.ALREADY_DECIDED, detail); }
     }
 }

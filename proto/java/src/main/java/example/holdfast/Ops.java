@@ -320,8 +320,8 @@ public final class Ops {
     }
 
     /**
-     * Delete a topic. Without force, it fails with InUse while the topic has subscriptions. Messages that were
-     * already published stay in their queues.
+     * Delete a topic. Without force, it fails with InUse while the topic has subscriptions or holds timers or
+     * prepared messages. Messages that were already routed stay in their queues.
      */
     public void topicDelete(Wire.TopicDeleteRequest request) {
         caller.call(request);
@@ -513,8 +513,9 @@ public final class Ops {
     /**
      * Take back a scheduled publish. Cancels, all or none, the copies with this key that are SCHEDULED and
      * were never delivered, in the queues that subscribe to the topic. A queue with several topics is included
-     * only for a publish that also reached a queue with just this one. If more is set, ask again. An unknown
-     * topic gives NotFound.
+     * only for a publish that also reached a queue with just this one. Timers with this key that the topic
+     * holds are cancelled first, and count once each. If more is set, ask again. An unknown topic gives
+     * NotFound.
      */
     public Wire.CountReply topicRecall(Wire.TopicRecallRequest request) {
         return caller.call(request);
@@ -567,6 +568,62 @@ public final class Ops {
      */
     public Wire.ExistedReply pushReport(Wire.PushReportRequest request) {
         return caller.call(request);
+    }
+
+    /**
+     * Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped.
+     * A repeat with the same sequence, or within five minutes with the same dedup_id, stores nothing and
+     * returns the first id. The request fails as a publish would if a matching subscriber is full or paused,
+     * or the message is too large for it. It fails with QueueFull if the topic is at max_held, and with
+     * NotFound if the topic does not exist.
+     */
+    public Wire.TopicPrepareReply topicPrepare(Wire.TopicPrepareRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Commit or roll back a prepared message. A commit gives a copy to each matching subscriber of this
+     * moment, atomically, even if one is full or paused. The first decision counts, and is remembered for at
+     * least five minutes: a repeat succeeds with already, and the opposite decision fails with AlreadyDecided
+     * and the outcome in gone. Any other id gives MessageNotFound.
+     */
+    public Wire.TopicDecideReply topicDecide(Wire.TopicDecideRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Take prepared messages whose check is due. Find out what became of each transaction, and answer with
+     * TOPIC_DECIDE; if you cannot tell, do nothing. Each message is leased for the topic's check_interval and
+     * then offered again. It has no receipt, and deliveries counts its checks. After check_max checks it is
+     * parked until somebody decides it. wait works as for RECEIVE.
+     */
+    public Wire.ReceiveReply topicCheck(Wire.TopicCheckRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * List or find the messages that a topic holds. Timers are ordered by due time. Prepared messages are
+     * ordered by state: parked (no checks are left), leased (being checked), ready (a check is due), scheduled
+     * (before the first check). With id or key it works as GET does. queue of each message is the name of the
+     * topic.
+     */
+    public Wire.ReceiveReply topicPeek(Wire.TopicPeekRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Cancel, reschedule or fire a topic's timers by id or key. A timer is a message that was published with
+     * route_when_due. The rules are those of MODIFY for scheduled messages. A timer that was routed gives
+     * MessageNotFound with gone = routed. One that becomes due stays scheduled in the response, and is routed
+     * at once.
+     */
+    public Wire.ModifyReply topicModify(Wire.TopicModifyRequest request) {
+        return caller.call(request);
+    }
+
+    /** Change the settings of a topic. A setting that is absent stays as it is. */
+    public void topicSet(Wire.TopicSetRequest request) {
+        caller.call(request);
     }
 
     /**

@@ -100,6 +100,8 @@ public final class Wire {
         IN_USE(36, "InUse"),
         /** The push target was changed or removed. */
         PUSH_TARGET_CHANGED(37, "PushTargetChanged"),
+        /** The prepared message was decided the other way. */
+        ALREADY_DECIDED(39, "AlreadyDecided"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -151,6 +153,7 @@ public final class Wire {
                 case 35 -> VERSION_MISMATCH;
                 case 36 -> IN_USE;
                 case 37 -> PUSH_TARGET_CHANGED;
+                case 39 -> ALREADY_DECIDED;
                 default -> UNRECOGNIZED;
             };
         }
@@ -243,6 +246,10 @@ public final class Wire {
         PURGED(5, "purged"),
         /** Queue deleted. */
         QUEUE_DELETED(6, "queue deleted"),
+        /** A topic held it, and it became due or was committed. */
+        ROUTED(7, "routed"),
+        /** Rolled back. */
+        ROLLED_BACK(8, "rolled back"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -263,6 +270,34 @@ public final class Wire {
                 case 4 -> CANCELLED;
                 case 5 -> PURGED;
                 case 6 -> QUEUE_DELETED;
+                case 7 -> ROUTED;
+                case 8 -> ROLLED_BACK;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** The values of a field. */
+    public enum Decision {
+        /** Commit. */
+        COMMIT(1, "commit"),
+        /** Rollback. */
+        ROLLBACK(2, "rollback"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        Decision(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static Decision of(long number) {
+            return switch ((int) number) {
+                case 1 -> COMMIT;
+                case 2 -> ROLLBACK;
                 default -> UNRECOGNIZED;
             };
         }
@@ -824,7 +859,7 @@ public final class Wire {
         public ErrorDetail messageState(MessageState value) { messageState = value.number(); return this; }
 
         Long gone;
-        /** MessageNotFound: the reason why the message is gone. */
+        /** MessageNotFound, AlreadyDecided: the reason why the message is gone. */
         public GoneReason gone() { return GoneReason.of(gone == null ? 0 : gone); }
         public ErrorDetail gone(GoneReason value) { gone = value.number(); return this; }
 
@@ -2668,6 +2703,11 @@ public final class Wire {
         public long sequence() { return sequence == null ? 0 : sequence; }
         public PublishRequest sequence(long value) { sequence = value; return this; }
 
+        Boolean routeWhenDue;
+        /** Choose the subscribers when a message is due, not when it is published. */
+        public boolean routeWhenDue() { return routeWhenDue == null ? false : routeWhenDue; }
+        public PublishRequest routeWhenDue(boolean value) { routeWhenDue = value; return this; }
+
         @Override public int operation() { return 33; }
         @Override public PublishReply newReply() { return new PublishReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2676,12 +2716,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, entries, session, epoch, sequence});
+            out.begin(new Object[] {topic, entries, session, epoch, sequence, routeWhenDue});
             out.text(45, topic);
             out.records(2, entries);
             out.bytes(14, session);
             out.unsigned(15, epoch);
             out.unsigned(16, sequence);
+            out.bool(450, routeWhenDue);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2691,6 +2732,7 @@ public final class Wire {
                 case 14 -> session = in.bytes();
                 case 15 -> epoch = in.unsigned();
                 case 16 -> sequence = in.unsigned();
+                case 450 -> routeWhenDue = in.bool();
                 default -> in.skip();
             }
         }
@@ -3138,7 +3180,7 @@ public final class Wire {
         public TopicDeleteRequest topic(String value) { topic = value; return this; }
 
         Boolean force;
-        /** Delete it even if it has subscriptions. */
+        /** Delete it even if it has subscriptions or holds messages. */
         public boolean force() { return force == null ? false : force; }
         public TopicDeleteRequest force(boolean value) { force = value; return this; }
 
@@ -4620,6 +4662,360 @@ public final class Wire {
                 case 405 -> gateway = in.text();
                 case 25 -> reason = in.text();
                 case 418 -> reports = in.records(PushReportEntry::new);
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_prepare. */
+    public static final class TopicPrepareRequest extends Request<TopicPrepareReply> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicPrepareRequest topic(String value) { topic = value; return this; }
+
+        SendEntry send;
+        /** The message, without delay and deliver_at. Null if absent. */
+        public SendEntry send() { return send; }
+        public TopicPrepareRequest send(SendEntry value) { send = value; return this; }
+
+        Duration checkAfter;
+        /** Ms until its first check; absent = the topic's check_after. Null if absent. */
+        public Duration checkAfter() { return checkAfter; }
+        public TopicPrepareRequest checkAfter(Duration value) { checkAfter = value; return this; }
+
+        byte[] session;
+        /** Producer session, for an idempotent request. */
+        public byte[] session() { return session == null ? new byte[0] : session; }
+        public TopicPrepareRequest session(byte[] value) { session = value; return this; }
+
+        Long epoch;
+        /** With session: the epoch that SESSION_OPEN returned. */
+        public long epoch() { return epoch == null ? 0 : epoch; }
+        public TopicPrepareRequest epoch(long value) { epoch = value; return this; }
+
+        Long sequence;
+        /** With session: number of this request, as for SEND. */
+        public long sequence() { return sequence == null ? 0 : sequence; }
+        public TopicPrepareRequest sequence(long value) { sequence = value; return this; }
+
+        @Override public int operation() { return 87; }
+        @Override public TopicPrepareReply newReply() { return new TopicPrepareReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return isPresent(session);
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence});
+            out.text(45, topic);
+            out.record(123, send);
+            out.duration(451, checkAfter);
+            out.bytes(14, session);
+            out.unsigned(15, epoch);
+            out.unsigned(16, sequence);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 123 -> send = in.record(SendEntry::new);
+                case 451 -> checkAfter = in.duration();
+                case 14 -> session = in.bytes();
+                case 15 -> epoch = in.unsigned();
+                case 16 -> sequence = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_decide. */
+    public static final class TopicDecideRequest extends Request<TopicDecideReply> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicDecideRequest topic(String value) { topic = value; return this; }
+
+        String id;
+        /** The id that TOPIC_PREPARE returned. Null if absent. */
+        public String id() { return id; }
+        public TopicDecideRequest id(String value) { id = value; return this; }
+
+        Long kind;
+        /** 1 commit, 2 roll back. */
+        public Decision kind() { return Decision.of(kind == null ? 0 : kind); }
+        public TopicDecideRequest kind(Decision value) { kind = value.number(); return this; }
+
+        @Override public int operation() { return 88; }
+        @Override public TopicDecideReply newReply() { return new TopicDecideReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, id, kind});
+            out.text(45, topic);
+            out.id(27, id);
+            out.unsigned(23, kind);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 27 -> id = in.id();
+                case 23 -> kind = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_check. */
+    public static final class TopicCheckRequest extends Request<ReceiveReply> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicCheckRequest topic(String value) { topic = value; return this; }
+
+        Long max;
+        /** Maximum number of messages. */
+        public long max() { return max == null ? 1L : max; }
+        public TopicCheckRequest max(long value) { max = value; return this; }
+
+        Duration waitTime;
+        /** Ms to wait if no check is due. Null if absent. */
+        public Duration waitTime() { return waitTime; }
+        public TopicCheckRequest waitTime(Duration value) { waitTime = value; return this; }
+
+        @Override public int operation() { return 89; }
+        @Override public ReceiveReply newReply() { return new ReceiveReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, max, waitTime});
+            out.text(45, topic);
+            out.unsigned(18, max);
+            out.duration(19, waitTime);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 18 -> max = in.unsigned();
+                case 19 -> waitTime = in.duration();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_peek. */
+    public static final class TopicPeekRequest extends Request<ReceiveReply> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicPeekRequest topic(String value) { topic = value; return this; }
+
+        Boolean prepared;
+        /** Look at prepared messages instead of timers. */
+        public boolean prepared() { return prepared == null ? false : prepared; }
+        public TopicPeekRequest prepared(boolean value) { prepared = value; return this; }
+
+        String id;
+        /** Only the message with this id. Null if absent. */
+        public String id() { return id; }
+        public TopicPeekRequest id(String value) { id = value; return this; }
+
+        String key;
+        /** Only messages with this key; not together with id. */
+        public String key() { return key == null ? "" : key; }
+        public TopicPeekRequest key(String value) { key = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public TopicPeekRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public TopicPeekRequest limit(long value) { limit = value; return this; }
+
+        Instant from;
+        /** A list of timers only: due at or after this time, in Unix ms. Null if absent. */
+        public Instant from() { return from; }
+        public TopicPeekRequest from(Instant value) { from = value; return this; }
+
+        Instant to;
+        /** A list of timers only: due before this time, in Unix ms; must be later than from. Null if absent. */
+        public Instant to() { return to; }
+        public TopicPeekRequest to(Instant value) { to = value; return this; }
+
+        @Override public int operation() { return 90; }
+        @Override public ReceiveReply newReply() { return new ReceiveReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, prepared, id, key, cursor, limit, from, to});
+            out.text(45, topic);
+            out.bool(455, prepared);
+            out.id(27, id);
+            out.text(41, key);
+            out.bytes(30, cursor);
+            out.unsigned(31, limit);
+            out.time(43, from);
+            out.time(44, to);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 455 -> prepared = in.bool();
+                case 27 -> id = in.id();
+                case 41 -> key = in.text();
+                case 30 -> cursor = in.bytes();
+                case 31 -> limit = in.unsigned();
+                case 43 -> from = in.time();
+                case 44 -> to = in.time();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_modify. */
+    public static final class TopicModifyRequest extends Request<ModifyReply> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicModifyRequest topic(String value) { topic = value; return this; }
+
+        Long kind;
+        /** 1 cancel, 2 reschedule, 3 fire now. */
+        public ModifyKind kind() { return ModifyKind.of(kind == null ? 0 : kind); }
+        public TopicModifyRequest kind(ModifyKind value) { kind = value.number(); return this; }
+
+        String id;
+        /** The topic_message_id that PUBLISH returned; give this or key. Null if absent. */
+        public String id() { return id; }
+        public TopicModifyRequest id(String value) { id = value; return this; }
+
+        String key;
+        /** All timers with this key; give this or id. */
+        public String key() { return key == null ? "" : key; }
+        public TopicModifyRequest key(String value) { key = value; return this; }
+
+        Instant deliverAt;
+        /** Reschedule only: Unix ms when it is routed; a past time = at once. Null if absent. */
+        public Instant deliverAt() { return deliverAt; }
+        public TopicModifyRequest deliverAt(Instant value) { deliverAt = value; return this; }
+
+        Duration delay;
+        /** Reschedule only: ms until it is routed, instead of deliver_at. Null if absent. */
+        public Duration delay() { return delay; }
+        public TopicModifyRequest delay(Duration value) { delay = value; return this; }
+
+        Long ifVersion;
+        /** Fail with VersionMismatch unless the message has this version. */
+        public long ifVersion() { return ifVersion == null ? 0 : ifVersion; }
+        public TopicModifyRequest ifVersion(long value) { ifVersion = value; return this; }
+
+        byte[] cursor;
+        /** With key: from the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public TopicModifyRequest cursor(byte[] value) { cursor = value; return this; }
+
+        @Override public int operation() { return 91; }
+        @Override public ModifyReply newReply() { return new ModifyReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return (Long.valueOf(1).equals(kind)) || (Long.valueOf(2).equals(kind)) && !isPresent(ifVersion);
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, kind, id, key, deliverAt, delay, ifVersion, cursor});
+            out.text(45, topic);
+            out.unsigned(23, kind);
+            out.id(27, id);
+            out.text(41, key);
+            out.time(12, deliverAt);
+            out.duration(11, delay);
+            out.unsigned(42, ifVersion);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 23 -> kind = in.unsigned();
+                case 27 -> id = in.id();
+                case 41 -> key = in.text();
+                case 12 -> deliverAt = in.time();
+                case 11 -> delay = in.duration();
+                case 42 -> ifVersion = in.unsigned();
+                case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_set. */
+    public static final class TopicSetRequest extends Request<Empty> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicSetRequest topic(String value) { topic = value; return this; }
+
+        Duration checkAfter;
+        /** Time from a prepare to its first check; 6 s at first. Null if absent. */
+        public Duration checkAfter() { return checkAfter; }
+        public TopicSetRequest checkAfter(Duration value) { checkAfter = value; return this; }
+
+        Duration checkInterval;
+        /** Time from one check to the next; 30 s at first. Null if absent. */
+        public Duration checkInterval() { return checkInterval; }
+        public TopicSetRequest checkInterval(Duration value) { checkInterval = value; return this; }
+
+        Long checkMax;
+        /** Checks before a prepared message is parked; 15 at first. */
+        public long checkMax() { return checkMax == null ? 0 : checkMax; }
+        public TopicSetRequest checkMax(long value) { checkMax = value; return this; }
+
+        Long maxHeld;
+        /**
+         * The most timers, and the most prepared messages, that it holds; 0 = no limit, as at first. Null if
+         * absent.
+         */
+        public Long maxHeld() { return maxHeld; }
+        public TopicSetRequest maxHeld(Long value) { maxHeld = value; return this; }
+
+        @Override public int operation() { return 92; }
+        @Override public Empty newReply() { return new Empty(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, checkAfter, checkInterval, checkMax, maxHeld});
+            out.text(45, topic);
+            out.duration(451, checkAfter);
+            out.duration(452, checkInterval);
+            out.unsigned(453, checkMax);
+            out.signed(454, maxHeld);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 451 -> checkAfter = in.duration();
+                case 452 -> checkInterval = in.duration();
+                case 453 -> checkMax = in.unsigned();
+                case 454 -> maxHeld = in.signed();
                 default -> in.skip();
             }
         }
@@ -7021,17 +7417,23 @@ public final class Wire {
         public boolean duplicate() { return duplicate == null ? false : duplicate; }
         public PublishResult duplicate(boolean value) { duplicate = value; return this; }
 
+        Instant due;
+        /** With route_when_due: Unix ms when it is routed; count is 0 then. Null if absent. */
+        public Instant due() { return due; }
+        public PublishResult due(Instant value) { due = value; return this; }
+
         Long status;
         /** How this entry ended; absent = 0 = OK. */
         public Status status() { return Status.of(status == null ? 0 : status); }
         public PublishResult status(Status value) { status = value.number(); return this; }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topicMessageId, count, duplicate, status, message, element, low, high,
+            out.begin(new Object[] {topicMessageId, count, duplicate, due, status, message, element, low, high,
                 retryAfter, leader, leaderId, messageState, gone, movedTo, item});
             out.id(60, topicMessageId);
             out.unsigned(28, count);
             out.bool(88, duplicate);
+            out.time(87, due);
             out.unsigned(48, status);
             out.text(49, message);
             out.text(50, element);
@@ -7051,6 +7453,7 @@ public final class Wire {
                 case 60 -> topicMessageId = in.id();
                 case 28 -> count = in.unsigned();
                 case 88 -> duplicate = in.bool();
+                case 87 -> due = in.time();
                 case 48 -> status = in.unsigned();
                 case 49 -> message = in.text();
                 case 50 -> element = in.text();
@@ -7333,8 +7736,49 @@ public final class Wire {
         public long unrouted() { return unrouted == null ? 0 : unrouted; }
         public TopicInfo unrouted(long value) { unrouted = value; return this; }
 
+        Long scheduled;
+        /** Timers: messages that it routes when they are due. */
+        public long scheduled() { return scheduled == null ? 0 : scheduled; }
+        public TopicInfo scheduled(long value) { scheduled = value; return this; }
+
+        Long undecided;
+        /** Prepared messages that are neither committed nor rolled back. */
+        public long undecided() { return undecided == null ? 0 : undecided; }
+        public TopicInfo undecided(long value) { undecided = value; return this; }
+
+        Long parked;
+        /** Undecided messages that have had their last check. */
+        public long parked() { return parked == null ? 0 : parked; }
+        public TopicInfo parked(long value) { parked = value; return this; }
+
+        Long bytes;
+        /** Size of the bodies and attributes of its timers and undecided messages. */
+        public long bytes() { return bytes == null ? 0 : bytes; }
+        public TopicInfo bytes(long value) { bytes = value; return this; }
+
+        Duration checkAfter;
+        /** Ms from a prepare to its first check. Null if absent. */
+        public Duration checkAfter() { return checkAfter; }
+        public TopicInfo checkAfter(Duration value) { checkAfter = value; return this; }
+
+        Duration checkInterval;
+        /** Ms from one check to the next. Null if absent. */
+        public Duration checkInterval() { return checkInterval; }
+        public TopicInfo checkInterval(Duration value) { checkInterval = value; return this; }
+
+        Long checkMax;
+        /** Checks before a prepared message is parked. */
+        public long checkMax() { return checkMax == null ? 0 : checkMax; }
+        public TopicInfo checkMax(long value) { checkMax = value; return this; }
+
+        Long maxHeld;
+        /** The most timers, and the most prepared messages, that it holds; 0 or absent = no limit. */
+        public long maxHeld() { return maxHeld == null ? 0 : maxHeld; }
+        public TopicInfo maxHeld(long value) { maxHeld = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {name, createdAt, published, subscribers, subscriptions, labels, unrouted});
+            out.begin(new Object[] {name, createdAt, published, subscribers, subscriptions, labels, unrouted,
+                scheduled, undecided, parked, bytes, checkAfter, checkInterval, checkMax, maxHeld});
             out.text(70, name);
             out.time(144, createdAt);
             out.unsigned(143, published);
@@ -7342,6 +7786,14 @@ public final class Wire {
             out.records(141, subscriptions);
             out.values(230, labels);
             out.unsigned(238, unrouted);
+            out.unsigned(73, scheduled);
+            out.unsigned(456, undecided);
+            out.unsigned(74, parked);
+            out.unsigned(76, bytes);
+            out.duration(451, checkAfter);
+            out.duration(452, checkInterval);
+            out.unsigned(453, checkMax);
+            out.signed(454, maxHeld);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7353,6 +7805,14 @@ public final class Wire {
                 case 141 -> subscriptions = in.records(Subscription::new);
                 case 230 -> labels = in.values();
                 case 238 -> unrouted = in.unsigned();
+                case 73 -> scheduled = in.unsigned();
+                case 456 -> undecided = in.unsigned();
+                case 74 -> parked = in.unsigned();
+                case 76 -> bytes = in.unsigned();
+                case 451 -> checkAfter = in.duration();
+                case 452 -> checkInterval = in.duration();
+                case 453 -> checkMax = in.unsigned();
+                case 454 -> maxHeld = in.signed();
                 default -> in.skip();
             }
         }
@@ -8339,6 +8799,60 @@ public final class Wire {
                 case 84 -> more = in.bool();
                 case 64 -> version = in.unsigned();
                 case 407 -> unchanged = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_prepare_reply. */
+    public static final class TopicPrepareReply extends Fields {
+        String id;
+        /** Pass it to TOPIC_DECIDE. After a commit it is the topic_message_id of the copies. */
+        public String id() { return id == null ? "" : id; }
+        public TopicPrepareReply id(String value) { id = value; return this; }
+
+        Boolean duplicate;
+        /** An earlier request prepared the message; id is from that request. */
+        public boolean duplicate() { return duplicate == null ? false : duplicate; }
+        public TopicPrepareReply duplicate(boolean value) { duplicate = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {id, duplicate});
+            out.id(27, id);
+            out.bool(88, duplicate);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 27 -> id = in.id();
+                case 88 -> duplicate = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_decide_reply. */
+    public static final class TopicDecideReply extends Fields {
+        Long count;
+        /** Number of queues that got a copy; 0 with already. */
+        public long count() { return count == null ? 0 : count; }
+        public TopicDecideReply count(long value) { count = value; return this; }
+
+        Boolean already;
+        /** An earlier request made the same decision. */
+        public boolean already() { return already == null ? false : already; }
+        public TopicDecideReply already(boolean value) { already = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {count, already});
+            out.unsigned(28, count);
+            out.bool(100, already);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 28 -> count = in.unsigned();
+                case 100 -> already = in.bool();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,171 @@
+/* holding.c: see holding.h. */
+#include "raftlog/machine/routing/holding.h"
+
+#include "raftlog/machine/refuse.h"
+#include "raftlog/machine/routing/topic.h"
+
+static const uint32_t kinds[] = {QUEUE_TIMERS, QUEUE_PREPARED};
+
+#define KINDS (sizeof kinds / sizeof kinds[0])
+
+int holding_check(struct machine *m, struct slice topic, uint32_t kind,
+                  struct op_error *error)
+{
+    struct topic found;
+
+    if (queue_find_holding(&m->queues, topic, kind) != NULL) {
+        return HF_OK;
+    }
+    if (!topic_find(m, topic, &found)) {
+        return topic_refuse(m, topic, error);
+    }
+    if (m->queues.count >= LIMIT_QUEUES) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
+                      "a topic that holds messages counts as a queue, and there are %u "
+                      "queues already: delete some",
+                      m->queues.count);
+    }
+    return HF_OK;
+}
+
+struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
+                           uint64_t salt)
+{
+    struct queue *q = queue_find_holding(&m->queues, topic, kind);
+    struct queue_config config;
+
+    if (q != NULL) {
+        return q;
+    }
+    queue_config_defaults(&config, m->level);
+    config.value[QUEUE_max_delay] = LIMIT_DELAY_HARD_MS;
+    config.value[QUEUE_max_message_bytes] = LIMIT_MESSAGE_BYTES;
+    if (kind == QUEUE_PREPARED) {
+        config.value[QUEUE_delay] = LIMIT_CHECK_AFTER_DEFAULT_MS;
+        config.value[QUEUE_lease] = LIMIT_CHECK_INTERVAL_DEFAULT_MS;
+        config.value[QUEUE_max_failures] = LIMIT_CHECKS_DEFAULT;
+    }
+    q = queue_add_holding(&m->queues, m->store, m->next_queue, topic, kind, &config,
+                          salt);
+    if (q == NULL) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
+        return NULL;
+    }
+    q->flags |= QUEUE_AGE_INDEXED;
+    m->next_queue++;
+    m->chain = machine_mix(m->chain, q->number);
+    return q;
+}
+
+uint64_t holding_count(const struct machine *m, struct slice topic)
+{
+    uint64_t count = 0;
+
+    for (size_t i = 0; i < KINDS; i++) {
+        const struct queue *q = queue_find_holding(&m->queues, topic, kinds[i]);
+
+        count += q != NULL ? queue_messages(q) : 0;
+    }
+    return count;
+}
+
+void holding_delete(struct machine *m, struct slice topic)
+{
+    for (size_t i = 0; i < KINDS; i++) {
+        struct queue *q = queue_find_holding(&m->queues, topic, kinds[i]);
+
+        if (q != NULL) {
+            (void)admin_delete(m, q); /* the reply has no count */
+        }
+    }
+}
+
+void holding_describe(const struct machine *m, struct op_topic_info *info)
+{
+    const struct queue *timers =
+        queue_find_holding(&m->queues, info->name, QUEUE_TIMERS);
+    const struct queue *q = queue_find_holding(&m->queues, info->name, QUEUE_PREPARED);
+
+    info->check_after_ms = LIMIT_CHECK_AFTER_DEFAULT_MS;
+    info->check_interval_ms = LIMIT_CHECK_INTERVAL_DEFAULT_MS;
+    info->check_max = LIMIT_CHECKS_DEFAULT;
+    if (timers != NULL) {
+        info->scheduled = timers->scheduled;
+        info->bytes = timers->bytes;
+    }
+    if (q != NULL) {
+        info->undecided = queue_messages(q);
+        info->parked = q->parked;
+        info->bytes += q->bytes;
+        info->check_after_ms = q->config.value[QUEUE_delay];
+        info->check_interval_ms = q->config.value[QUEUE_lease];
+        info->check_max = (uint32_t)q->config.value[QUEUE_max_failures];
+        info->max_held = q->config.value[QUEUE_max_messages];
+    }
+}
+
+void machine_each_holding(struct machine *m,
+                          void (*each)(void *ctx, const struct op_topic_info *topic),
+                          void *ctx)
+{
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        const struct queue *q = m->queues.all[i];
+        struct op_topic_info info = {.name = slice_of(q->name, q->name_len)};
+
+        if (!queue_is_holding(q) || (q->flags & QUEUE_DELETED) != 0 ||
+            ((q->flags & QUEUE_TIMERS) != 0 &&
+             queue_find_holding(&m->queues, info.name, QUEUE_PREPARED) != NULL)) {
+            continue;
+        }
+        holding_describe(m, &info);
+        each(ctx, &info);
+    }
+}
+
+/* ---- settings ---- */
+
+int check_topic_set(struct machine *m, const struct op_topic_set *op,
+                    struct op_error *error)
+{
+    int rc = holding_check(m, op->topic, QUEUE_PREPARED, error);
+
+    return rc == HF_OK && op->has_max_held
+               ? holding_check(m, op->topic, QUEUE_TIMERS, error)
+               : rc;
+}
+
+static void configure(struct machine *m, const struct apply *a, uint32_t kind)
+{
+    const struct op_topic_set *op = &a->request->topic_set;
+    struct queue *q = holding_open(m, op->topic, kind, a->command->random);
+    struct queue_config config;
+
+    if (q == NULL) {
+        return;
+    }
+    config = q->config;
+    if (op->has_max_held) {
+        config.value[QUEUE_max_messages] = op->max_held;
+    }
+    if (kind == QUEUE_PREPARED && op->check_after.set) {
+        config.value[QUEUE_delay] = op->check_after.value;
+    }
+    if (kind == QUEUE_PREPARED && op->check_interval_ms != 0) {
+        config.value[QUEUE_lease] = op->check_interval_ms;
+    }
+    if (kind == QUEUE_PREPARED && op->check_max != 0) {
+        config.value[QUEUE_max_failures] = op->check_max;
+    }
+    admin_configure(m, q, &config);
+}
+
+void apply_topic_set(struct machine *m, const struct apply *a)
+{
+    if (check_topic_set(m, &a->request->topic_set, &a->reply->error) != HF_OK) {
+        return;
+    }
+    configure(m, a, QUEUE_PREPARED);
+    if (a->request->topic_set.has_max_held) {
+        configure(m, a, QUEUE_TIMERS);
+    }
+}

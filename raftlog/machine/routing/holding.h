@@ -1,0 +1,34 @@
+/* holding.h: the two queues in which a topic holds messages that are not routed yet.
+ *
+ * They are ordinary queues with the flag QUEUE_TIMERS or QUEUE_PREPARED (level 4). They carry the
+ * name of their topic but have no `qname` record, so no request for a queue, no list and no policy
+ * finds them. Each is created at its first use and deleted with its topic.
+ *
+ *   timers     SCHEDULED until the message is due; then it is routed
+ *   prepared   SCHEDULED until its first check, READY while a check is due, LEASED during a
+ *              check, PARKED after the last one
+ *
+ * The settings of a topic are their attributes: check_after is `delay`, check_interval `lease`,
+ * check_max `max_failures`, max_held `max_messages`.
+ *
+ * I26: a holding queue that is not deleted belongs to a topic, and a timer is SCHEDULED. */
+#ifndef HF_RAFTLOG_HOLDING_H
+#define HF_RAFTLOG_HOLDING_H
+
+#include "raftlog/machine/apply.h"
+
+/* The topic exists, and has this queue or can get it. */
+int holding_check(struct machine *m, struct slice topic, uint32_t kind,
+                  struct op_error *error);
+/* The queue, created if necessary; holding_check has passed. NULL: the store has failed. */
+struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
+                           uint64_t salt);
+
+/* Timers and prepared messages of a topic. */
+uint64_t holding_count(const struct machine *m, struct slice topic);
+/* The topic is deleted, and so is what it holds. */
+void holding_delete(struct machine *m, struct slice topic);
+/* Fill in the counts and settings of the topic `info->name`. */
+void holding_describe(const struct machine *m, struct op_topic_info *info);
+
+#endif

@@ -1,0 +1,181 @@
+/* prepared.c: transactions on a topic: prepare a message, check back, commit or roll back.
+ *
+ * A prepared message stands in the topic's QUEUE_PREPARED (holding.h). A check is a receive from
+ * that queue whose lease nobody settles. A decision takes the message from any state and leaves a
+ * tombstone, which tells a repeat from a conflict. */
+#include "raftlog/machine/lookup.h"
+#include "raftlog/machine/refuse.h"
+#include "raftlog/machine/routing/holding.h"
+#include "raftlog/machine/routing/publish.h"
+#include "raftlog/machine/session.h"
+
+int check_topic_prepare(struct machine *m, const struct op_topic_prepare *op,
+                        struct op_error *error)
+{
+    const struct session_number number = {op->session, op->epoch, op->sequence};
+    int rc = session_check(m, &number, error);
+
+    return rc != HF_OK || session_knows(m, &number)
+               ? rc
+               : holding_check(m, op->topic, QUEUE_PREPARED, error);
+}
+
+static void prepare(struct machine *m, const struct apply *a,
+                    struct op_send_result *result)
+{
+    const struct op_topic_prepare *op = &a->request->topic_prepare;
+    struct op_send_entry e = *op->send;
+    struct audience audience;
+    struct queue *q;
+
+    /* The first check passes any repeat, also one whose results are forgotten by now. */
+    if (holding_check(m, op->topic, QUEUE_PREPARED, &result->error) != HF_OK) {
+        return;
+    }
+    q = holding_open(m, op->topic, QUEUE_PREPARED, a->command->random);
+    if (q != NULL && publish_audience(m, op->topic, &audience)) {
+        e.delay = op->check_after;
+        publish_hold(m, q, &audience, &e, result);
+    }
+}
+
+void apply_topic_prepare(struct machine *m, const struct apply *a)
+{
+    const struct op_topic_prepare *op = &a->request->topic_prepare;
+    const struct session_number number = {op->session, op->epoch, op->sequence};
+    struct op_send_result result = {0};
+    struct op_send_reply sent = {.results = &result, .count = 1};
+    struct session_results known = {.count = 0};
+    struct session session;
+
+    if (check_topic_prepare(m, op, &a->reply->error) != HF_OK ||
+        (op->session.data != NULL &&
+         session_begin(m, &number, SESSION_PREPARE, &session, &known,
+                       &a->reply->error) != HF_OK)) {
+        return;
+    }
+    if (known.items.data != NULL) {
+        session_read_sent(m, &known, &sent);
+    } else {
+        prepare(m, a, &result);
+        if (op->session.data != NULL) {
+            session_keep_sent(m, &session, op->sequence, SESSION_PREPARE, &sent);
+        }
+    }
+    if (store_status(m->store) == HF_OK) {
+        a->reply->error = sent.results->error;
+        a->reply->topic_prepare.id = sent.results->id;
+        a->reply->topic_prepare.duplicate = sent.results->duplicate;
+        m->chain = machine_mix(m->chain, sent.results->id.low);
+    }
+}
+
+/* ---- checks ---- */
+
+int check_topic_check(struct machine *m, const struct op_topic_check *op,
+                      struct op_error *error)
+{
+    return holding_check(m, op->topic, QUEUE_PREPARED, error);
+}
+
+void apply_topic_check(struct machine *m, const struct apply *a)
+{
+    const struct op_topic_check *op = &a->request->topic_check;
+    struct queue *q;
+
+    if (check_topic_check(m, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    q = holding_open(m, op->topic, QUEUE_PREPARED, a->command->random);
+    if (q != NULL) {
+        receive_checks(m, a, q, op->max);
+    }
+}
+
+/* ---- decisions ---- */
+
+int check_topic_decide(struct machine *m, const struct op_topic_decide *op,
+                       struct op_error *error)
+{
+    struct topic topic;
+
+    return topic_find(m, op->topic, &topic) ? HF_OK : topic_refuse(m, op->topic, error);
+}
+
+/* Kept in the tombstone, which is filed under the lower half of the id alone: the id of another
+ * topic, or one that was never given out, must not pass for a repeat. */
+static uint32_t mark_of(const struct queue *q, struct message_id id)
+{
+    return (uint32_t)machine_mix(machine_mix(0, q->number), id.high);
+}
+
+/* The message is not held. `q` may be NULL. */
+static void answer_gone(struct machine *m, const struct queue *q,
+                        const struct op_topic_decide *op, struct op_reply *reply)
+{
+    uint32_t mark;
+    enum gone_reason gone = gone_find(m, op->id.low, &mark);
+
+    if (q == NULL || (gone != GONE_ROUTED && gone != GONE_ROLLED_BACK) ||
+        mark != mark_of(q, op->id)) {
+        (void)refuse(
+            &m->arena, &reply->error, HF_E_MESSAGE_NOT_FOUND, "id",
+            "the topic has no prepared message with this id: the id is wrong, or "
+            "the message was decided more than five minutes ago");
+    } else if ((gone == GONE_ROUTED) == (op->kind == DECISION_COMMIT)) {
+        reply->topic_decide.already = true;
+    } else {
+        reply->error.gone = gone;
+        (void)refuse(&m->arena, &reply->error, HF_E_ALREADY_DECIDED, "id", "%s",
+                     gone == GONE_ROUTED
+                         ? "the message was committed: the subscribers have it"
+                         : "the message was rolled back: no subscriber gets it");
+    }
+}
+
+static uint32_t commit(struct machine *m, struct queue *q,
+                       const struct op_topic_decide *op, const struct slot *slot)
+{
+    struct audience audience;
+    struct topic topic;
+    uint32_t cost = 0;
+    uint32_t queues;
+
+    if (!topic_find(m, op->topic, &topic) ||
+        !publish_audience(m, op->topic, &audience)) {
+        return 0; /* the store has failed */
+    }
+    queues = publish_held(m, q, &audience, &topic, op->id.low, slot, &cost);
+    topic_store(m, op->topic, &topic);
+    return queues;
+}
+
+void apply_topic_decide(struct machine *m, const struct apply *a)
+{
+    const struct op_topic_decide *op = &a->request->topic_decide;
+    struct queue *q = queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED);
+    struct op_error missing = {0};
+    struct lookup found;
+
+    if (check_topic_decide(m, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    if (q == NULL || op->id.high == 0 ||
+        lookup_message(m, q, op->id, &m->arena, &found, &missing) != HF_OK) {
+        answer_gone(m, q, op, a->reply);
+        return;
+    }
+    if (!found.exact) {
+        store_fail(m->store, HF_E_CORRUPT); /* every check has a `moved` record */
+        return;
+    }
+    place_drop(m, q, found.place.state);
+    if (op->kind == DECISION_COMMIT) {
+        gone_put_marked(m, op->id.low, GONE_ROUTED, mark_of(q, op->id));
+        a->reply->topic_decide.queues = commit(m, q, op, &found.slot);
+    } else {
+        gone_put_marked(m, op->id.low, GONE_ROLLED_BACK, mark_of(q, op->id));
+        (void)place_forget(m, q, op->id.low, &found.slot);
+    }
+    m->chain = machine_mix(m->chain, op->id.low ^ ((uint64_t)op->kind << 56));
+}

@@ -1,0 +1,30 @@
+/* publish.h: the step from a topic to its subscribers, for messages that a topic holds. */
+#ifndef HF_RAFTLOG_PUBLISH_H
+#define HF_RAFTLOG_PUBLISH_H
+
+#include "raftlog/machine/place.h"
+#include "raftlog/machine/routing/topic.h"
+
+/* The subscriptions of a topic, read once for a command. */
+struct audience {
+    uint32_t count;
+    struct topic_subscription subs[LIMIT_SUBSCRIPTIONS];
+};
+
+/* False: the store has failed. */
+bool publish_audience(struct machine *m, struct slice topic, struct audience *out);
+
+/* Store a message in a holding queue (holding.h), unless its dedup id is known. The entry's delay
+ * is its time there. It is rejected if a subscriber would reject a copy now: that bounds what
+ * publish_held later puts into a full queue. */
+void publish_hold(struct machine *m, struct queue *q, const struct audience *audience,
+                  const struct op_send_entry *e, struct op_send_result *result);
+
+/* Route a held message whose entry was dropped: it becomes the original of its copies, under the
+ * same id. No subscriber can reject it. Counts it in `topic`, which the caller stores. Returns the
+ * number of copies, and adds its work, in records of a FIRE, to *cost. */
+uint32_t publish_held(struct machine *m, struct queue *q,
+                      const struct audience *audience, struct topic *topic, uint64_t id,
+                      const struct slot *slot, uint32_t *cost);
+
+#endif

@@ -1,0 +1,101 @@
+/* timers.c: route the timers of a topic that are due; cancel, reschedule and fire them. */
+#include "raftlog/machine/routing/timers.h"
+
+#include "raftlog/machine/keys.h"
+#include "raftlog/machine/modify.h"
+#include "raftlog/machine/refuse.h"
+#include "raftlog/machine/routing/publish.h"
+#include "raftlog/machine/schedule/due.h"
+
+static bool first_due(struct machine *m, const struct queue *q, uint64_t *id,
+                      struct slot *slot)
+{
+    struct slice value;
+    int64_t due_ms;
+
+    return due_first(m, q->number, LANE_SCHEDULED, 0, 0, &due_ms, id, &value) &&
+           due_ms <= m->now_ms && place_slot(m, value, slot);
+}
+
+static void route_due(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    const struct slice name = slice_of(q->name, q->name_len);
+    struct audience audience;
+    struct topic topic;
+    struct slot slot;
+    uint32_t cost;
+    uint64_t id;
+
+    if (!topic_find(m, name, &topic)) {
+        store_fail(m->store, HF_E_CORRUPT); /* I26 */
+        return;
+    }
+    if (!publish_audience(m, name, &audience)) {
+        return;
+    }
+    cost = 1 + audience.count / 4;
+    do {
+        if (!first_due(m, q, &id, &slot)) {
+            break;
+        }
+        place_drop(m, q, MESSAGE_SCHEDULED);
+        gone_put(m, id, GONE_ROUTED);
+        (void)publish_held(m, q, &audience, &topic, id, &slot, &cost);
+    } while (cost < *budget);
+    topic_store(m, name, &topic);
+    *budget -= cost < *budget ? cost : *budget;
+}
+
+void timers_fire(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    if (*budget > 0) {
+        route_due(m, q, budget);
+    }
+    due_settle_bound(m, q, LANE_SCHEDULED);
+}
+
+int check_topic_modify(struct machine *m, const struct op_topic_modify *op,
+                       struct op_error *error)
+{
+    struct topic topic;
+
+    if (!topic_find(m, op->topic, &topic)) {
+        return topic_refuse(m, op->topic, error);
+    }
+    if (op->cursor.data != NULL && op->cursor.len != 8) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
+                      "this cursor is not from an answer to such a request");
+    }
+    if (queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS) == NULL) {
+        return refuse(&m->arena, error, HF_E_MESSAGE_NOT_FOUND,
+                      op->has_id ? "id" : "key",
+                      "there is no such message in this topic");
+    }
+    return HF_OK;
+}
+
+void apply_topic_modify(struct machine *m, const struct apply *a)
+{
+    const struct op_topic_modify *op = &a->request->topic_modify;
+    const struct op_modify change = op_as_modify(op);
+    struct op_modify_reply *reply = &a->reply->modify;
+    uint32_t budget = LIMIT_FIRE;
+    struct queue *q;
+
+    if (check_topic_modify(m, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    q = queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS);
+    if (modify_do(m, q, &change, a->command->actor, reply, &a->reply->error) == HF_OK &&
+        reply->state == MESSAGE_SCHEDULED && reply->due_ms <= m->now_ms) {
+        timers_fire(m, q, &budget);
+    }
+}
+
+bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key)
+{
+    const struct queue *q = queue_find_holding(&m->queues, topic, QUEUE_TIMERS);
+    uint64_t id = 0;
+
+    return q != NULL && keys_next(m, q->number, key, &id);
+}

@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""Timers and transactions of topics through the CLI and the HTTP API, on three nodes; the commands of docs/topics.md.
+
+usage: HOLDFAST_BUILD=build tests/cluster/held.py [TEST...]
+"""
+
+import concurrent.futures
+import json
+import os
+import re
+import subprocess
+import tempfile
+import time
+import unittest
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
+PATIENCE = 60
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def cluster(command, *more):
+    line = [ROOT / "deploy/local-cluster", command, *more, "--dir", os.getcwd() + "/cluster"]
+    return subprocess.check_output(line, text=True).strip()
+
+
+def setUpModule():
+    os.chdir(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
+    unittest.addModuleCleanup(cluster, "stop")
+    cluster("start", "--build", BUILD)
+    os.environ["HOLDFAST_CLUSTER"] = cluster("addresses")
+    os.environ["GATEWAY"] = cluster("gateway")
+
+
+def tool(line, code=0, stdin=None):
+    command = ["holdfast", *line.split(), "--timeout", f"{PATIENCE}s"]
+    done = subprocess.run(command, capture_output=True, text=True, input=stdin)
+    assert done.returncode == code, done
+    return done
+
+
+def rows(line, **how):
+    return [json.loads(row) for row in tool(line + " --json", **how).stdout.splitlines()]
+
+
+def api(operation, **fields):
+    request = urllib.request.Request(f"{os.environ['GATEWAY']}/v1/{operation}", json.dumps(fields).encode())
+    try:
+        with OPENER.open(request, timeout=2 * PATIENCE) as response:
+            return json.load(response)
+    except urllib.error.HTTPError as error:
+        with error:
+            return json.load(error)
+
+
+def metrics():
+    """Of all nodes."""
+    ports = [int(address.rsplit(":", 1)[1]) + 2 for address in os.environ["HOLDFAST_CLUSTER"].split(",")]
+    return "".join(OPENER.open(f"http://127.0.0.1:{port}/metrics").read().decode() for port in ports)
+
+
+def eventually(holds):
+    end = time.monotonic() + PATIENCE
+    while not holds():
+        assert time.monotonic() < end
+        time.sleep(0.05)
+
+
+def wait_for_a_waiter():
+    eventually(lambda: re.search(r"^holdfast_waiters [1-9]", metrics(), re.M))
+
+
+class Held(unittest.TestCase):
+    def setUp(self):
+        self.name = self.id().rsplit(".", 1)[1]
+        tool(f"topic create {self.name}")
+
+    def subscribe(self):
+        """The queue has the name of the topic."""
+        tool(f"queue create {self.name}")
+        tool(f"topic subscribe {self.name} {self.name}")
+
+    def bodies(self):
+        return [message["body"] for message in rows(f"receive {self.name} --max 256 --ack")]
+
+    def test_page(self):
+        blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/topics.md").read_text(), re.S)
+        subprocess.run(["bash", "-eo", "pipefail", "-c", "".join(blocks)], check=True, capture_output=True)
+        bodies = [message["body"] for message in rows("peek billing --limit 100")]
+        self.assertEqual([body for body in bodies if re.fullmatch(r"\w+ \d", body)], ["order 1", "remind 1", "order 3"])
+        self.assertEqual(rows("topic undecided orders") + rows("schedule list orders --topic"), [])
+
+    def test_timers(self):
+        t = self.name
+        tool(f"publish {t} --lines --delay 1h --route-when-due --key many", stdin="x\n" * 300)
+        first = rows(f"publish {t} one --delay 2h --route-when-due --dedup-id d")[0]["topic_message_id"]
+        self.assertTrue(rows(f"publish {t} one --delay 2h --route-when-due --dedup-id d")[0]["duplicate"])
+        self.subscribe()
+        self.assertEqual(rows(f"schedule list {t}"), [])
+        self.assertEqual(len(rows(f"schedule list {t} --topic --limit 1000")), 301)
+        self.assertEqual(rows(f"schedule get {t} {first} --topic")[0]["body"], "one")
+        self.assertIn("force", tool(f"topic delete {t}", code=1).stderr)
+        self.assertEqual(rows(f"schedule cancel {t} --topic --key many")[0]["messages"], 300)
+        due = rows(f"schedule reschedule {t} {first} --topic --delay 200ms")[0]["due_at"]
+        got = rows(f"receive {t} --wait {PATIENCE}s")[0]
+        self.assertEqual(got["topic_message_id"], first)
+        self.assertGreaterEqual(got["first_received_at"], due)
+        self.assertIn("routed", tool(f"schedule cancel {t} {first} --topic", code=1).stderr)
+
+    def test_recall(self):
+        t, entries = self.name, [{"body": "x", "delay": 3600000, "keys": ["k"]}]
+        self.subscribe()
+        api("publish", topic=t, entries=entries)
+        self.assertGreater(api("publish", topic=t, entries=entries, route_when_due=True)["results"][0]["due"], 0)
+        answers = [api("topic-recall", topic=t, key="k") for _ in range(3)]
+        self.assertEqual([(a["count"], a.get("more", False)) for a in answers], [(1, True), (1, False), (0, False)])
+
+    def test_decisions_outlive_the_leader(self):
+        t = self.name
+        kept, dropped, later = (api("topic-prepare", topic=t, send={"body": body})["id"] for body in "abc")
+        self.subscribe()
+        self.assertEqual(api("topic-decide", topic=t, id=kept, kind="commit")["count"], 1)
+        tool(f"topic rollback {t} {dropped}")
+        leader = cluster("leader")
+        cluster("kill", leader)
+        self.addCleanup(cluster, "start-node", leader)
+        self.assertTrue(rows(f"topic commit {t} {kept}")[0]["already"])
+        self.assertIn("was committed", tool(f"topic rollback {t} {kept}", code=1).stderr)
+        conflict = api("topic-decide", topic=t, id=dropped, kind="commit")
+        self.assertEqual((conflict["status"], conflict["gone_name"]), ("AlreadyDecided", "rolled back"))
+        tool(f"topic commit {t} {later}")
+        self.assertEqual(self.bodies(), ["a", "c"])
+
+    def test_a_waiting_check_gets_the_first_message_and_ends_with_its_topic(self):
+        t = self.name
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waiting = pool.submit(api, "topic-check", topic=t, wait=PATIENCE * 1000, max=5)
+            wait_for_a_waiter()
+            prepared = rows(f"publish {t} x --prepare --check-after 0")[0]["id"]
+            self.assertEqual([(m["id"], m["deliveries"]) for m in waiting.result()["messages"]], [(prepared, 1)])
+            tool(f"topic rollback {t} {prepared}")
+            waiting = pool.submit(api, "topic-check", topic=t, wait=PATIENCE * 1000)
+            wait_for_a_waiter()
+            tool(f"topic delete {t}")
+            self.assertEqual(waiting.result()["status"], "NotFound")
+
+    def test_parked(self):
+        t = self.name
+        self.subscribe()
+        tool(f"topic set {t} --check-after 0 --check-interval 1s --check-max 1")
+        parked = rows(f"publish {t} x --prepare")[0]["id"]
+        tool(f"publish {t} y --prepare --check-after 1h")
+        self.assertEqual(len(rows(f"topic check {t} --max 5")), 1)
+        eventually(lambda: rows(f"topic show {t}")[0]["parked"] == 1)
+        self.assertEqual([m["state"] for m in rows(f"topic undecided {t}")], ["parked", "scheduled"])
+        self.assertIn(f'holdfast_topic_messages{{topic="{t}",state="parked"}} 1\n', metrics())
+        self.assertEqual(rows(f"topic check {t}"), [])
+        tool(f"topic commit {t} {parked}")
+        self.assertEqual(self.bodies(), ["x"])
+
+    def test_wrong_flags(self):
+        for flags in ("--prepare --delay 1s", "--prepare --route-when-due", "--check-after 1s"):
+            self.assertIn("--prepare", tool(f"publish {self.name} x {flags}", code=2).stderr)
+        tool(f"send {self.name} x --prepare", code=2)
+        self.assertIn("topic", tool("publish nowhere x --prepare", code=1).stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,469 @@
+/* model_held.c: messages that topics hold: timers and prepared messages. Nothing leaves the list;
+ * a message that is gone stays in it with the reason. */
+#include "proto/check.h"
+#include "tests/machine/model_inside.h"
+
+#include <stdlib.h>
+
+static struct model_topic *topic_of(struct model *m, struct slice name)
+{
+    return &m->topics[name.data[1] - '0'];
+}
+
+/* The number of the holding queue, which is created at its first use. */
+static uint32_t holder(struct model *m, struct model_topic *t, bool prepared)
+{
+    if (t->holder[prepared] == 0) {
+        t->holder[prepared] = m->next_queue++;
+    }
+    return t->holder[prepared];
+}
+
+static bool is_in(const struct model_held *h, uint32_t queue)
+{
+    return h->queue == queue && h->state != MESSAGE_DELETED;
+}
+
+uint64_t model_held_count(const struct model *m, uint32_t queue,
+                          enum message_state state)
+{
+    uint64_t n = 0;
+
+    for (uint32_t i = 0; i < m->held_count; i++) {
+        n += is_in(&m->held[i], queue) && (state == 0 || m->held[i].state == state);
+    }
+    return n;
+}
+
+void model_held_done(struct model *m)
+{
+    for (uint32_t i = 0; i < m->held_count; i++) {
+        free(m->held[i].bytes);
+    }
+    free(m->held);
+}
+
+static struct model_held *add(struct model *m, const struct op_send_entry *e)
+{
+    struct model_held *h;
+    size_t size = 1;
+
+    m->held = realloc(m->held, (m->held_count + 1) * sizeof *m->held);
+    CHECK(m->held != NULL);
+    h = &m->held[m->held_count++];
+    *h = (struct model_held){.id = m->next_id++, .sent_ms = m->now_ms, .entry = *e};
+
+    struct slice *const parts[] = {
+        &h->entry.body,  &h->entry.attributes, &h->entry.tag,     &h->entry.keys,
+        &h->entry.group, &h->entry.retry,      &h->entry.dedup_id};
+
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        size += parts[i]->len;
+    }
+    h->bytes = malloc(size);
+    CHECK(h->bytes != NULL);
+    size = 0;
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        if (parts[i]->data != NULL) {
+            parts[i]->data = memcpy(h->bytes + size, parts[i]->data, parts[i]->len);
+            size += parts[i]->len;
+        }
+    }
+    return h;
+}
+
+static struct model_held *sent_before(struct model *m, uint32_t queue,
+                                      const struct op_send_entry *e)
+{
+    for (uint32_t i = 0; e->dedup_id.data != NULL && i < m->held_count; i++) {
+        struct model_held *h = &m->held[i];
+
+        if (h->queue == queue && h->sent_ms + MODEL_MEMORY_MS > m->now_ms &&
+            slice_equal(h->entry.dedup_id, e->dedup_id)) {
+            return h;
+        }
+    }
+    return NULL;
+}
+
+/* The status; on success `wanted` has the id, the due time and whether it is a duplicate. */
+static int hold(struct model *m, struct model_topic *t, bool prepared,
+                const struct op_send_entry *e, int64_t due_ms,
+                struct op_publish_result *wanted)
+{
+    const struct model_config none = {0};
+    uint32_t queue = holder(m, t, prepared);
+    struct model_held *h = sent_before(m, queue, e);
+    struct op_send_entry copy = *e;
+    int targets[MODEL_QUEUES];
+    int64_t due[MODEL_QUEUES];
+    int status = HF_OK;
+
+    copy.delay.set = copy.deliver_at.set = false;
+    if (h == NULL && model_targets(m, t, &copy, targets, due, &status) < 0) {
+        return status;
+    }
+    if (!model_retry_fits(&none, model_retry_of(e->retry))) {
+        return HF_E_INVALID_ARGUMENT;
+    }
+    wanted->duplicate = h != NULL;
+    if (h == NULL && t->max_held != 0 && model_held_count(m, queue, 0) >= t->max_held) {
+        return HF_E_QUEUE_FULL;
+    }
+    if (h == NULL) {
+        h = add(m, e);
+        h->queue = queue;
+        h->due_ms = h->position_ms = h->first_due_ms = due_ms;
+        h->state = prepared && due_ms <= m->now_ms ? MESSAGE_READY : MESSAGE_SCHEDULED;
+    }
+    wanted->topic_message_id = (struct message_id){(uint64_t)h->sent_ms << 16, h->id};
+    wanted->due_ms = h->first_due_ms;
+    return HF_OK;
+}
+
+static bool same_id(struct model *m, struct message_id got, struct message_id wanted)
+{
+    return (got.high == wanted.high && got.low == wanted.low) ||
+           model_differ(m, "held as %llu, should be %llu", (unsigned long long)got.low,
+                        (unsigned long long)wanted.low);
+}
+
+static int64_t due_of(const struct model *m, struct optional_ms delay,
+                      struct optional_ms at)
+{
+    return delay.set                        ? m->now_ms + delay.value
+           : at.set && at.value > m->now_ms ? at.value
+                                            : m->now_ms;
+}
+
+bool model_hold_timer(struct model *m, struct model_topic *t,
+                      const struct op_send_entry *e,
+                      const struct op_publish_result *got, bool *accepted)
+{
+    struct op_publish_result wanted = {0};
+    int status = hold(m, t, false, e, due_of(m, e->delay, e->deliver_at), &wanted);
+
+    *accepted = *accepted || status == HF_OK;
+    if (status != HF_OK || got->error.status != HF_OK) {
+        return model_same_status(m, got->error.status, status);
+    }
+    return same_id(m, got->topic_message_id, wanted.topic_message_id) &&
+           ((got->due_ms == wanted.due_ms && got->duplicate == wanted.duplicate &&
+             got->queues == 0) ||
+            model_differ(m, "the timer is due at %lld, should be %lld",
+                         (long long)got->due_ms, (long long)wanted.due_ms));
+}
+
+static void leave(struct model *m, struct model_held *h, enum gone_reason why)
+{
+    h->state = MESSAGE_DELETED;
+    model_remember(m, h->id, why, 0);
+}
+
+/* Every matching subscriber takes it, whatever its limits. */
+static uint32_t route(struct model *m, struct model_topic *t, struct model_held *h)
+{
+    bool timer = h->queue == t->holder[0];
+    int targets[MODEL_QUEUES];
+    int count = model_targets(m, t, &h->entry, targets, NULL, NULL);
+
+    for (int i = 0; i < count; i++) {
+        struct model_config *c = &m->queues[targets[i]].config;
+        int64_t delay = timer ? 0 : c->delay < c->max_delay ? c->delay : c->max_delay;
+        int64_t on_full = c->on_full;
+
+        if (!model_can_displace(m, targets[i],
+                                h->entry.body.len + h->entry.attributes.len)) {
+            c->on_full = 0;
+        }
+        model_add_message(m, targets[i], &h->entry, m->now_ms + delay);
+        m->messages[m->count - 1].sent_ms = h->sent_ms;
+        c->on_full = on_full;
+    }
+    t->published++;
+    t->unrouted += count == 0;
+    leave(m, h, GONE_ROUTED);
+    return (uint32_t)count;
+}
+
+static uint32_t rank_of(const struct model_held *h)
+{
+    return h->entry.has_rank        ? (uint32_t)h->entry.rank
+           : h->entry.priority != 0 ? h->entry.priority
+                                    : 8;
+}
+
+/* The first in a state whose time has come: by priority if it is ready, then by time. */
+static struct model_held *first(struct model *m, uint32_t queue,
+                                enum message_state state)
+{
+    struct model_held *best = NULL;
+
+    for (uint32_t i = 0; i < m->held_count; i++) {
+        struct model_held *h = &m->held[i];
+
+        if (h->queue != queue || h->state != state || h->position_ms > m->now_ms) {
+            continue;
+        }
+        if (best == NULL || (state == MESSAGE_READY && rank_of(h) != rank_of(best)
+                                 ? rank_of(h) < rank_of(best)
+                                 : h->position_ms < best->position_ms)) {
+            best = h;
+        }
+    }
+    return best;
+}
+
+static void fire_timers(struct model *m, struct model_topic *t)
+{
+    struct model_held *h;
+
+    while ((h = first(m, t->holder[0], MESSAGE_SCHEDULED)) != NULL) {
+        (void)route(m, t, h);
+    }
+}
+
+void model_held_fire(struct model *m, int topic)
+{
+    struct model_topic *t = &m->topics[topic];
+
+    fire_timers(m, t);
+    for (uint32_t i = 0; i < m->held_count; i++) {
+        struct model_held *h = &m->held[i];
+
+        if (!is_in(h, t->holder[1]) || h->due_ms > m->now_ms) {
+            continue;
+        }
+        if (h->state == MESSAGE_SCHEDULED) {
+            h->state = MESSAGE_READY;
+        } else if (h->state == MESSAGE_LEASED && m->grace_ms <= m->now_ms) {
+            h->state = h->checks >= (t->check_max != 0 ? t->check_max : 15)
+                           ? MESSAGE_PARKED
+                           : MESSAGE_READY;
+        }
+    }
+}
+
+static bool prepare(struct model *m, struct model_topic *t,
+                    const struct op_topic_prepare *op, const struct op_reply *reply)
+{
+    int64_t after_ms = op->check_after.set  ? op->check_after.value
+                       : t->check_after.set ? t->check_after.value
+                                            : 6000;
+    struct op_publish_result wanted = {0};
+    struct model_session *s = NULL;
+    struct model_result *known = NULL;
+    int status = HF_OK;
+
+    if (op->session.data != NULL) {
+        status = model_number(m, op->session, op->epoch, op->sequence, MODEL_PREPARE,
+                              &s, &known);
+    }
+    if (!t->exists && known == NULL) {
+        status = HF_E_NOT_FOUND;
+    } else if (status == HF_OK && known != NULL) {
+        wanted.topic_message_id = (struct message_id){
+            (uint64_t)known->entries[0].sent_ms << 16, known->entries[0].id};
+        wanted.duplicate = true;
+    } else if (status == HF_OK) {
+        status = hold(m, t, true, op->send, m->now_ms + after_ms, &wanted);
+        if (s != NULL) {
+            s->used_ms = m->now_ms;
+        }
+        if (s != NULL && status == HF_OK &&
+            (known = model_keep_number(s, op->sequence, 1)) != NULL) {
+            known->kind = MODEL_PREPARE;
+            known->entries[0].id = wanted.topic_message_id.low;
+            known->entries[0].sent_ms = (int64_t)(wanted.topic_message_id.high >> 16);
+        }
+    }
+    if (status != HF_OK || reply->error.status != HF_OK) {
+        return model_same_status(m, reply->error.status, status);
+    }
+    return same_id(m, reply->topic_prepare.id, wanted.topic_message_id) &&
+           (reply->topic_prepare.duplicate == wanted.duplicate ||
+            model_differ(m, "duplicate should be %d", wanted.duplicate));
+}
+
+static struct model_held *find(struct model *m, uint32_t queue, struct message_id id)
+{
+    for (uint32_t i = 0; i < m->held_count; i++) {
+        if (m->held[i].queue == queue && m->held[i].id == id.low &&
+            (uint64_t)m->held[i].sent_ms << 16 == id.high) {
+            return &m->held[i];
+        }
+    }
+    return NULL;
+}
+
+static bool decide(struct model *m, struct model_topic *t,
+                   const struct op_topic_decide *op, const struct op_reply *reply)
+{
+    struct model_held *h = find(m, t->holder[1], op->id);
+    enum gone_reason wanted =
+        op->kind == DECISION_COMMIT ? GONE_ROUTED : GONE_ROLLED_BACK;
+    bool already = h != NULL && h->state == MESSAGE_DELETED;
+    uint32_t queues = 0;
+    uint32_t word;
+    enum gone_reason gone = model_recall(m, op->id.low, &word);
+
+    if (h == NULL || (already && gone == GONE_UNKNOWN)) {
+        return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
+    }
+    if (already && gone != wanted) {
+        return model_same_status(m, reply->error.status, HF_E_ALREADY_DECIDED) &&
+               (reply->error.gone == gone ||
+                model_differ(m, "gone should be %d", (int)gone));
+    }
+    if (!already && op->kind == DECISION_COMMIT) {
+        queues = route(m, t, h);
+    } else if (!already) {
+        leave(m, h, GONE_ROLLED_BACK);
+    }
+    return model_same_status(m, reply->error.status, HF_OK) &&
+           ((reply->topic_decide.queues == queues &&
+             reply->topic_decide.already == already) ||
+            model_differ(m, "decided for %u queues, should be %u; already %d",
+                         reply->topic_decide.queues, queues, already));
+}
+
+static bool shows(struct model *m, const struct model_held *h,
+                  const struct op_message *got)
+{
+    return (got->id.low == h->id && got->state == h->state &&
+            got->deliveries == h->checks && got->receipt.data == NULL &&
+            slice_equal(got->body, h->entry.body) &&
+            slice_equal(got->group, h->entry.group) &&
+            (h->state == MESSAGE_READY || h->state == MESSAGE_PARKED ||
+             got->next_visible_at == h->due_ms)) ||
+           model_differ(m, "held message %llu in state %d is shown as %llu in state %d",
+                        (unsigned long long)h->id, (int)h->state,
+                        (unsigned long long)got->id.low, (int)got->state);
+}
+
+static bool check(struct model *m, struct model_topic *t,
+                  const struct op_topic_check *op, const struct op_reply *reply)
+{
+    uint32_t queue = holder(m, t, true);
+    struct model_held *h;
+    uint32_t n = 0;
+
+    for (; n < op->max && (h = first(m, queue, MESSAGE_READY)) != NULL; n++) {
+        h->state = MESSAGE_LEASED;
+        h->due_ms =
+            m->now_ms + (t->check_interval_ms != 0 ? t->check_interval_ms : 30000);
+        h->checks++;
+        if (n < reply->receive.count && !shows(m, h, &reply->receive.messages[n])) {
+            return false;
+        }
+    }
+    return model_same_status(m, reply->error.status, HF_OK) &&
+           (n == reply->receive.count ||
+            model_differ(m, "%u checks, should be %u", reply->receive.count, n));
+}
+
+static bool is_named(const struct model_held *h, const struct op_topic_modify *op)
+{
+    if (op->has_id) {
+        return h->id == op->id.low && (uint64_t)h->sent_ms << 16 == op->id.high;
+    }
+    return (model_keys(h->entry.keys) & 1u << (op->key.data[1] - '0')) != 0 &&
+           (op->cursor.data == NULL || h->id > op->cursor.data[7]);
+}
+
+static bool modify(struct model *m, struct model_topic *t,
+                   const struct op_topic_modify *op, const struct op_reply *reply)
+{
+    int64_t due_ms = due_of(m, op->delay, op->deliver_at);
+    int status = HF_E_MESSAGE_NOT_FOUND;
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < m->held_count; i++) {
+        struct model_held *h = &m->held[i];
+
+        if (!is_in(h, t->holder[0]) || !is_named(h, op)) {
+            continue;
+        }
+        if (op->if_version != 0 && op->if_version != h->version + 1u) {
+            status = HF_E_VERSION_MISMATCH;
+            continue;
+        }
+        count++;
+        h->version++;
+        h->due_ms = h->position_ms = due_ms;
+        if (op->kind == MODIFY_CANCEL) {
+            leave(m, h, GONE_CANCELLED);
+        }
+    }
+    if (count > 0 && op->kind != MODIFY_CANCEL && due_ms <= m->now_ms) {
+        fire_timers(m, t);
+    }
+    return model_same_status(m, reply->error.status, count > 0 ? HF_OK : status) &&
+           (reply->modify.count == count ||
+            model_differ(m, "%llu timers changed, should be %llu",
+                         (unsigned long long)reply->modify.count,
+                         (unsigned long long)count));
+}
+
+static bool set(struct model *m, struct model_topic *t, const struct op_topic_set *op,
+                const struct op_reply *reply)
+{
+    (void)holder(m, t, true);
+    if (op->has_max_held) {
+        (void)holder(m, t, false);
+        t->max_held = (uint64_t)op->max_held;
+    }
+    t->check_after = op->check_after.set ? op->check_after : t->check_after;
+    t->check_interval_ms =
+        op->check_interval_ms != 0 ? op->check_interval_ms : t->check_interval_ms;
+    t->check_max = op->check_max != 0 ? op->check_max : t->check_max;
+    return model_same_status(m, reply->error.status, HF_OK);
+}
+
+bool model_held(struct model *m, const struct op_request *q,
+                const struct op_reply *reply)
+{
+    struct model_topic *t =
+        topic_of(m, q->op == OP_TOPIC_PREPARE  ? q->topic_prepare.topic
+                    : q->op == OP_TOPIC_DECIDE ? q->topic_decide.topic
+                    : q->op == OP_TOPIC_CHECK  ? q->topic_check.topic
+                    : q->op == OP_TOPIC_MODIFY ? q->topic_modify.topic
+                                               : q->topic_set.topic);
+
+    if (q->op == OP_TOPIC_PREPARE) {
+        return prepare(m, t, &q->topic_prepare, reply);
+    }
+    if (!t->exists) {
+        return model_same_status(m, reply->error.status, HF_E_NOT_FOUND);
+    }
+    switch (q->op) {
+    case OP_TOPIC_DECIDE:
+        return decide(m, t, &q->topic_decide, reply);
+    case OP_TOPIC_CHECK:
+        return check(m, t, &q->topic_check, reply);
+    case OP_TOPIC_MODIFY:
+        return modify(m, t, &q->topic_modify, reply);
+    default:
+        return set(m, t, &q->topic_set, reply);
+    }
+}
+
+bool model_check_held(struct model *m, int topic, bool prepared,
+                      const struct op_receive_reply *all)
+{
+    uint32_t queue = m->topics[topic].holder[prepared];
+
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct model_held *h = find(m, queue, all->messages[i].id);
+
+        if (h == NULL) {
+            return model_differ(m, "t%d shows a message that it never held", topic);
+        }
+        if (!shows(m, h, &all->messages[i])) {
+            return false;
+        }
+    }
+    return all->count == model_held_count(m, queue, 0) ||
+           model_differ(m, "t%d shows %u held messages, should be %llu", topic,
+                        all->count, (unsigned long long)model_held_count(m, queue, 0));
+}
