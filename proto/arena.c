@@ -112,7 +112,12 @@ static bool arena_room(struct arena *a, size_t bytes)
     return true;
 }
 
-void *arena_get(struct arena *a, size_t bytes)
+static size_t rounded(size_t bytes)
+{
+    return bytes == 0 ? ARENA_ALIGN : (bytes + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
+}
+
+void *arena_reserve(struct arena *a, size_t bytes)
 {
     void *p;
 
@@ -120,8 +125,7 @@ void *arena_get(struct arena *a, size_t bytes)
         a->failed = true;
         return NULL; /* no machine has it, and the rounding below must not wrap */
     }
-    bytes = bytes == 0 ? ARENA_ALIGN
-                       : (bytes + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
+    bytes = rounded(bytes);
     if (bytes > a->max_bytes - a->used_bytes || !arena_room(a, bytes)) {
         a->failed = true;
         return NULL;
@@ -131,8 +135,14 @@ void *arena_get(struct arena *a, size_t bytes)
     a->free_bytes -= bytes;
     a->used_bytes += bytes;
     UNPOISON(p, bytes);
-    memset(p, 0, bytes);
     return p;
+}
+
+void *arena_get(struct arena *a, size_t bytes)
+{
+    void *p = arena_reserve(a, bytes);
+
+    return p != NULL ? memset(p, 0, rounded(bytes)) : NULL;
 }
 
 void *arena_copy(struct arena *a, const void *data, size_t bytes)

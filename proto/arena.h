@@ -31,6 +31,8 @@ void arena_reset(struct arena *a);
 /* Zeroed memory aligned for any type; NULL when max_bytes or the machine's memory is
  * exhausted. Borrowed until the next reset. */
 void *arena_get(struct arena *a, size_t bytes);
+/* The same, but not zeroed: for a large array of which little may be used. */
+void *arena_reserve(struct arena *a, size_t bytes);
 
 /* A copy of `bytes` bytes. */
 void *arena_copy(struct arena *a, const void *data, size_t bytes);

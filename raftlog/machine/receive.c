@@ -385,8 +385,9 @@ void apply_receive(struct machine *m, const struct apply *a)
             return;
         }
     }
-    claims = apply_array(m, op->max, sizeof *claims);
+    claims = arena_reserve(&m->arena, op->max * sizeof *claims); /* over 2 KiB each */
     if (claims == NULL) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
         return;
     }
     first = queue_find(&m->queues, op->queues[0]);
