@@ -60,7 +60,7 @@ static int ask(struct selection *s, const struct op_request *request,
         return TOOL_REFUSED;
     }
     call->request = *request;
-    call->read = request->op == OP_FAILED_LIST;
+    call->read = op_is_read(request->op);
     return client_ask(tool_client(s->t), call, convert, answer, &error) == HF_OK
                ? TOOL_DONE
                : tool_refused(s->t, s->t->words[0], &error);
@@ -242,11 +242,35 @@ static int list_errors(struct selection *s, int64_t limit)
     return rc;
 }
 
+/* People also ask this of the dead-letter queue, where "no dead letters" would mislead. */
+static int hint_at_sources(struct selection *s)
+{
+    const struct op_request request = {.op = OP_QUEUE_SHOW,
+                                       .queue_show.queue = slice_text(s->t->words[0])};
+    struct client_answer *answer = NULL;
+    int rc = ask(s, &request, NULL, &answer);
+
+    if (rc != TOOL_DONE) {
+        return rc;
+    }
+    if (answer->reply.queue_list.count == 1 &&
+        answer->reply.queue_list.queues[0].dead_held > 0) {
+        (void)fflush(stdout); /* a failed write shows in ferror at the end */
+        format_print(stderr,
+                     "holdfast: failed list: %s holds dead letters of other queues (%" PRIu64
+                     "): name the queue in which they failed\n",
+                     s->t->words[0], answer->reply.queue_list.queues[0].dead_held);
+    }
+    client_answer_free(answer);
+    return TOOL_DONE;
+}
+
 int tool_failed_list(struct tool *t)
 {
     struct selection s;
     int64_t limit = 0;
     bool has_limit;
+    int rc;
 
     read_selection(t, &s);
     if (s.all && tool_flag(t, "error") != NULL) {
@@ -259,8 +283,9 @@ int tool_failed_list(struct tool *t)
     if (!has_limit) {
         limit = t->json ? INT64_MAX : LIST_DEFAULT;
     }
-    return s.all || tool_flag(t, "error") != NULL ? list_messages(&s, limit)
+    rc = s.all || tool_flag(t, "error") != NULL ? list_messages(&s, limit)
                                                   : list_errors(&s, limit);
+    return rc == TOOL_DONE && !t->json ? hint_at_sources(&s) : rc;
 }
 
 /* ---- retry and delete ---- */
