@@ -256,10 +256,11 @@ static int hint_at_sources(struct selection *s)
     if (answer->reply.queue_list.count == 1 &&
         answer->reply.queue_list.queues[0].dead_held > 0) {
         (void)fflush(stdout); /* a failed write shows in ferror at the end */
-        format_print(stderr,
-                     "holdfast: failed list: %s holds dead letters of other queues (%" PRIu64
-                     "): name the queue in which they failed\n",
-                     s->t->words[0], answer->reply.queue_list.queues[0].dead_held);
+        format_print(
+            stderr,
+            "holdfast: failed list: %s holds dead letters of other queues (%" PRIu64
+            "): name the queue in which they failed\n",
+            s->t->words[0], answer->reply.queue_list.queues[0].dead_held);
     }
     client_answer_free(answer);
     return TOOL_DONE;
@@ -284,7 +285,7 @@ int tool_failed_list(struct tool *t)
         limit = t->json ? INT64_MAX : LIST_DEFAULT;
     }
     rc = s.all || tool_flag(t, "error") != NULL ? list_messages(&s, limit)
-                                                  : list_errors(&s, limit);
+                                                : list_errors(&s, limit);
     return rc == TOOL_DONE && !t->json ? hint_at_sources(&s) : rc;
 }
 

@@ -25,6 +25,7 @@
  * such a signal waits for DOUBT_MS until it is known what that was. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_level.h"
 #include "broker/tool/tool_spawn.h"
 #include "broker/tool/tool_terminal.h"
 #include "proto/error_text.h"
@@ -104,6 +105,7 @@ struct worker {
     uint64_t done[HF_PARK + 1];
     uint64_t lost;
     uint64_t by_command;
+    bool short_reasons; /* the cluster keeps only the first LIMIT_REASON bytes */
     const char *failed_queue; /* of the last command that failed */
     char failed_reason[ERROR_TEXT_SUMMARY + 1];
 };
@@ -257,7 +259,10 @@ static void settle(struct work *work, enum hf_settle_kind kind)
         struct slice summary =
             error_text_summary(slice_of(work->command.reason, work->command.reason_len));
 
-        work->entry.reason = hf_data(work->command.reason, work->command.reason_len);
+        work->entry.reason =
+            w->short_reasons && work->command.reason_len > LIMIT_REASON
+                ? hf_data(summary.data, summary.len)
+                : hf_data(work->command.reason, work->command.reason_len);
         w->failed_queue = work->source->queue;
         snprintf(w->failed_reason, sizeof w->failed_reason, "%.*s",
                  (int)summary.len, (const char *)summary.data);
@@ -736,6 +741,7 @@ int tool_worker(struct tool *t)
     } else {
         struct terminal_relay *relay = terminal_relay_open();
 
+        w.short_reasons = tool_level_is_below(w.client, 4);
         rc = work_off(&w);
         terminal_relay_close(relay);
         hf_client_close(w.client);

@@ -472,7 +472,9 @@ uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
 
 uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which)
 {
-    return info_of(queues, which)->dead;
+    const struct op_queue_info *info = info_of(queues, which);
+
+    return info->dead > info->parked ? info->dead : info->parked; /* 0.2.0 has no `dead` */
 }
 
 int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which)
