@@ -14,10 +14,11 @@ const failoverGrace = wire.LimitGraceMs * time.Millisecond
 // A job is a message that a worker holds. The worker's mutex guards the fields below the first group.
 type job struct {
 	message                  *Message
-	ctx                      context.Context
-	cancel                   context.CancelCauseFunc
 	lease, interval, minLife time.Duration
 
+	next     *job                    // the next message of its run
+	cancel   context.CancelCauseFunc // nil until the handler starts
+	outcome  outcome
 	deadline time.Time // the end of the lease, on the local clock
 	renewAt  time.Time
 	giveUpAt time.Time // zero until the handler starts
@@ -31,7 +32,6 @@ type job struct {
 func (w *worker) hold(record *wire.Message, clock clock) *job {
 	left := record.NextVisibleAt.Sub(clock.cluster)
 	j := &job{message: w.queue.newMessage(record), lease: w.lease, interval: w.interval, minLife: w.minLife}
-	j.ctx, j.cancel = context.WithCancelCause(w.handling)
 	granted := left
 	if !record.LeasedSince.IsZero() { // a repeated delivery has less than its whole lease left
 		granted = record.NextVisibleAt.Sub(record.LeasedSince)
@@ -57,15 +57,15 @@ func (j *job) setDeadline(deadline time.Time) {
 
 func (j *job) lose(cause error) {
 	j.lost = true
-	j.cancel(cause)
+	if j.cancel != nil {
+		j.cancel(cause)
+	}
 }
 
-// start reports whether enough of the lease is left to run the handler.
+// start reports whether enough of the lease is left to run the handler. w.mu is held.
 func (w *worker) start(j *job) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	now := time.Now()
-	if j.deadline.Sub(now) < j.minLife {
+	if j.lost || j.deadline.Sub(now) < j.minLife {
 		return false
 	}
 	j.giveUpAt = now.Add(w.giveUpAfter)

@@ -67,6 +67,12 @@ type settleKey struct {
 	untouched bool
 }
 
+func (o outcome) key(queue string) settleKey { return settleKey{queue, o.kind, o.untouched} }
+
+func (o outcome) entry(m *Message) wire.SettleEntry {
+	return wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
+}
+
 // settled is the cluster's response for one receipt.
 type settled struct {
 	state    wire.MessageState
@@ -88,8 +94,8 @@ func bothEnds(reason string) string {
 func (m *Message) settle(ctx context.Context, o outcome) settled {
 	ctx, cancel := context.WithTimeout(ctx, m.client.options.Timeout)
 	defer cancel()
-	entry := wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
-	result, err := m.client.settles.do(ctx, settleKey{m.Queue, o.kind, o.untouched}, entry, len(entry.Reason))
+	entry := o.entry(m)
+	result, err := m.client.settles.do(ctx, o.key(m.Queue), entry, len(entry.Reason))
 	if err != nil {
 		result.err = err
 	}

@@ -142,16 +142,16 @@ func (w *worker) receive(s *subscription, conn *conn, reply *wire.Reply) (more b
 	if len(delivery.Messages) > 0 {
 		binary.BigEndian.PutUint64(w.attempt[8:], binary.BigEndian.Uint64(w.attempt[8:])+1)
 	}
-	var runs [][]*job
+	var previous *job
 	for i := range delivery.Messages {
 		j := w.hold(&delivery.Messages[i], conn.clock)
-		if !j.message.Follows || i == 0 {
-			runs = append(runs, nil)
+		if previous != nil && j.message.Follows {
+			previous.next = j
+		} else {
+			w.waiting = append(w.waiting, j)
 		}
-		runs[len(runs)-1] = append(runs[len(runs)-1], j)
+		previous = j
 	}
-	for _, run := range runs {
-		go w.process(run)
-	}
+	w.dispatch()
 	return delivery.More, nil
 }

@@ -15,8 +15,25 @@ import (
 // A stopping worker waits this long for the handlers that it has cancelled.
 const cancelledHandlerWait = 5 * time.Second
 
+var errGoexit = errors.New("the handler exited its goroutine")
+
+// A pool starts its goroutines one at a time, and each starts the next if work is left. Short jobs
+// therefore share a few goroutines, while jobs that block get one each.
+type pool struct {
+	limit, running int
+	starting       bool // the new goroutine resets it
+}
+
+func (p *pool) grow(run func()) {
+	if !p.starting && p.running < p.limit {
+		p.starting = true
+		p.running++
+		go run()
+	}
+}
+
 // A worker holds up to concurrency+ahead messages. One goroutine keeps its subscription, one renews its
-// leases, and each run of messages has one that handles and settles them.
+// leases, one pool runs the handlers, and another sends their outcomes.
 type worker struct {
 	workOptions
 	queue   *Queue
@@ -25,15 +42,18 @@ type worker struct {
 	log     *slog.Logger
 
 	accepting context.Context // ends when the worker begins to stop
-	handling  context.Context // the parent of the handlers' contexts
+	values    context.Context // the parent of the handlers' contexts, which never ends
 	alive     context.Context // ends when Work returns
 
-	slots      chan struct{} // one element for each running handler
 	freed      chan struct{} // a job has ended
 	reschedule chan struct{} // the renewer has to look at the jobs
 
 	mu        sync.Mutex
 	jobs      map[*job]struct{}
+	waiting   []*job // for a handler
+	unsettled []*job // with an outcome that was not sent
+	handlers  pool
+	settlers  pool
 	nextCheck time.Time // when the renewer wakes by itself
 	attempt   []byte    // of the first delivery that has not arrived
 }
@@ -64,12 +84,13 @@ func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption
 	accepting, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(c.closing, stop)()
-	alive, end := context.WithCancel(context.WithoutCancel(ctx))
-	handling, cancelHandlers := context.WithCancelCause(alive)
+	values := context.WithoutCancel(ctx)
+	alive, end := context.WithCancel(values)
 	w := &worker{
 		workOptions: settings, queue: q, client: c, handler: handler, log: c.options.Logger.With("queue", q.name),
-		accepting: accepting, handling: handling, alive: alive,
-		slots: make(chan struct{}, settings.concurrency), freed: make(chan struct{}, 1), reschedule: make(chan struct{}, 1),
+		accepting: accepting, values: values, alive: alive,
+		handlers: pool{limit: settings.concurrency}, settlers: pool{limit: flightsPerKey},
+		freed: make(chan struct{}, 1), reschedule: make(chan struct{}, 1),
 		jobs: map[*job]struct{}{}, attempt: randomID(),
 	}
 	var renewals sync.WaitGroup
@@ -79,11 +100,16 @@ func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption
 	defer end()
 
 	graceEnds := make(chan time.Time, 1)
-	defer context.AfterFunc(accepting, func() { graceEnds <- time.Now().Add(w.grace) })()
+	defer context.AfterFunc(accepting, func() {
+		graceEnds <- time.Now().Add(w.grace)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.dispatch()
+	})()
 	err = w.keepSubscribed()
 	stop()
 	w.awaitJobs(time.Until(<-graceEnds), false)
-	cancelHandlers(ErrStopped)
+	w.cancelHandlers()
 	w.awaitJobs(cancelledHandlerWait, false)
 	w.awaitJobs(c.options.Timeout, true)
 	return err
@@ -113,45 +139,83 @@ func (w *worker) awaitJobs(limit time.Duration, onlySettling bool) {
 	}
 }
 
-// process handles the messages of a run, each after the cluster has confirmed that the previous one is gone.
-func (w *worker) process(run []*job) {
-	for len(run) > 0 {
-		result := w.settle(run[0], w.handle(run[0]))
-		w.forget(run[0])
-		run = run[1:]
-		if result.err == nil && result.state == wire.MessageDeleted && !result.late {
-			continue
+// cancelHandlers ends the grace period.
+func (w *worker) cancelHandlers() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for j := range w.jobs {
+		if j.cancel != nil {
+			j.cancel(ErrStopped)
 		}
-		// The rest of the run goes back with its first message.
-		returned := hasStatus(result.err, wire.StatusStaleReceipt) ||
-			result.err == nil && (result.state == wire.MessageReady || result.state == wire.MessageScheduled)
-		if len(run) > 0 && !returned {
-			w.settle(run[0], notStarted)
-		}
-		w.forget(run...)
-		return
 	}
 }
 
-var notStarted = outcome{kind: wire.SettleRelease, untouched: true}
+// dispatch sees to it that the waiting jobs are handled, or released if the worker stops. w.mu is held.
+func (w *worker) dispatch() {
+	for len(w.waiting) > 0 && w.accepting.Err() != nil {
+		w.settle(w.nextWaiting(), notStarted)
+	}
+	if len(w.waiting) > 0 {
+		w.handlers.grow(w.serve)
+	}
+}
 
-// handle waits for a free slot and runs the handler, unless the worker stops or the lease runs short first.
-func (w *worker) handle(j *job) outcome {
-	select {
-	case w.slots <- struct{}{}:
-		defer func() { <-w.slots }()
-	case <-w.accepting.Done():
-	case <-j.ctx.Done():
+func (w *worker) nextWaiting() *job {
+	j := w.waiting[0]
+	w.waiting[0], w.waiting = nil, w.waiting[1:]
+	return j
+}
+
+// serve handles one job after the other, until none is waiting.
+func (w *worker) serve() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer func() { // also if a handler calls runtime.Goexit
+		w.handlers.running--
+		w.dispatch()
+	}()
+	w.handlers.starting = false
+	for len(w.waiting) > 0 && w.accepting.Err() == nil {
+		j := w.nextWaiting()
+		w.dispatch()
+		if w.start(j) {
+			w.handle(j)
+		} else {
+			w.settle(j, notStarted)
+		}
 	}
-	if w.accepting.Err() != nil || j.ctx.Err() != nil || !w.start(j) {
-		return notStarted
+}
+
+// handle runs the handler, and queues its outcome however it ends. w.mu is held, except meanwhile.
+func (w *worker) handle(j *job) {
+	ctx, cancel := context.WithCancelCause(w.values)
+	j.cancel = cancel
+	w.mu.Unlock()
+	err := errGoexit
+	defer func() {
+		if value := recover(); value != nil {
+			stack := string(debug.Stack())
+			err = fmt.Errorf("panic: %v\n\n%s", value, stack)
+			w.log.Error("holdfast: the handler panicked", "panic", value, "stack", stack)
+		}
+		o := w.judge(j, err, context.Cause(ctx))
+		cancel(nil)
+		w.mu.Lock()
+		w.settle(j, o)
+	}()
+	if hook := w.client.options.Hooks.Handle; hook != nil {
+		err = hook(ctx, j.message, w.handler)
+	} else {
+		err = w.handler(ctx, j.message)
 	}
-	err := w.invoke(j)
-	// A cancelled handler may have returned before its work was done, so its result does not count.
-	if cause := context.Cause(j.ctx); cause != nil {
-		w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cause, "error", err)
-		if cause == ErrGaveUp {
-			return outcome{kind: wire.SettleFail, reason: cause.Error()}
+}
+
+// judge ignores the result of a cancelled handler, which may have returned before its work was done.
+func (w *worker) judge(j *job, err, cancellation error) outcome {
+	if cancellation != nil {
+		w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
+		if cancellation == ErrGaveUp {
+			return outcome{kind: wire.SettleFail, reason: cancellation.Error()}
 		}
 		return outcome{kind: wire.SettleRelease}
 	}
@@ -160,56 +224,4 @@ func (w *worker) handle(j *job) outcome {
 		w.log.Warn("holdfast: the handler failed", "id", j.message.ID.String(), "error", err)
 	}
 	return o
-}
-
-// invoke gives the handler its own goroutine, so that runtime.Goexit cannot end the run.
-func (w *worker) invoke(j *job) error {
-	result := make(chan error, 1)
-	go func() {
-		err := errors.New("the handler exited its goroutine")
-		defer func() {
-			if value := recover(); value != nil {
-				stack := string(debug.Stack())
-				err = fmt.Errorf("panic: %v\n\n%s", value, stack)
-				w.log.Error("holdfast: the handler panicked", "panic", value, "stack", stack)
-			}
-			result <- err
-		}()
-		if hook := w.client.options.Hooks.Handle; hook != nil {
-			err = hook(j.ctx, j.message, w.handler)
-		} else {
-			err = w.handler(j.ctx, j.message)
-		}
-	}()
-	return <-result
-}
-
-// settle tries until the cluster responds. A stopping worker tries for one timeout only.
-func (w *worker) settle(j *job, o outcome) settled {
-	if ending := j.message.ending.Load(); ending != nil {
-		return *ending
-	}
-	w.mu.Lock()
-	j.settling = true
-	w.mu.Unlock()
-	for {
-		result := j.message.settle(w.alive, o)
-		if result.err != nil && j.ctx.Err() == nil {
-			w.log.Warn("holdfast: cannot settle a message", "id", j.message.ID.String(), "error", result.err)
-		}
-		if !(isRetriable(result.err) || isLost(result.err)) || !sleep(w.accepting, 5*tick) {
-			return result
-		}
-	}
-}
-
-// forget ends jobs, which returns their credit.
-func (w *worker) forget(jobs ...*job) {
-	w.mu.Lock()
-	for _, j := range jobs {
-		delete(w.jobs, j)
-		j.cancel(nil)
-	}
-	w.mu.Unlock()
-	notify(w.freed)
 }

@@ -21,7 +21,9 @@ final class Jobs {
     private final Threads handlers = Threads.growing("holdfast-handler");
     private final Set<Job> held = new HashSet<>();
     private final Deque<Job> waiting = new ArrayDeque<>();
+    private final Runnable announcer = this::announce;
     private int running;
+    private boolean starting;
     private long graceEnds;
     private volatile boolean stopping;
 
@@ -88,16 +90,35 @@ final class Jobs {
         }
     }
 
+    /**
+     * Threads start one at a time, and each starts the next if jobs are left. Short jobs therefore share a few
+     * threads, while jobs that block get one each.
+     */
     private void dispatch() {
-        while (!waiting.isEmpty() && (stopping || running < options.concurrency())) {
-            Job job = waiting.poll();
-            if (stopping) {
-                settle(job, Outcome.NOT_STARTED);
-            } else {
-                running++;
-                handlers.execute(() -> handle(job));
-            }
+        while (stopping && !waiting.isEmpty()) {
+            settle(waiting.poll(), Outcome.NOT_STARTED);
         }
+        if (!waiting.isEmpty() && !starting && running < options.concurrency()) {
+            starting = true;
+            running++;
+            handlers.execute(this::serve);
+        }
+    }
+
+    private void serve() {
+        for (Job job = nextWaiting(true); job != null; job = nextWaiting(false)) {
+            handle(job);
+        }
+    }
+
+    private synchronized Job nextWaiting(boolean threadIsNew) {
+        starting &= !threadIsNew;
+        Job job = waiting.poll();
+        if (job == null) {
+            running--;
+        }
+        dispatch();
+        return job;
     }
 
     private void handle(Job job) {
@@ -121,9 +142,7 @@ final class Jobs {
             synchronized (this) {
                 job.thread = null;
                 Thread.interrupted(); // a cancellation must not reach the thread's next task
-                running--;
                 settle(job, outcome);
-                dispatch();
             }
         }
     }
@@ -149,9 +168,10 @@ final class Jobs {
         job.settling = true;
         if (job.message.ending != null) {
             settled(job, job.message.ending);
+            notifyAll();
             return;
         }
-        client.settler.settleAsync(job.message, outcome).thenAccept(result -> {
+        client.settler.settleAsync(job.message, outcome, announcer).thenAccept(result -> {
             HoldfastException error = result.error();
             if (error != null && !job.message.cancelled) {
                 Holdfast.LOG.log(Level.WARNING, "cannot settle " + job.message + ": " + error.getMessage());
@@ -167,10 +187,14 @@ final class Jobs {
         });
     }
 
-    /** Returns the job's credit. Its run goes on only if the cluster has confirmed that the message is gone. */
+    /** Runs once for all results of a request, so that their credit shares a request too. */
+    private synchronized void announce() {
+        notifyAll();
+    }
+
+    /** Frees the job's place. Its run goes on only if the cluster has confirmed that the message is gone. */
     private synchronized void settled(Job job, Settler.Result result) {
         held.remove(job);
-        notifyAll();
         Job next = job.next;
         if (next == null) {
             return;

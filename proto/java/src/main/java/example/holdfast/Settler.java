@@ -34,9 +34,10 @@ final class Settler {
         return gatherer.call(key(message, outcome), entry, entry.reason().length());
     }
 
-    CompletableFuture<Result> settleAsync(Message message, Outcome outcome) {
+    /** For {@code afterRequest}, see {@link Gatherer#submit(Object, Object, long, Runnable)}. */
+    CompletableFuture<Result> settleAsync(Message message, Outcome outcome, Runnable afterRequest) {
         Wire.SettleEntry entry = entry(message, outcome);
-        return gatherer.submit(key(message, outcome), entry, entry.reason().length())
+        return gatherer.submit(key(message, outcome), entry, entry.reason().length(), afterRequest)
                 .exceptionally(crash -> new Result(Errors.unknownOutcome(crash)));
     }
 

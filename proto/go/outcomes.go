@@ -1,0 +1,128 @@
+package holdfast
+
+import (
+	"context"
+
+	"holdfast.example/proto/go/wire"
+)
+
+var notStarted = outcome{kind: wire.SettleRelease, untouched: true}
+
+// settle queues the outcome of a job. Outcomes that are ready together share a request. w.mu is held.
+func (w *worker) settle(j *job, o outcome) {
+	if ending := j.message.ending.Load(); ending != nil {
+		w.end(j, *ending)
+		notify(w.freed)
+		return
+	}
+	j.settling, j.outcome = true, o
+	w.unsettled = append(w.unsettled, j)
+	w.settlers.grow(w.sendOutcomes)
+}
+
+// sendOutcomes runs until no outcome is queued.
+func (w *worker) sendOutcomes() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settlers.starting = false
+	for len(w.unsettled) > 0 {
+		key, jobs := w.nextOutcomes()
+		if len(w.unsettled) > 0 {
+			w.settlers.grow(w.sendOutcomes)
+		}
+		w.mu.Unlock()
+		results := w.requestSettles(key, jobs)
+		w.mu.Lock()
+		for i, j := range jobs {
+			w.settleAnswered(j, results[i])
+		}
+		notify(w.freed)
+	}
+	w.settlers.running--
+}
+
+// nextOutcomes takes the oldest outcome, and those that can share its request. w.mu is held.
+func (w *worker) nextOutcomes() (key settleKey, jobs []*job) {
+	key = w.unsettled[0].outcome.key(w.queue.name)
+	var rest []*job
+	for _, j := range w.unsettled {
+		if len(jobs) < wire.LimitBatch && j.outcome.key(w.queue.name) == key {
+			jobs = append(jobs, j)
+		} else {
+			rest = append(rest, j)
+		}
+	}
+	w.unsettled = rest
+	return key, jobs
+}
+
+// requestSettles returns one result for each job.
+func (w *worker) requestSettles(key settleKey, jobs []*job) []settled {
+	entries := make([]wire.SettleEntry, len(jobs))
+	for i, j := range jobs {
+		entries[i] = j.outcome.entry(j.message)
+	}
+	ctx, cancel := context.WithTimeout(w.alive, w.client.options.Timeout)
+	defer cancel()
+	results, err := w.client.settleAll(ctx, nil, key, entries)
+	if err == nil {
+		return results
+	}
+	results = make([]settled, len(jobs))
+	for i := range jobs {
+		if results[i].err = err; len(jobs) > 1 && blamesOneEntry(err) {
+			results[i] = w.requestSettles(key, jobs[i:i+1])[0]
+		}
+	}
+	return results
+}
+
+// settleAnswered ends a job, or tries again until the cluster responds or the worker stops. w.mu is held.
+func (w *worker) settleAnswered(j *job, result settled) {
+	if result.err == nil {
+		j.message.ending.Store(&result)
+		w.end(j, result)
+		return
+	}
+	lost := j.lost
+	go func() { // the logger is the program's code, and may block
+		if !lost {
+			w.log.Warn("holdfast: cannot settle a message", "id", j.message.ID.String(), "error", result.err)
+		}
+		again := (isRetriable(result.err) || isLost(result.err)) && sleep(w.accepting, 5*tick)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if again {
+			w.settle(j, j.outcome)
+		} else {
+			w.end(j, result)
+			notify(w.freed)
+		}
+	}()
+}
+
+// end frees the place of a job. Its run goes on only if the cluster has confirmed that the message is gone.
+// w.mu is held.
+func (w *worker) end(j *job, result settled) {
+	delete(w.jobs, j)
+	next := j.next
+	if next == nil {
+		return
+	}
+	if result.err == nil && result.state == wire.MessageDeleted && !result.late {
+		w.waiting = append(w.waiting, next)
+		w.dispatch()
+		return
+	}
+	// The rest of a run goes back with its first message.
+	for rest := next.next; rest != nil; rest = rest.next {
+		delete(w.jobs, rest)
+	}
+	next.next = nil
+	if hasStatus(result.err, wire.StatusStaleReceipt) ||
+		result.err == nil && (result.state == wire.MessageReady || result.state == wire.MessageScheduled) {
+		delete(w.jobs, next)
+	} else {
+		w.settle(next, notStarted)
+	}
+}
