@@ -41,12 +41,15 @@ public final class Load {
     private static void send(Holdfast.Queue queue) {
         List<Outgoing> batch = Collections.nCopies(32, Outgoing.bytes(new byte[100]));
         while (true) {
-            if (SENT.get() > HANDLED.get() + UNHANDLED) {
-                LockSupport.parkNanos(PAUSE_NANOS);
-            } else {
-                queue.sendBatch(batch).forEach(SendResult::orThrow);
-                SENT.addAndGet(batch.size());
-            }
+            awaitRoom();
+            queue.sendBatch(batch).forEach(SendResult::orThrow);
+            SENT.addAndGet(batch.size());
+        }
+    }
+
+    private static synchronized void awaitRoom() {
+        while (SENT.get() > HANDLED.get() + UNHANDLED) {
+            LockSupport.parkNanos(PAUSE_NANOS);
         }
     }
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 const senders, held, unhandled, pause = 32, 1024, 4096, 2 * time.Millisecond
 
 var sent, handled atomic.Int64
+var gate sync.Mutex
 
 func send(queue *holdfast.Queue) {
 	batch := make([]holdfast.Outgoing, 32)
@@ -23,10 +25,11 @@ func send(queue *holdfast.Queue) {
 		batch[i] = holdfast.NewOutgoing(make([]byte, 100))
 	}
 	for {
-		if sent.Load() > handled.Load()+unhandled {
+		gate.Lock()
+		for sent.Load() > handled.Load()+unhandled {
 			time.Sleep(pause)
-			continue
 		}
+		gate.Unlock()
 		if _, err := queue.SendBatch(context.Background(), batch...); err != nil {
 			log.Fatal(err)
 		}

@@ -9,6 +9,7 @@ const HELD = 1024;
 const UNHANDLED = 4096;
 const PAUSE_MS = 2;
 const queue = new Client().queue(queueName);
+let gate = Promise.resolve();
 
 async function send(batch) {
   const error = (await queue.sendBatch(batch)).find((result) => result instanceof Error);
@@ -21,7 +22,13 @@ async function send(batch) {
 async function keepSending() {
   const batch = Array(32).fill({ body: Buffer.from(job) });
   for (;;) {
-    await (counts.sent > counts.handled + UNHANDLED ? setTimeout(PAUSE_MS) : send(batch));
+    gate = gate.then(async () => {
+      while (counts.sent > counts.handled + UNHANDLED) {
+        await setTimeout(PAUSE_MS);
+      }
+    });
+    await gate;
+    await send(batch);
   }
 }
 

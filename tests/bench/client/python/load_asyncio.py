@@ -6,14 +6,15 @@ import holdfast_client as holdfast
 from common import BATCH, CONCURRENCY, COUNT, HELD, JOB, MODE, PAUSE, QUEUE, SENDERS, UNHANDLED, Counts, check
 
 queue = holdfast.AsyncClient().queue(QUEUE)
+gate = asyncio.Lock()
 
 
 async def send():
     while True:
-        if Counts.sent > Counts.handled + UNHANDLED:
-            await asyncio.sleep(PAUSE)
-        else:
-            check(await queue.send_batch(BATCH))
+        async with gate:
+            while Counts.sent > Counts.handled + UNHANDLED:
+                await asyncio.sleep(PAUSE)
+        check(await queue.send_batch(BATCH))
 
 
 async def count(_):

@@ -7,14 +7,15 @@ import holdfast_client as holdfast
 from common import BATCH, CONCURRENCY, COUNT, HELD, JOB, MODE, PAUSE, QUEUE, SENDERS, UNHANDLED, Counts, check
 
 queue = holdfast.Client().queue(QUEUE)
+gate = threading.Lock()
 
 
 def send():
     while True:
-        if Counts.sent > Counts.handled + UNHANDLED:
-            time.sleep(PAUSE)
-        else:
-            check(queue.send_batch(BATCH))
+        with gate:
+            while Counts.sent > Counts.handled + UNHANDLED:
+                time.sleep(PAUSE)
+        check(queue.send_batch(BATCH))
 
 
 def count(_):
