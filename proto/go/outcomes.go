@@ -34,7 +34,7 @@ func (w *worker) sendOutcomes() {
 		results := w.requestSettles(key, jobs)
 		w.mu.Lock()
 		for i, j := range jobs {
-			w.settleAnswered(j, results[i])
+			w.settleAnswered(j, &results[i])
 		}
 		notify(w.freed)
 	}
@@ -44,7 +44,8 @@ func (w *worker) sendOutcomes() {
 // nextOutcomes takes the oldest outcome, and those that can share its request. w.mu is held.
 func (w *worker) nextOutcomes() (key settleKey, jobs []*job) {
 	key = w.unsettled[0].outcome.key(w.queue.name)
-	var rest []*job
+	jobs = make([]*job, 0, min(len(w.unsettled), wire.LimitBatch))
+	rest := w.unsettled[:0]
 	for _, j := range w.unsettled {
 		if len(jobs) < wire.LimitBatch && j.outcome.key(w.queue.name) == key {
 			jobs = append(jobs, j)
@@ -52,6 +53,7 @@ func (w *worker) nextOutcomes() (key settleKey, jobs []*job) {
 			rest = append(rest, j)
 		}
 	}
+	clear(w.unsettled[len(rest):])
 	w.unsettled = rest
 	return key, jobs
 }
@@ -78,10 +80,10 @@ func (w *worker) requestSettles(key settleKey, jobs []*job) []settled {
 }
 
 // settleAnswered ends a job, or tries again until the cluster responds or the worker stops. w.mu is held.
-func (w *worker) settleAnswered(j *job, result settled) {
+func (w *worker) settleAnswered(j *job, result *settled) {
 	if result.err == nil {
-		j.message.ending.Store(&result)
-		w.end(j, result)
+		j.message.ending.Store(result)
+		w.end(j, *result)
 		return
 	}
 	lost := j.lost
@@ -95,7 +97,7 @@ func (w *worker) settleAnswered(j *job, result settled) {
 		if again {
 			w.settle(j, j.outcome)
 		} else {
-			w.end(j, result)
+			w.end(j, *result)
 			notify(w.freed)
 		}
 	}()

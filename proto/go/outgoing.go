@@ -29,12 +29,17 @@ func NewOutgoingJSON(value any, options ...SendOption) (Outgoing, error) {
 	return Outgoing{body, append([]SendOption{Attribute("content-type", "application/json")}, options...)}, nil
 }
 
-func (o Outgoing) entry() wire.SendEntry {
-	entry := wire.SendEntry{Body: o.Body}
-	for _, option := range o.Options {
-		option(&entry)
-	}
+func (o Outgoing) entry() (entry wire.SendEntry) {
+	o.fill(&entry)
 	return entry
+}
+
+// fill writes in place, which spares a batch one allocation for each message.
+func (o Outgoing) fill(entry *wire.SendEntry) {
+	entry.Body = o.Body
+	for _, option := range o.Options {
+		option(entry)
+	}
 }
 
 // A SendOption sets a property of a message.

@@ -55,7 +55,7 @@ func (q *Queue) SendBatch(ctx context.Context, messages ...Outgoing) ([]Result, 
 func (p *producer) send(ctx context.Context, to destination, messages []Outgoing) (results []Result, err error) {
 	entries := make([]wire.SendEntry, len(messages))
 	for i, message := range messages {
-		entries[i] = message.entry()
+		message.fill(&entries[i])
 	}
 	if hook := p.client.options.Hooks.Send; hook != nil {
 		done := hook(ctx, to.name, entries)
