@@ -10,7 +10,7 @@
  *   | { type: "stop" }
  * )} Command To the lease thread.
  * @typedef {{ worker: number } & (
- *   | { type: "run", message: Fields }
+ *   | { type: "run", packedMessages: Uint8Array }
  *   | { type: "cancel", receipt: string, reason: Cancellation }
  *   | { type: "warning", error: PlainError }
  *   | { type: "ended", error?: PlainError }

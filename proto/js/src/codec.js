@@ -21,8 +21,13 @@ export const msgpack = new Packr({
   mapsAsObjects: false,
   useRecords: false,
   int64AsType: /** @type {any} */ ("auto"), // msgpackr's types lack this value
-  copyBuffers: true, // so that a small body does not keep its whole frame in memory
 });
+
+/**
+ * Copies bytes, so that a small body does not keep its whole frame in memory.
+ * @param {unknown} value
+ */
+const detach = (value) => (isUint8Array(value) ? Buffer.from(value) : value);
 
 /** @param {unknown} value */
 const isText = (value) => typeof value === "string";
@@ -70,7 +75,7 @@ const TYPES = {
   },
   bool: { expected: "a boolean", accepts: (value) => typeof value === "boolean", zero: () => false },
   text: { expected: "a string", accepts: isText, zero: () => "" },
-  bytes: { expected: "a Uint8Array", accepts: isUint8Array, zero: () => Buffer.alloc(0) },
+  bytes: { expected: "a Uint8Array", accepts: isUint8Array, decode: detach, zero: () => Buffer.alloc(0) },
   hex: {
     expected: "a string of hex digits",
     accepts: (value) => isText(value) && /^([0-9a-f]{2})*$/i.test(value),
@@ -87,7 +92,8 @@ const TYPES = {
     expected: "a plain object",
     accepts: isObject,
     encode: encodeMap,
-    decode: (value) => Object.fromEntries(value),
+    decode: (/** @type {Map<string, unknown>} */ map) =>
+      Object.fromEntries(Array.from(map, ([name, value]) => [name, detach(value)])),
     zero: () => ({}),
   },
   fields: {
@@ -103,6 +109,7 @@ const TYPES = {
     decode: (/** @type {Map<number, unknown>[]} */ items, record) => items.map((item) => decode(record, item)),
     zero: () => [],
   },
+  undecoded: { expected: "an array of maps", accepts: Array.isArray, zero: () => [] },
 };
 
 /**
@@ -132,20 +139,45 @@ export function encode(table, fields) {
 }
 
 /**
+ * What `decode` needs of a table. Copying a blank record is much faster than adding its fields one by one.
+ * @param {Table} table
+ */
+function planDecoding(table) {
+  const members = Object.entries(table).map(([name, { number, type, record, staysAbsent }]) => {
+    const zero = staysAbsent ? undefined : TYPES[type].zero;
+    return { name, number, record: /** @type {Table} */ (record), convert: TYPES[type].decode, zero };
+  });
+  return {
+    byNumber: new Map(members.map((member) => [member.number, member])),
+    blank: Object.fromEntries(members.map(({ name, zero }) => [name, zero?.()])),
+    mutable: members.filter(({ zero }) => typeof zero?.() === "object"), // records must not share these zeros
+  };
+}
+
+/** @type {WeakMap<Table, ReturnType<typeof planDecoding>>} */
+const plans = new WeakMap();
+
+/**
  * @param {Table} table
  * @param {Map<number, unknown>} map
+ * @returns {Fields}
  */
 export function decode(table, map) {
-  /** @type {Fields} */
-  const fields = {};
-  for (const name in table) {
-    const member = table[name];
-    const type = TYPES[member.type];
-    const value = map.get(member.number);
-    if (value !== undefined && value !== null) {
-      fields[name] = type.decode ? type.decode(value, /** @type {Table} */ (member.record)) : value;
-    } else {
-      fields[name] = member.staysAbsent ? undefined : type.zero?.();
+  let plan = plans.get(table);
+  if (!plan) {
+    plan = planDecoding(table);
+    plans.set(table, plan);
+  }
+  const fields = { ...plan.blank };
+  map.forEach((value, number) => {
+    const member = plan.byNumber.get(number);
+    if (member && value !== undefined && value !== null) {
+      fields[member.name] = member.convert ? member.convert(value, member.record) : value;
+    }
+  });
+  for (const { name, zero } of plan.mutable) {
+    if (fields[name] === plan.blank[name]) {
+      fields[name] = zero?.();
     }
   }
   return fields;

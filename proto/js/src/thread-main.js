@@ -2,6 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { openChannel } from "./channel.js";
+import { msgpack } from "./codec.js";
 import { Consumer } from "./core/consumer.js";
 import { Dispatcher } from "./core/dispatcher.js";
 
@@ -16,19 +17,43 @@ const report = openChannel(/** @type {import("node:worker_threads").MessagePort}
 /** @param {import("./error.js").HoldfastError} error */
 const plain = (error, message = error.message) => ({ code: error.code, details: { ...error.details, message } });
 
+/**
+ * Messages that start together cross threads as one msgpack array, which is much cheaper than cloning objects.
+ * @param {number} worker
+ * @returns {import("./core/consumer.js").Executor}
+ */
+function remoteExecutor(worker) {
+  /** @type {Map<number, unknown>[]} */
+  const starting = [];
+  const flush = () => {
+    if (starting.length > 0) {
+      // A copy, or all of msgpackr's buffer would be cloned.
+      report({ worker, type: "run", packedMessages: new Uint8Array(msgpack.pack(starting.splice(0))) });
+    }
+  };
+  return {
+    run: (message) => {
+      if (starting.push(message) === 1) {
+        process.nextTick(flush);
+      }
+    },
+    cancel: (receipt, reason) => {
+      flush();
+      report({ worker, type: "cancel", receipt, reason });
+    },
+    warn: (what, error) => report({ worker, type: "warning", error: plain(error, `${what}: ${error.message}`) }),
+    ended: (error) => {
+      consumers.delete(worker);
+      report({ worker, type: "ended", error: error && plain(error) });
+    },
+  };
+}
+
 /** @param {Command} command */
 function obey(command) {
   const { worker } = command;
   if (command.type === "start") {
-    const consumer = new Consumer(dispatcher, command.policy, {
-      run: (message) => report({ worker, type: "run", message }),
-      cancel: (receipt, reason) => report({ worker, type: "cancel", receipt, reason }),
-      warn: (what, error) => report({ worker, type: "warning", error: plain(error, `${what}: ${error.message}`) }),
-      ended: (error) => {
-        consumers.delete(worker);
-        report({ worker, type: "ended", error: error && plain(error) });
-      },
-    });
+    const consumer = new Consumer(dispatcher, command.policy, remoteExecutor(worker));
     consumers.set(worker, consumer);
     consumer.start();
   } else if (command.type === "returned") {

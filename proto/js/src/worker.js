@@ -1,6 +1,8 @@
 // The program's half of a worker: it runs the handlers that the lease thread starts.
 
 import { SettleKind } from "../generated/enums.js";
+import { messageRecord } from "../generated/spec.js";
+import { decode, msgpack } from "./codec.js";
 import { rejection } from "./core/call.js";
 import { Delivery } from "./delivery.js";
 import { Message } from "./message.js";
@@ -21,18 +23,6 @@ const CANCELLATIONS = {
 /** @type {NonNullable<api.WorkOptions["onError"]>} */
 function logError(error, message) {
   console.error(message ? `holdfast: message ${message.id} of ${message.queue}:` : "holdfast:", error);
-}
-
-/**
- * A Buffer arrives from another thread as a Uint8Array.
- * @param {Fields} fields
- */
-function restoreBuffers(fields) {
-  for (const [name, value] of Object.entries(fields)) {
-    if (value instanceof Uint8Array) {
-      fields[name] = asBuffer(value);
-    }
-  }
 }
 
 /** @implements {api.Worker} */
@@ -83,7 +73,9 @@ export class Worker {
   /** @param {import("./channel.js").Report} report */
   #receive(report) {
     if (report.type === "run") {
-      this.#run(report.message);
+      for (const message of msgpack.unpack(asBuffer(report.packedMessages))) {
+        this.#run(decode(messageRecord, message));
+      }
     } else if (report.type === "cancel") {
       this.#cancel(report.receipt, report.reason);
     } else if (report.type === "warning") {
@@ -98,8 +90,6 @@ export class Worker {
 
   /** @param {Fields} fields */
   async #run(fields) {
-    fields.body = asBuffer(fields.body);
-    restoreBuffers(fields.attributes);
     const delivery = new Delivery();
     const message = new Message(this.#engine, fields, delivery);
     const { receipt } = message;

@@ -15,6 +15,7 @@ import { HoldfastError } from "../error.js";
  * @typedef {object} Request
  * @property {Operation} op
  * @property {Fields} fields
+ * @property {Table} [reply] Decodes the reply, instead of the operation's own table.
  * @property {Buffer[]} [entries] The packed messages of a SEND or PUBLISH, which the producer may regroup.
  *
  * @typedef {object} Reply

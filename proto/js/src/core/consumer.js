@@ -3,7 +3,8 @@
 // A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node.
 
 import { MessageState, SettleKind } from "../../generated/enums.js";
-import { Limit } from "../../generated/spec.js";
+import { Limit, messageRecord } from "../../generated/spec.js";
+import { decode } from "../codec.js";
 import { HoldfastError } from "../error.js";
 import { after } from "./call.js";
 import { Settler } from "./settler.js";
@@ -17,7 +18,8 @@ import { Subscription } from "./subscription.js";
  * @typedef {Verdict | { result: Fields }} Ending `result` is that of a handler that settled its message itself.
  *
  * @typedef {object} Job Its times are those of `performance.now()`.
- * @property {Fields} message
+ * @property {Map<number, unknown>} [undecoded] Until the handler starts.
+ * @property {Fields} message The fields of `LEASE_FIELDS`.
  * @property {"waiting" | "running" | "settling" | "ended"} state
  * @property {number} lease
  * @property {number} expiresAt
@@ -28,12 +30,15 @@ import { Subscription } from "./subscription.js";
  * @property {Cancellation} [cancellation]
  *
  * @typedef {object} Executor Runs the handlers on another thread, and reports each to `returned`.
- * @property {(message: Fields) => void} run
+ * @property {(message: Map<number, unknown>) => void} run
  * @property {(receipt: string, reason: Cancellation) => void} cancel
  * @property {(what: string, error: HoldfastError) => void} warn
  * @property {(error?: HoldfastError) => void} ended The worker has stopped, or could not start.
  */
 
+const LEASE_FIELDS = Object.fromEntries(
+  ["id", "receipt", "nextVisibleAt", "leasedSince", "follows"].map((name) => [name, messageRecord[name]]),
+);
 const LEASE_TICK = 100;
 const AFTER_CANCEL = 5000; // for how long a stop waits for cancelled handlers
 
@@ -129,12 +134,22 @@ export class Consumer {
   #deliver({ fields, clockOffset }) {
     /** @type {Job | undefined} */
     let previous;
-    for (const message of fields.messages) {
+    for (const undecoded of fields.messages) {
+      const message = decode(LEASE_FIELDS, undecoded);
       let job = this.#jobs.get(message.receipt);
       if (!job) {
         const expiresAt = message.nextVisibleAt - clockOffset;
         const lease = message.leasedSince ? message.nextVisibleAt - message.leasedSince : expiresAt - performance.now();
-        job = { message, state: "waiting", lease, expiresAt, giveUpAt: Infinity, renewing: false, renewable: true };
+        job = {
+          undecoded,
+          message,
+          state: "waiting",
+          lease,
+          expiresAt,
+          giveUpAt: Infinity,
+          renewing: false,
+          renewable: true,
+        };
         this.#jobs.set(message.receipt, job);
         if (previous && message.follows) {
           previous.follower = job;
@@ -162,7 +177,7 @@ export class Consumer {
     const { concurrency, minLifeShare, giveUpAfter } = this.#policy;
     while (this.#startable.length > 0 && this.#running < concurrency && !this.#stopping) {
       const job = this.#startable.shift();
-      if (job?.state !== "waiting") {
+      if (job?.state !== "waiting" || !job.undecoded) {
         continue;
       }
       const now = performance.now();
@@ -172,7 +187,8 @@ export class Consumer {
         job.state = "running";
         job.giveUpAt = now + giveUpAfter;
         this.#running++;
-        this.#executor.run(job.message);
+        this.#executor.run(job.undecoded);
+        job.undecoded = undefined;
       }
     }
   }
@@ -191,7 +207,7 @@ export class Consumer {
    */
   #settle(job, verdict, untouched = false) {
     const { kind, delay, reason } = verdict;
-    const { receipt, id, queue } = job.message;
+    const { receipt, id } = job.message;
     /** @param {Outcome} outcome */
     const done = (outcome) => {
       if (outcome instanceof HoldfastError) {
@@ -200,7 +216,7 @@ export class Consumer {
           return this.#settle(job, verdict, untouched);
         }
         if (!(isGone(outcome) && (untouched || job.cancellation))) {
-          this.#executor.warn(`the outcome of message ${id} of ${queue} was not confirmed`, outcome);
+          this.#executor.warn(`the outcome of message ${id} of ${this.#policy.queue} was not confirmed`, outcome);
         }
       }
       this.#settled(job, outcome);
@@ -279,7 +295,7 @@ export class Consumer {
     } else if (job.state === "waiting" || job.state === "running") {
       job.renewable &&= outcome.category !== "client";
       if (outcome.status !== "LeaseCapReached") {
-        this.#executor.warn(`cannot renew the lease of message ${job.message.id} of ${job.message.queue}`, outcome);
+        this.#executor.warn(`cannot renew the lease of message ${job.message.id} of ${this.#policy.queue}`, outcome);
       }
     }
   }

@@ -20,7 +20,7 @@ export class Link {
   /** For how long a reply was awaited and nothing came. The finder counts this. */
   silence = 0;
   pinged = false;
-  /** @type {Map<number, { op: Operation, done: Done, sentAt: number }>} */
+  /** @type {Map<number, { op: Operation, reply: import("../codec.js").Table, done: Done, sentAt: number }>} */
   #pending = new Map();
   /** @type {Buffer[]} */
   #output = [];
@@ -56,7 +56,12 @@ export class Link {
       queueMicrotask(() => this.#flush());
     }
     this.#output.push(...pieces);
-    this.#pending.set(id, { op: request.op, done, sentAt: performance.now() });
+    this.#pending.set(id, {
+      op: request.op,
+      reply: request.reply ?? request.op.reply,
+      done,
+      sentAt: performance.now(),
+    });
     return id;
   }
 
@@ -127,6 +132,6 @@ export class Link {
     // The reply was stamped between its request and now. The estimate moves only as far as that requires, so a reply
     // that has waited in the socket does not pass for a fresh one.
     this.#clockOffset = Math.min(Math.max(this.#clockOffset, stamp - performance.now()), stamp - pending.sentAt);
-    return { id, outcome: { fields: decode(pending.op.reply, map), clockOffset: this.#clockOffset } };
+    return { id, outcome: { fields: decode(pending.reply, map), clockOffset: this.#clockOffset } };
   }
 }

@@ -17,6 +17,9 @@ import { Lost } from "./link.js";
  * @property {(what: string, error: HoldfastError) => void} warn
  */
 
+/** The messages stay as they came, because the program's thread decodes them. */
+const DELIVERY = { ...Op.SUBSCRIBE.reply, messages: { ...Op.SUBSCRIBE.reply.messages, type: "undecoded" } };
+
 export class Subscription {
   /** @type {Call | undefined} */
   #call;
@@ -55,7 +58,7 @@ export class Subscription {
     if (!this.#call) {
       const attempt = Buffer.concat([this.#attemptPrefix], 16);
       attempt.writeBigUInt64BE(this.#attempt, 8);
-      const request = { op: Op.SUBSCRIBE, fields: { ...this.#fields, credit, attempt } };
+      const request = { op: Op.SUBSCRIBE, fields: { ...this.#fields, credit, attempt }, reply: DELIVERY };
       this.#credit = credit;
       this.#call = new Call(request, (outcome) => this.#ended(outcome), this.#dispatcher.deadline(), {
         onMore: (reply) => this.#pushed(reply),
