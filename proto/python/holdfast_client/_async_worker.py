@@ -40,12 +40,13 @@ async def handle(runner: LoopRunner, handler: AsyncHandler, message: AsyncMessag
 
 
 class TaskWorker:
-    """`run`, `cancel` and `ended` are called on the engine's thread, and everything else on the event loop."""
+    """The methods of `Executor` are called on the engine's thread, and everything else on the event loop."""
 
     def __init__(self, runner: LoopRunner, io: EngineThread, policy: Policy, handler: AsyncHandler) -> None:
         if not callable(handler):
             raise TypeError("the handler must be an async function")
         self._runner, self._io, self._handler = runner, io, handler
+        self.slots = policy.concurrency
         self._loop = asyncio.get_running_loop()
         self._mailbox = Mailbox(self._loop)
         self._worker = Worker(io.engine.dispatcher, policy, self)
@@ -71,6 +72,9 @@ class TaskWorker:
     def run(self, job: Job) -> None:
         self._mailbox.post(partial(self._start_task, job))
 
+    def withdraw(self) -> list[Job]:
+        return []
+
     def cancel(self, job: Job) -> None:
         self._mailbox.post(lambda: job in self._tasks and self._tasks[job].cancel())
 
@@ -79,6 +83,8 @@ class TaskWorker:
         self._mailbox.post(self.done.set)
 
     def _start_task(self, job: Job) -> None:
+        if not self._worker.begin(job):
+            return self._io.mailbox.post(partial(self._worker.returned, job, None))
         message = AsyncMessage(self._runner, job.fields, job)
         task = self._tasks[job] = self._loop.create_task(handle(self._runner, self._handler, message))
         task.add_done_callback(partial(self._returned, job))

@@ -210,12 +210,18 @@ def _transact(
 class Message(BaseMessage):
     """A message that a `Client` received."""
 
-    __slots__ = ("cancelled",)
+    __slots__ = ("_events",)
 
     def __init__(self, runner: ThreadRunner | LoopRunner, fields: Fields, job: Job | None = None) -> None:
         super().__init__(runner, fields, job)
-        self.cancelled = threading.Event()
+        self._events: list[threading.Event] = []
+
+    @property
+    def cancelled(self) -> threading.Event:
         """A worker sets it when the handler should end. The message is then not acked, even if the handler returns."""
+        if not self._events:  # made on demand, because that is slow; threads that race agree on the first
+            self._events.append(threading.Event())
+        return self._events[0]
 
     ack = blocking(ack)
     fail = blocking(fail)

@@ -4,9 +4,9 @@ import inspect
 import signal
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 from typing import Self
 
 from ._core import worker as core
@@ -23,7 +23,7 @@ def handle(runner: ThreadRunner, handler: Handler, message: Message) -> core.Ver
     hooks = runner.settings.hooks
     try:
         with hooks.handling(message) if hooks else nullcontext():
-            if inspect.isawaitable(handler(message)):
+            if (result := handler(message)) is not None and inspect.isawaitable(result):
                 raise TypeError("the handler is asynchronous; use AsyncClient")
     except BaseException as error:  # even sys.exit() must not end the thread without a verdict
         return verdict(message, error)
@@ -31,10 +31,14 @@ def handle(runner: ThreadRunner, handler: Handler, message: Message) -> core.Ver
 
 
 class ThreadPool:
-    """The worker's executor. Its methods run on the engine's thread, except for `_serve` and `join`."""
+    """The worker's executor. Its methods run on the engine's thread, except for `_serve` and `join`.
+
+    It queues the messages that were fetched ahead, so that a thread goes on to the next without waiting for the engine.
+    """
 
     def __init__(self, runner: ThreadRunner, policy: Policy, handler: Handler) -> None:
         self._runner, self._handler = runner, handler
+        self.slots, self._concurrency = policy.capacity, policy.concurrency
         self.io = runner.thread()
         self.worker = core.Worker(self.io.engine.dispatcher, policy, self)
         self.done = threading.Event()
@@ -46,10 +50,18 @@ class ThreadPool:
     def run(self, job: Job) -> None:
         message = self._running[job] = Message(self._runner, job.fields, job)
         self._tasks.put((job, message))
-        if len(self._running) > len(self.threads):
+        if len(self.threads) < min(len(self._running), self._concurrency):
             # A daemon, so that a handler that ignores its cancellation cannot keep the process alive.
             self.threads.append(threading.Thread(target=self._serve, name="holdfast-handler", daemon=True))
             self.threads[-1].start()
+
+    def withdraw(self) -> list[Job]:
+        jobs = []
+        with suppress(Empty):
+            while task := self._tasks.get_nowait():
+                del self._running[task[0]]
+                jobs.append(task[0])
+        return jobs
 
     def cancel(self, job: Job) -> None:
         self._running[job].cancelled.set()
@@ -67,9 +79,11 @@ class ThreadPool:
 
     def _serve(self) -> None:
         while task := self._tasks.get():
-            self.io.mailbox.post(partial(self._returned, task[0], handle(self._runner, self._handler, task[1])))
+            job, message = task
+            outcome = handle(self._runner, self._handler, message) if self.worker.begin(job) else None
+            self.io.mailbox.post(partial(self._returned, job, outcome))
 
-    def _returned(self, job: Job, outcome: core.Verdict) -> None:
+    def _returned(self, job: Job, outcome: core.Verdict | None) -> None:
         del self._running[job]
         self.worker.returned(job, outcome)
 

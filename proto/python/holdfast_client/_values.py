@@ -2,6 +2,7 @@
 
 import enum
 from datetime import UTC, datetime, timedelta
+from functools import lru_cache
 from typing import Any, Self
 
 import msgpack
@@ -48,6 +49,7 @@ def unix_ms(time: datetime) -> int:
     return (time - _EPOCH) // _MILLISECOND
 
 
+@lru_cache(maxsize=16)  # the results of a batch share their times
 def to_datetime(ms: int) -> datetime:
     return _EPOCH + ms * _MILLISECOND
 

@@ -73,7 +73,10 @@ class Cancellation(enum.Enum):
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """Its times are those of the host's clock. The handler's thread writes only `self_settling` and `result`."""
+    """Its times are those of the host's clock.
+
+    The handler's thread writes only `give_up_at`, `self_settling` and `result`.
+    """
 
     fields: Fields
     lease: float

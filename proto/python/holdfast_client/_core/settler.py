@@ -1,38 +1,56 @@
 """Gathers the settles of one queue that are ready together into shared requests."""
 
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from functools import partial
 
 from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
 from .._values import Fields
+from ..records import SettleKind
 from .call import Call, Done, Outcome, Reply, Request
 from .dispatcher import Dispatcher
+
+
+ACK_REQUESTS = 2  # while this many are unanswered, further acks collect until they fill a request
 
 
 class Settler:
     def __init__(self, dispatcher: Dispatcher, queue: str, after_replies: Callable[[], None]) -> None:
         self._dispatcher, self._queue, self._after_replies = dispatcher, queue, after_replies
-        self._waiting: dict[tuple[int, bool], list[tuple[Fields, Done]]] = {}
+        self._waiting: defaultdict[tuple[int, bool], list[tuple[Fields, Done]]] = defaultdict(list)
+        self._unanswered: Counter[int] = Counter()  # requests, by kind
+        self._scheduled = False
 
     def settle(self, kind: int, entry: Fields, done: Done, untouched: bool = False) -> None:
         """`done` gets the result of this entry."""
-        if not self._waiting:
+        self._waiting[kind, untouched].append((entry, done))
+        self._schedule()
+
+    def _schedule(self) -> None:
+        if not self._scheduled:
+            self._scheduled = True
             self._dispatcher.host.soon(self._flush)
-        self._waiting.setdefault((kind, untouched), []).append((entry, done))
 
     def _flush(self) -> None:
-        waiting, self._waiting = self._waiting, {}
-        for (kind, untouched), items in waiting.items():
-            for at in range(0, len(items), Limit.BATCH):
-                entries, callbacks = zip(*items[at : at + Limit.BATCH], strict=True)
+        self._scheduled = False
+        for (kind, untouched), items in list(self._waiting.items()):
+            while items and not self._collects(kind, len(items)):
+                entries, callbacks = zip(*items[: Limit.BATCH], strict=True)
+                del items[: Limit.BATCH]
                 fields: Fields = {Field.QUEUE: self._queue, Field.KIND: kind, Field.ENTRIES: entries}
                 if untouched:
                     fields[Field.UNTOUCHED] = True
-                done = partial(self._answered, callbacks)
+                self._unanswered[kind] += 1
+                done = partial(self._answered, kind, callbacks)
                 self._dispatcher.start(Call(Request(Op.SETTLE, fields), done, self._dispatcher.deadline()))
 
-    def _answered(self, callbacks: tuple[Done, ...], outcome: Outcome) -> None:
+    def _collects(self, kind: int, count: int) -> bool:
+        return kind == SettleKind.ACK and self._unanswered[kind] >= ACK_REQUESTS and count < Limit.BATCH
+
+    def _answered(self, kind: int, callbacks: tuple[Done, ...], outcome: Outcome) -> None:
+        self._unanswered[kind] -= 1
+        self._schedule()
         if isinstance(outcome, HoldfastError):
             for done in callbacks:
                 done(outcome)

@@ -34,8 +34,14 @@ Verdict = tuple[SettleKind, Fields]
 class Executor(Protocol):
     """Runs the handlers, on other threads than the worker's. It reports each to `Worker.returned`."""
 
+    slots: int
+    """How many jobs it takes at a time. If that is more than the concurrency, it queues the others."""
+
     def run(self, job: Job) -> None:
-        """Start a handler."""
+        """Start a handler, if `Worker.begin` agrees when its turn comes."""
+
+    def withdraw(self) -> list[Job]:
+        """Give back the queued jobs."""
 
     def cancel(self, job: Job) -> None:
         """Ask a handler to end."""
@@ -65,17 +71,31 @@ class Worker:
         if not self._stopping:
             self._stopping = True
             self._stop_timer = self._host.after(self._policy.grace, self._cancel_all)
+            for job in self._executor.withdraw():
+                self.returned(job, None)
             self._subscription.stop(self._subscription_ended)
         if at_once and not self._cancelled and not self._ended:
             self._cancel_all()
 
-    def returned(self, job: Job, verdict: Verdict) -> None:
+    def begin(self, job: Job) -> bool:
+        """Whether the handler may start now. The executor calls this on the handler's thread."""
+        now = self._host.now()
+        if self._stopping or job.cancellation or job.expires_at - now < job.lease * self._policy.min_life_share:
+            return False
+        job.give_up_at = now + self._policy.give_up_after
+        return True
+
+    def returned(self, job: Job, verdict: Verdict | None) -> None:
+        """Without a verdict, the handler was not started."""
         if job.state is not State.RUNNING:
             return  # a stop has left it to its lease
         self._running -= 1
         if job.result is not None:
             self._settled(job, Reply(job.result))
             return self._advance()
+        if verdict is None:
+            self._release(job)
+            return self._start_handlers()
         # A cancelled handler may have returned before its work was done, so its verdict does not count.
         if job.cancellation is Cancellation.GAVE_UP:
             verdict = SettleKind.FAIL, {Field.REASON: job.cancellation.value}
@@ -123,15 +143,10 @@ class Worker:
             self._executor.ended(self._error)
 
     def _start_handlers(self) -> None:
-        policy = self._policy
-        while self._startable and self._running < policy.concurrency and not self._stopping:
-            job, now = self._startable.popleft(), self._host.now()
-            if job.state is not State.WAITING:
-                continue
-            if job.expires_at - now < job.lease * policy.min_life_share:
-                self._release(job)
-            else:
-                job.state, job.give_up_at = State.RUNNING, now + policy.give_up_after
+        while self._startable and self._running < self._executor.slots and not self._stopping:
+            job = self._startable.popleft()
+            if job.state is State.WAITING:
+                job.state = State.RUNNING
                 self._running += 1
                 self._executor.run(job)
 
