@@ -15,7 +15,7 @@ from context import CASES, Context
 
 # The features that a driver's language or library does not have.
 LACKS = {
-    "c": {"abort", "cancels", "forward", "trace"},
+    "c": {"abort", "ahead", "cancels", "forward", "trace"},
     "python": {"abort"},
     "asyncio": {"fork"},
     "go": {"fork"},

@@ -58,6 +58,24 @@ def stop_when_busy(t):
     close(t, client)
 
 
+@case("ahead")
+def messages_fetched_ahead_wait_and_are_released_by_a_stop(t):
+    t.create()
+    t.put(*"123456")
+    client = t.driver()
+    work = client.start("work", queue=t.queue, concurrency=1, ahead=3, grace_ms=600_000)
+    client.finish(client.begun())
+    received = client.begun()
+    t.await_stats(acked_total=1, leased=4, ready=1)
+    client.do("stop")
+    t.await_stats(leased=1)  # while the handler is still busy
+    assert body_of(received) == "2" and client.inbox("begin").empty()
+    expect_untouched(t, "3456")
+    client.finish(received)
+    client.result(work)
+    t.expect_stats(acked_total=2, failed=0)
+
+
 @case()
 def stop_past_the_grace_period(t):
     client, work, received = start_run(t, grace_ms=200)

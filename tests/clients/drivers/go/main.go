@@ -220,7 +220,7 @@ func (d *driver) forward(c command) holdfast.TxItem {
 func (d *driver) work(queue *holdfast.Queue, c command) error {
 	d.workers.RLock()
 	defer d.workers.RUnlock()
-	options := []holdfast.WorkOption{holdfast.Concurrency(c.Concurrency)}
+	options := []holdfast.WorkOption{holdfast.Concurrency(c.Concurrency), holdfast.Ahead(c.Ahead)}
 	if c.Lease > 0 {
 		options = append(options, holdfast.Lease(c.Lease.duration()))
 	}

@@ -18,7 +18,7 @@ type millis int64
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
 type command struct {
-	ID, Lanes, Count, Concurrency                       int
+	ID, Lanes, Count, Concurrency, Ahead                int
 	Do, Queue, Topic, To, Key, Receipt, Outcome, Reason string
 	Trace, Cancellable, Auto                            bool
 	Max                                                 uint32

@@ -199,6 +199,9 @@ public final class Driver {
         traceHandlers = Values.flag(c, "trace");
         WorkerBuilder builder = queue.worker(message -> handle(message, Values.flag(c, "auto")))
                 .concurrency(Values.number(c, "concurrency")).stopOnShutdown();
+        if (c.has("ahead")) {
+            builder.ahead(Values.number(c, "ahead"));
+        }
         if (c.has("lease_ms")) {
             builder.lease(Values.millis(c, "lease_ms"));
         }

@@ -148,6 +148,7 @@ async function run(command) {
     case "work":
       worker = queue.work((message) => handle(message, command.auto, traceId), {
         concurrency: command.concurrency,
+        ahead: command.ahead,
         lease: command.lease_ms,
         grace: command.grace_ms,
         giveUpAfter: command.give_up_after_ms,

@@ -74,7 +74,7 @@ def describe_batch(results):
 def work_options(command):
     names = ("grace", "give_up_after", "lease")
     durations = {name: ms(command[name + "_ms"]) for name in names if name + "_ms" in command}
-    return durations | {"concurrency": command["concurrency"]}
+    return durations | {"concurrency": command["concurrency"], "ahead": command.get("ahead", 0)}
 
 
 def act(order):
