@@ -45,10 +45,11 @@ func (w *worker) sendOutcomes() {
 func (w *worker) nextOutcomes() (key settleKey, jobs []*job) {
 	key = w.unsettled[0].outcome.key(w.queue.name)
 	jobs = make([]*job, 0, min(len(w.unsettled), wire.LimitBatch))
-	rest := w.unsettled[:0]
+	rest, bytes := w.unsettled[:0], 0
 	for _, j := range w.unsettled {
-		if len(jobs) < wire.LimitBatch && j.outcome.key(w.queue.name) == key {
-			jobs = append(jobs, j)
+		more := bytes + len(j.outcome.reason)
+		if len(jobs) == 0 || fitsBatch(len(jobs)+1, more) && j.outcome.key(w.queue.name) == key {
+			jobs, bytes = append(jobs, j), more
 		} else {
 			rest = append(rest, j)
 		}
