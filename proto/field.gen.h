@@ -310,6 +310,8 @@
     X(FAILED_AT, 497, "failed_at", "int") \
     X(ALL, 498, "all", "bool") \
     X(DEAD, 499, "dead", "uint") \
-    X(DEAD_HELD, 500, "dead_held", "uint")
+    X(DEAD_HELD, 500, "dead_held", "uint") \
+    X(BACKOFF, 550, "backoff", "bool") \
+    X(LAST_TRY, 551, "last_try", "bool")
 
 #endif

@@ -571,7 +571,8 @@ struct op_receive {
      * to `max`, and releases the rest. Implied by `session` */
     bool partial;
     /* for gateways: receive for this version of the queue's push target, as its
-     * circuit breaker allows. Fails with PushTargetChanged if the version is stale */
+     * circuit breaker allows, and without runs. Fails with PushTargetChanged if the
+     * version is stale */
     uint64_t push_version;
 };
 
@@ -610,6 +611,10 @@ struct op_settle {
     /* ack, extend: the receipt also counts after the message was delivered again or
      * dead-lettered, as in Amazon SQS; see Receipts. Refused with the other kinds */
     bool any_delivery;
+    /* release without a `delay`: wait as the retry policy says for the number of
+     * deliveries. fail: wait for `delay` or as the policy says, whichever is longer.
+     * A `delay` is cut to `max_delay`. Ignored with the other kinds */
+    bool backoff;
 };
 
 /* PARKED -> READY with counters at 0: one message by id, or the oldest `count`. */
@@ -1676,6 +1681,8 @@ struct op_message {
      * process it until that one is done (receive only: not to be begun before the
      * one before it is gone) */
     bool follows;
+    /* only in a receive with `push_version`: one more failure reaches `max_failures` */
+    bool last_try;
     int64_t sent_at; /* Unix ms when it was stored */
     int64_t first_received_at; /* Unix ms of the first delivery; 0 or absent = never */
     /* Unix ms when the lease ends or the message is due; 0 or absent if it is ready */

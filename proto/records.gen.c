@@ -457,7 +457,7 @@ static const struct field op_receive_fields[] = {
     {.number = FIELD_PUSH_VERSION, .kind = KIND_U64,
      .flags = FIELD_ANY | FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_receive, push_version),
-     .meaning = "for gateways: receive for this version of the queue's push target, as its circuit breaker allows. Fails with PushTargetChanged if the version is stale"},
+     .meaning = "for gateways: receive for this version of the queue's push target, as its circuit breaker allows, and without runs. Fails with PushTargetChanged if the version is stale"},
 };
 
 static const struct field op_settle_entry_fields[] = {
@@ -506,6 +506,9 @@ static const struct field op_settle_fields[] = {
     {.number = FIELD_ANY_DELIVERY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_settle, any_delivery), .high = 1,
      .meaning = "ack, extend: the receipt also counts after the message was delivered again or dead-lettered, as in Amazon SQS; see [Receipts](semantics.md#receipts). Refused with the other kinds"},
+    {.number = FIELD_BACKOFF, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
+     .offset = offsetof(struct op_settle, backoff), .high = 1,
+     .meaning = "release without a `delay`: wait as the retry policy says for the number of deliveries. fail: wait for `delay` or as the policy says, whichever is longer. A `delay` is cut to `max_delay`. Ignored with the other kinds"},
 };
 
 static const struct field op_kick_fields[] = {
@@ -2311,6 +2314,9 @@ static const struct field op_message_fields[] = {
     {.number = FIELD_RETRY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_message, retry), .high = 1,
      .meaning = "it is scheduled because it waits for a retry"},
+    {.number = FIELD_LAST_TRY, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_message, last_try), .high = 1,
+     .meaning = "only in a receive with `push_version`: one more failure reaches `max_failures`"},
     {.number = FIELD_SENT_AT, .kind = KIND_I64,
      .offset = offsetof(struct op_message, sent_at), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "Unix ms when it was stored"},

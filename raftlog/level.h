@@ -39,6 +39,7 @@
  *      a receive with `independent`, a send with `in_order`, a cancel with `include_returned`
  *      MODIFY takes the next message of a group
  *      an ack or extend with `any_delivery`; a `moved` record for the lease of a redelivery
+ *      a release or fail with `backoff`
  *      dead letters that were parked for want of their queue move on when it exists again
  *      `on_expire=dead_letter` without a dead-letter queue parks instead of deleting
  *      a redriven message remembers when; a send may give `counted_bytes`

@@ -204,6 +204,10 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
         return;
     }
     room = group_room(t->m, q, &g, t->a->request->receive.independent);
+    if (t->a->request->receive.push_version != 0 &&
+        q->config.value[QUEUE_max_inflight_per_group] == 1) {
+        room.count = 1; /* the rest of a run would hold leases that other groups can use */
+    }
     limit = room.count < limit ? room.count : limit;
     rate = group_rate_room(t->m, q, name);
     limit = rate < limit ? rate : limit;
@@ -419,6 +423,10 @@ void apply_receive(struct machine *m, const struct apply *a)
         answer(m, claims, count, &a->reply->receive);
         a->reply->receive.probe =
             op->push_version != 0 && count == 1 && breaker_is_probe(m, claims);
+        for (uint32_t i = 0; op->push_version != 0 && i < a->reply->receive.count; i++) {
+            a->reply->receive.messages[i].last_try =
+                lease_is_last_try(claims[i].queue, &claims[i].slot);
+        }
     }
 }
 

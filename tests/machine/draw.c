@@ -289,6 +289,7 @@ static void draw_settle(struct episode *e, struct op_request *q)
     }
     op->any_delivery = e->model.level >= 4 && op->kind <= SETTLE_EXTEND && one_in(e, 3);
     op->undelivered = op->kind == SETTLE_RELEASE && one_in(e, 4);
+    op->backoff = e->model.level >= 4 && !op->undelivered && one_in(e, 4);
     op->closed = op->kind == SETTLE_RELEASE && !op->undelivered && one_in(e, 4);
     /* The leader logs it as undelivered: here it says nothing. */
     op->untouched = op->kind == SETTLE_RELEASE && one_in(e, 8);

@@ -200,6 +200,9 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
                 break;
             }
             model_run_begin(m, msg, op->independent, &run);
+            if (op->push_version != 0 && m->queues[queue].config.per_group == 1) {
+                run.left = 1;
+            }
         }
         if (model_is_expired(m, msg)) {
             model_expire(m, msg);

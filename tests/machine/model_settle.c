@@ -91,7 +91,9 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     struct model_queue *q = &m->queues[msg->queue];
     bool late = msg->due_ms <= m->now_ms;
     int64_t wait = e->delay.set ? e->delay.value : 0;
-    bool by_policy = op->kind == SETTLE_FAIL && !e->delay.set;
+    bool by_policy = op->kind == SETTLE_FAIL
+                         ? !e->delay.set || op->backoff
+                         : op->kind == SETTLE_RELEASE && !e->delay.set && op->backoff;
     bool parked = false;
     bool given_up = false;
     struct model_message ended;
@@ -148,14 +150,21 @@ static bool end_attempt(struct model *m, struct model_message *msg,
         model_enter(m, msg, MESSAGE_PARKED);
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_PARKED, 0);
     }
+    wait = op->backoff && wait > q->config.max_delay ? q->config.max_delay : wait;
     if (by_policy) {
-        int64_t jitter;
-        int64_t base = model_retry_base(m, msg, &jitter);
-        int64_t spread = base * jitter / 100;
+        struct model_message counted = *msg;
+        const int64_t least = wait;
+        int64_t jitter, base, spread;
+
+        if (op->kind == SETTLE_RELEASE) {
+            counted.failures = msg->deliveries > 0 ? msg->deliveries : 1;
+        }
+        base = model_retry_base(m, &counted, &jitter);
+        spread = base * jitter / 100;
 
         /* The draw is the machine's: take what it says if it is within the bounds. */
         wait = got->state == MESSAGE_SCHEDULED ? got->next_visible_at - m->now_ms : 0;
-        if (wait < base - spread || wait > base + spread) {
+        if (wait < least || wait < base - spread || (wait > base + spread && wait != least)) {
             return model_differ(
                 m, "message %llu waits %lld, should be %lld give or take %lld",
                 (unsigned long long)id, (long long)wait, (long long)base,
@@ -326,7 +335,7 @@ bool model_settle_one(struct model *m, int queue, const struct op_settle *op,
     uint32_t epoch;
 
     if (op->kind == SETTLE_RELEASE || op->kind == SETTLE_FAIL) {
-        if (e->delay.set && e->delay.value > m->queues[queue].config.max_delay) {
+        if (e->delay.set && e->delay.value > m->queues[queue].config.max_delay && !op->backoff) {
             return expect_settle(m, got, HF_E_INVALID_ARGUMENT, 0, 0, 0,
                                  MESSAGE_DELETED, 0);
         }

@@ -1035,8 +1035,8 @@ type ReceiveRequest struct {
 	// Partial: a repeat of attempt returns those of its messages that are still leased, up to max, and releases the
 	// rest. Implied by session.
 	Partial bool
-	// PushVersion: for gateways: receive for this version of the queue's push target, as its circuit breaker allows.
-	// Fails with PushTargetChanged if the version is stale.
+	// PushVersion: for gateways: receive for this version of the queue's push target, as its circuit breaker allows,
+	// and without runs. Fails with PushTargetChanged if the version is stale.
 	PushVersion uint64
 }
 
@@ -1186,6 +1186,9 @@ type SettleRequest struct {
 	// AnyDelivery: ack, extend: the receipt also counts after the message was delivered again or dead-lettered, as
 	// in Amazon SQS; see Receipts. Refused with the other kinds.
 	AnyDelivery bool
+	// Backoff: release without a delay: wait as the retry policy says for the number of deliveries. fail: wait for
+	// delay or as the policy says, whichever is longer. A delay is cut to max_delay. Ignored with the other kinds.
+	Backoff bool
 }
 
 func (r *SettleRequest) encode(e *encoder) {
@@ -1204,6 +1207,10 @@ func (r *SettleRequest) encode(e *encoder) {
 		e.field(&m, 248)
 		e.bool(r.AnyDelivery)
 	}
+	if r.Backoff {
+		e.field(&m, 550)
+		e.bool(r.Backoff)
+	}
 	e.endRecord(m)
 }
 
@@ -1220,6 +1227,8 @@ func (r *SettleRequest) decode(d *decoder) {
 			r.Untouched = d.bool()
 		case 248:
 			r.AnyDelivery = d.bool()
+		case 550:
+			r.Backoff = d.bool()
 		default:
 			d.skip()
 		}
@@ -6156,6 +6165,8 @@ type Message struct {
 	Failures uint32
 	// Retry: it is scheduled because it waits for a retry.
 	Retry bool
+	// LastTry: only in a receive with push_version: one more failure reaches max_failures.
+	LastTry bool
 	// SentAt: Unix ms when it was stored.
 	SentAt time.Time
 	// FirstReceivedAt: Unix ms of the first delivery; 0 or absent = never.
@@ -6243,6 +6254,10 @@ func (r *Message) encode(e *encoder) {
 	if r.Retry {
 		e.field(&m, 92)
 		e.bool(r.Retry)
+	}
+	if r.LastTry {
+		e.field(&m, 551)
+		e.bool(r.LastTry)
 	}
 	if !r.SentAt.IsZero() {
 		e.field(&m, 93)
@@ -6336,6 +6351,8 @@ func (r *Message) decode(d *decoder) {
 			r.Failures = uint32(d.uint())
 		case 92:
 			r.Retry = d.bool()
+		case 551:
+			r.LastTry = d.bool()
 		case 93:
 			r.SentAt = d.time()
 		case 94:

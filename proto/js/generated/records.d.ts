@@ -320,8 +320,8 @@ export interface ReceiveInput {
    */
   partial?: boolean;
   /**
-   * for gateways: receive for this version of the queue's push target, as its circuit breaker allows. Fails with
-   * PushTargetChanged if the version is stale
+   * for gateways: receive for this version of the queue's push target, as its circuit breaker allows, and without
+   * runs. Fails with PushTargetChanged if the version is stale
    */
   pushVersion?: number | bigint;
 }
@@ -354,6 +354,11 @@ export interface SettleInput {
    * see Receipts. Refused with the other kinds
    */
   anyDelivery?: boolean;
+  /**
+   * release without a `delay`: wait as the retry policy says for the number of deliveries. fail: wait for `delay`
+   * or as the policy says, whichever is longer. A `delay` is cut to `max_delay`. Ignored with the other kinds
+   */
+  backoff?: boolean;
 }
 
 export interface KickInput {
@@ -1500,6 +1505,8 @@ export interface Message {
   failures: number;
   /** it is scheduled because it waits for a retry */
   retry: boolean;
+  /** only in a receive with `push_version`: one more failure reaches `max_failures` */
+  lastTry: boolean;
   /** Unix ms when it was stored */
   sentAt?: Date;
   /** Unix ms of the first delivery; 0 or absent = never */

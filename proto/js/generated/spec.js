@@ -204,6 +204,7 @@ export const settleRecord = {
   kind: { number: 23, type: "uint" },
   untouched: { number: 222, type: "bool" },
   anyDelivery: { number: 248, type: "bool" },
+  backoff: { number: 550, type: "bool" },
 };
 
 /** @type {Table} */
@@ -1012,6 +1013,7 @@ export const messageRecord = {
   deliveries: { number: 90, type: "uint" },
   failures: { number: 91, type: "uint" },
   retry: { number: 92, type: "bool" },
+  lastTry: { number: 551, type: "bool" },
   sentAt: { number: 93, type: "time", staysAbsent: true },
   firstReceivedAt: { number: 94, type: "time", staysAbsent: true },
   nextVisibleAt: { number: 95, type: "time", staysAbsent: true },

@@ -372,6 +372,7 @@ def settle(
     kind: records.SettleKind,
     untouched: bool | None = None,
     any_delivery: bool | None = None,
+    backoff: bool | None = None,
 ) -> Plan[records.SettleReply]:
     """Ack, fail, release or extend a batch of received messages. All entries have the same `kind`, and each has its own
     result. `queue` is the queue that they were received from. Any client may settle a message, also after a change of
@@ -384,6 +385,8 @@ def settle(
         fields[222] = untouched
     if any_delivery is not None:
         fields[248] = any_delivery
+    if backoff is not None:
+        fields[550] = backoff
     return records.SettleReply.decode((yield Request(Op.SETTLE, fields)).fields)
 
 

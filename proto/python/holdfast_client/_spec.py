@@ -405,6 +405,8 @@ class Field:
     ALL: Final = 498
     DEAD: Final = 499
     DEAD_HELD: Final = 500
+    BACKOFF: Final = 550
+    LAST_TRY: Final = 551
 
 
 class Limit:

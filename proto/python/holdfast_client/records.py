@@ -1268,6 +1268,8 @@ class Message:
     """number of failed deliveries"""
     retry: bool
     """it is scheduled because it waits for a retry"""
+    last_try: bool
+    """only in a receive with `push_version`: one more failure reaches `max_failures`"""
     sent_at: datetime | None
     """Unix ms when it was stored"""
     first_received_at: datetime | None
@@ -1316,6 +1318,7 @@ class Message:
             deliveries=fields.get(90, 0),
             failures=fields.get(91, 0),
             retry=fields.get(92, False),
+            last_try=fields.get(551, False),
             sent_at=to_datetime(fields[93]) if fields.get(93) else None,
             first_received_at=to_datetime(fields[94]) if fields.get(94) else None,
             next_visible_at=to_datetime(fields[95]) if fields.get(95) else None,

@@ -124,6 +124,16 @@ static int64_t policy_delay(struct machine *m, const struct queue *q, uint64_t i
     return retry_delay_ms(&config, slot->failures, random, id);
 }
 
+int64_t lease_backoff_ms(struct machine *m, const struct queue *q, uint64_t id,
+                         const struct slot *slot, enum lease_end end, uint64_t random)
+{
+    struct slot counted = *slot;
+
+    counted.failures = end == LEASE_FAILED ? slot->failures + 1 : slot->deliveries;
+    counted.failures += counted.failures == 0;
+    return policy_delay(m, q, id, &counted, random);
+}
+
 /* Whether this end gives the message up. A release is not the message's fault: it never
  * does, unless it is deliveries that count, and this was one. */
 static enum dead_reason given_up(const struct queue *q, const struct slot *slot,
@@ -142,6 +152,14 @@ static enum dead_reason given_up(const struct queue *q, const struct slot *slot,
         return DEAD_NOT;
     }
     return by_deliveries ? DEAD_DELIVERIES : DEAD_FAILURES;
+}
+
+bool lease_is_last_try(const struct queue *q, const struct slot *slot)
+{
+    struct slot failed = *slot;
+
+    failed.failures++;
+    return given_up(q, &failed, LEASE_FAILED) != DEAD_NOT;
 }
 
 void lease_take_back(struct queue *q, struct slot *slot)

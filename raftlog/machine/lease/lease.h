@@ -56,6 +56,13 @@ enum lease_end {
     LEASE_RECLAIMED /* taken from its holder: nothing is counted */
 };
 
+/* The retry policy's wait if the attempt ends now: by the failures for LEASE_FAILED, and otherwise
+ * by the deliveries. */
+int64_t lease_backoff_ms(struct machine *m, const struct queue *q, uint64_t id,
+                         const struct slot *slot, enum lease_end end, uint64_t random);
+/* Would a failure of this attempt reach max_failures? */
+bool lease_is_last_try(const struct queue *q, const struct slot *slot);
+
 /* End an attempt whose entry was dropped. delay_ms < 0: the retry policy decides
  * (LEASE_FAILED). Gives the place the message is in now; MESSAGE_DELETED when it is
  * not in this queue any more: it was over its time, or moved to the dead-letter queue.

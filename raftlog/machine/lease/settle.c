@@ -200,6 +200,12 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
         h->slot.priority = (uint32_t)e->rank;
         h->slot.version++; /* so `moved` tells its place */
     }
+    if (s->op->backoff && (s->op->kind == SETTLE_FAIL ||
+                           (s->op->kind == SETTLE_RELEASE && !e->delay.set))) {
+        int64_t policy_ms = lease_backoff_ms(s->m, s->q, id, &h->slot, how, s->random);
+
+        delay_ms = policy_ms > delay_ms ? policy_ms : delay_ms;
+    }
     place = lease_end(s->m, s->q, id, &h->slot, how, delay_ms, e->reason, s->random);
     r->state = place.state;
     r->next_visible_at = place.due_ms;
@@ -286,6 +292,10 @@ static int read_delay(struct settling *s, const struct op_settle_entry *e,
         return HF_OK;
     }
     if (!e->delay.set) {
+        return HF_OK;
+    }
+    if (s->op->backoff && s->op->kind != SETTLE_EXTEND && e->delay.value > high) {
+        *delay_ms = high;
         return HF_OK;
     }
     if (e->delay.value < 0 || e->delay.value > high) {

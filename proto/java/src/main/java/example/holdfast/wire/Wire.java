@@ -1898,8 +1898,8 @@ public final class Wire {
 
         Long pushVersion;
         /**
-         * For gateways: receive for this version of the queue's push target, as its circuit breaker allows. Fails
-         * with PushTargetChanged if the version is stale.
+         * For gateways: receive for this version of the queue's push target, as its circuit breaker allows, and
+         * without runs. Fails with PushTargetChanged if the version is stale.
          */
         public long pushVersion() { return pushVersion == null ? 0 : pushVersion; }
         public ReceiveRequest pushVersion(long value) { pushVersion = value; return this; }
@@ -2022,6 +2022,15 @@ public final class Wire {
         public boolean anyDelivery() { return anyDelivery == null ? false : anyDelivery; }
         public SettleRequest anyDelivery(boolean value) { anyDelivery = value; return this; }
 
+        Boolean backoff;
+        /**
+         * Release without a delay: wait as the retry policy says for the number of deliveries. fail: wait for
+         * delay or as the policy says, whichever is longer. A delay is cut to max_delay. Ignored with the other
+         * kinds.
+         */
+        public boolean backoff() { return backoff == null ? false : backoff; }
+        public SettleRequest backoff(boolean value) { backoff = value; return this; }
+
         @Override public int operation() { return 23; }
         @Override public SettleReply newReply() { return new SettleReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2030,12 +2039,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, kind, untouched, anyDelivery});
+            out.begin(new Object[] {queue, entries, kind, untouched, anyDelivery, backoff});
             out.text(1, queue);
             out.records(2, entries);
             out.unsigned(23, kind);
             out.bool(222, untouched);
             out.bool(248, anyDelivery);
+            out.bool(550, backoff);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2045,6 +2055,7 @@ public final class Wire {
                 case 23 -> kind = in.unsigned();
                 case 222 -> untouched = in.bool();
                 case 248 -> anyDelivery = in.bool();
+                case 550 -> backoff = in.bool();
                 default -> in.skip();
             }
         }
@@ -6777,6 +6788,11 @@ public final class Wire {
         public boolean retry() { return retry == null ? false : retry; }
         public Message retry(boolean value) { retry = value; return this; }
 
+        Boolean lastTry;
+        /** Only in a receive with push_version: one more failure reaches max_failures. */
+        public boolean lastTry() { return lastTry == null ? false : lastTry; }
+        public Message lastTry(boolean value) { lastTry = value; return this; }
+
         Instant sentAt;
         /** Unix ms when it was stored. Null if absent. */
         public Instant sentAt() { return sentAt; }
@@ -6860,7 +6876,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, body, attributes, tag, keys, group, priority, receipt, id, state,
-                deliveries, failures, retry, sentAt, firstReceivedAt, nextVisibleAt, leasedSince, consumer,
+                deliveries, failures, retry, lastTry, sentAt, firstReceivedAt, nextVisibleAt, leasedSince, consumer,
                 lastError, version, topicMessageId, expiresAt, ackedAt, follows, deadLetters, rank, notice,
                 redrivenAt});
             out.text(1, queue);
@@ -6876,6 +6892,7 @@ public final class Wire {
             out.unsigned(90, deliveries);
             out.unsigned(91, failures);
             out.bool(92, retry);
+            out.bool(551, lastTry);
             out.time(93, sentAt);
             out.time(94, firstReceivedAt);
             out.time(95, nextVisibleAt);
@@ -6908,6 +6925,7 @@ public final class Wire {
                 case 90 -> deliveries = in.unsigned();
                 case 91 -> failures = in.unsigned();
                 case 92 -> retry = in.bool();
+                case 551 -> lastTry = in.bool();
                 case 93 -> sentAt = in.time();
                 case 94 -> firstReceivedAt = in.time();
                 case 95 -> nextVisibleAt = in.time();
