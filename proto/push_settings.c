@@ -115,6 +115,13 @@ static bool copy_text(char *to, size_t size, struct slice text)
     return true;
 }
 
+bool push_is_media_type(struct slice text)
+{
+    char copy[2 * LIMIT_PUSH_TEXT];
+
+    return copy_text(copy, sizeof copy, text) && is_media_type(copy);
+}
+
 static const char *set_format(struct push_settings *s, struct slice name)
 {
     for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {

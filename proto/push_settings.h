@@ -73,6 +73,9 @@ bool push_settings_read(struct slice attributes, struct push_settings *out);
 /* Append all settings as a map. Equal settings give equal bytes. */
 void push_settings_pack(const struct push_settings *s, struct op_buffer *out);
 
+/* Is this a short media type in printable ASCII, such as "text/plain; charset=utf-8"? */
+bool push_is_media_type(struct slice text);
+
 /* Is this HTTP status in `reject_on`? */
 bool push_settings_rejects(const struct push_settings *s, unsigned status);
 

@@ -13,6 +13,7 @@
 # - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
 #   hashes in proto/secret.c and raftlog/peer/handshake.c, its TLS in proto/tls.c.
 # - <nghttp2/nghttp2.h> lives in broker/gateway/net/grpc_inside.h.
+# - libcurl lives in broker/gateway/push/transfer.c, and its URL parser in url.c beside it.
 # - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/net/server_tls.c.
 # - A door (broker/gateway/doors/) accepts no socket, touches no TLS and runs no loop: net/ and call/ do that.
 # - <uv.h> stays out of proto, and in raftlog out of everything that the simulator runs.
@@ -55,13 +56,14 @@ broker/tool/definitions: proto proto/client rules broker/base broker/json broker
 broker/gateway/codec: proto broker/message
 broker/gateway/net: proto proto/client broker/base
 broker/gateway/call: proto proto/client broker/base broker/gateway/codec broker/gateway/net
+broker/gateway/push: proto proto/client rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/api: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/json
 broker/gateway/doors/sqs: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/rocketmq: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/mns: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push
 broker/gateway/doors/beanstalk: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
-broker/gateway:     proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
+broker/gateway:     proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
 '
 declare -A may
 while IFS=: read -r room others; do
@@ -133,6 +135,11 @@ while IFS=: read -r file line text; do
         nghttp2/*)
             [ "$file" = broker/gateway/net/grpc_inside.h ] ||
                 refuse "$where" "<$target> belongs to broker/gateway/net/grpc_inside.h" ;;
+        curl/urlapi.h)
+            [ "$file" = broker/gateway/push/url.c ] || refuse "$where" "<$target> belongs to broker/gateway/push/url.c" ;;
+        curl/*)
+            [ "$file" = broker/gateway/push/transfer.c ] ||
+                refuse "$where" "<$target> belongs to broker/gateway/push/transfer.c" ;;
         gnutls/*)
             [ "$file" = broker/gateway/net/server_tls.c ] || refuse "$where" "<$target> belongs to broker/gateway/net/server_tls.c" ;;
         openssl/*)

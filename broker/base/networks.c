@@ -73,7 +73,7 @@ struct slice networks_first_invalid(const char *list)
     return entry;
 }
 
-bool networks_contain(const char *list, const char *host)
+static bool search(const char *list, const char *host, unsigned bits_min)
 {
     struct network wanted;
     struct network network;
@@ -83,9 +83,20 @@ bool networks_contain(const char *list, const char *host)
         return false;
     }
     while (next_entry(&list, &entry)) {
-        if (parse(entry, &network) && covers(&network, wanted.address)) {
+        if (parse(entry, &network) && network.bits >= bits_min &&
+            covers(&network, wanted.address)) {
             return true;
         }
     }
     return false;
+}
+
+bool networks_contain(const char *list, const char *host)
+{
+    return search(list, host, 0);
+}
+
+bool networks_name(const char *list, const char *host)
+{
+    return search(list, host, 128);
 }

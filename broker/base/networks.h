@@ -11,5 +11,7 @@ struct slice networks_first_invalid(const char *list);
 /* Is `host`, a numeric address without port or brackets, in the list? An IPv4 address also
  * matches in its IPv6 form, ::ffff:10.0.0.1. */
 bool networks_contain(const char *list, const char *host);
+/* The same, but only entries for a single address count. */
+bool networks_name(const char *list, const char *host);
 
 #endif

@@ -3,18 +3,69 @@
 
 #include "broker/base/installed.h"
 #include "broker/base/log.h"
+#include "proto/secret.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/pidfd.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define END_MS 2000
+
+#define ALLOW_FILE  "push-allow"
+#define SECRET_FILE "push-secret"
+#define FILE_BYTES  (PATH_MAX + 16)
+#define ALLOW_LOOPBACK                                                                 \
+    "# Which queues may be pushed to which URLs. SIGHUP to the gateway reads it "      \
+    "again.\n"                                                                         \
+    "* http://127.0.0.1:* addresses=127.0.0.1\n"                                       \
+    "* http://localhost:* addresses=127.0.0.1,::1\n"                                   \
+    "* http://[::1]:* addresses=::1\n"
+
+/* A file of an earlier start stays, with what its user has changed. */
+static bool write_once(const char *folder, const char *name, const char *text,
+                       char path[FILE_BYTES])
+{
+    struct stat st;
+    bool written;
+    int fd;
+
+    (void)snprintf(path, FILE_BYTES, "%s/%s", folder, name);
+    if (stat(path, &st) == 0 && st.st_size > 0) {
+        return true;
+    }
+    fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+    if (!written) {
+        log_line(LOG_WARN, "server", "the gateway will not push: %s: %s", path,
+                 strerror(errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd); /* the gateway reports a file that it cannot read */
+    }
+    return written;
+}
+
+static bool write_push_files(const char *folder, char allow[FILE_BYTES],
+                             char secret[FILE_BYTES])
+{
+    uint8_t random[SECRET_HASH_BYTES];
+    char text[HEX_BYTES(sizeof random)];
+
+    if (!secret_random(random, sizeof random)) {
+        return false;
+    }
+    (void)encoding_to_hex(slice_of(random, sizeof random), text);
+    return write_once(folder, ALLOW_FILE, ALLOW_LOOPBACK, allow) &&
+           write_once(folder, SECRET_FILE, text, secret);
+}
 
 /* In the child: only calls that may follow a fork of a process with threads. */
 static void become_gateway(char *const argv[], pid_t parent)
@@ -33,7 +84,9 @@ static void become_gateway(char *const argv[], pid_t parent)
 pid_t dev_gateway_start(struct config *config)
 {
     char path[PATH_MAX];
-    char *argv[10] = {path, "--cluster", config->advertise, "--http-listen",
+    char allow[FILE_BYTES];
+    char secret[FILE_BYTES];
+    char *argv[14] = {path, "--cluster", config->advertise, "--http-listen",
                       config->gateway_listen};
     char **more = argv + 5;
     pid_t parent = getpid();
@@ -55,6 +108,12 @@ pid_t dev_gateway_start(struct config *config)
         *more++ = config->grpc_listen;
         *more++ = "--beanstalk-listen";
         *more++ = config->beanstalk_listen;
+    }
+    if (write_push_files(config->data, allow, secret)) {
+        *more++ = "--push-allow";
+        *more++ = allow;
+        *more++ = "--push-secret-file";
+        *more++ = secret;
     }
     gateway = fork();
     if (gateway == 0) {

@@ -1,6 +1,6 @@
 /* dev_gateway.h: the process holdfast-gateway that `holdfastd --dev` starts beside its
  * node, so that one command opens every door. It ends with the node, in whatever way that
- * ends. */
+ * ends. It may push to loopback; its allow-list and signing secret are in the data directory. */
 #ifndef HF_BROKER_DAEMON_DEV_GATEWAY_H
 #define HF_BROKER_DAEMON_DEV_GATEWAY_H
 

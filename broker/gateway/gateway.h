@@ -22,6 +22,7 @@ struct gateway {
     struct net net;
     struct port ports[PORTS];
     struct logins *logins;
+    struct pusher *pusher;
     struct console *console;
     struct visitors visitors;
     struct gateway_metrics metrics;

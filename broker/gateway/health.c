@@ -3,6 +3,7 @@
 
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/net/server_tls.h"
+#include "broker/gateway/push/pusher.h"
 #include "proto/client/client.h"
 #include "proto/clock.h"
 
@@ -109,6 +110,7 @@ static void answer_metrics(const struct gateway *g, struct http_request *request
     struct op_buffer body = {0};
 
     gateway_metrics_text(&g->metrics, &gauges, &body);
+    pusher_metrics(g->pusher, &body);
     http_answer(request, 200, "text/plain; version=0.0.4", &body);
 }
 

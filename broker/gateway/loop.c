@@ -14,6 +14,7 @@
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/net/stream.h"
 #include "broker/gateway/ports.h"
+#include "broker/gateway/push/pusher.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 
@@ -81,7 +82,9 @@ static void reload(const struct gateway_options *o)
     struct config_error error;
 
     if (o->tls_cert == NULL) {
-        log_line(LOG_INFO, "gateway", "there is no certificate to read again");
+        if (o->push_allow == NULL) {
+            log_line(LOG_INFO, "gateway", "there is no certificate to read again");
+        }
     } else if (server_tls_load(o->tls_cert, o->tls_key, &error) != HF_OK) {
         log_line(LOG_ERROR, "gateway", "the certificate in use stays: %s: %s: %s",
                  error.what, error.why, error.remedy);
@@ -106,6 +109,7 @@ static void on_signal(uv_signal_t *handle, int number)
 
     if (number == SIGHUP) {
         reload(&g->options);
+        pusher_reload(g->pusher);
     } else if (number == SIGUSR1) {
         drain_beanstalk(g->ports[PORT_BEANSTALK].server);
     } else if (l->phase == LOOP_STOPPING) {
@@ -114,6 +118,7 @@ static void on_signal(uv_signal_t *handle, int number)
         begin_stop(l);
     } else {
         service_manager_tell("STOPPING=1");
+        pusher_stop(g->pusher);
         if (number == SIGTERM && wants_drain(g)) {
             begin_drain(l);
         } else {
@@ -156,17 +161,27 @@ static void wake_at(struct loop *l, int64_t at_ms)
     CHECK(uv_timer_start(&l->wake, on_wake, in_ms > 0 ? (uint64_t)in_ms : 0, 0) == 0);
 }
 
+static bool is_stop_overdue(const struct loop *l)
+{
+    return l->phase == LOOP_STOPPING && clock_mono_ms() >= l->phase_until_ms;
+}
+
 static void on_turn(uv_prepare_t *handle)
 {
     struct loop *l = handle->data;
     struct gateway *g = l->gateway;
     int64_t hold_until_us;
     int64_t cluster_ms;
+    int64_t push_ms;
     int64_t wake_ms;
 
     advance_drain(l);
     net_flush(&g->net); /* broken connections are reported first */
     logins_read(g->logins);
+    if (is_stop_overdue(l)) {
+        pusher_abort(g->pusher);
+    }
+    push_ms = pusher_turn(g->pusher);
     hold_until_us = ports_turn(g);
     if (hold_until_us == 0) {
         logins_write(g->logins);
@@ -176,13 +191,14 @@ static void on_turn(uv_prepare_t *handle)
     hold_until(l, hold_until_us);
     cluster_ms = logins_watch(g->logins);
     wake_ms = http_wake_ms(g->ports[PORT_HTTP].server);
+    wake_ms = push_ms < wake_ms ? push_ms : wake_ms;
     if (l->phase != LOOP_SERVING && l->phase_until_ms < wake_ms) {
         wake_ms = l->phase_until_ms;
     }
     wake_at(l, hold_until_us == 0 && cluster_ms < wake_ms ? cluster_ms : wake_ms);
-    if (g->net.stopping && (clock_mono_ms() >= l->phase_until_ms ||
-                            (!ports_are_busy(g) && !logins_are_busy(g->logins) &&
-                             !net_is_busy(&g->net)))) {
+    if (g->net.stopping && !pusher_is_busy(g->pusher) &&
+        (is_stop_overdue(l) || (!ports_are_busy(g) && !logins_are_busy(g->logins) &&
+                                !net_is_busy(&g->net)))) {
         uv_stop(&g->loop);
     }
 }

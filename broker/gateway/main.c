@@ -1,9 +1,10 @@
 /* main.c: start and end of holdfast-gateway, which serves other protocols in front of a
  * cluster.
  *
- * It has one thread, apart from password hashing. A port receives a request (ports.c), a door turns it into calls to the
+ * It has one thread, apart from password hashing and name lookups. A port receives a request (ports.c), a door turns it into calls to the
  * cluster (doors/), and the client library carries them out (call/). The gateway stores
  * nothing: any number may run, and one that is killed loses nothing that it confirmed. */
+#include "broker/base/address.h"
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "broker/base/streams.h"
@@ -14,12 +15,17 @@
 #include "broker/gateway/net/http.h"
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/ports.h"
+#include "broker/gateway/push/pusher.h"
+#include "proto/host_port.h"
 
 #include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
 
 enum { EXIT_CANNOT_START = 1, EXIT_WRONG_OPTIONS = 2 };
+
+#define PUSH_REQUESTS_MAX 4096u
+#define PUSH_FILES_SHARE  4u /* at most a quarter of the descriptors for connections */
 
 /* Commands for a newcomer to copy. */
 static void print_hints(const struct gateway *g)
@@ -54,6 +60,51 @@ static void print_hints(const struct gateway *g)
     (void)fflush(stdout); /* nobody may read it */
 }
 
+static bool is_cluster_on_loopback(const char *cluster)
+{
+    char node[LIMIT_ADDRESS + 1];
+
+    for (const char *at = cluster; *at != '\0'; at += strspn(at, ", ")) {
+        const size_t len = strcspn(at, ", ");
+        char host[LIMIT_ADDRESS + 1];
+        uint16_t port;
+
+        (void)snprintf(node, sizeof node, "%.*s", (int)len, at);
+        if (!host_port_split(node, 0, host, sizeof host, &port) ||
+            !address_is_loopback(node)) {
+            return false;
+        }
+        at += len;
+    }
+    return true;
+}
+
+/* Push takes its share of the file descriptors from the ports. */
+static struct pusher *open_pusher(struct gateway *g, struct config_error *error)
+{
+    const struct gateway_options *o = &g->options;
+    const size_t share = g->net.connections_max / PUSH_FILES_SHARE;
+    struct pusher_config config = {
+        .loop = &g->loop,
+        .logins = g->logins,
+        .allow_path = o->push_allow,
+        .key_secret = o->push_secret_file != NULL ? o->push_secret : o->key_secret,
+        .has_no_login = o->auth && o->token[0] == '\0',
+        .listen = {o->http_listen, o->grpc_listen, o->beanstalk_listen},
+        .requests_max = share < PUSH_REQUESTS_MAX ? share : PUSH_REQUESTS_MAX};
+
+    if (o->push_allow != NULL) {
+        config.shows_secrets = config.key_secret[0] != '\0' && o->token[0] == '\0' &&
+                               is_cluster_on_loopback(o->cluster);
+        g->net.connections_max -= config.requests_max;
+        if (share < PUSH_REQUESTS_MAX) {
+            log_line(LOG_INFO, "push",
+                     "the limit of open files allows %zu open requests", share);
+        }
+    }
+    return pusher_open(&config, error);
+}
+
 /* `login` is filled in here, and must outlive g->logins. Returns an exit code, or 0. */
 static int start(struct gateway *g, struct hf_options *login)
 {
@@ -77,7 +128,12 @@ static int start(struct gateway *g, struct hf_options *login)
         log_fatal(unusable.what, unusable.why, unusable.remedy);
         return EXIT_WRONG_OPTIONS;
     }
-    g->console = console_open(g->logins, &g->visitors, o->key_secret);
+    g->pusher = open_pusher(g, &unusable);
+    if (g->pusher == NULL) {
+        log_fatal(unusable.what, unusable.why, unusable.remedy);
+        return EXIT_WRONG_OPTIONS;
+    }
+    g->console = console_open(g->logins, &g->visitors, g->pusher, o->key_secret);
     if (g->console == NULL) {
         log_fatal("the gateway cannot start", "out of memory", "free some");
         return EXIT_CANNOT_START;
@@ -107,7 +163,9 @@ static void shut_down(struct gateway *g)
     if (g->ports[PORT_HTTP].server != NULL) {
         http_abort(g->ports[PORT_HTTP].server);
     }
+    pusher_abort(g->pusher);
     logins_close(g->logins);
+    pusher_close(g->pusher);
     ports_close(g);
     net_done(&g->net);
     server_tls_unload();

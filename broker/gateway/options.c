@@ -36,7 +36,7 @@ static const char *const usages[] = {
 static const struct option_item signals[] = {
     {"SIGTERM", "drain if there is a load balancer, finish pending requests, and exit"},
     {"SIGINT", "finish pending requests, and exit"},
-    {"SIGHUP", "read tls-cert and tls-key again"},
+    {"SIGHUP", "read tls-cert, tls-key and push-allow again"},
     {"SIGUSR1", "answer beanstalkd's put with DRAINING until a restart"},
     {0},
 };
@@ -237,6 +237,8 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
     }
     return read_secret("token-file", o->token_file, o->token) &&
                    read_secret("key-secret-file", o->key_secret_file, o->key_secret) &&
+                   read_secret("push-secret-file", o->push_secret_file,
+                               o->push_secret) &&
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
                    is_beanstalk_safe(o) && are_origins_safe(o) && read_proxy(o)
                ? OPTIONS_RUN

@@ -66,6 +66,14 @@
       "its first line is the secret that access keys are made with: signed requests "  \
       "act with the rights of their key",                                              \
       .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
+    X(const char *, push_allow, "push-allow", PATH,                                    \
+      "the allow-list of queues and URLs for push delivery; without it, nothing is "   \
+      "pushed",                                                                        \
+      .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
+    X(const char *, push_secret_file, "push-secret-file", PATH,                        \
+      "used instead of key-secret-file to sign pushes; it does not turn on access "    \
+      "keys",                                                                          \
+      .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
     X(const char *, allow_origin, "allow-origin", TEXT,                                \
       "let web pages of these origins call the HTTP API, SQS and MNS (CORS); * "       \
       "allows all, and needs auth",                                                    \
@@ -95,8 +103,9 @@ struct gateway_options {
 #define X(type, member, ...) type member;
     GATEWAY_OPTIONS(X)
 #undef X
-    char token[OPTION_SECRET_BYTES];      /* what token_file holds, "" = none */
-    char key_secret[OPTION_SECRET_BYTES]; /* the same of key_secret_file */
+    char token[OPTION_SECRET_BYTES];       /* what token_file holds, "" = none */
+    char key_secret[OPTION_SECRET_BYTES];  /* the same of key_secret_file */
+    char push_secret[OPTION_SECRET_BYTES]; /* and of push_secret_file */
     bool drain_time_given;
     struct proxy_config proxy; /* from public_url and trusted_proxies */
 };

@@ -201,7 +201,12 @@ void routes_handle(void *ctx, struct http_request *request)
         return;
     }
     route = admit(g, request);
-    if (route == NULL) {
+    if (http_header(request, "Holdfast-Delivery") != NULL) {
+        /* Otherwise the body of a pushed message would be a call of the API. */
+        reject(route, request, 403, HF_E_ACCESS_DENIED,
+               "a gateway accepts no pushed message: the request has the header "
+               "Holdfast-Delivery");
+    } else if (route == NULL) {
         http_answer_text(
             request, 404,
             "there is nothing here: the API is at /v1/, described by "

@@ -413,7 +413,8 @@ void client_write(struct hf_client *c)
 {
     int64_t now_ms = client_now_ms();
 
-    CHECK(c->consumers == NULL);
+    c->consumers_changed = false;
+    client_step_consumers(c, now_ms);
     client_subscriptions_step(c, now_ms);
     step_calls(c, now_ms);
 }

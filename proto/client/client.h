@@ -167,6 +167,7 @@ struct hf_client {
     uint64_t first_own_id;   /* calls below it are a parent's; 0 = there are none */
     struct client_subscription *subscriptions;
     struct hf_consumer *consumers;
+    bool consumers_changed; /* client_write has work, though no call may have begun */
     client_lane_fn lane; /* NULL: this one (client_forward.c) */
     void *lane_ctx;
     void (*on_begin)(void *ctx); /* see client_on_begin */
@@ -299,11 +300,16 @@ void client_batch_end(struct client_call *call, const struct op_reply *reply,
 
 /* ---- settling (client_settle.c) ---- */
 
-/* As hf_settle_begin with HF_RELEASE, of one delivery that nobody began to work on: it is
- * not counted. */
-int client_release_untouched(struct hf_client *c, const char *queue,
-                             const struct hf_settle_entry *entry, hf_settle_fn done,
-                             void *ctx, struct hf_error *error);
+/* Fields of SETTLE that holdfast.h does not offer. */
+struct client_settle_flags {
+    bool untouched;
+    bool backoff;
+};
+
+/* As hf_settle_begin, for one delivery. */
+int client_settle_one(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
+                      const struct hf_settle_entry *entry, struct client_settle_flags flags,
+                      hf_settle_fn done, void *ctx, struct hf_error *error);
 
 /* ---- numbers (client_session.c) ---- */
 
@@ -433,8 +439,8 @@ int client_begin_for(struct hf_client *c, struct client_call *call,
  * descriptors, and in how many ms hf_poll must be called all the same (-1: not). To be
  * asked after hf_poll. */
 size_t client_watch(const struct hf_client *c, struct pollfd *fds, int *timeout_ms);
-/* The two halves of hf_poll for such a program, without a poll(2) of their own; not for a
- * client with consumers. The first takes the descriptors of client_watch after poll(2), and
+/* The two halves of hf_poll for such a program, without a poll(2) of their own, and so
+ * without hf_consumer_watch. The first takes the descriptors of client_watch after poll(2), and
  * ends the calls whose answers came. The second must follow: it writes what waits. */
 void client_read(struct hf_client *c, const struct pollfd *fds, size_t count);
 void client_write(struct hf_client *c);
@@ -443,7 +449,8 @@ void client_write(struct hf_client *c);
 void client_on_socket_close(struct hf_client *c, void (*closes)(void *ctx, int fd),
                             void *ctx);
 
-/* Call `begun` whenever a call begins, so that a loop need not look at idle clients. */
+/* Call `begun` whenever a call begins or a consumer changes, so that a loop need not look at
+ * idle clients. */
 void client_on_begin(struct hf_client *c, void (*begun)(void *ctx), void *ctx);
 /* The answer to login.derive. client_write must follow. */
 void client_give_keys(struct hf_client *c, const struct scram_keys *keys);

@@ -59,6 +59,9 @@ struct held {
     bool hands_over; /* it is being settled, and its place is for what follows it */
     bool plainly;    /* it was not begun, and is released as if it had been */
     bool probe;      /* client_push.h */
+    bool last_try;
+    bool untouched; /* it was begun, and is released as if it had not been */
+    bool backoff;
     enum hf_outcome outcome;
     struct hf_id id;
     uint8_t receipt_len;
@@ -91,6 +94,7 @@ struct hf_consumer {
     int watched; /* a descriptor of its owner, or -1 */
     void (*on_ready)(void *ctx, struct hf_consumer *consumer);
     bool in_probe; /* on_message is called for one */
+    bool in_last_try;
     bool closing;
     bool closed; /* by its owner: to be freed */
 };
@@ -267,7 +271,7 @@ static bool release_plainly(struct held *h, const struct hf_settle_result *resul
 {
     const struct hf_settle_entry entry = {.receipt = hf_data(h->receipt, h->receipt_len)};
 
-    if (h->state == HELD_BEGUN || h->plainly || result == NULL ||
+    if ((h->state == HELD_BEGUN && !h->untouched) || h->plainly || result == NULL ||
         result->error.status != HF_E_STALE_RECEIPT ||
         result->error.message_state != HF_MESSAGE_LEASED) {
         return false;
@@ -305,11 +309,13 @@ static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
         [HF_OUTCOME_REJECT] = HF_REJECT,
     };
     struct hf_consumer *c = h->consumer;
+    const struct client_settle_flags flags = {
+        .untouched = (h->state != HELD_BEGUN || h->untouched) && !h->plainly &&
+                     !PLANTED(client_counts_unstarted),
+        .backoff = h->backoff};
 
-    return h->state != HELD_BEGUN && !h->plainly && !PLANTED(client_counts_unstarted)
-               ? client_release_untouched(c->client, c->queue, entry, on_settled, h, error)
-               : hf_settle_begin(c->client, c->queue, kinds[h->outcome], entry, 1,
-                                 on_settled, h, error);
+    return client_settle_one(c->client, c->queue, kinds[h->outcome], entry, flags,
+                             on_settled, h, error);
 }
 
 /* how: reason and delay; NULL: neither. */
@@ -502,6 +508,7 @@ static void begin(struct held *h)
     h->state = HELD_BEGUN;
     c->count[h->state]++;
     c->in_probe = h->probe;
+    c->in_last_try = h->last_try;
     outcome = call_on_message(c, h->message);
     if (outcome != HF_OUTCOME_LATER && is_held(c, h)) {
         settle(h, outcome, NULL);
@@ -600,6 +607,10 @@ static void on_messages(void *ctx, struct hf_messages *messages)
     *answer = (struct answer){messages, 1};
     for (size_t i = 0; i < messages->count; i++) {
         taken = take(c, answer, &messages->items[i], taken);
+        if (taken != NULL && c->subscription.push_version != 0) {
+            taken->last_try =
+                ((struct client_answer *)messages)->reply.subscribe.messages[i].last_try;
+        }
     }
     begin_waiting(c);
     leave_answer(answer);
@@ -836,10 +847,17 @@ int hf_consumer_settle(struct hf_consumer *c, struct hf_bytes receipt,
 int hf_consumer_settle_entry(struct hf_consumer *c, enum hf_outcome outcome,
                              const struct hf_settle_entry *entry)
 {
-    struct hf_bytes receipt = entry->receipt;
+    const struct client_settlement how = {.outcome = outcome, .entry = *entry};
+
+    return client_consumer_settle(c, &how);
+}
+
+int client_consumer_settle(struct hf_consumer *c, const struct client_settlement *how)
+{
+    struct hf_bytes receipt = how->entry.receipt;
     struct held *h = c->first;
 
-    if (outcome < HF_OUTCOME_ACK || outcome > HF_OUTCOME_REJECT) {
+    if (how->outcome < HF_OUTCOME_ACK || how->outcome > HF_OUTCOME_REJECT) {
         return HF_E_INVALID_ARGUMENT;
     }
     while (h != NULL && (h->state != HELD_BEGUN || h->receipt_len != receipt.len ||
@@ -849,7 +867,9 @@ int hf_consumer_settle_entry(struct hf_consumer *c, enum hf_outcome outcome,
     if (h == NULL) {
         return HF_E_MESSAGE_NOT_FOUND;
     }
-    settle(h, outcome, entry);
+    h->untouched = how->untouched;
+    h->backoff = how->backoff;
+    settle(h, how->outcome, &how->entry);
     return HF_OK;
 }
 
@@ -971,9 +991,42 @@ int hf_consumer_close(struct hf_consumer *c, int64_t timeout_ms)
     return rc;
 }
 
+static void note_change(struct hf_client *client)
+{
+    client->consumers_changed = true;
+    if (client->on_begin != NULL) {
+        client->on_begin(client->begin_ctx);
+    }
+}
+
 void client_consumer_push(struct hf_consumer *c, uint64_t version)
 {
     c->subscription.push_version = version;
+    note_change(c->client);
+}
+
+void client_consumer_widen(struct hf_consumer *c, unsigned concurrency)
+{
+    CHECK(concurrency >= c->options.concurrency);
+    CHECK(concurrency + c->ahead <= CONCURRENCY_MAX);
+    c->options.concurrency = concurrency;
+    note_change(c->client);
+}
+
+void client_consumer_retire(struct hf_consumer *c)
+{
+    CHECK(hf_consumer_stop(c) == HF_OK);
+    note_change(c->client);
+}
+
+bool client_consumer_is_busy(const struct hf_consumer *c)
+{
+    return is_busy(c);
+}
+
+bool client_consumer_is_last_try(const struct hf_consumer *c)
+{
+    return c->in_last_try;
 }
 
 bool client_consumer_is_probe(const struct hf_consumer *c)

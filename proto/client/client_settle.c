@@ -131,17 +131,18 @@ int hf_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_kind 
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
 }
 
-int client_release_untouched(struct hf_client *c, const char *queue,
-                             const struct hf_settle_entry *entry, hf_settle_fn done,
-                             void *ctx, struct hf_error *error)
+int client_settle_one(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
+                      const struct hf_settle_entry *entry, struct client_settle_flags flags,
+                      hf_settle_fn done, void *ctx, struct hf_error *error)
 {
     struct client_call *call;
-    int rc = make_settle(queue, HF_RELEASE, entry, 1, true, &call, error);
+    int rc = make_settle(queue, kind, entry, 1, true, &call, error);
 
     if (rc != HF_OK) {
         return rc;
     }
-    call->request.settle.untouched = true;
+    call->request.settle.untouched = flags.untouched;
+    call->request.settle.backoff = flags.backoff;
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
 }
 

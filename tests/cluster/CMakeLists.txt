@@ -123,6 +123,13 @@ add_cluster_test(filters ${CMAKE_SOURCE_DIR}/tests/cluster/filters.py cluster 30
 # The rules of RocketMQ, and a day of its clients.
 add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh cluster 180)
 add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh "cluster;full" 300)
+# Push delivery, to endpoints on loopback.
+add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_responses.py cluster 300)
+add_cluster_test(push_guards ${CMAKE_SOURCE_DIR}/tests/push/guards.py cluster 300)
+add_cluster_test(push_breaker "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Breaker;Changes" cluster 400)
+add_cluster_test(push_failures "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Failures" cluster 400)
+add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k;outage" "cluster;slow" 600
+                 HOLDFAST_LONG=1)
 
 # What follows builds programs for itself, in its own way, or tries files that sanitizers do not see.
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")

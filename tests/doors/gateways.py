@@ -20,6 +20,8 @@ def free_address():
 
 
 class Gateway:
+    launcher = ()  # a command that runs it
+
     def __init__(self, *options):
         self.file = tempfile.NamedTemporaryFile("a")
         while not self.start(options):  # another test may have taken a port
@@ -29,7 +31,7 @@ class Gateway:
         self.address, self.grpc = free_address(), free_address()
         ports = ("--http-listen", self.address, "--grpc-listen", self.grpc, "--beanstalk-listen", "off")
         self.file.truncate(0)
-        self.process = subprocess.Popen(["holdfast-gateway", *ports, *options], stderr=self.file)
+        self.process = subprocess.Popen([*self.launcher, "holdfast-gateway", *ports, *options], stderr=self.file)
         while self.process.poll() is None and "ready http" not in self.log():
             time.sleep(0.01)
         return self.process.poll() is None
@@ -39,6 +41,7 @@ class Gateway:
 
     def __exit__(self, *_):
         self.stop()
+        self.file.close()
 
     def stop(self):
         self.process.terminate()

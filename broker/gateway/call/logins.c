@@ -33,6 +33,7 @@ struct login_client {
     struct login_client *main; /* of a lane; NULL: this is a main client */
     struct login_client *lanes;
     struct login_client *next_lane;
+    bool for_consumers;    /* a lane of logins_consumer_lane */
     int64_t step_until_ms; /* of end_long_polls; 0: not begun */
     UT_hash_handle hh;
     char token[TOKEN_BYTES]; /* "" = the gateway's own */
@@ -340,13 +341,33 @@ static bool has_its_share(const struct logins *l, const struct login_client *mai
     return lanes >= l->count_max / USER_SHARE;
 }
 
+/* NULL: all are full, and none can be added. */
+static struct hf_client *lane_with_room(struct login_client *main, bool for_consumers)
+{
+    struct logins *l = main->logins;
+    struct login_client *lane = main->lanes;
+
+    while (lane != NULL &&
+           (lane->for_consumers != for_consumers || lane->poller.half_closed ||
+            client_waits(lane->client) >= WAITS_PER_LANE)) {
+        lane = lane->next_lane;
+    }
+    if (lane == NULL && (has_its_share(l, main) || !make_room(l) ||
+                         add(l, main->token, main, &lane, NULL) != HF_OK)) {
+        return NULL;
+    }
+    lane->for_consumers = for_consumers;
+    poller_touch(&lane->poller);
+    return lane->client;
+}
+
 /* A client of the same login with capacity for one more receive. If no lane can be added, the
  * main client has to do. The gateway's own is shared by many programs, and avoids them. */
 static struct hf_client *find_lane(void *ctx, struct hf_client *client)
 {
     struct login_client *main = ctx;
     struct logins *l = main->logins;
-    struct login_client *lane = main->lanes;
+    struct hf_client *lane;
 
     if (l->closing) {
         return client;
@@ -355,16 +376,13 @@ static struct hf_client *find_lane(void *ctx, struct hf_client *client)
     if (main != l->own && !l->stopping && client_waits(client) < WAITS_PER_MAIN) {
         return client;
     }
-    while (lane != NULL &&
-           (lane->poller.half_closed || client_waits(lane->client) >= WAITS_PER_LANE)) {
-        lane = lane->next_lane;
-    }
-    if (lane == NULL && (has_its_share(l, main) || !make_room(l) ||
-                         add(l, main->token, main, &lane, NULL) != HF_OK)) {
-        return client;
-    }
-    poller_touch(&lane->poller);
-    return lane->client;
+    lane = lane_with_room(main, false);
+    return lane != NULL ? lane : client;
+}
+
+struct hf_client *logins_consumer_lane(struct logins *l)
+{
+    return l->closing ? NULL : lane_with_room(l->own, true);
 }
 
 static struct login_client *main_of(const struct logins *l, const char *token)

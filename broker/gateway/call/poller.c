@@ -135,7 +135,8 @@ static void read_one(struct poller *p)
 
 static bool has_news(const struct poller *p)
 {
-    return p->was_read || p->client->next_id != p->written_id;
+    return p->was_read || p->client->next_id != p->written_id ||
+           p->client->consumers_changed;
 }
 
 static void write_one(struct poller *p, int64_t now_ms)
@@ -211,8 +212,10 @@ int64_t pollers_watch(struct pollers *set, int64_t now_ms)
 
     DL_FOREACH_SAFE2(set->due, p, next, due_next)
     {
-        /* A door can change the timers of a subscription without sending a request. */
-        bool subscribed = p->client->subscriptions != NULL;
+        /* A door can change the timers of a subscription without sending a request. A
+         * consumer tells its client. */
+        bool subscribed =
+            p->client->subscriptions != NULL && p->client->consumers == NULL;
 
         if (p->changed || subscribed) {
             watch_sockets(p, now_ms);

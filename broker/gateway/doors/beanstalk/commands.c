@@ -35,6 +35,8 @@ static const struct command commands[] = {
      beanstalk_list_tubes_watched},
     {"pause-tube", "tn", COUNTED_pause_tube, false, beanstalk_pause_tube},
     {"quit", "", COUNTED, false, NULL},
+    /* A header of a pushed message, whose body must not be run as commands. */
+    {"Holdfast-Delivery:", "n", COUNTED, false, NULL},
 };
 
 static const struct command *command_named(struct slice name)

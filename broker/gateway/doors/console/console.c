@@ -6,13 +6,15 @@
  *     POST   /console/nodes      what each node says of itself; ?digest=1: with a new digest
  *                                ?hour=N, ?day=N: with these samples of node N
  *     POST   /console/clients    the programs behind this gateway
- *     POST   /console/key        make an access key */
+ *     POST   /console/key        make an access key
+ *     POST   /console/push       see push.h, as for /console/push-secret */
 #include "broker/gateway/doors/console/console.h"
 
 #include "broker/gateway/doors/console/clients.h"
 #include "broker/gateway/doors/console/files.h"
 #include "broker/gateway/doors/console/keys.h"
 #include "broker/gateway/doors/console/nodes.h"
+#include "broker/gateway/doors/console/push.h"
 #include "broker/gateway/doors/console/sign_in.h"
 #include "broker/gateway/call/logins.h"
 #include "proto/client/client.h"
@@ -36,18 +38,20 @@
 
 struct console {
     const struct visitors *visitors;
+    const struct pusher *pusher;
     const char *key_secret;
     struct sign_ins sign_ins;
 };
 
 struct console *console_open(struct logins *logins, const struct visitors *visitors,
-                             const char *key_secret)
+                             const struct pusher *pusher, const char *key_secret)
 {
     struct console *c = calloc(1, sizeof *c);
 
     if (c != NULL) {
         c->sign_ins.logins = logins;
         c->visitors = visitors;
+        c->pusher = pusher;
         c->key_secret = key_secret;
     }
     return c;
@@ -178,6 +182,10 @@ static void ask_cluster(struct console *c, struct call *call)
         return;
     } else if (strcmp(http->path, FOLDER "key") == 0) {
         console_key_make(call, c->key_secret);
+    } else if (strcmp(http->path, FOLDER "push") == 0) {
+        console_push_history(call, c->pusher);
+    } else if (strcmp(http->path, FOLDER "push-secret") == 0) {
+        console_push_secret(call, c->pusher);
     } else if (strcmp(http->path, FOLDER "clients") == 0) {
         console_clients_list(call, c->visitors);
     } else {
@@ -203,6 +211,8 @@ void console_handle(struct console *c, struct http_request *http)
 
     if (strcmp(http->path, FOLDER "nodes") == 0 ||
         strcmp(http->path, FOLDER "clients") == 0 ||
+        strcmp(http->path, FOLDER "push") == 0 ||
+        strcmp(http->path, FOLDER "push-secret") == 0 ||
         strcmp(http->path, FOLDER "key") == 0) {
         ask_cluster(c, call);
     } else if (strcmp(http->path, FOLDER "settings") == 0) {

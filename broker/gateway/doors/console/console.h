@@ -11,10 +11,11 @@
 
 struct console;
 struct logins;
+struct pusher;
 
 /* Borrows all. `key_secret`: "" = no access keys can be made. NULL: out of memory. */
 struct console *console_open(struct logins *logins, const struct visitors *visitors,
-                             const char *key_secret);
+                             const struct pusher *pusher, const char *key_secret);
 void console_close(struct console *c);
 
 /* Is this a request for the page, or about who is signed in? */

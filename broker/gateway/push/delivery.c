@@ -1,0 +1,309 @@
+/* delivery.c: one message, from its lease through its request to its settlement. */
+#include "broker/gateway/push/inside.h"
+
+#include "broker/base/log.h"
+#include "proto/check.h"
+#include "proto/client/client_push.h"
+#include "proto/clock.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+struct push_delivery {
+    struct push_delivery *prev, *next;
+    struct push_feed *feed;
+    struct push_route *route;
+    struct push_request request;
+    struct transfer *transfer;
+    struct message_id id;
+    uint32_t number; /* of this delivery of the message */
+    bool probe;
+    unsigned steps_back;
+    int64_t begun_us;
+    uint8_t receipt[LIMIT_RECEIPT];
+    size_t receipt_len;
+};
+
+static int64_t cluster_ms(const struct push_feed *f)
+{
+    return client_now_ms() + f->client->clock_offset_ms;
+}
+
+static void settle(const struct push_feed *f, struct hf_bytes receipt,
+                   struct client_settlement how)
+{
+    how.entry.receipt = receipt;
+    CHECK(client_consumer_settle(f->consumer, &how) == HF_OK); /* held until now */
+}
+
+static const struct client_settlement untouched = {.outcome = HF_OUTCOME_RELEASE,
+                                                   .untouched = true};
+
+void push_delivery_decline(struct push_feed *f, const struct hf_message *m)
+{
+    settle(f, m->receipt, untouched);
+}
+
+/* ---- the breaker ---- */
+
+/* A lost request is made up for by later responses, or by the probe's lease. */
+static void on_controlled(struct client_call *call, const struct hf_error *error,
+                          const struct op_reply *reply, struct client_answer *kept)
+{
+    (void)call;
+    (void)error;
+    (void)reply;
+    (void)kept;
+}
+
+/* It goes by the consumer's client, so the cluster sees it before the settlement. */
+static void send_control(const struct push_delivery *d, struct op_push_control control)
+{
+    const struct push_target *t = d->feed->target;
+    struct client_call *call = client_call_new(OP_PUSH_CONTROL);
+
+    if (call == NULL) {
+        return;
+    }
+    if (op_buffer_reserve(&call->bytes, sizeof t->queue + control.reason.len) == NULL) {
+        client_call_free(call);
+        return;
+    }
+    control.queue = client_keep(call, slice_text(t->queue), true);
+    control.reason = client_keep(call, control.reason, true);
+    control.gateway = slice_text(t->pusher->name);
+    control.version = d->route->version;
+    control.count = control.count > 0 ? control.count : 1;
+    if (d->probe && control.kind != PUSH_CONTROL_NOTE) {
+        control.has_id = true;
+        control.id = d->id;
+    }
+    call->request.push_control = control;
+    call->done = on_controlled;
+    client_begin(d->feed->client, call);
+}
+
+static void hold(const struct push_delivery *d, const struct push_ruling *ruling)
+{
+    const struct push_target *t = d->feed->target;
+    char reason[LIMIT_REASON];
+    int len = 0;
+
+    if (t->breaker.same > 1) {
+        len = snprintf(reason, sizeof reason, "%u times ", t->breaker.same);
+    }
+    (void)snprintf(reason + len, sizeof reason - (size_t)len, "%s", ruling->reason);
+    log_line(LOG_WARN, "push", "the endpoint fails queue=%s: %s", t->queue, reason);
+    send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_HOLD,
+                                             .http_status = t->breaker.status,
+                                             .count = t->breaker.same,
+                                             .retry_after_ms = ruling->retry_after_ms,
+                                             .reason = slice_text(reason)});
+}
+
+static void tell_breaker(const struct push_delivery *d, unsigned status,
+                         const struct push_ruling *ruling)
+{
+    struct push_target *t = d->feed->target;
+    const struct breaker_event event = {.ruling = ruling,
+                                        .status = status,
+                                        .first_delivery = d->number == 1,
+                                        .probe = d->probe,
+                                        .steps_back = d->steps_back};
+
+    if (d->route->version != t->route->version) {
+        return;
+    }
+    switch (breaker_note(&t->breaker, &event, client_now_ms())) {
+    case BREAKER_STEP_BACK:
+        log_line(LOG_WARN, "push", "cannot reach the endpoint queue=%s: %s", t->queue,
+                 ruling->reason);
+        send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_NOTE,
+                                                 .reason = slice_text(ruling->reason)});
+        push_target_touch(t);
+        break;
+    case BREAKER_HOLD:
+        if (d->route->settings.breaker) {
+            hold(d, ruling);
+        }
+        break;
+    case BREAKER_RECOVER:
+        send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_RECOVER});
+        break;
+    case BREAKER_NOTHING:
+        break;
+    }
+}
+
+/* ---- the end ---- */
+
+static struct client_settlement settlement_of(const struct push_ruling *ruling,
+                                              bool probe)
+{
+    const struct hf_settle_entry wait = {.has_delay = ruling->retry_after_ms > 0,
+                                         .delay_ms = ruling->retry_after_ms};
+    struct client_settlement how = {.outcome = HF_OUTCOME_RELEASE};
+
+    if (ruling->outcome == PUSH_OUTCOME_UNSENT) {
+        return untouched;
+    }
+    if (probe && ruling->counts) {
+        return how; /* the hold does the waiting */
+    }
+    if (ruling->outcome == PUSH_OUTCOME_ACK) {
+        how.outcome = HF_OUTCOME_ACK;
+    } else if (ruling->outcome == PUSH_OUTCOME_RELEASE) {
+        how.entry = wait;
+        how.backoff = true;
+    } else if (ruling->outcome == PUSH_OUTCOME_FAIL) {
+        how = (struct client_settlement){
+            .outcome = HF_OUTCOME_FAIL, .entry = wait, .backoff = true};
+        how.entry.reason = hf_text(ruling->reason);
+    } else {
+        how.outcome = HF_OUTCOME_REJECT;
+        how.entry.reason = hf_text(ruling->reason);
+    }
+    return how;
+}
+
+/* Frees `d`. */
+static void end(struct push_delivery *d, struct push_try result, const char *reason,
+                struct client_settlement how)
+{
+    struct push_feed *f = d->feed;
+    struct push_target *t = f->target;
+
+    result.id = d->id;
+    result.delivery = d->number;
+    result.ended_ms = cluster_ms(f);
+    result.us = (uint64_t)(clock_mono_us() - d->begun_us);
+    push_history_add(&t->history, &result, reason);
+    histogram_add(&t->pusher->latency, result.us);
+    t->history.open--;
+    t->pusher->open_requests--;
+    t->pusher->open_bytes -= d->request.body.len;
+    DL_DELETE(f->deliveries, d);
+    settle(f, hf_data(d->receipt, d->receipt_len), how);
+    push_request_done(&d->request);
+    push_route_release(d->route);
+    free(d);
+}
+
+static void on_done(void *ctx, const struct push_answer *answer)
+{
+    struct push_delivery *d = ctx;
+    struct push_try result = {.status = (uint16_t)answer->status};
+    struct push_ruling ruling;
+
+    push_answer_judge(answer, &d->route->settings, cluster_ms(d->feed), &ruling);
+    tell_breaker(d, answer->status, &ruling);
+    result.outcome = d->probe && ruling.counts ? PUSH_OUTCOME_RELEASE : ruling.outcome;
+    end(d, result, ruling.reason, settlement_of(&ruling, d->probe));
+}
+
+static void abort_one(struct push_delivery *d, enum hf_outcome outcome,
+                      const char *reason)
+{
+    struct client_settlement how = {.outcome = outcome};
+
+    if (outcome == HF_OUTCOME_FAIL) {
+        how.entry.reason = hf_text(reason);
+    }
+    end(d, (struct push_try){.outcome = PUSH_OUTCOME_ABORTED}, reason,
+        transfer_abort(d->transfer) ? how : untouched);
+}
+
+/* If the cluster has not yet seen the lease expire, the failure counts as the expiry would. */
+void push_delivery_lost(struct push_feed *f, struct hf_bytes receipt)
+{
+    for (struct push_delivery *d = f->deliveries; d != NULL; d = d->next) {
+        if (slice_equal(slice_of(d->receipt, d->receipt_len), client_slice(receipt))) {
+            abort_one(d, HF_OUTCOME_FAIL, "the lease ended before the response");
+            return;
+        }
+    }
+}
+
+void push_deliveries_abort(struct push_feed *f)
+{
+    while (f->deliveries != NULL) {
+        abort_one(f->deliveries, HF_OUTCOME_RELEASE, "the gateway stopped");
+    }
+}
+
+/* ---- the beginning ---- */
+
+static void on_sent(void *ctx)
+{
+    const struct push_delivery *d = ctx;
+
+    if (d->route == d->feed->target->route) {
+        push_target_connected(d->feed->target);
+    }
+}
+
+static int send_request(struct push_delivery *d, const struct hf_message *m)
+{
+    const struct push_route *route = d->route;
+    struct pusher *p = d->feed->target->pusher;
+    const struct push_source source = {
+        .message = m,
+        .settings = &route->settings,
+        .url = &route->url,
+        .keys = &route->keys,
+        .more_headers = route->line->headers,
+        .last_try = client_consumer_is_last_try(d->feed->consumer),
+        .now_ms = cluster_ms(d->feed)};
+    const struct transfer_plan plan = {.url = &route->url,
+                                       .line = route->line,
+                                       .request = &d->request,
+                                       .timeout_ms = route->settings.timeout_ms,
+                                       .sent = on_sent,
+                                       .done = on_done,
+                                       .ctx = d};
+    int rc = push_request_init(&d->request, &source);
+
+    p->open_bytes += d->request.body.len;
+    if (rc != HF_OK) {
+        return rc;
+    }
+    d->transfer = transfer_begin(p->transfers, &plan);
+    return d->transfer != NULL ? HF_OK : HF_E_MEMORY_LOW;
+}
+
+void push_delivery_begin(struct push_feed *f, const struct hf_message *m)
+{
+    static const struct push_ruling too_large = {
+        .outcome = PUSH_OUTCOME_REJECT,
+        .reason = "the request's headers would exceed 8 KiB; send smaller attributes"};
+    struct push_target *t = f->target;
+    struct push_delivery *d = calloc(1, sizeof *d);
+    int rc;
+
+    if (d == NULL) {
+        push_delivery_decline(f, m);
+        return;
+    }
+    *d = (struct push_delivery){.feed = f,
+                                .route = t->route,
+                                .id = {m->id.high, m->id.low},
+                                .number = m->deliveries,
+                                .probe = client_consumer_is_probe(f->consumer),
+                                .steps_back = t->breaker.steps_back,
+                                .begun_us = clock_mono_us(),
+                                .receipt_len = m->receipt.len};
+    CHECK(m->receipt.len <= sizeof d->receipt); /* the consumer takes no longer one */
+    memcpy(d->receipt, m->receipt.data, m->receipt.len);
+    d->route->references++;
+    DL_APPEND(f->deliveries, d);
+    t->history.open++;
+    t->pusher->open_requests++;
+
+    rc = send_request(d, m);
+    if (rc == HF_E_TOO_LARGE) {
+        end(d, (struct push_try){.outcome = PUSH_OUTCOME_REJECT}, too_large.reason,
+            settlement_of(&too_large, false));
+    } else if (rc != HF_OK) {
+        on_done(d, &(struct push_answer){.text = "the gateway is out of memory"});
+    }
+}
