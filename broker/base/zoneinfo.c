@@ -4,6 +4,7 @@
 
 #include "broker/base/installed.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,16 +51,18 @@ int zoneinfo_read(struct slice name, uint8_t out[ZONE_BYTES_MAX], size_t *len,
     }
     (void)snprintf(path, sizeof path, "%s/%.*s", folder, (int)name.len,
                    (const char *)name.data);
-    f = fopen(path, "rb");
     file = malloc(FILE_BYTES_MAX);
-    if (f == NULL || file == NULL) {
+    f = file != NULL ? fopen(path, "rb") : NULL;
+    if (f == NULL && (file == NULL || errno == ENOMEM)) {
+        (void)snprintf(why, size, "there is not enough memory to read the time zone");
+        free(file);
+        return HF_E_MEMORY_LOW;
+    }
+    if (f == NULL) {
         (void)snprintf(why, size,
                        "there is no time zone %.*s in %s on this node: check the name, "
                        "and that the package tzdata is installed",
                        (int)name.len, (const char *)name.data, folder);
-        if (f != NULL) {
-            (void)fclose(f);
-        }
         free(file);
         return HF_E_INVALID_ARGUMENT;
     }

@@ -16,7 +16,7 @@
 #define SCENE_LINES 40u
 #define USER_EVERY  14u /* commands of the episode per command about users */
 #define USERS       3u
-#define READS       19u
+#define READS       20u
 
 static uint64_t mix(uint64_t x)
 {
@@ -427,6 +427,10 @@ void script_question(uint32_t number, struct op_request *q)
     case 16:
         q->op = OP_GRANT_LIST;
         q->grant_list = (struct op_grant_list){.user = user_name(draw), .limit = 10};
+        break;
+    case 17:
+        q->op = OP_PUSH_LIST;
+        q->push_list.limit = 10;
         break;
     default:
         q->op = OP_STATS;

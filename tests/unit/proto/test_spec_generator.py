@@ -143,12 +143,12 @@ class Generator(unittest.TestCase):
                 self.assert_rejected(f"{OPERATIONS}: {error}")
 
     def test_a_field_number_is_used_once(self):
-        self.append(FIELDS, 'probe = { number = 1, type = "uint" }')
-        self.assert_rejected(f"{FIELDS}: probe: number 1 is already used by queue")
+        self.append(FIELDS, 'sample = { number = 1, type = "uint" }')
+        self.assert_rejected(f"{FIELDS}: sample: number 1 is already used by queue")
 
     def test_a_field_number_has_16_bits(self):
-        self.append(FIELDS, 'probe = { number = 65536, type = "uint" }')
-        self.assert_rejected(f"{FIELDS}: probe: 'number' is 65536 and must be 1 to 65535")
+        self.append(FIELDS, 'sample = { number = 65536, type = "uint" }')
+        self.assert_rejected(f"{FIELDS}: sample: 'number' is 65536 and must be 1 to 65535")
 
     def test_a_status_number_is_used_once(self):
         self.append(STATUSES, 'Probe = { number = 9, class = "client", doc = "x" }')
