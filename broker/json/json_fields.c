@@ -13,6 +13,7 @@
 #include "proto/field.h"
 #include "proto/limits.h"
 #include "proto/pack.h"
+#include "proto/push_settings.h"
 #include "proto/queue_attributes.h"
 
 #include <inttypes.h>
@@ -231,6 +232,10 @@ static bool is_amount(const struct field *f, const char *key, const json_t *valu
     }
     (void)snprintf(name, sizeof name, "%s%s", prefix, key);
     kind = unit_kind_of(name, strlen(name));
+    if (kind == UNIT_ANY && push_setting_find(slice_text(name)) < PUSH_SETTINGS) {
+        kind = push_setting_find(slice_text(name)) == PUSH_SETTING_timeout ? UNIT_MS
+                                                                           : UNIT_TEXT;
+    }
     return json_is_string(value) ? unit_read_amount(json_string_value(value), kind, out)
                                  : read_whole(value, kind == UNIT_MS, out);
 }

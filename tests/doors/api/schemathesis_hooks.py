@@ -18,13 +18,14 @@ UNSTATED_RULES = [
     r"has a (name|string) of \d+ bytes",
     r"NUL byte in object key",
     # Strings with a syntax of their own.
-    r"^(filter|cron|zone|retry_steps|retry|pattern|cursor)$",
+    r"^(filter|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on)$",
     # Relations between values, and between query parameters.
     r"must be later than from|grant it with the scope \*",
     r"delete_unused_after must be at least|retention must be from",
     # What the cluster or the queue allows at the moment.
     r"^node \d+ |no member can take over|^(dead_letter|on_expire|on_full|target|redrive|epoch|sequence)$",
     r"max_delay|deliver_at must be from 0|ReceiptMalformed|retain_acked|another token has this hash",
+    r"^(timeout|push_version)$",
     # An error of one entry, which need not fail the request.
     r"a topic has no window of dedup ids",
 ]
@@ -40,6 +41,7 @@ PREFIXES = {
     "/v1/subscribe": ("queue", "absent-"),
 }
 OWN_QUEUE = {"/v1/queue-set", "/v1/pause", "/v1/queue-purge", "/v1/recur-set", "/v1/recur-list"}
+OWN_QUEUE |= {"/v1/push-set", "/v1/push-control", "/v1/push-list"}
 
 
 def call(operation, **fields):
@@ -59,6 +61,7 @@ def seed():
     call("topic-create", topic="seeded")
     call("topic-subscribe", topic="seeded", queue="seeded")
     call("user-set", user="seeded")
+    call("push-set", queue="seeded-own", attributes={"url": "http://app.test/"})  # no gateway may reach it
     entry = {"body_base64": "/w==", "tag_base64": "/w==", "keys": ["k"], "attributes": {"b": {"base64": "/w=="}}}
     call("send", queue="seeded", entries=[entry] * 200 + [entry | {"delay": "1h"}])
     call("recur-set", queue="seeded-own", key="k", every="1h", template=entry | {"retry_policy": {"max": "1m"}})
@@ -99,7 +102,7 @@ def redirect(path, fields):
             call("send", queue="seeded", entries=[{"body": "x"}])
         if fields.get("receipt") is not None:
             fields["receipt"] = receipt()
-        for part in filter(None, [*fields.get("entries", []), *fields.get("items", []), fields.get("settle")]):
+        for part in filter(None, [*(fields.get("entries") or []), *(fields.get("items") or []), fields.get("settle")]):
             redirect(path, part)
 
 

@@ -277,6 +277,7 @@ static json_t *tags(void)
         {"Messages", "Inspect and recover messages."},
         {"Schedules", "Scheduled and recurring messages."},
         {"Topics", "Fan messages out to several queues."},
+        {"Push", "Deliver a queue to an HTTP endpoint."},
         {"Redrives", "Move messages out of a dead-letter queue."},
         {"Troubleshooting", "Explain a message; list, retry and delete dead letters."},
         {"Push", "Deliver the messages of a queue to a URL."},

@@ -77,7 +77,7 @@ static const struct {
     {"op_failed_delete", SELECTING},
     {"op_peek", "!state=scheduled from, !state=scheduled to"},
     {"op_pause", "mode=none until"},
-    {"op_replay", ONE_OF("id", "from") ", id to"},
+    {"op_replay", ONE_OF("id", "from") ", id to, id due_from"},
     {"op_reclaim", ONE_OF("id", "consumer") ", id cursor"},
     {"op_redrive_start", "whole=true !target"},
     {"op_recur_set", ONE_OF("every", "cron") ", zone !cron, zone_data !zone, "

@@ -5,6 +5,7 @@
 #include "broker/json/json_fields.h"
 #include "broker/json/numbers.h"
 #include "proto/pack.h"
+#include "proto/push_settings.h"
 #include "proto/queue_attributes.h"
 
 #include <ctype.h>
@@ -303,6 +304,49 @@ static json_t *of_settings(json_t *schemas, bool request, bool is_policy)
                      "additionalProperties", !request);
 }
 
+static json_t *of_push_settings(json_t *schemas, bool request)
+{
+    static const struct setting rows[] = {
+        {"url", TEXT, 0, LIMIT_PUSH_URL, "",
+         "the http or https URL that messages are posted to"},
+        {"timeout", MS, 1, LIMIT_LEASE_MAX_MS, "", "how long to wait for a response"},
+        {"format", ENUM, 0, 0, "raw|cloudevents|mns_xml|mns_json|mns_simplified",
+         "the form of the request"},
+        {"content_type", TEXT, 0, LIMIT_PUSH_TEXT, "", "for messages without one"},
+        {"reject_on", TEXT, 0, LIMIT_PUSH_TEXT, "", "statuses that reject a message"},
+        {"breaker", BOOL, 0, 0, "", "hold the target while its endpoint fails"},
+        {"unsigned", BOOL, 0, 0, "", "send no signature"}};
+    json_t *properties = json_object();
+
+    _Static_assert(sizeof rows / sizeof rows[0] == PUSH_SETTINGS,
+                   "a row for each setting");
+    for (size_t i = 0; i < PUSH_SETTINGS; i++) {
+        json_t *schema = of_setting(schemas, &rows[i], request);
+
+        if (request && i == PUSH_SETTING_reject_on) {
+            schema = json_pack("{s:[o, o]}", "anyOf", schema,
+                               api_schema_of_integer(300, 599));
+        }
+        (void)json_object_set_new(
+            properties, rows[i].name,
+            api_schema_described(request ? api_schema_nullable(schema) : schema,
+                                 rows[i].help));
+    }
+    return json_pack("{s:s, s:o, s:b}", "type", "object", "properties", properties,
+                     "additionalProperties", !request);
+}
+
+/* Is the field in this record, or in one that is nested in it? */
+static bool is_in_record(const struct field *f, const struct record *record)
+{
+    for (uint32_t i = 0; record != NULL && i < record->count; i++) {
+        if (f == &record->fields[i] || is_in_record(f, record->fields[i].record)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A map whose names the user chooses. Takes `value`. */
 static json_t *of_pairs(const struct field *f, json_t *value, const char *doc)
 {
@@ -364,6 +408,12 @@ json_t *api_schema_of_map(json_t *schemas, const struct field *f, bool request)
     if (f->number == FIELD_RETRY_POLICY) {
         return api_schema_named(schemas, request ? "RetryPolicy" : "StoredRetryPolicy",
                                 of_settings(schemas, request, true));
+    }
+    if (is_in_record(f, request ? record_of_request(OP_PUSH_SET)
+                                : record_of_reply(OP_PUSH_LIST))) {
+        return api_schema_named(schemas,
+                                request ? "PushSettings" : "StoredPushSettings",
+                                of_push_settings(schemas, request));
     }
     if (f->number == FIELD_ATTRIBUTES && !api_is_message_attributes(f)) {
         return api_schema_named(schemas,
