@@ -65,6 +65,8 @@ static bool read_sql(struct rocketmq_call *c, struct slice sql,
     struct where_error error;
     int rc;
 
+    *out = (struct rocketmq_filter){.sql = sql,
+                                    .digest = crc32c(BY_SQL, sql.data, sql.len)};
     where_cache_trim(&compiled);
     rc = where_cache_get(&compiled, sql, &where, &error);
     if (rc == HF_E_INVALID_ARGUMENT) {
@@ -73,8 +75,6 @@ static bool read_sql(struct rocketmq_call *c, struct slice sql,
     } else if (rc != HF_OK) {
         call_refuse_memory(&c->call);
     }
-    *out = (struct rocketmq_filter){.sql = sql,
-                                    .digest = crc32c(BY_SQL, sql.data, sql.len)};
     return rc == HF_OK;
 }
 
@@ -122,8 +122,9 @@ bool rocketmq_filter_fits_cluster(struct rocketmq_call *c,
             "this group keeps unmatched messages, so a filter cannot be SQL, and "
             "can have at most %u bytes, and no * or tag of more than %u bytes",
             LIMIT_FILTER, LIMIT_TAG);
+        return false; /* `f` has gone with the call */
     }
-    return f->cluster_takes;
+    return true;
 }
 
 void rocketmq_filter_forget(void)
