@@ -88,6 +88,13 @@ class Expressions(unittest.TestCase):
         api("publish", topic="http", entries=[{"body": json.dumps(a), "attributes": a} for a in wanted + others])
         self.assertEqual(consume("http"), [json.dumps(a) for a in wanted])
 
+    def test_a_timer_is_filtered_when_due(self):
+        for body in ("1", "2"):
+            tool(f"publish due {body} --attr n={body} --delay 1h --route-when-due --key k")
+        tool("topic subscribe due due --where 'n > 1'")
+        tool("schedule fire due --topic --key k")
+        self.assertEqual([m["body"] for m in api("receive", queues=["due"], max=2, wait=60000)["messages"]], ["2"])
+
     def test_definitions(self):
         def apply(code=0, **fields):
             topic = {"name": "definitions", "subscriptions": [{"queue": "definitions", **fields}]}

@@ -92,6 +92,7 @@ class Held(unittest.TestCase):
         subprocess.run(["bash", "-eo", "pipefail", "-c", "".join(blocks)], check=True, capture_output=True)
         bodies = [message["body"] for message in rows("peek billing --limit 100")]
         self.assertEqual([body for body in bodies if re.fullmatch(r"\w+ \d", body)], ["order 1", "remind 1", "order 3"])
+        self.assertEqual(rows("queue show review")[0]["received"], 1)
         self.assertEqual(rows("topic undecided orders") + rows("schedule list orders --topic"), [])
 
     def test_timers(self):
