@@ -181,9 +181,14 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     return expect_settle(m, got, HF_OK, late, false, false, ended.state, ended.due_ms);
 }
 
-static bool extend(struct model *m, struct model_message *msg, int64_t lease, bool any,
+static bool extend(struct model *m, struct model_message *msg,
+                   const struct op_settle_entry *e, bool any,
                    const struct op_settle_result *got)
 {
+    /* With any_delivery the receipt may be an earlier one. A heartbeat has none. */
+    const struct receipt_words receipt = read_receipt(e->receipt);
+    const int64_t first_ms = receipt.sound ? receipt.deadline_ms : msg->first_deadline_ms;
+    const int64_t lease = e->delay.value;
     const struct model_config *c = &m->queues[msg->queue].config;
     bool leased = msg->state == MESSAGE_LEASED;
     bool late = !leased || msg->due_ms <= m->now_ms;
@@ -202,7 +207,7 @@ static bool extend(struct model *m, struct model_message *msg, int64_t lease, bo
     if (!leased && c->single &&
         (msg->since_ms < m->queues[msg->queue].active_since_ms ||
          (msg->since_ms == m->queues[msg->queue].active_since_ms &&
-          msg->first_deadline_ms == msg->since_ms))) {
+          first_ms == msg->since_ms))) {
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
     if (!leased && c->max_inflight != 0 &&
@@ -254,7 +259,7 @@ bool model_settle_current(struct model *m, struct model_message *msg,
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_DELETED, 0);
     }
     if (op->kind == SETTLE_EXTEND && e->delay.value > 0) {
-        return extend(m, msg, e->delay.value, any, got);
+        return extend(m, msg, e, any, got);
     }
     if (any && msg->state == MESSAGE_READY) {
         return expect_settle(m, got, HF_OK, true, false, false, MESSAGE_READY, 0);
