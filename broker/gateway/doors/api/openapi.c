@@ -280,7 +280,6 @@ static json_t *tags(void)
         {"Push", "Deliver a queue to an HTTP endpoint."},
         {"Redrives", "Move messages out of a dead-letter queue."},
         {"Troubleshooting", "Explain a message; list, retry and delete dead letters."},
-        {"Push", "Deliver the messages of a queue to a URL."},
         {"Policies", "Attributes for all queues that match a pattern."},
         {"Users", "Users, tokens and permissions."},
         {"Cluster", "Membership and leadership."},
