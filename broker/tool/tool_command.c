@@ -318,7 +318,7 @@ static const struct tool_flag worker_flags[] = {
 
 static const struct tool_flag bench_flags[] = {
     {"scenario", "NAME", false,
-     "latency, send, lifecycle, delayed, ceiling, backlog or samedue (default: "
+     "latency, send, lifecycle, delayed, ceiling, backlog, samedue or timers (default: "
      "lifecycle)"},
     {"producers", "N", false, "number of producer connections (default: 2)"},
     {"consumers", "N", false, "number of consumer connections (default: 2)"},
@@ -329,7 +329,7 @@ static const struct tool_flag bench_flags[] = {
                             "into batches"},
     {"duration", "DURATION", false, "how long to measure (default: 10s)"},
     {"count", "N", false, "number of messages for the scenarios delayed (default: "
-                          "10000), samedue (default: 100000) and backlog"},
+                          "10000), samedue and timers (default: 100000) and backlog"},
     {"rate", "N", false,
      "messages per second; latency is measured from each message's planned send time "
      "(default: no limit)"},

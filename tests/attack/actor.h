@@ -137,6 +137,7 @@ void library_look(struct actor *a);
 void wire_look(struct actor *a);
 void library_publish(struct actor *a);
 void wire_publish(struct actor *a);
+void wire_publisher_close(struct actor *a);
 void library_plan(struct actor *a);
 void wire_plan(struct actor *a);
 void keeper_open(struct actor *a);

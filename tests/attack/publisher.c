@@ -1,9 +1,13 @@
 /* publisher.c: who sends to a topic, whose three queues want all of it or a part: see
- * actor.h. Which tag a message has comes from its number. */
+ * actor.h. Which tag a message has comes from its number.
+ *
+ * From level 4 on the library publisher also prepares and decides messages, and the wire publisher
+ * sets timers. Both are written down as publishes: one that was not committed as a rejected one. */
 #include "tests/attack/actor.h"
 #include "tests/attack/body.h"
 
 #include "tests/lib/probe.h"
+
 
 #define ENTRIES_MAX 4u
 
@@ -26,6 +30,7 @@ struct published {
     uint64_t common_id;
     uint32_t queues;
     bool duplicate;
+    int64_t due_ms; /* of a timer */
 };
 
 struct issue {
@@ -34,6 +39,11 @@ struct issue {
     uint32_t count;
     int64_t asked_ms;
 };
+
+static uint32_t wanted_by(uint32_t number)
+{
+    return 1u + is_wanted(number, QUEUE_RED) + is_wanted(number, QUEUE_WARM);
+}
 
 static void issue_draw(struct actor *a, struct issue *x)
 {
@@ -75,16 +85,93 @@ static void issue_done(struct actor *a, const struct issue *x,
             e.status = (int16_t)r->status;
             e.common_id = r->common_id;
             e.deliveries = r->queues;
+            e.told_ms = r->due_ms;
             e.flags |=
                 (uint16_t)(EVENT_PUBLISHED | (r->duplicate ? EVENT_DUPLICATE : 0) |
                            (is_wanted(x->numbers[i], q) ? 0 : EVENT_UNWANTED));
-            if (is_wanted(x->numbers[i], q)) {
+            /* No queue counts a timer yet. */
+            if (is_wanted(x->numbers[i], q) && r->due_ms == 0) {
                 count_send(a->w, &e);
             } else {
                 history_add(a->w->h, &e);
             }
         }
     }
+}
+
+/* Roll back what earlier calls left undecided; `own` is decided by the caller. */
+static void answer_checks(struct actor *a, struct hf_id own)
+{
+    struct hf_messages *checks;
+
+    if (hf_topic_check(a->client, a->w->topic, 1, 0, &checks, NULL) != HF_OK) {
+        return;
+    }
+    if (checks->count == 1 && checks->items->id.low != own.low) {
+        /* If this fails, it is checked again. */
+        (void)hf_topic_rollback(a->client, a->w->topic, checks->items->id, NULL, NULL);
+    }
+    hf_messages_free(checks);
+}
+
+static int decide(struct actor *a, struct hf_id id, bool commit, struct published *r)
+{
+    int already = 0;
+    int rc = commit ? hf_topic_commit(a->client, a->w->topic, id, &r->queues, &already, NULL)
+                    : hf_topic_rollback(a->client, a->w->topic, id, &already, NULL);
+
+    r->duplicate = r->duplicate || already;
+    return rc;
+}
+
+static void library_transact(struct actor *a)
+{
+    struct issue x = {.count = 1, .numbers = {atomic_fetch_add(&a->sent, 1)}};
+    const uint32_t number = x.numbers[0];
+    struct hf_send_entry entry = {
+        .body = hf_data(body_of(a, 0, number), body_len(a->number, number))};
+    struct published *r = x.results;
+    int timeout_ms = chance(a, 20) ? 100 : 4000;
+    bool commit = chance(a, 70);
+    struct event stamp = {0};
+    struct hf_id id = {0, 0};
+    int duplicate = 0;
+    int rc;
+
+    a->batch++;
+    entry.tag = tag_of(number) != NULL ? hf_text(tag_of(number)) : entry.tag;
+    x.asked_ms = probe_mono_ms();
+    hf_client_set_timeout(a->client, timeout_ms);
+    busy(a, EVENT_SEND, 5 * timeout_ms);
+    rc = hf_topic_prepare(a->client, a->w->topic, &entry, 0, &id, &duplicate, NULL);
+    stamp_library(&stamp, a);
+    /* Without its id nobody commits it. */
+    *r = (struct published){.status = rc == HF_OK || rc == HF_E_UNKNOWN_OUTCOME
+                                          ? HF_E_ALREADY_DECIDED
+                                          : rc,
+                            .duplicate = duplicate};
+    if (chance(a, 50)) {
+        answer_checks(a, id);
+    }
+    if (rc == HF_OK) {
+        rc = decide(a, id, commit, r);
+        if (commit) {
+            r->status = rc == HF_OK ? HF_OK : HF_E_UNKNOWN_OUTCOME;
+            r->common_id = id.low;
+            r->queues = r->duplicate ? wanted_by(number) : r->queues;
+        }
+        if (rc == HF_E_MESSAGE_NOT_FOUND || rc == HF_E_ALREADY_DECIDED) {
+            violation(a->w->v, "topic: the first decision of %llx ended with %s",
+                      (unsigned long long)id.low, status_name(rc));
+        }
+        if (rc == HF_OK && chance(a, 20) &&
+            decide(a, id, !commit, &(struct published){0}) == HF_OK) {
+            violation(a->w->v, "topic: %llx was both committed and rolled back",
+                      (unsigned long long)id.low);
+        }
+    }
+    idle(a);
+    issue_done(a, &x, &stamp);
 }
 
 void library_publish(struct actor *a)
@@ -97,6 +184,10 @@ void library_publish(struct actor *a)
     int timeout_ms = chance(a, 20) ? 100 : 8000;
 
     wait_turn(a);
+    if (a->w->level >= 4 && chance(a, 50)) {
+        library_transact(a);
+        return;
+    }
     issue_draw(a, &x);
     for (uint32_t i = 0; i < x.count; i++) {
         entries[i].body =
@@ -130,6 +221,7 @@ void wire_publish(struct actor *a)
     struct op_request r = {.op = OP_PUBLISH};
     struct event stamp = {0};
     bool numbered = chance(a, 80);
+    bool timers = a->w->level >= 4 && chance(a, 40);
     struct issue x;
     int rc;
 
@@ -144,9 +236,10 @@ void wire_publish(struct actor *a)
         if (tag_of(x.numbers[i]) != NULL) {
             entries[i].tag = slice_text(tag_of(x.numbers[i]));
         }
+        entries[i].delay = (struct optional_ms){timers, timers ? draw_below(a, 1000) : 0};
     }
     r.publish = (struct op_publish){
-        .topic = slice_text(a->w->topic), .entries = entries, .count = x.count};
+        .topic = slice_text(a->w->topic), .entries = entries, .count = x.count, .route_when_due = timers};
     if (numbered) {
         r.publish.session = slice_of(a->caller.session, 16);
         r.publish.epoch = a->caller.epoch;
@@ -163,7 +256,8 @@ void wire_publish(struct actor *a)
 
             x.results[i] = (struct published){.status = q->error.status,
                                               .common_id = q->topic_message_id.low,
-                                              .queues = q->queues,
+                                              .queues = timers ? wanted_by(x.numbers[i]) : q->queues,
+ .due_ms = q->due_ms,
                                               .duplicate = q->duplicate};
         }
     }
@@ -172,4 +266,18 @@ void wire_publish(struct actor *a)
     if (numbered && rc != HF_OK) {
         a->caller.epoch = 0; /* a new epoch starts clean */
     }
+}
+
+/* The queues are drained next, so the timers must have reached them. */
+void wire_publisher_close(struct actor *a)
+{
+    struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = slice_text(a->w->topic)};
+    int64_t end_ms = probe_mono_ms() + HANG_MS;
+
+    while (a->w->level >= 4 && probe_mono_ms() < end_ms &&
+           (caller_call(&a->caller, &show, true, &a->answer) != HF_OK ||
+            a->answer.reply.topic_list.topics->scheduled > 0)) {
+        probe_pause(20);
+    }
+    wire_actor_close(a);
 }

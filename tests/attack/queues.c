@@ -71,7 +71,8 @@ static int topic_make(struct workload *w, struct caller *k)
 static void topic_delete(struct workload *w, struct caller *k)
 {
     struct op_request r = {.op = OP_TOPIC_DELETE,
-                           .topic_delete = {.topic = slice_text(w->topic)}};
+                           .topic_delete = {.topic = slice_text(w->topic),
+ .force = w->level >= 4}}; /* undecided messages */
     struct answer a = {0};
     int rc = caller_call(k, &r, true, &a);
 

@@ -163,6 +163,10 @@ class Held(unittest.TestCase):
         tool(f"topic commit {t} {parked}")
         self.assertEqual(self.bodies(), ["x"])
 
+    def test_bench(self):
+        result = rows("bench --scenario timers --count 500")[0]
+        self.assertEqual((result["routed"], result["early"]), (500, 0))
+
     def test_wrong_flags(self):
         for flags in ("--prepare --delay 1s", "--prepare --route-when-due", "--check-after 1s"):
             self.assertIn("--prepare", tool(f"publish {self.name} x {flags}", code=2).stderr)

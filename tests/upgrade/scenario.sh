@@ -270,6 +270,16 @@ if [ "$level" -ge 2 ]; then
         hf send fifo b1 --group b
         hf queue set fifo delay=0
         api send '{"queue": "fifo", "in_order": true, "entries": [{"body": "b2", "group": "b"}]}'
+        # A topic with a timer, an undecided message that is being checked, and two decided ones.
+        hf topic create later
+        hf topic set later --check-after 0 --check-interval 12h --max-held 9
+        hf queue create reminded
+        hf topic subscribe later reminded
+        hf publish later "a timer" --delay 300d --route-when-due --key k1 --group g --dedup-id d
+        hf topic commit later "$(hf publish later committed --prepare | cut -d' ' -f1)"
+        hf topic rollback later "$(hf publish later "rolled back" --prepare | cut -d' ' -f1)"
+        hf publish later undecided --prepare --priority 2
+        hf topic check later
         # A queue and a group at their rate limits.
         hf queue create paced --set lease=12h --set lease_backoff=true --set rate=1 --set group_rate=1 \
             --set rate_period=1d
@@ -329,6 +339,11 @@ show() { echo "\$ $*"; hf "$@" --json --stale 2>/dev/null; }
     show topic list
     show topic show news
     [ "$level" = 1 ] || show topic show alerts
+    if [ "$level" -ge 4 ]; then
+        show topic show later
+        show schedule list later --topic
+        show topic undecided later
+    fi
     show redrive list
     show user list
     for user in ann bob shop; do show user show $user; done

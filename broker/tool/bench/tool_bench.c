@@ -580,6 +580,147 @@ done:
     return code;
 }
 
+/* ---- timers ---- */
+
+#define TIMER_SUBSCRIBERS 10u
+
+/* What the routing of many timers showed. The topic has the name of the load's queue. */
+struct timers {
+    uint64_t held;   /* just before they were due */
+    uint64_t early;  /* routed by then */
+    uint64_t routed; /* in the end */
+    int64_t routed_us;
+};
+
+static int publish_timers(struct bench *b, int64_t due_ms, struct hf_error *error)
+{
+    struct hf_send_entry *entries = calloc((size_t)b->batch, sizeof *entries);
+    struct hf_publish_result *results = calloc((size_t)b->batch, sizeof *results);
+    void *body = calloc(1, (size_t)b->size);
+    int rc = entries != NULL && results != NULL && body != NULL ? HF_OK : HF_E_MEMORY_LOW;
+
+    *error = (struct hf_error){.status = rc};
+    for (int64_t i = 0; rc == HF_OK && i < b->batch; i++) {
+        entries[i] = (struct hf_send_entry){.body = hf_data(body, (size_t)b->size),
+                                            .has_deliver_at = 1,
+                                            .deliver_at_ms = due_ms};
+    }
+    for (int64_t left = b->count; rc == HF_OK && left > 0; left -= b->batch) {
+        rc = hf_publish_when_due(tool_client(b->t), b->load.queue, entries,
+                                 (size_t)(left < b->batch ? left : b->batch), results, error);
+        if (rc == HF_OK && results->error.status != HF_OK) {
+            *error = results->error;
+            rc = error->status;
+        }
+    }
+    free(entries);
+    free(results);
+    free(body);
+    return rc;
+}
+
+static int watch_timers(struct bench *b, struct probe *p, int64_t due_ms, struct timers *out,
+                        struct hf_error *error)
+{
+    struct hf_topic_held held = {.scheduled = 1};
+    int64_t due_us = load_now_us();
+
+    while (held.scheduled > 0 &&
+           load_now_us() < due_us + (DRAIN_MS + b->count) * 1000) {
+        struct hf_topics *shown;
+        struct hf_stamp stamp;
+        int rc = hf_topic_show(tool_client(b->t), b->load.queue, &shown, error);
+
+        if (rc != HF_OK) {
+            return rc;
+        }
+        hf_topic_held(shown, 0, &held);
+        out->routed = shown->items->published;
+        hf_topics_free(shown);
+        hf_last_stamp(tool_client(b->t), &stamp);
+        if (stamp.cluster_ms < due_ms) {
+            out->held = held.scheduled;
+            out->early = out->routed;
+            due_us = load_now_us();
+        }
+        atomic_store(&p->due, stamp.cluster_ms >= due_ms - RELEASE_LOOK_MS);
+        sleep_ms(RELEASE_LOOK_MS);
+    }
+    out->routed_us = load_now_us() - due_us;
+    return HF_OK;
+}
+
+static int measure_timers(struct bench *b, struct probe *p)
+{
+    int64_t due_ms = cluster_now(b) + b->count / 20 + SAMEDUE_SPARE;
+    struct timers seen = {0};
+    struct hf_error error;
+    pthread_t thread;
+    json_t *result;
+    int rc = publish_timers(b, due_ms, &error);
+
+    if (rc != HF_OK) {
+        return tool_refused(b->t, b->load.queue, &error);
+    }
+    if (pthread_create(&thread, NULL, run_probe, p) != 0) {
+        return tool_failed(b->t, "cannot start a thread", "try again");
+    }
+    rc = watch_timers(b, p, due_ms, &seen, &error);
+    atomic_store(&p->stop, true);
+    (void)pthread_join(thread, NULL); /* it is ours and joinable */
+    if (rc != HF_OK) {
+        return tool_refused(b->t, b->load.queue, &error);
+    }
+    result = json_pack("{s:s, s:i, s:I, s:I, s:I, s:I, s:o, s:o, s:I}", "scenario", b->scenario,
+                       "subscribers", TIMER_SUBSCRIBERS, "held", (json_int_t)seen.held, "early",
+                       (json_int_t)seen.early, "routed", (json_int_t)seen.routed, "routed_ms",
+                       (json_int_t)(seen.routed_us / 1000), "other_queue_calm_us",
+                       tool_histogram_json(&p->calm_us), "other_queue_during_us",
+                       tool_histogram_json(&p->busy_us), "errors", (json_int_t)p->errors);
+    tool_print(result);
+    return seen.early == 0 && seen.routed == (uint64_t)b->count && p->errors == 0
+               ? TOOL_DONE
+               : TOOL_REFUSED;
+}
+
+/* The load's own queue is the one that the probe uses. */
+static int run_timers(struct bench *b)
+{
+    struct hf_client *client = tool_client(b->t);
+    const char *topic = b->load.queue;
+    struct probe *p = calloc(1, sizeof *p);
+    char queues[TIMER_SUBSCRIBERS][64];
+    struct hf_options options;
+    struct hf_error error;
+    unsigned made = 0;
+    int code = TOOL_REFUSED;
+    int rc;
+
+    if (p == NULL) {
+        return tool_failed(b->t, "out of memory", "free some memory and try again");
+    }
+    memcpy(p->queue, b->load.queue, sizeof p->queue);
+    hf_options_init(&options);
+    rc = tool_open_client(b->t, &options, &p->client, &error);
+    rc = rc == HF_OK ? hf_topic_create(client, topic, NULL, &error) : rc;
+    while (rc == HF_OK && made < TIMER_SUBSCRIBERS &&
+           make_queue(b, queues[made], sizeof queues[made], "-subscriber")) {
+        rc = hf_topic_subscribe(client, topic, queues[made++], NULL, NULL, &error);
+    }
+    if (rc != HF_OK) {
+        code = tool_refused(b->t, topic, &error);
+    } else if (made == TIMER_SUBSCRIBERS) {
+        code = measure_timers(b, p);
+    }
+    (void)hf_topic_delete(client, topic, 1, NULL); /* it may not have been created */
+    while (made > 0) {
+        drop_queue(b, queues[--made]);
+    }
+    hf_client_close(p->client);
+    free(p);
+    return code;
+}
+
 /* ---- choosing ---- */
 
 struct scenario {
@@ -591,7 +732,8 @@ static const struct scenario scenarios[] = {
     {"latency", 1, 0, 1, 1, 0},        {"send", 2, 0, 32, 16, 0},
     {"lifecycle", 2, 2, 32, 16, 0},    {"delayed", 1, 2, 32, 8, 10000},
     {"ceiling", 2, 0, 32, 16, 0},      {"backlog", 2, 2, 32, 16, 200000},
-    {"samedue", 1, 1, 256, 4, 100000}, {NULL, 0, 0, 0, 0, 0},
+    {"samedue", 1, 1, 256, 4, 100000}, {"timers", 1, 0, 256, 1, 100000},
+    {NULL, 0, 0, 0, 0, 0},
 };
 
 static int read_flags(struct tool *t, struct bench *b)
@@ -655,6 +797,9 @@ static int run_scenario(struct bench *b)
     }
     if (strcmp(b->scenario, "samedue") == 0) {
         return run_samedue(b);
+    }
+    if (strcmp(b->scenario, "timers") == 0) {
+        return run_timers(b);
     }
     b->load.noop = strcmp(b->scenario, "ceiling") == 0;
     return run_send(b);
