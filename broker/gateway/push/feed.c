@@ -17,7 +17,8 @@
 
 #define BODY_BYTES_MAX (256u << 20)
 #define FEW_REQUESTS   2u
-#define RETRY_MS       100 /* of a target that waits for room or for memory */
+#define NARROW_MS      1000 /* after a message found no room, no feed is widened */
+#define RETRY_MS       100  /* of a target that waits for room or for memory */
 
 /* ---- how many messages a target may take ---- */
 
@@ -42,8 +43,11 @@ static unsigned width_of(const struct push_target *t)
     if (t->breaker.steps_back > 0) {
         return 1;
     }
-    return t->concurrency > FEW_REQUESTS && is_crowded(t->pusher) ? FEW_REQUESTS
-                                                                  : t->concurrency;
+    if (t->concurrency > FEW_REQUESTS &&
+        (is_crowded(t->pusher) || client_now_ms() < t->pusher->narrow_until_ms)) {
+        return FEW_REQUESTS;
+    }
+    return t->concurrency;
 }
 
 static bool is_served(const struct push_target *t)
@@ -81,6 +85,7 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
                  "near the limit of open requests: queue=%s waits open=%zu", t->queue,
                  t->pusher->open_requests);
         t->crowded = true;
+        t->pusher->narrow_until_ms = client_now_ms() + NARROW_MS;
         push_target_touch(t);
     }
     if (may_go_on(f, client_now_ms())) {

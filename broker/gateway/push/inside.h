@@ -74,6 +74,7 @@ struct pusher {
     struct push_feed *retired;
     size_t open_requests;
     size_t open_bytes;
+    int64_t narrow_until_ms; /* see feed.c */
     struct histogram latency;
     int64_t abort_ms; /* of a stop; 0: it is not stopping */
     int64_t end_ms;   /* of an abort; 0: there was none */

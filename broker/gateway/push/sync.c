@@ -17,6 +17,7 @@
 #define LIST_MS    1000
 #define REPORT_MS  4000
 #define REFUSED_MS 10000 /* the pause after an error that is not a failover */
+#define IDLE_MS    60000 /* the same without an allow-list */
 #define NO_LIST    "it runs without --push-allow FILE"
 
 static struct hf_client *client_of(const struct pusher *p)
@@ -45,14 +46,14 @@ static bool is_passing(int status)
 static void fail(struct pusher *p, const struct hf_error *error)
 {
     struct push_sync *s = &p->sync;
-    const int64_t again_ms =
-        client_now_ms() + (is_passing(error->status) ? LIST_MS : REFUSED_MS);
+    const int64_t refused_ms = p->permit.list != NULL ? REFUSED_MS : IDLE_MS;
 
     if (p->permit.list != NULL && p->abort_ms == 0 && error->status != s->failure) {
-        log_line(LOG_WARN, "push", "cannot list the push targets: %s", error->sentence);
+        log_line(LOG_WARN, "push", "push delivery is not available: %s",
+                 error->sentence);
     }
     s->failure = error->status;
-    s->paused_ms = again_ms;
+    s->paused_ms = client_now_ms() + (is_passing(error->status) ? LIST_MS : refused_ms);
 }
 
 static void fail_for_memory(struct pusher *p)

@@ -93,8 +93,12 @@ static void finish(struct transfer *t)
 static void explain(struct transfer *t, const char *what, const char *why)
 {
     if (!t->explained && t->answer.status == 0) {
-        (void)snprintf(t->answer.text, sizeof t->answer.text, "%.80s%s%.*s", what,
-                       *what != '\0' ? ": " : "", (int)(sizeof t->answer.text), why);
+        const size_t len =
+            (size_t)snprintf(t->answer.text, sizeof t->answer.text, "%.120s%s", what,
+                             *what != '\0' ? ": " : "");
+
+        memcpy(t->answer.text + len, why,
+               strnlen(why, sizeof t->answer.text - 1 - len));
         t->explained = true;
     }
 }
