@@ -18,6 +18,10 @@ foreach(protocol sqs mns native)
     target_link_libraries(bench_${protocol} PRIVATE bench_lives)
 endforeach()
 
+# Push delivery; push.sh runs it.
+add_executable(bench_push bench_push.c)
+target_link_libraries(bench_push PRIVATE proto)
+
 # Memory and restart of nodes with a large state.
 add_executable(bench_large bench_large.c)
 target_link_libraries(bench_large PRIVATE testlib)

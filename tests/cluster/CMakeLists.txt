@@ -128,6 +128,7 @@ add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_respo
 add_cluster_test(push_guards ${CMAKE_SOURCE_DIR}/tests/push/guards.py cluster 300)
 add_cluster_test(push_breaker "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Breaker;Changes" cluster 400)
 add_cluster_test(push_failures "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Failures" cluster 400)
+add_cluster_test(push_page ${CMAKE_SOURCE_DIR}/tests/push/page.py "cluster;full" 300)
 add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k;outage" "cluster;slow" 600
                  HOLDFAST_LONG=1)
 
