@@ -1,13 +1,15 @@
 /* bench_push.c: push delivery to an endpoint inside this program. push.sh runs it.
  *
- * usage: bench_push CLUSTER MESSAGES TARGETS
+ * usage: bench_push CLUSTER MESSAGES TARGETS GATEWAY_PID
  *
  * A gateway of the cluster must allow loopback. It prints one line of JSON for each of:
  *
  *   backlog   MESSAGES of 100 bytes are drained, 64 at a time: by push, and by a native worker
  *   due       the time from a scheduled message's due time to its request
  *   crowd     MESSAGES / 2 are sent round-robin to nine tenths of TARGETS, 64 at a time: before and
- *             while each of the other targets has 16 requests that hang */
+ *             while each of the other targets has 16 requests that hang
+ *
+ * cpu_us is the gateway's processor time for one message. */
 #include "proto/check.h"
 #include "proto/clock.h"
 #include "proto/holdfast.h"
@@ -43,6 +45,8 @@ static int events_fd;
 static char body[BODY_BYTES + 1]; /* a due time in ms, or 0 */
 static size_t arrived, hanging;
 static int64_t first_us, last_us; /* of the arrivals */
+static clockid_t gateway_clock;
+static double first_cpu_us;
 static int64_t late_us[DUE_MESSAGES];
 
 static void must(int status)
@@ -51,6 +55,14 @@ static void must(int status)
         (void)fprintf(stderr, "bench_push: %s\n", error.sentence);
         exit(1);
     }
+}
+
+static double gateway_cpu_us(void)
+{
+    struct timespec used;
+
+    CHECK(clock_gettime(gateway_clock, &used) == 0);
+    return (double)used.tv_sec * 1e6 + (double)used.tv_nsec / 1e3;
 }
 
 /* ---- the endpoint ---- */
@@ -86,7 +98,10 @@ static void note_arrival(int64_t due_ms)
     struct timespec now;
 
     last_us = clock_mono_us();
-    first_us = arrived == 0 ? last_us : first_us;
+    if (arrived == 0) {
+        first_us = last_us;
+        first_cpu_us = gateway_cpu_us();
+    }
     if (due_ms != 0 && arrived < DUE_MESSAGES) {
         CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
         late_us[arrived] = now.tv_sec * 1000000 + now.tv_nsec / 1000 - due_ms * 1000;
@@ -152,6 +167,11 @@ static void wait_for(const size_t *counter, size_t count)
 static double rate(void)
 {
     return (double)(arrived - 1) * 1e6 / (double)(last_us - first_us);
+}
+
+static double cpu_us(void)
+{
+    return (gateway_cpu_us() - first_cpu_us) / (double)arrived;
 }
 
 /* ---- queues ---- */
@@ -231,9 +251,9 @@ static void measure_backlog(const char *url, size_t messages)
     fill("backlog", messages);
     push("backlog", url);
     wait_for(&arrived, messages);
-    printf(
-        "{\"scenario\": \"backlog\", \"push_per_s\": %.0f, \"native_per_s\": %.0f}\n",
-        rate(), native);
+    printf("{\"scenario\": \"backlog\", \"push_per_s\": %.0f, \"native_per_s\": %.0f, "
+           "\"cpu_us\": %.0f}\n",
+           rate(), native, cpu_us());
 }
 
 static int compare(const void *a, const void *b)
@@ -284,7 +304,7 @@ static void measure_crowd(const char *url, size_t messages, size_t targets)
 {
     const size_t good = targets - targets / 10;
     char hanging_url[64];
-    double before;
+    double before, before_cpu_us, meanwhile;
 
     open_endpoint("/hang", hanging_url);
     for (size_t i = 0; i < targets; i++) {
@@ -293,25 +313,30 @@ static void measure_crowd(const char *url, size_t messages, size_t targets)
     }
     (void)circle(good, good); /* the gateway has all targets */
     before = circle(good, messages);
+    before_cpu_us = cpu_us();
     for (size_t i = good; i < targets; i++) {
         fill(name_of(i), HANGING_EACH);
     }
     wait_for(&hanging, (targets - good) * HANGING_EACH);
+    meanwhile = circle(good, messages);
     printf("{\"scenario\": \"crowd\", \"targets\": %zu, \"hanging_requests\": %zu, "
-           "\"before_per_s\": %.0f, \"meanwhile_per_s\": %.0f}\n",
-           targets, hanging, before, circle(good, messages));
+           "\"before_per_s\": %.0f, \"meanwhile_per_s\": %.0f, "
+           "\"before_cpu_us\": %.0f, \"meanwhile_cpu_us\": %.0f}\n",
+           targets, hanging, before, meanwhile, before_cpu_us, cpu_us());
 }
 
 int main(int argc, char **argv)
 {
-    const size_t messages = argc == 4 ? strtoul(argv[2], NULL, 10) : 0;
-    const size_t targets = argc == 4 ? strtoul(argv[3], NULL, 10) : 0;
+    const size_t messages = argc == 5 ? strtoul(argv[2], NULL, 10) : 0;
+    const size_t targets = argc == 5 ? strtoul(argv[3], NULL, 10) : 0;
     struct rlimit files;
     char url[64];
 
-    if (messages < 100 || targets < 10) {
-        (void)fputs("usage: bench_push CLUSTER MESSAGES TARGETS; at least 100 and 10\n",
-                    stderr);
+    if (messages < 100 || targets < 10 ||
+        clock_getcpuclockid((pid_t)strtol(argv[4], NULL, 10), &gateway_clock) != 0) {
+        (void)fputs(
+            "usage: bench_push CLUSTER MESSAGES(100..) TARGETS(10..) GATEWAY_PID\n",
+            stderr);
         return 2;
     }
     CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);

@@ -11,6 +11,6 @@ cluster() { "$(dirname "$0")/../../deploy/local-cluster" "$@" --dir "$folder/clu
 trap 'cluster stop >/dev/null; rm -rf "$folder"' EXIT
 
 cluster start --build "$build" ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"} >/dev/null
-"$build/bench_push" "$(cluster addresses)" "${2:-50000}" "${3:-1000}"
+"$build/bench_push" "$(cluster addresses)" "${2:-50000}" "${3:-1000}" "$(cat "$folder/cluster/gateway/pid")"
 curl -sS "$(cluster gateway)/metrics" |
     sed -n 's/^holdfast_gateway_cluster_clients \(.*\)/{"connections_to_the_leader": \1}/p'
