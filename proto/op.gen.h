@@ -138,7 +138,7 @@
     X(FAILED_RETRY) \
     X(FAILED_DELETE)
 
-/* Where a message stands. DELETED never appears in a listing; it is the answer to an
+/* The state of a message. DELETED never appears in a listing; it is the result of an
  * ack. */
 enum message_state {
     MESSAGE_DELETED = 0,
@@ -168,7 +168,7 @@ enum decision {
     DECISION_ROLLBACK = 2,
 };
 
-/* What a paused queue does not do: hand out messages, take them in, or either. */
+/* What is paused: receiving, sending, or both. */
 enum pause_mode {
     PAUSE_NONE = 0,
     PAUSE_RECEIVE = 1,
@@ -182,7 +182,7 @@ enum history_range {
     HISTORY_DAY = 2,
 };
 
-/* By name, or the queue with the most of something first. The last three are rates. */
+/* Sort by name, or by a counter in descending order. The last three are rates. */
 enum queue_order {
     QUEUE_ORDER_NAME = 0,
     QUEUE_ORDER_READY = 1,
@@ -230,7 +230,7 @@ enum redrive_control {
     REDRIVE_CANCEL = 3,
 };
 
-/* What becomes of firings that a cluster without a leader missed. */
+/* What happens to firings that were missed while the cluster had no leader. */
 enum recur_catch_up {
     CATCH_UP_SKIP = 1,
     CATCH_UP_ONE = 2,
@@ -310,21 +310,22 @@ struct op_error {
 };
 
 struct op_hello {
-    uint32_t version_low; /* lowest protocol version the client speaks; 1..UINT32_MAX */
-    uint32_t version_high; /* highest; not below version_low; 1..UINT32_MAX */
+    /* lowest protocol version that the client supports; 1..UINT32_MAX */
+    uint32_t version_low;
+    uint32_t version_high; /* highest version; at least version_low; 1..UINT32_MAX */
     /* name of the consumer or producer, shown by PEEK and in logs; 0..LIMIT_ACTOR
      * bytes */
     struct slice actor;
-    /* when the connection ends, give back at once what it had received and not
-     * settled; otherwise leases run until their deadline */
+    /* when the connection closes, release its unsettled messages at once; otherwise
+     * their leases run until they expire */
     bool release_on_close;
-    /* a node that does not lead answers QUEUE_SHOW, QUEUE_LIST, STATS, PEEK, GET,
+    /* allow a follower to serve QUEUE_SHOW, QUEUE_LIST, STATS, PEEK, GET,
      * SCHEDULE_COUNT, TOPIC_SHOW, TOPIC_LIST, RECUR_LIST, REDRIVE_LIST, USER_LIST,
-     * TOKEN_LIST and GRANT_LIST all the same, from what it has applied: the stamp
-     * says up to which index */
+     * TOKEN_LIST and GRANT_LIST from its own state, which may be stale; the stamp
+     * has its log index */
     bool stale_reads;
-    /* a receive without `wait` waits as long as the queue's attribute `wait` says;
-     * else it does not wait */
+    /* a receive without `wait` uses the queue's attribute `wait`; otherwise it does
+     * not wait */
     bool queue_wait;
 };
 
@@ -414,7 +415,7 @@ struct op_queue_list {
 struct op_queue_delete {
     struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
     bool force; /* delete it even if it has messages or is a dead-letter queue */
-    /* only in the log: the leader found the queue unused; refused if it was used
+    /* only in the log: the leader found the queue unused; rejected if it was used
      * since; 0..INT64_MAX */
     uint64_t if_use;
 };
@@ -440,7 +441,7 @@ struct op_pause {
     /* Unix ms when the pause ends; absent = when the queue is resumed. Rejected with
      * mode 0; 0..LIMIT_TIME_MAX_MS (resumes by itself then; not with NONE) */
     struct optional_ms until;
-    /* shown with the queue; a long text is truncated; 0..LIMIT_REASON bytes */
+    /* shown with the queue; a long string is truncated; 0..LIMIT_REASON bytes */
     struct slice reason;
 };
 
@@ -598,18 +599,18 @@ struct op_settle {
     enum settle_kind kind; /* the action for all entries; 1..6 */
     struct op_settle_entry *entries; /* the deliveries to settle; 1..LIMIT_BATCH */
     uint32_t count;
-    /* for the servers among themselves; refused in a request (RELEASE: the receiver
-     * was gone: takes the delivery count back. Refused where the receive was
-     * repeated under its attempt id since then) */
+    /* internal to the cluster; rejected in a request (RELEASE: the receiver was
+     * gone: takes the delivery count back. Refused where the receive was repeated
+     * under its attempt id since then) */
     bool undelivered;
-    /* for the servers among themselves; refused in a request (RELEASE: the
-     * connection that had asked for it was closed. Refused where the receive was
-     * repeated under its attempt id since then) */
+    /* internal to the cluster; rejected in a request (RELEASE: the connection that
+     * had asked for it was closed. Refused where the receive was repeated under its
+     * attempt id since then) */
     bool closed;
     /* release only: no work was started, so the deliveries are not counted */
     bool untouched;
     /* ack, extend: the receipt also counts after the message was delivered again or
-     * dead-lettered, as in Amazon SQS; see Receipts. Refused with the other kinds */
+     * dead-lettered, as in Amazon SQS; see Receipts. Rejected with the other kinds */
     bool any_delivery;
     /* release without a `delay`: wait as the retry policy says for the number of
      * deliveries. fail: wait for `delay` or as the policy says, whichever is longer.
@@ -882,16 +883,17 @@ struct op_noop {
  * pieces. One on a connection, one on a node; it ends with its last piece, with the
  * connection, or when nothing of it was asked for during 30 s. */
 struct op_backup {
-    /* log index that it must have reached; 0 or absent: a leader's; 0..INT64_MAX
-     * (any node, once it has applied this index; 0 = absent: only a leader, which
-     * has applied whatever was confirmed before) */
+    /* log index that the node must have applied; 0 or absent = the node must be the
+     * leader; 0..INT64_MAX (any node, once it has applied this index; 0 = absent:
+     * only a leader, which has applied whatever was confirmed before) */
     uint64_t at_least;
 };
 
 struct op_backup_read {
-    uint64_t backup; /* as BACKUP answered */
-    uint64_t offset; /* where in the file; 0..INT64_MAX */
-    uint32_t max; /* bytes at most; 1..LIMIT_BACKUP_PIECE; default LIMIT_BACKUP_PIECE */
+    uint64_t backup; /* the number that BACKUP returned */
+    uint64_t offset; /* byte offset in the file; 0..INT64_MAX */
+    /* maximum number of bytes; 1..LIMIT_BACKUP_PIECE; default LIMIT_BACKUP_PIECE */
+    uint32_t max;
 };
 
 /* A topic's name has the form of a queue's; the two do not get in each other's way. */
@@ -1360,15 +1362,16 @@ struct op_failed_delete {
 };
 
 struct op_hello_reply {
-    uint32_t version; /* the version chosen: the highest that both speak */
+    uint32_t version; /* the highest version that both sides support */
     struct slice server; /* program and version ("holdfastd 0.1.0") */
-    uint64_t node; /* number of this node */
-    uint64_t leader_id; /* number of the leader; 0 or absent: unknown */
+    uint64_t node; /* id of this node */
+    uint64_t leader_id; /* node id of the leader; 0 or absent = unknown */
     struct slice leader; /* client address of the leader, `HOST:PORT` */
-    uint64_t term; /* term of the log as this node knows it */
-    uint32_t frame_bytes_max; /* longest message the server accepts */
-    /* the mechanisms that this node takes, with spaces between, as `SCRAM-SHA-256
-     * TOKEN`; absent: nobody is asked */
+    uint64_t term; /* current Raft term, as known to this node */
+    /* size in bytes of the largest frame that the node accepts */
+    uint32_t frame_bytes_max;
+    /* the supported authentication mechanisms, separated by spaces, such as
+     * `SCRAM-SHA-256 TOKEN`; absent = no login is required */
     struct slice auth;
 };
 
@@ -1455,7 +1458,7 @@ struct op_node_status_reply {
 
 struct op_auth_reply {
     struct slice payload; /* the message of the server; 0..LIMIT_AUTH_PAYLOAD bytes */
-    bool done; /* from now on the connection speaks for `user` */
+    bool done; /* the connection is now logged in as `user` */
     struct slice user; /* name of the user, with `done` */
 };
 
@@ -1835,10 +1838,11 @@ struct op_publish_reply {
 /* One of the replies to SUBSCRIBE. Without `more` it is the last one, as a refusal
  * is. */
 struct op_subscribe_reply {
-    /* what was taken now; 0..LIMIT_BATCH (none: it has begun, or is over) */
+    /* the messages that were just leased; 0..LIMIT_BATCH (none: it has begun, or is
+     * over) */
     struct op_message *messages;
     uint32_t count;
-    bool more; /* further replies follow; without it this is the last */
+    bool more; /* more responses follow; absent in the last one */
     /* with `watch`: the concatenated receipts of leases that have ended, for any
      * reason. Empty in the first reply; 0..LIMIT_WATCH_BYTES bytes */
     struct slice ended;
@@ -1847,20 +1851,20 @@ struct op_subscribe_reply {
 };
 
 struct op_backup_reply {
-    uint64_t backup; /* its number on this connection */
-    uint64_t node; /* number of this node */
+    uint64_t backup; /* number of the backup on this connection */
+    uint64_t node; /* id of this node */
     uint64_t cluster_id; /* as in NODE_STATUS */
     uint64_t index; /* log index of the state */
-    uint64_t term; /* term of the entry there */
+    uint64_t term; /* term of the log entry at that index */
     int64_t cluster_ms; /* cluster time */
 };
 
 struct op_backup_read_reply {
     /* the file is complete (the file is complete; else ask again in a moment) */
     bool done;
-    uint64_t bytes; /* of the file; until it is complete, what there is of it */
-    uint64_t digest; /* of the state in it, once it is complete */
-    /* the piece; 0..LIMIT_BACKUP_PIECE bytes (from the offset; none until then, and
+    uint64_t bytes; /* size of the file; until it is complete, the size so far */
+    uint64_t digest; /* digest of the state, once the file is complete */
+    /* the chunk; 0..LIMIT_BACKUP_PIECE bytes (from the offset; none until then, and
      * at the end) */
     struct slice data;
 };

@@ -234,20 +234,18 @@ func (o Ops) Noop(ctx context.Context, request wire.NoopRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
-// Backup: Begin a backup: the whole state at one index, as a file that BACKUP_READ brings in pieces
-// (raftlog/image/backup.h draws it). With at_least any node begins, once it has applied the log that far; before
-// that it says Unavailable. Without it only a leader does: what was confirmed before is then in it. So a client
-// that takes a backup from a follower first asks for the index of something confirmed, such as a NOOP. One at a
-// time on a connection (a second BACKUP ends the first) and on a node (else Conflict). It ends with its last
-// piece, with the connection, and when nothing of it was asked for during 30 s. No room for it on that node's
-// disk: DiskLow.
+// Backup: Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the
+// format is in raftlog/image/backup.h). Without at_least, only the leader accepts it, and the backup contains
+// everything that was confirmed before. With at_least, any node accepts it once it has applied that index, and
+// fails with Unavailable until then. To back up a follower, first get the index of a confirmed request such as
+// NOOP.
 func (o Ops) Backup(ctx context.Context, request wire.BackupRequest) (*wire.BackupReply, error) {
 	return ask[wire.BackupReply](ctx, o.client, &request)
 }
 
-// BackupRead: The next piece of a backup. Until its file is complete the answer comes at once, without done and
-// without data: ask again in a moment. With the piece that ends at bytes the backup is over. No such backup on
-// this connection: InvalidArgument.
+// BackupRead: Read the next chunk of a backup. Until the file is complete, the response comes at once without
+// done and without data: try again in a moment. The backup ends with the chunk that reaches bytes. Fails with
+// InvalidArgument if this connection has no such backup.
 func (o Ops) BackupRead(ctx context.Context, request wire.BackupReadRequest) (*wire.BackupReadReply, error) {
 	return ask[wire.BackupReadReply](ctx, o.client, &request)
 }
@@ -422,9 +420,9 @@ func (o Ops) TopicRecall(ctx context.Context, request wire.TopicRecallRequest) (
 	return ask[wire.CountReply](ctx, o.client, &request)
 }
 
-// SignInSet: Create, extend or end a sign-in, which is how the console stores its sessions. The client draws the
-// secret session.RANDOM.USER, where RANDOM is 32 hexadecimal digits. AUTH_TOKEN accepts this secret in place of
-// the password or token that created it, as long as that credential is valid.
+// SignInSet: Create, extend or end a sign-in, which is how the console stores its sessions. The client generates
+// the secret session.RANDOM.USER, where RANDOM is 32 hexadecimal digits. AUTH_TOKEN accepts this secret in place
+// of the password or token that created it, as long as that credential is valid.
 func (o Ops) SignInSet(ctx context.Context, request wire.SignInSetRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }

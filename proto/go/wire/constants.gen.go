@@ -621,7 +621,7 @@ func (v Status) Class() Class {
 	return ClassFatal
 }
 
-// MessageState: Where a message stands. DELETED never appears in a listing; it is the answer to an ack.
+// MessageState: The state of a message. DELETED never appears in a listing; it is the result of an ack.
 type MessageState uint32
 
 const (
@@ -725,7 +725,7 @@ func (v Decision) String() string {
 	return fmt.Sprintf("Decision(%d)", uint32(v))
 }
 
-// PauseMode: What a paused queue does not do: hand out messages, take them in, or either.
+// PauseMode: What is paused: receiving, sending, or both.
 type PauseMode uint32
 
 const (
@@ -777,7 +777,7 @@ func (v HistoryRange) String() string {
 	return fmt.Sprintf("HistoryRange(%d)", uint32(v))
 }
 
-// QueueOrder: By name, or the queue with the most of something first. The last three are rates.
+// QueueOrder: Sort by name, or by a counter in descending order. The last three are rates.
 type QueueOrder uint32
 
 const (
@@ -965,7 +965,7 @@ func (v RedriveControl) String() string {
 	return fmt.Sprintf("RedriveControl(%d)", uint32(v))
 }
 
-// RecurCatchUp: What becomes of firings that a cluster without a leader missed.
+// RecurCatchUp: What happens to firings that were missed while the cluster had no leader.
 type RecurCatchUp uint32
 
 const (

@@ -112,20 +112,20 @@ func (r *ErrorDetail) decode(d *decoder) {
 
 // HelloRequest is the protocol's record hello.
 type HelloRequest struct {
-	// VersionLow: lowest protocol version the client speaks.
+	// VersionLow: lowest protocol version that the client supports.
 	VersionLow uint32
-	// VersionHigh: highest; not below version_low.
+	// VersionHigh: highest version; at least version_low.
 	VersionHigh uint32
 	// Actor: name of the consumer or producer, shown by PEEK and in logs.
 	Actor string
-	// ReleaseOnClose: when the connection ends, give back at once what it had received and not settled; otherwise
-	// leases run until their deadline.
+	// ReleaseOnClose: when the connection closes, release its unsettled messages at once; otherwise their leases run
+	// until they expire.
 	ReleaseOnClose bool
-	// StaleReads: a node that does not lead answers QUEUE_SHOW, QUEUE_LIST, STATS, PEEK, GET, SCHEDULE_COUNT,
-	// TOPIC_SHOW, TOPIC_LIST, RECUR_LIST, REDRIVE_LIST, USER_LIST, TOKEN_LIST and GRANT_LIST all the same, from what
-	// it has applied: the stamp says up to which index.
+	// StaleReads: allow a follower to serve QUEUE_SHOW, QUEUE_LIST, STATS, PEEK, GET, SCHEDULE_COUNT, TOPIC_SHOW,
+	// TOPIC_LIST, RECUR_LIST, REDRIVE_LIST, USER_LIST, TOKEN_LIST and GRANT_LIST from its own state, which may be
+	// stale; the stamp has its log index.
 	StaleReads bool
-	// QueueWait: a receive without wait waits as long as the queue's attribute wait says; else it does not wait.
+	// QueueWait: a receive without wait uses the queue's attribute wait; otherwise it does not wait.
 	QueueWait bool
 }
 
@@ -606,7 +606,7 @@ type PauseRequest struct {
 	Mode PauseMode
 	// Until: Unix ms when the pause ends; absent = when the queue is resumed. Rejected with mode 0.
 	Until time.Time
-	// Reason: shown with the queue; a long text is truncated.
+	// Reason: shown with the queue; a long string is truncated.
 	Reason string
 }
 
@@ -1184,7 +1184,7 @@ type SettleRequest struct {
 	// Untouched: release only: no work was started, so the deliveries are not counted.
 	Untouched bool
 	// AnyDelivery: ack, extend: the receipt also counts after the message was delivered again or dead-lettered, as
-	// in Amazon SQS; see Receipts. Refused with the other kinds.
+	// in Amazon SQS; see Receipts. Rejected with the other kinds.
 	AnyDelivery bool
 	// Backoff: release without a delay: wait as the retry policy says for the number of deliveries. fail: wait for
 	// delay or as the policy says, whichever is longer. A delay is cut to max_delay. Ignored with the other kinds.
@@ -2264,7 +2264,7 @@ func (r *NoopRequest) decode(d *decoder) {
 
 // BackupRequest is the protocol's record backup.
 type BackupRequest struct {
-	// AtLeast: log index that it must have reached; 0 or absent: a leader's.
+	// AtLeast: log index that the node must have applied; 0 or absent = the node must be the leader.
 	AtLeast uint64
 }
 
@@ -2290,11 +2290,11 @@ func (r *BackupRequest) decode(d *decoder) {
 
 // BackupReadRequest is the protocol's record backup_read.
 type BackupReadRequest struct {
-	// Backup: as BACKUP answered.
+	// Backup: the number that BACKUP returned.
 	Backup uint64
-	// Offset: where in the file.
+	// Offset: byte offset in the file.
 	Offset uint64
-	// Max: bytes at most. Default: 1048576.
+	// Max: maximum number of bytes. Default: 1048576.
 	Max uint32
 }
 
@@ -4404,22 +4404,22 @@ func (r *FailedDeleteRequest) decode(d *decoder) {
 
 // HelloReply is the protocol's record hello_reply.
 type HelloReply struct {
-	// Version: the version chosen: the highest that both speak.
+	// Version: the highest version that both sides support.
 	Version uint32
 	// Server: program and version.
 	Server string
-	// Node: number of this node.
+	// Node: id of this node.
 	Node uint64
 	// Leader: client address of the leader, HOST:PORT.
 	Leader string
-	// LeaderID: number of the leader; 0 or absent: unknown.
+	// LeaderID: node id of the leader; 0 or absent = unknown.
 	LeaderID uint64
-	// Term: term of the log as this node knows it.
+	// Term: current Raft term, as known to this node.
 	Term uint64
-	// FrameBytesMax: longest message the server accepts.
+	// FrameBytesMax: size in bytes of the largest frame that the node accepts.
 	FrameBytesMax uint32
-	// Auth: the mechanisms that this node takes, with spaces between, as SCRAM-SHA-256 TOKEN; absent: nobody is
-	// asked.
+	// Auth: the supported authentication mechanisms, separated by spaces, such as SCRAM-SHA-256 TOKEN; absent = no
+	// login is required.
 	Auth string
 }
 
@@ -4983,7 +4983,7 @@ func (r *NodeStatusReply) decode(d *decoder) {
 type AuthReply struct {
 	// Payload: the message of the server.
 	Payload []byte
-	// Done: from now on the connection speaks for user.
+	// Done: the connection is now logged in as user.
 	Done bool
 	// User: name of the user, with done.
 	User string
@@ -7152,9 +7152,9 @@ func (r *PublishReply) decode(d *decoder) {
 
 // SubscribeReply is the protocol's record subscribe_reply.
 type SubscribeReply struct {
-	// Messages: what was taken now.
+	// Messages: the messages that were just leased.
 	Messages []Message
-	// More: further replies follow; without it this is the last.
+	// More: more responses follow; absent in the last one.
 	More bool
 	// Ended: with watch: the concatenated receipts of leases that have ended, for any reason. Empty in the first
 	// reply.
@@ -7203,15 +7203,15 @@ func (r *SubscribeReply) decode(d *decoder) {
 
 // BackupReply is the protocol's record backup_reply.
 type BackupReply struct {
-	// Backup: its number on this connection.
+	// Backup: number of the backup on this connection.
 	Backup uint64
-	// Node: number of this node.
+	// Node: id of this node.
 	Node uint64
 	// ClusterID: as in NODE_STATUS.
 	ClusterID uint64
 	// Applied: log index of the state.
 	Applied uint64
-	// Term: term of the entry there.
+	// Term: term of the log entry at that index.
 	Term uint64
 	// ClusterMs: cluster time.
 	ClusterMs time.Time
@@ -7271,11 +7271,11 @@ func (r *BackupReply) decode(d *decoder) {
 type BackupReadReply struct {
 	// Done: the file is complete.
 	Done bool
-	// Bytes: of the file; until it is complete, what there is of it.
+	// Bytes: size of the file; until it is complete, the size so far.
 	Bytes uint64
-	// Digest: of the state in it, once it is complete.
+	// Digest: digest of the state, once the file is complete.
 	Digest uint64
-	// Data: the piece.
+	// Data: the chunk.
 	Data []byte
 }
 

@@ -184,7 +184,7 @@ export interface PauseInput {
   mode: number | bigint;
   /** Unix ms when the pause ends; absent = when the queue is resumed. Rejected with mode 0 */
   until?: Date;
-  /** shown with the queue; a long text is truncated */
+  /** shown with the queue; a long string is truncated */
   reason?: string;
 }
 
@@ -351,7 +351,7 @@ export interface SettleInput {
   untouched?: boolean;
   /**
    * ack, extend: the receipt also counts after the message was delivered again or dead-lettered, as in Amazon SQS;
-   * see Receipts. Refused with the other kinds
+   * see Receipts. Rejected with the other kinds
    */
   anyDelivery?: boolean;
   /**
@@ -567,16 +567,16 @@ export interface NoopInput {
 }
 
 export interface BackupInput {
-  /** log index that it must have reached; 0 or absent: a leader's */
+  /** log index that the node must have applied; 0 or absent = the node must be the leader */
   atLeast?: number | bigint;
 }
 
 export interface BackupReadInput {
-  /** as BACKUP answered */
+  /** the number that BACKUP returned */
   backup: number | bigint;
-  /** where in the file */
+  /** byte offset in the file */
   offset?: number | bigint;
-  /** bytes at most */
+  /** maximum number of bytes */
   max?: number | bigint;
 }
 
@@ -1728,15 +1728,15 @@ export interface PublishReply {
 }
 
 export interface BackupReply {
-  /** its number on this connection */
+  /** number of the backup on this connection */
   backup: number | bigint;
-  /** number of this node */
+  /** id of this node */
   node: number;
   /** as in NODE_STATUS */
   clusterId: number | bigint;
   /** log index of the state */
   applied: number;
-  /** term of the entry there */
+  /** term of the log entry at that index */
   term: number;
   /** cluster time */
   clusterMs?: Date;
@@ -1745,11 +1745,11 @@ export interface BackupReply {
 export interface BackupReadReply {
   /** the file is complete */
   done: boolean;
-  /** of the file; until it is complete, what there is of it */
+  /** size of the file; until it is complete, the size so far */
   bytes: number;
-  /** of the state in it, once it is complete */
+  /** digest of the state, once the file is complete */
   digest: number | bigint;
-  /** the piece */
+  /** the chunk */
   data: Buffer;
 }
 
@@ -2352,19 +2352,17 @@ export interface Ops {
   /** Write a log entry that has no effect. Use it to test or time a round trip through the log. */
   noop(request?: NoopInput): Promise<unknown>;
   /**
-   * Begin a backup: the whole state at one index, as a file that BACKUP_READ brings in pieces
-   * (`raftlog/image/backup.h` draws it). With `at_least` any node begins, once it has applied the log that far;
-   * before that it says Unavailable. Without it only a leader does: what was confirmed before is then in it. So a
-   * client that takes a backup from a follower first asks for the index of something confirmed, such as a NOOP.
-   * One at a time on a connection (a second BACKUP ends the first) and on a node (else Conflict). It ends with its
-   * last piece, with the connection, and when nothing of it was asked for during 30 s. No room for it on that
-   * node's disk: DiskLow.
+   * Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the format
+   * is in `raftlog/image/backup.h`). Without `at_least`, only the leader accepts it, and the backup contains
+   * everything that was confirmed before. With `at_least`, any node accepts it once it has applied that index, and
+   * fails with Unavailable until then. To back up a follower, first get the index of a confirmed request such as
+   * NOOP.
    */
   backup(request?: BackupInput): Promise<BackupReply>;
   /**
-   * The next piece of a backup. Until its file is complete the answer comes at once, without `done` and without
-   * data: ask again in a moment. With the piece that ends at `bytes` the backup is over. No such backup on this
-   * connection: InvalidArgument.
+   * Read the next chunk of a backup. Until the file is complete, the response comes at once without `done` and
+   * without data: try again in a moment. The backup ends with the chunk that reaches `bytes`. Fails with
+   * InvalidArgument if this connection has no such backup.
    */
   backupRead(request: BackupReadInput): Promise<BackupReadReply>;
   /** Create a topic. It is not an error if the topic exists. */
@@ -2487,7 +2485,7 @@ export interface Ops {
    */
   topicRecall(request: TopicRecallInput): Promise<CountReply>;
   /**
-   * Create, extend or end a sign-in, which is how the console stores its sessions. The client draws the secret
+   * Create, extend or end a sign-in, which is how the console stores its sessions. The client generates the secret
    * `session.RANDOM.USER`, where RANDOM is 32 hexadecimal digits. AUTH_TOKEN accepts this secret in place of the
    * password or token that created it, as long as that credential is valid.
    */

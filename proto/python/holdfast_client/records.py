@@ -11,7 +11,7 @@ from ._values import Duration, Fields, OpenEnum, milliseconds, to_datetime, unix
 
 
 class MessageState(OpenEnum):
-    """Where a message stands. DELETED never appears in a listing; it is the answer to an ack."""
+    """The state of a message. DELETED never appears in a listing; it is the result of an ack."""
     DELETED = 0
     READY = 1
     LEASED = 2
@@ -41,7 +41,7 @@ class Decision(OpenEnum):
 
 
 class PauseMode(OpenEnum):
-    """What a paused queue does not do: hand out messages, take them in, or either."""
+    """What is paused: receiving, sending, or both."""
     NONE = 0
     RECEIVE = 1
     SEND = 2
@@ -55,7 +55,7 @@ class HistoryRange(OpenEnum):
 
 
 class QueueOrder(OpenEnum):
-    """By name, or the queue with the most of something first. The last three are rates."""
+    """Sort by name, or by a counter in descending order. The last three are rates."""
     NAME = 0
     READY = 1
     LEASED = 2
@@ -104,7 +104,7 @@ class RedriveControl(OpenEnum):
 
 
 class RecurCatchUp(OpenEnum):
-    """What becomes of firings that a cluster without a leader missed."""
+    """What happens to firings that were missed while the cluster had no leader."""
     SKIP = 1
     ONE = 2
     ALL = 3
@@ -540,21 +540,22 @@ class FailedEntry:
 @dataclass(slots=True, kw_only=True)
 class HelloReply:
     version: int
-    """the version chosen: the highest that both speak"""
+    """the highest version that both sides support"""
     server: str
     """program and version"""
     node: int
-    """number of this node"""
+    """id of this node"""
     leader: str
     """client address of the leader, `HOST:PORT`"""
     leader_id: int
-    """number of the leader; 0 or absent: unknown"""
+    """node id of the leader; 0 or absent = unknown"""
     term: int
-    """term of the log as this node knows it"""
+    """current Raft term, as known to this node"""
     frame_bytes_max: int
-    """longest message the server accepts"""
+    """size in bytes of the largest frame that the node accepts"""
     auth: str
-    """the mechanisms that this node takes, with spaces between, as `SCRAM-SHA-256 TOKEN`; absent: nobody is asked"""
+    """the supported authentication mechanisms, separated by spaces, such as `SCRAM-SHA-256 TOKEN`; absent = no login is
+    required"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -767,7 +768,7 @@ class AuthReply:
     payload: bytes
     """the message of the server"""
     done: bool
-    """from now on the connection speaks for `user`"""
+    """the connection is now logged in as `user`"""
     user: str
     """name of the user, with `done`"""
 
@@ -1668,9 +1669,9 @@ class PublishReply:
 @dataclass(slots=True, kw_only=True)
 class SubscribeReply:
     messages: list[Message]
-    """what was taken now"""
+    """the messages that were just leased"""
     more: bool
-    """further replies follow; without it this is the last"""
+    """more responses follow; absent in the last one"""
     ended: bytes
     """with `watch`: the concatenated receipts of leases that have ended, for any reason. Empty in the first reply"""
     probe: bool
@@ -1689,15 +1690,15 @@ class SubscribeReply:
 @dataclass(slots=True, kw_only=True)
 class BackupReply:
     backup: int
-    """its number on this connection"""
+    """number of the backup on this connection"""
     node: int
-    """number of this node"""
+    """id of this node"""
     cluster_id: int
     """as in NODE_STATUS"""
     applied: int
     """log index of the state"""
     term: int
-    """term of the entry there"""
+    """term of the log entry at that index"""
     cluster_ms: datetime | None
     """cluster time"""
 
@@ -1718,11 +1719,11 @@ class BackupReadReply:
     done: bool
     """the file is complete"""
     bytes: int
-    """of the file; until it is complete, what there is of it"""
+    """size of the file; until it is complete, the size so far"""
     digest: int
-    """of the state in it, once it is complete"""
+    """digest of the state, once the file is complete"""
     data: builtins.bytes
-    """the piece"""
+    """the chunk"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:

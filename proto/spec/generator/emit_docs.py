@@ -43,14 +43,14 @@ def bounds(member: Member) -> str:
 
 
 def member_row(member: Member) -> tuple[object, ...]:
-    needed = "needed" if member.required else f"else {member.default.value}" if member.default else "optional"
-    return member.name, member.field.number, member.type, needed, bounds(member), member.doc
+    presence = "required" if member.required else f"default {member.default.value}" if member.default else "optional"
+    return member.name, member.field.number, member.type, presence, bounds(member), member.doc
 
 
 def record_blocks(record: Record, intro: str, shown: set[str]) -> list[str]:
     """Return the table of a record, and of each nested record that the page has not shown yet."""
     shown.add(record.name)
-    heading = ("field", "number", "type", "needed", "bounds", "meaning")
+    heading = ("field", "number", "type", "presence", "bounds", "meaning")
     blocks = [paragraph(record.intro or intro), f"<!-- record: op_{record.name} -->"]
     blocks += [table(heading, map(member_row, record.members)), paragraph(record.remarks)]
     for member in record.own:
@@ -94,12 +94,12 @@ def operation_blocks(op: Operation, shown: set[str]) -> list[str]:
     else:
         blocks.append(f"<!-- see: {op.name.lower()} -->\nRequest: no fields.")
     if not op.reply:
-        return [*blocks, "<!-- see: nothing -->\nAnswer: no fields."]
+        return [*blocks, "<!-- see: nothing -->\nResponse: no fields."]
     if not op.reply.section:
-        return blocks + record_blocks(op.reply, "Answer:", shown)
+        return blocks + record_blocks(op.reply, "Response:", shown)
     title = op.reply.section.lower()
     note = f", {op.reply_note}" if op.reply_note else ""
-    return [*blocks, f"<!-- see: op_{op.reply.name} -->\nAnswer: [{title}](#{title.replace(' ', '-')}){note}."]
+    return [*blocks, f"<!-- see: op_{op.reply.name} -->\nResponse: [{title}](#{title.replace(' ', '-')}){note}."]
 
 
 def region(name: str, blocks: list[str]) -> Output:
@@ -108,7 +108,7 @@ def region(name: str, blocks: list[str]) -> Output:
 
 def emit(spec: Spec) -> list[Output]:
     shared = [record for record in spec.records if record.section]
-    # Requests and shared answers show their nested records. Other answers refer to them.
+    # Requests and shared responses show their nested records. Other responses refer to them.
     in_requests = {r.name for op in spec.operations if op.request for r in op.request.walk()}
     shown = {r.name for record in shared for r in record.walk()} - in_requests
     operations = [block for op in spec.operations for block in operation_blocks(op, shown)]
@@ -118,6 +118,6 @@ def emit(spec: Spec) -> list[Output]:
         region("statuses", [table(("number", "name", "class", "meaning"), statuses)]),
         region("error fields", record_blocks(spec.error, "", set())),
         region("operations", operations),
-        region("shared answers", answers),
+        region("shared responses", answers),
         region("fields", [table(("number", "field", "type"), ((f.number, f.name, f.type) for f in spec.fields))]),
     ]

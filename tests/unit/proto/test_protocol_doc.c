@@ -122,9 +122,9 @@ static void print_row(const struct record *record, const struct field *f, FILE *
                  field_name(f->number), record->name);
     }
     if ((f->flags & FIELD_REQUIRED) != 0) {
-        snprintf(needed, sizeof needed, "needed");
+        snprintf(needed, sizeof needed, "required");
     } else if (f->absent != 0) {
-        snprintf(needed, sizeof needed, "else %" PRId64, f->absent);
+        snprintf(needed, sizeof needed, "default %" PRId64, f->absent);
     }
     print_bounds(f, bounds, sizeof bounds);
     fprintf(out, "| %s | %u | %s | %s | %s | %s |\n", field_name(f->number), f->number,
@@ -279,9 +279,9 @@ static void the_limits_are_documented(void **state)
         {"| delay | %lld ms", LIMIT_DELAY_HARD_MS},
         {"| deliver_at | %lld ", LIMIT_TIME_MAX_MS},
         {"| credit of one subscription | %lld |", LIMIT_CREDIT},
-        {"beyond that the credit is %lld.", LIMIT_CREDIT},
-        {"at most %lld in a reply", LIMIT_BATCH},
-        {"waiting receives, together at most %lld.", LIMIT_WAITERS_PER_CONNECTION},
+        {"total credit is capped at %lld.", LIMIT_CREDIT},
+        {"and at most %lld messages;", LIMIT_BATCH},
+        {"at most %lld subscriptions and waiting", LIMIT_WAITERS_PER_CONNECTION},
         {"| items of one TX, entries of one PUBLISH | %lld |", LIMIT_BATCH},
         {"| subscriptions of one topic | %lld |", LIMIT_SUBSCRIPTIONS},
         {"A topic has at most %lld subscriptions", LIMIT_SUBSCRIPTIONS},

@@ -7,9 +7,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_HELLO] = {
         "Connections",
         "The first request of every connection",
-        "It agrees on a version and tells the client where the leader is; every node\n"
-        "answers it, also one that does not lead. With no version in common the answer is VersionUnsupported, with the node's\n"
-        "versions as `low` and `high`, and the server closes.\n"
+        "It negotiates the protocol version and tells the client where the leader is.\n"
+        "Every node responds to it, including followers. If there is no common version, it fails with VersionUnsupported,\n"
+        "with the node's versions in `low` and `high`, and the node closes the connection.\n"
         "\n"
         "Permission: none.\n",
     },
@@ -29,36 +29,36 @@ const struct api_text api_texts[OP_NUMBERS] = {
     },
     [OP_AUTH_START] = {
         "Connections",
-        "Say who speaks, with a password",
-        "The answer to HELLO names the mechanisms that the node\n"
-        "takes in `auth`; when there are any, every request but HELLO, PING and these is refused\n"
-        "with AuthFailed until one of them has succeeded. Every node answers for itself. One with an\n"
-        "empty disk knows no users: it names no mechanisms, tells everybody its NODE_STATUS, and ends\n"
-        "such connections when it has become a member.\n"
+        "Begin a login with a password",
+        "The response to HELLO lists the node's mechanisms in `auth`. If there are any, every\n"
+        "request except HELLO, PING and the AUTH requests fails with AuthFailed until a login has succeeded. Each node\n"
+        "checks logins itself. A node with an empty disk has no users: it lists no mechanisms, serves NODE_STATUS to anyone,\n"
+        "and closes such connections once it has become a member.\n"
         "\n"
-        "SCRAM-SHA-256 is that of RFC 5802 and RFC 7677, without channel binding: `payload` is the\n"
-        "client-first-message `n,,n=USER,r=NONCE`, and the answer's the server-first-message. The\n"
-        "password itself is never sent.\n"
+        "SCRAM-SHA-256 follows RFC 5802 and RFC 7677, without channel binding. The request's `payload` is the\n"
+        "client-first-message `n,,n=USER,r=NONCE`, and the response's is the server-first-message. The password is never\n"
+        "sent.\n"
         "\n"
         "Permission: none.\n",
     },
     [OP_AUTH_CONTINUE] = {
         "Connections",
-        "The next step: the client-final-message, answered with the server-final-message and `done`",
-        "Wrong, out of turn, or a\n"
-        "user that does not exist or is disabled, all without telling which: AuthFailed, and the exchange begins anew.\n"
+        "Continue a login with the client-final-message",
+        "The response has the server-final-message and `done`. A wrong\n"
+        "password, a message out of order, and an unknown or disabled user all fail with AuthFailed, and the login must\n"
+        "start again.\n"
         "\n"
         "Permission: none.\n",
     },
     [OP_AUTH_TOKEN] = {
         "Connections",
-        "Say who speaks, with a token",
-        "Unknown, expired or revoked: AuthFailed; so is one that came\n"
-        "over a connection that others could listen to, neither TLS nor from the node's own machine.\n"
+        "Log in with a token",
+        "Fails with AuthFailed if the token is unknown, expired or revoked, or if the connection is\n"
+        "neither encrypted with TLS nor from the node's own machine.\n"
         "\n"
-        "After three failed logins the connection ends. It also ends, within a second, when the user is removed or\n"
-        "disabled, when the password or token that it showed is replaced, revoked or expires, or when it\n"
-        "waits for messages that the user may no longer receive; a request that comes before is answered AuthFailed.\n"
+        "The connection is closed after three failed logins. It is also closed within a second if the user is removed or\n"
+        "disabled, if its password or token is replaced, revoked or expires, or if it is waiting for messages that the user\n"
+        "may no longer receive. A request that arrives before then fails with AuthFailed.\n"
         "\n"
         "Permission: none.\n",
     },
@@ -328,18 +328,18 @@ const struct api_text api_texts[OP_NUMBERS] = {
     },
     [OP_CREDIT] = {
         "Consuming",
-        "Let a subscription of this connection send more messages",
-        "What is left of the credit and what is added may be 10000\n"
-        "together; beyond that the credit is 10000. No such subscription: NotFound.\n"
+        "Add credit to a subscription of this connection",
+        "The total credit is capped at 10000. Fails with NotFound if there\n"
+        "is no such subscription.\n"
         "\n"
         "Permission: none.\n",
     },
     [OP_UNSUBSCRIBE] = {
         "Consuming",
         "End a subscription of this connection",
-        "Its last reply comes before the answer to this. Messages that it was sent\n"
-        "stay leased; those that were on their way are given back, uncounted, before the last reply. No such subscription:\n"
-        "NotFound.\n"
+        "Its last response comes before the response to this request. Delivered\n"
+        "messages stay leased; those that were not sent yet are released first, without counting a delivery. Fails with\n"
+        "NotFound if there is no such subscription.\n"
         "\n"
         "Permission: none.\n",
     },
@@ -397,21 +397,23 @@ const struct api_text api_texts[OP_NUMBERS] = {
     },
     [OP_BACKUP] = {
         "Cluster",
-        "Begin a backup: the whole state at one index, as a file that BACKUP_READ brings in pieces (`raftlog/image/backup.h` draws it)",
-        "With `at_least` any node begins, once it has applied the log that far; before that it says Unavailable.\n"
-        "Without it only a leader does: what was confirmed before is then in it. So a client that takes a backup from a\n"
-        "follower first asks for the index of something confirmed, such as a NOOP. One at a time on a connection (a second\n"
-        "BACKUP ends the first) and on a node (else Conflict). It ends with its last piece, with the connection, and when\n"
-        "nothing of it was asked for during 30 s. No room for it on that node's disk: DiskLow.\n"
+        "Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the format is in `raftlog/image/backup.h`)",
+        "Without `at_least`, only the leader accepts it, and the backup contains everything that\n"
+        "was confirmed before. With `at_least`, any node accepts it once it has applied that index, and fails with\n"
+        "Unavailable until then. To back up a follower, first get the index of a confirmed request such as NOOP.\n"
+        "\n"
+        "A connection has one backup at a time, so a second BACKUP ends the first. Fails with Conflict if the node is taking\n"
+        "another backup, and with DiskLow if its disk has no room for the file. A backup ends after its last chunk, when the\n"
+        "connection closes, or when it is not read for 30 s.\n"
         "\n"
         "Permission: `cluster`.\n",
     },
     [OP_BACKUP_READ] = {
         "Cluster",
-        "The next piece of a backup",
-        "Until its file is complete the answer comes at once, without `done` and without data:\n"
-        "ask again in a moment. With the piece that ends at `bytes` the backup is over. No such backup on this connection:\n"
-        "InvalidArgument.\n"
+        "Read the next chunk of a backup",
+        "Until the file is complete, the response comes at once without `done` and without\n"
+        "data: try again in a moment. The backup ends with the chunk that reaches `bytes`. Fails with InvalidArgument if\n"
+        "this connection has no such backup.\n"
         "\n"
         "Permission: `cluster`.\n",
     },
@@ -666,7 +668,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_SIGN_IN_SET] = {
         "Users",
         "Create, extend or end a sign-in, which is how the console stores its sessions",
-        "The client draws the secret\n"
+        "The client generates the secret\n"
         "`session.RANDOM.USER`, where RANDOM is 32 hexadecimal digits. AUTH_TOKEN accepts this secret in place of the password or\n"
         "token that created it, as long as that credential is valid.\n"
         "\n"

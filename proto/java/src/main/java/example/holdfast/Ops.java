@@ -293,22 +293,20 @@ public final class Ops {
     }
 
     /**
-     * Begin a backup: the whole state at one index, as a file that BACKUP_READ brings in pieces
-     * (raftlog/image/backup.h draws it). With at_least any node begins, once it has applied the log that far;
-     * before that it says Unavailable. Without it only a leader does: what was confirmed before is then in it.
-     * So a client that takes a backup from a follower first asks for the index of something confirmed, such as
-     * a NOOP. One at a time on a connection (a second BACKUP ends the first) and on a node (else Conflict). It
-     * ends with its last piece, with the connection, and when nothing of it was asked for during 30 s. No room
-     * for it on that node's disk: DiskLow.
+     * Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the
+     * format is in raftlog/image/backup.h). Without at_least, only the leader accepts it, and the backup
+     * contains everything that was confirmed before. With at_least, any node accepts it once it has applied
+     * that index, and fails with Unavailable until then. To back up a follower, first get the index of a
+     * confirmed request such as NOOP.
      */
     public Wire.BackupReply backup(Wire.BackupRequest request) {
         return caller.call(request);
     }
 
     /**
-     * The next piece of a backup. Until its file is complete the answer comes at once, without done and
-     * without data: ask again in a moment. With the piece that ends at bytes the backup is over. No such
-     * backup on this connection: InvalidArgument.
+     * Read the next chunk of a backup. Until the file is complete, the response comes at once without done and
+     * without data: try again in a moment. The backup ends with the chunk that reaches bytes. Fails with
+     * InvalidArgument if this connection has no such backup.
      */
     public Wire.BackupReadReply backupRead(Wire.BackupReadRequest request) {
         return caller.call(request);
@@ -522,7 +520,7 @@ public final class Ops {
     }
 
     /**
-     * Create, extend or end a sign-in, which is how the console stores its sessions. The client draws the
+     * Create, extend or end a sign-in, which is how the console stores its sessions. The client generates the
      * secret session.RANDOM.USER, where RANDOM is 32 hexadecimal digits. AUTH_TOKEN accepts this secret in
      * place of the password or token that created it, as long as that credential is valid.
      */

@@ -192,7 +192,7 @@ public final class Wire {
         }
     }
 
-    /** Where a message stands. DELETED never appears in a listing; it is the answer to an ack. */
+    /** The state of a message. DELETED never appears in a listing; it is the result of an ack. */
     public enum MessageState {
         /** Deleted. */
         DELETED(0, "deleted"),
@@ -303,7 +303,7 @@ public final class Wire {
         }
     }
 
-    /** What a paused queue does not do: hand out messages, take them in, or either. */
+    /** What is paused: receiving, sending, or both. */
     public enum PauseMode {
         /** None. */
         NONE(0, "none"),
@@ -364,7 +364,7 @@ public final class Wire {
         }
     }
 
-    /** By name, or the queue with the most of something first. The last three are rates. */
+    /** Sort by name, or by a counter in descending order. The last three are rates. */
     public enum QueueOrder {
         /** Name. */
         NAME(0, "name"),
@@ -560,7 +560,7 @@ public final class Wire {
         }
     }
 
-    /** What becomes of firings that a cluster without a leader missed. */
+    /** What happens to firings that were missed while the cluster had no leader. */
     public enum RecurCatchUp {
         /** Skip. */
         SKIP(1, "skip"),
@@ -910,12 +910,12 @@ public final class Wire {
     /** The protocol's record hello. */
     public static final class HelloRequest extends Request<HelloReply> {
         Long versionLow;
-        /** Lowest protocol version the client speaks. */
+        /** Lowest protocol version that the client supports. */
         public long versionLow() { return versionLow == null ? 0 : versionLow; }
         public HelloRequest versionLow(long value) { versionLow = value; return this; }
 
         Long versionHigh;
-        /** Highest; not below version_low. */
+        /** Highest version; at least version_low. */
         public long versionHigh() { return versionHigh == null ? 0 : versionHigh; }
         public HelloRequest versionHigh(long value) { versionHigh = value; return this; }
 
@@ -926,23 +926,23 @@ public final class Wire {
 
         Boolean releaseOnClose;
         /**
-         * When the connection ends, give back at once what it had received and not settled; otherwise leases run
-         * until their deadline.
+         * When the connection closes, release its unsettled messages at once; otherwise their leases run until
+         * they expire.
          */
         public boolean releaseOnClose() { return releaseOnClose == null ? false : releaseOnClose; }
         public HelloRequest releaseOnClose(boolean value) { releaseOnClose = value; return this; }
 
         Boolean staleReads;
         /**
-         * A node that does not lead answers QUEUE_SHOW, QUEUE_LIST, STATS, PEEK, GET, SCHEDULE_COUNT, TOPIC_SHOW,
-         * TOPIC_LIST, RECUR_LIST, REDRIVE_LIST, USER_LIST, TOKEN_LIST and GRANT_LIST all the same, from what it
-         * has applied: the stamp says up to which index.
+         * Allow a follower to serve QUEUE_SHOW, QUEUE_LIST, STATS, PEEK, GET, SCHEDULE_COUNT, TOPIC_SHOW,
+         * TOPIC_LIST, RECUR_LIST, REDRIVE_LIST, USER_LIST, TOKEN_LIST and GRANT_LIST from its own state, which may
+         * be stale; the stamp has its log index.
          */
         public boolean staleReads() { return staleReads == null ? false : staleReads; }
         public HelloRequest staleReads(boolean value) { staleReads = value; return this; }
 
         Boolean queueWait;
-        /** A receive without wait waits as long as the queue's attribute wait says; else it does not wait. */
+        /** A receive without wait uses the queue's attribute wait; otherwise it does not wait. */
         public boolean queueWait() { return queueWait == null ? false : queueWait; }
         public HelloRequest queueWait(boolean value) { queueWait = value; return this; }
 
@@ -1439,7 +1439,7 @@ public final class Wire {
         public PauseRequest until(Instant value) { until = value; return this; }
 
         String reason;
-        /** Shown with the queue; a long text is truncated. */
+        /** Shown with the queue; a long string is truncated. */
         public String reason() { return reason == null ? "" : reason; }
         public PauseRequest reason(String value) { reason = value; return this; }
 
@@ -2017,7 +2017,7 @@ public final class Wire {
         Boolean anyDelivery;
         /**
          * Ack, extend: the receipt also counts after the message was delivered again or dead-lettered, as in
-         * Amazon SQS; see Receipts. Refused with the other kinds.
+         * Amazon SQS; see Receipts. Rejected with the other kinds.
          */
         public boolean anyDelivery() { return anyDelivery == null ? false : anyDelivery; }
         public SettleRequest anyDelivery(boolean value) { anyDelivery = value; return this; }
@@ -3091,7 +3091,7 @@ public final class Wire {
     /** The protocol's record backup. */
     public static final class BackupRequest extends Request<BackupReply> {
         Long atLeast;
-        /** Log index that it must have reached; 0 or absent: a leader's. */
+        /** Log index that the node must have applied; 0 or absent = the node must be the leader. */
         public long atLeast() { return atLeast == null ? 0 : atLeast; }
         public BackupRequest atLeast(long value) { atLeast = value; return this; }
 
@@ -3118,17 +3118,17 @@ public final class Wire {
     /** The protocol's record backup_read. */
     public static final class BackupReadRequest extends Request<BackupReadReply> {
         Long backup;
-        /** As BACKUP answered. */
+        /** The number that BACKUP returned. */
         public long backup() { return backup == null ? 0 : backup; }
         public BackupReadRequest backup(long value) { backup = value; return this; }
 
         Long offset;
-        /** Where in the file. */
+        /** Byte offset in the file. */
         public long offset() { return offset == null ? 0 : offset; }
         public BackupReadRequest offset(long value) { offset = value; return this; }
 
         Long max;
-        /** Bytes at most. */
+        /** Maximum number of bytes. */
         public long max() { return max == null ? 1048576L : max; }
         public BackupReadRequest max(long value) { max = value; return this; }
 
@@ -5282,7 +5282,7 @@ public final class Wire {
     /** The protocol's record hello_reply. */
     public static final class HelloReply extends Fields {
         Long version;
-        /** The version chosen: the highest that both speak. */
+        /** The highest version that both sides support. */
         public long version() { return version == null ? 0 : version; }
         public HelloReply version(long value) { version = value; return this; }
 
@@ -5292,7 +5292,7 @@ public final class Wire {
         public HelloReply server(String value) { server = value; return this; }
 
         Long node;
-        /** Number of this node. */
+        /** Id of this node. */
         public long node() { return node == null ? 0 : node; }
         public HelloReply node(long value) { node = value; return this; }
 
@@ -5302,24 +5302,24 @@ public final class Wire {
         public HelloReply leader(String value) { leader = value; return this; }
 
         Long leaderId;
-        /** Number of the leader; 0 or absent: unknown. */
+        /** Node id of the leader; 0 or absent = unknown. */
         public long leaderId() { return leaderId == null ? 0 : leaderId; }
         public HelloReply leaderId(long value) { leaderId = value; return this; }
 
         Long term;
-        /** Term of the log as this node knows it. */
+        /** Current Raft term, as known to this node. */
         public long term() { return term == null ? 0 : term; }
         public HelloReply term(long value) { term = value; return this; }
 
         Long frameBytesMax;
-        /** Longest message the server accepts. */
+        /** Size in bytes of the largest frame that the node accepts. */
         public long frameBytesMax() { return frameBytesMax == null ? 0 : frameBytesMax; }
         public HelloReply frameBytesMax(long value) { frameBytesMax = value; return this; }
 
         String auth;
         /**
-         * The mechanisms that this node takes, with spaces between, as SCRAM-SHA-256 TOKEN; absent: nobody is
-         * asked.
+         * The supported authentication mechanisms, separated by spaces, such as SCRAM-SHA-256 TOKEN; absent = no
+         * login is required.
          */
         public String auth() { return auth == null ? "" : auth; }
         public HelloReply auth(String value) { auth = value; return this; }
@@ -5787,7 +5787,7 @@ public final class Wire {
         public AuthReply payload(byte[] value) { payload = value; return this; }
 
         Boolean done;
-        /** From now on the connection speaks for user. */
+        /** The connection is now logged in as user. */
         public boolean done() { return done == null ? false : done; }
         public AuthReply done(boolean value) { done = value; return this; }
 
@@ -7512,12 +7512,12 @@ public final class Wire {
     /** The protocol's record subscribe_reply. */
     public static final class SubscribeReply extends Fields {
         List<Message> messages;
-        /** What was taken now. */
+        /** The messages that were just leased. */
         public List<Message> messages() { return messages == null ? List.of() : messages; }
         public SubscribeReply messages(List<Message> value) { messages = value; return this; }
 
         Boolean more;
-        /** Further replies follow; without it this is the last. */
+        /** More responses follow; absent in the last one. */
         public boolean more() { return more == null ? false : more; }
         public SubscribeReply more(boolean value) { more = value; return this; }
 
@@ -7556,12 +7556,12 @@ public final class Wire {
     /** The protocol's record backup_reply. */
     public static final class BackupReply extends Fields {
         Long backup;
-        /** Its number on this connection. */
+        /** Number of the backup on this connection. */
         public long backup() { return backup == null ? 0 : backup; }
         public BackupReply backup(long value) { backup = value; return this; }
 
         Long node;
-        /** Number of this node. */
+        /** Id of this node. */
         public long node() { return node == null ? 0 : node; }
         public BackupReply node(long value) { node = value; return this; }
 
@@ -7576,7 +7576,7 @@ public final class Wire {
         public BackupReply applied(long value) { applied = value; return this; }
 
         Long term;
-        /** Term of the entry there. */
+        /** Term of the log entry at that index. */
         public long term() { return term == null ? 0 : term; }
         public BackupReply term(long value) { term = value; return this; }
 
@@ -7616,17 +7616,17 @@ public final class Wire {
         public BackupReadReply done(boolean value) { done = value; return this; }
 
         Long bytes;
-        /** Of the file; until it is complete, what there is of it. */
+        /** Size of the file; until it is complete, the size so far. */
         public long bytes() { return bytes == null ? 0 : bytes; }
         public BackupReadReply bytes(long value) { bytes = value; return this; }
 
         Long digest;
-        /** Of the state in it, once it is complete. */
+        /** Digest of the state, once the file is complete. */
         public long digest() { return digest == null ? 0 : digest; }
         public BackupReadReply digest(long value) { digest = value; return this; }
 
         byte[] data;
-        /** The piece. */
+        /** The chunk. */
         public byte[] data() { return data == null ? new byte[0] : data; }
         public BackupReadReply data(byte[] value) { data = value; return this; }
 
