@@ -37,8 +37,8 @@ func ask[T any, P interface {
 // do runs a request within the client's timeout, to which a long poll adds its wait.
 func (c *Client) do(ctx context.Context, request wire.Request, reply wire.Record) error {
 	timeout := c.options.Timeout
-	if receive, ok := request.(*wire.ReceiveRequest); ok && receive.Wait != nil {
-		timeout += max(*receive.Wait, 0)
+	if wait := waitOf(request); wait != nil {
+		timeout += max(*wait, 0)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -109,9 +109,29 @@ func (c *Client) run(ctx context.Context, call *call) error {
 		default:
 			return call.fail(err)
 		}
-		if receive, ok := call.request.(*wire.ReceiveRequest); ok && receive.Wait != nil {
-			receive.Wait = wire.Ptr(max(*receive.Wait-time.Since(started), 0))
+		shortenWait(call.request, time.Since(started))
+	}
+}
+
+// waitOf returns the wait of a long poll, or nil.
+func waitOf(request wire.Request) *time.Duration {
+	switch r := request.(type) {
+	case *wire.ReceiveRequest:
+		return r.Wait
+	case *wire.TopicCheckRequest:
+		return &r.Wait
+	}
+	return nil
+}
+
+func shortenWait(request wire.Request, elapsed time.Duration) {
+	switch r := request.(type) {
+	case *wire.ReceiveRequest:
+		if r.Wait != nil {
+			r.Wait = wire.Ptr(max(*r.Wait-elapsed, 0)) // the old value belongs to the caller
 		}
+	case *wire.TopicCheckRequest:
+		r.Wait = max(r.Wait-elapsed, 0)
 	}
 }
 
@@ -145,7 +165,7 @@ func disprovesEarlierAttempts(request wire.Request, err error) bool {
 		return false
 	}
 	switch request.Op() {
-	case wire.OpSend, wire.OpPublish, wire.OpTx:
+	case wire.OpSend, wire.OpPublish, wire.OpTx, wire.OpTopicPrepare:
 		return !sessionIsGone(err) // otherwise the session would have remembered a success
 	case wire.OpReceive:
 		return true

@@ -92,11 +92,19 @@ func (q *Queue) RescheduleAt(ctx context.Context, key string, at time.Time) erro
 	return q.modify(ctx, wire.ModifyRequest{Kind: wire.ModifyReschedule, Key: key, DeliverAt: at})
 }
 
-// modify visits all pages of a key's messages.
 func (q *Queue) modify(ctx context.Context, request wire.ModifyRequest) error {
 	request.Queue = q.name
+	return modifyPages(func(cursor []byte) (*wire.ModifyReply, error) {
+		request.Cursor = cursor
+		return q.client.Ops.Modify(ctx, request)
+	})
+}
+
+// modifyPages visits all pages of a key's messages.
+func modifyPages(modify func(cursor []byte) (*wire.ModifyReply, error)) error {
+	var cursor []byte
 	for changed := false; ; {
-		reply, err := q.client.Ops.Modify(ctx, request)
+		reply, err := modify(cursor)
 		switch {
 		case changed && hasStatus(err, wire.StatusMessageNotFound, wire.StatusInFlight, wire.StatusInvalidArgument):
 			return nil // only the last page had nothing to change
@@ -105,7 +113,7 @@ func (q *Queue) modify(ctx context.Context, request wire.ModifyRequest) error {
 		case err != nil || !reply.More:
 			return err
 		}
-		changed, request.Cursor = changed || reply.Count > 0, reply.Cursor
+		changed, cursor = changed || reply.Count > 0, reply.Cursor
 	}
 }
 
@@ -136,6 +144,24 @@ func (q *Queue) Recur(ctx context.Context, key string, when Schedule, body []byt
 // RemoveRecurring removes the rule named key.
 func (q *Queue) RemoveRecurring(ctx context.Context, key string) error {
 	return q.client.Ops.RecurRemove(ctx, wire.RecurRemoveRequest{Queue: q.name, Key: key})
+}
+
+// SetPush makes the gateways POST the queue's messages to url. The settings, which may be nil, are those
+// of "holdfast push set".
+func (q *Queue) SetPush(ctx context.Context, url string, settings map[string]any) error {
+	values := map[string]any{}
+	for name, value := range settings {
+		values[name] = value
+	}
+	values["url"] = url
+	_, err := q.client.Ops.PushSet(ctx, wire.PushSetRequest{Queue: q.name, Attributes: values})
+	return err
+}
+
+// RemovePush stops pushing. The messages stay in the queue.
+func (q *Queue) RemovePush(ctx context.Context) error {
+	_, err := q.client.Ops.PushRemove(ctx, wire.PushRemoveRequest{Queue: q.name})
+	return err
 }
 
 // ReceiveOptions configure [Queue.Receive].

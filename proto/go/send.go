@@ -28,6 +28,8 @@ type Result struct {
 type destination struct {
 	name  string
 	topic bool
+	// whenDue makes the topic hold the messages until they are due.
+	whenDue bool
 }
 
 // Send stores a message, and returns when a majority of the nodes has it. Retries never store it twice.
@@ -140,7 +142,10 @@ func (p *producer) request(ctx context.Context, g *gate, to destination, entries
 	var err error
 	if to.topic {
 		err = p.run(ctx, g, func(n number) wire.Request {
-			return &wire.PublishRequest{Topic: to.name, Entries: entries, Session: n.session, Epoch: n.epoch, Sequence: n.sequence}
+			return &wire.PublishRequest{
+				Topic: to.name, Entries: entries, RouteWhenDue: to.whenDue,
+				Session: n.session, Epoch: n.epoch, Sequence: n.sequence,
+			}
 		}, &published)
 	} else {
 		err = p.run(ctx, g, func(n number) wire.Request {
@@ -156,7 +161,7 @@ func (p *producer) request(ctx context.Context, g *gate, to destination, entries
 	}
 	for _, r := range published.Results {
 		err := entryError(r.Status, r.ErrorDetail)
-		results = append(results, Result{ID: r.TopicMessageID, Copies: int(r.Count), Duplicate: r.Duplicate, Err: err})
+		results = append(results, Result{ID: r.TopicMessageID, Due: r.Due, Copies: int(r.Count), Duplicate: r.Duplicate, Err: err})
 	}
 	return results, checkCount(len(results), len(entries))
 }

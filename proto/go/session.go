@@ -75,6 +75,18 @@ func (p *producer) run(ctx context.Context, g *gate, build func(number) wire.Req
 	}
 }
 
+// runWhole runs a request that succeeds or fails as a whole, and repeats it after temporary errors.
+func (p *producer) runWhole(ctx context.Context, build func(number) wire.Request, reply wire.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, p.client.options.Timeout)
+	defer cancel()
+	var pause backoff
+	err := p.run(ctx, nil, build, reply)
+	for isRetriable(err) && pause.wait(ctx, err, p.client.options.Timeout) {
+		err = p.run(ctx, nil, build, reply)
+	}
+	return err
+}
+
 func sessionIsGone(err error) bool {
 	return hasStatus(err, wire.StatusSequenceTooOld) ||
 		hasStatus(err, wire.StatusInvalidArgument) && asError(err).Element == "epoch"

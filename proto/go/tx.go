@@ -52,14 +52,8 @@ func (c *Client) Tx(ctx context.Context, steps ...TxItem) (results []wire.TxResu
 	build := func(n number) wire.Request {
 		return &wire.TxRequest{Items: items, Session: n.session, Epoch: n.epoch, Sequence: n.sequence}
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.options.Timeout)
-	defer cancel()
 	var reply wire.TxReply
-	var pause backoff
-	err = c.producer.run(ctx, nil, build, &reply)
-	for isRetriable(err) && pause.wait(ctx, err, c.options.Timeout) {
-		err = c.producer.run(ctx, nil, build, &reply)
-	}
+	err = c.producer.runWhole(ctx, build, &reply)
 	if err == nil {
 		err = checkCount(len(reply.Results), len(steps))
 	}

@@ -80,7 +80,7 @@ export function hooked({ hooks }, destination, entries, send) {
  * Sends or publishes. The result has a record or an error for each message. If all fail alike, that error is thrown.
  * @param {Engine} engine
  * @param {import("./core/call.js").Operation} op
- * @param {{ queue: string } | { topic: string }} fields
+ * @param {{ queue: string } | { topic: string, routeWhenDue?: true }} fields
  * @param {api.Outgoing<unknown>[]} messages
  * @param {AbortSignal} [signal]
  * @returns {Promise<any[]>}

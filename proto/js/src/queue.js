@@ -1,15 +1,18 @@
 import { randomBytes } from "node:crypto";
 import { ModifyKind, RecurCatchUp, RecurOverlap } from "../generated/enums.js";
-import { UnknownOutcome } from "../generated/errors.js";
 import { durationAttributes, Op } from "../generated/spec.js";
 import { HoldfastError } from "./error.js";
 import { Message } from "./message.js";
+import { modify } from "./modify.js";
 import { produce, toEntry } from "./outgoing.js";
 import { invalid, milliseconds } from "./values.js";
 import { Worker } from "./worker.js";
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
+
+/** @param {string} name */
+const snakeCase = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 /** @param {api.SendResult} result */
 const sendResult = ({ id, due, duplicate, replaced }) => ({ id, due, duplicate, replaced });
@@ -52,7 +55,7 @@ export class Queue {
   /** @type {api.Queue<T>["create"]} */
   async create(attributes = {}) {
     const pairs = Object.entries(attributes).map(([name, value]) => {
-      const key = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+      const key = snakeCase(name);
       const isDuration = durationAttributes.includes(key) && value !== undefined && value !== null;
       return [key, isDuration ? milliseconds(value, name) : value];
     });
@@ -84,12 +87,12 @@ export class Queue {
 
   /** @type {api.Queue<T>["cancel"]} */
   cancel(target) {
-    return this.#modify(ModifyKind.CANCEL, target);
+    return modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.CANCEL, target);
   }
 
   /** @type {api.Queue<T>["reschedule"]} */
   reschedule(target) {
-    return this.#modify(ModifyKind.RESCHEDULE, target);
+    return modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.RESCHEDULE, target);
   }
 
   /** @type {api.Queue<T>["recur"]} */
@@ -106,6 +109,19 @@ export class Queue {
   /** @type {api.Queue<T>["removeRecurring"]} */
   async removeRecurring({ key }) {
     await this.#call(Op.RECUR_REMOVE, { key });
+  }
+
+  /** @type {api.Queue<T>["setPush"]} */
+  async setPush(url, { timeout, ...settings } = {}) {
+    const attributes = Object.fromEntries(Object.entries(settings).map(([name, value]) => [snakeCase(name), value]));
+    if (timeout !== undefined) {
+      Object.assign(attributes, { timeout: milliseconds(timeout, "timeout") });
+    }
+    await this.#call(Op.PUSH_SET, { attributes: { ...attributes, url } });
+  }
+
+  async removePush() {
+    await this.#call(Op.PUSH_REMOVE, {});
   }
 
   /** @type {api.Queue<T>["receive"]} */
@@ -135,33 +151,5 @@ export class Queue {
    */
   async #call(op, fields) {
     return (await this.#engine.call({ op, fields: { ...fields, queue: this.name } })).fields;
-  }
-
-  /**
-   * @param {number} kind
-   * @param {Fields} target
-   */
-  async #modify(kind, target) {
-    if (!target?.key === !target?.id) {
-      throw invalid("the target", "an object with either key or id", target);
-    }
-    let count = 0;
-    let cursor;
-    try {
-      do {
-        const reply = await this.#call(Op.MODIFY, { ...target, kind, cursor });
-        count += reply.count;
-        cursor = reply.more ? reply.cursor : undefined;
-      } while (cursor);
-    } catch (error) {
-      if (count === 0 || !(error instanceof HoldfastError)) {
-        throw error;
-      }
-      // These only say that the last page had nothing to change.
-      if (!["MessageNotFound", "InFlight", "InvalidArgument"].includes(error.status)) {
-        throw new UnknownOutcome(`only some of the messages were changed: ${error.message}`, { cause: error });
-      }
-    }
-    return count;
   }
 }

@@ -1,5 +1,7 @@
+import { Decision, ModifyKind } from "../generated/enums.js";
 import { Op } from "../generated/spec.js";
-import { produce } from "./outgoing.js";
+import { modify } from "./modify.js";
+import { hooked, produce, toEntry } from "./outgoing.js";
 
 /** @import * as api from "../types/index.js" */
 
@@ -38,12 +40,58 @@ export class Topic {
     return this.#publish({ ...options, json }, signal);
   }
 
+  /** @type {api.Topic<T>["publishWhenDue"]} */
+  async publishWhenDue(message, { signal } = {}) {
+    return this.#publish(message, signal, true);
+  }
+
+  /** @type {api.Topic<T>["cancel"]} */
+  cancel(target) {
+    return modify((fields) => this.#call(Op.TOPIC_MODIFY, fields), ModifyKind.CANCEL, target);
+  }
+
+  /** @type {api.Topic<T>["reschedule"]} */
+  reschedule(target) {
+    return modify((fields) => this.#call(Op.TOPIC_MODIFY, fields), ModifyKind.RESCHEDULE, target);
+  }
+
+  /** @type {api.Topic<T>["prepare"]} */
+  async prepare(message, { signal } = {}) {
+    const send = toEntry(message);
+    return (await hooked(this.#engine, this.name, [send], () => this.#call(Op.TOPIC_PREPARE, { send }, signal))).id;
+  }
+
+  /** @type {api.Topic<T>["commit"]} */
+  async commit(id) {
+    await this.#call(Op.TOPIC_DECIDE, { id, kind: Decision.COMMIT });
+  }
+
+  /** @type {api.Topic<T>["rollback"]} */
+  async rollback(id) {
+    await this.#call(Op.TOPIC_DECIDE, { id, kind: Decision.ROLLBACK });
+  }
+
+  /** @type {api.Topic<T>["check"]} */
+  async check({ signal, ...options } = {}) {
+    return (await this.#call(Op.TOPIC_CHECK, options, signal)).messages;
+  }
+
+  /**
+   * @param {import("./core/call.js").Operation} op
+   * @param {import("./codec.js").Fields} fields
+   * @param {AbortSignal} [signal]
+   */
+  async #call(op, fields, signal) {
+    return (await this.#engine.call({ op, fields: { ...fields, topic: this.name } }, signal)).fields;
+  }
+
   /**
    * @param {api.Outgoing<T>} message
    * @param {AbortSignal} [signal]
+   * @param {true} [routeWhenDue]
    */
-  async #publish(message, signal) {
-    const [result] = await produce(this.#engine, Op.PUBLISH, { topic: this.name }, [message], signal);
+  async #publish(message, signal, routeWhenDue) {
+    const [result] = await produce(this.#engine, Op.PUBLISH, { topic: this.name, routeWhenDue }, [message], signal);
     return { topicMessageId: result.topicMessageId, count: result.count, duplicate: result.duplicate };
   }
 }

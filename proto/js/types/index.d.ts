@@ -142,6 +142,10 @@ export interface Queue<T = unknown> {
   recur(message: Outgoing<T>, rule: Rule): Promise<records.RecurSetReply>;
   /** Removes a rule. The messages that it has sent are kept. */
   removeRecurring(rule: { key: string }): Promise<void>;
+  /** Makes the gateways POST the queue's messages to `url`. */
+  setPush(url: string, settings?: PushSettings): Promise<void>;
+  /** Stops pushing. The messages stay in the queue. */
+  removePush(): Promise<void>;
   /** Leases up to `max` messages (1), waiting for up to `wait` (0). Their leases are not renewed. */
   receive(
     options?: { max?: number; wait?: Duration; lease?: Duration; filter?: string } & Abortable,
@@ -159,6 +163,30 @@ export interface Topic<T = unknown> {
   /** Puts a copy of the message into each subscribed queue whose filter matches, atomically. */
   publish(body: string | Uint8Array, options?: MessageOptions & Abortable): Promise<PublishResult>;
   publishJson(value: T, options?: MessageOptions & Abortable): Promise<PublishResult>;
+  /** Lets the topic hold a message until its `delay` or `deliverAt`. The subscribers of that moment get it. */
+  publishWhenDue(message: Outgoing<T>, options?: Abortable): Promise<PublishResult>;
+  /** Removes messages of `publishWhenDue`, and resolves to their number. */
+  cancel(target: Target): Promise<number>;
+  /** Gives messages of `publishWhenDue` a new time, and resolves to their number. */
+  reschedule(target: Target & ({ delay: Duration } | { deliverAt: Date })): Promise<number>;
+  /** Stores a message that no queue gets until it is committed, and resolves to its id. */
+  prepare(message: Outgoing<T>, options?: Abortable): Promise<string>;
+  /** Publishes a prepared message. Throws `AlreadyDecided` if it was rolled back. */
+  commit(id: string): Promise<void>;
+  /** Discards a prepared message. Throws `AlreadyDecided` if it was committed. */
+  rollback(id: string): Promise<void>;
+  /** Gets prepared messages that are still undecided. One that you leave undecided is offered again later. */
+  check(options?: { max?: number; wait?: Duration } & Abortable): Promise<records.Message[]>;
+}
+
+/** The settings of `holdfast push set`. */
+export interface PushSettings {
+  timeout?: Duration;
+  format?: string;
+  contentType?: string;
+  rejectOn?: string;
+  breaker?: boolean;
+  unsigned?: boolean;
 }
 
 export interface Message<T = unknown> {

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Self, Unpack
 
 from . import _calls as calls
+from . import _topic_calls as topic_calls
 from ._async_worker import AsyncHandler, TaskWorker
 from ._core.job import Policy, WorkOptions
 from ._message import AsyncMessage, tx
@@ -71,6 +72,8 @@ class AsyncQueue(calls.Named, AsyncCaller):
     reschedule = awaitable(calls.reschedule)
     recur = awaitable(calls.recur)
     remove_recurring = awaitable(calls.remove_recurring)
+    set_push = awaitable(calls.set_push)
+    remove_push = awaitable(calls.remove_push)
 
     async def receive(
         self, *, max: int = 1, wait: Duration = 0, lease: Duration | None = None, filter: str | None = None
@@ -97,6 +100,13 @@ class AsyncQueue(calls.Named, AsyncCaller):
 class AsyncTopic(calls.Named, AsyncCaller):
     """A topic, from `AsyncClient.topic`."""
 
-    create = awaitable(calls.create_topic)
-    subscribe = awaitable(calls.subscribe)
-    publish = awaitable(calls.publish)
+    create = awaitable(topic_calls.create)
+    subscribe = awaitable(topic_calls.subscribe)
+    publish = awaitable(topic_calls.publish)
+    publish_when_due = awaitable(topic_calls.publish_when_due)
+    cancel = awaitable(topic_calls.cancel)
+    reschedule = awaitable(topic_calls.reschedule)
+    prepare = awaitable(topic_calls.prepare)
+    commit = awaitable(topic_calls.commit)
+    rollback = awaitable(topic_calls.rollback)
+    check = awaitable(topic_calls.check)

@@ -1,4 +1,4 @@
-"""The calls of queues and topics, as plans. Their docstrings are those of the public methods."""
+"""The calls of queues, as plans. Their docstrings are those of the public methods."""
 
 import os
 from collections.abc import Iterable, Mapping
@@ -16,7 +16,6 @@ from ._values import Duration, Fields, milliseconds, pack, unix_ms
 from .errors import InFlight, InvalidArgument, MessageNotFound, UnknownOutcome
 from .records import (
     ModifyKind,
-    PublishResult,
     QueueAttributes,
     QueueInfo,
     RecurCatchUp,
@@ -35,11 +34,10 @@ class Named(Caller):
         return f"<{type(self).__name__} {self.name}>"
 
 
-def _produce(self: Named, op: int, entries: list[Fields]) -> Plan[list[Any]]:
+def produce(self: Named, op: int, destination: Fields, entries: list[Fields]) -> Plan[list[Any]]:
     """A field map or an error for each entry. If all fail for the same reason, that error is raised."""
     hooks = self._runner.settings.hooks
     with hooked(hooks, self.name, entries) if hooks else nullcontext(entries) as ready:
-        destination = {Field.QUEUE if op == Op.SEND else Field.TOPIC: self.name}
         results: list[Any] = (yield Request(op, destination, list(map(pack, ready)))).fields[Field.RESULTS]
         first = results[0]
         if isinstance(first, HoldfastError) and all(
@@ -51,7 +49,7 @@ def _produce(self: Named, op: int, entries: list[Fields]) -> Plan[list[Any]]:
 
 def send(self: Named, body: Body | None = None, **options: Unpack[SendOptions]) -> Plan[SendResult]:
     """Send a message, and return when a majority of the nodes has stored it. It is stored once, despite retries."""
-    return SendResult.decode((yield from _produce(self, Op.SEND, [entry(body, options)]))[0])
+    return SendResult.decode((yield from produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)]))[0])
 
 
 def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[SendResult | HoldfastError]]:
@@ -66,24 +64,8 @@ def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[Se
         raise ValueError(f"a batch for {self.name} has a message for another queue")
     if not outgoing:
         return []
-    results = yield from _produce(self, Op.SEND, [message._fields for message in outgoing])
+    results = yield from produce(self, Op.SEND, {Field.QUEUE: self.name}, [message._fields for message in outgoing])
     return [result if isinstance(result, HoldfastError) else SendResult.decode(result) for result in results]
-
-
-def publish(self: Named, body: Body | None = None, **options: Unpack[SendOptions]) -> Plan[PublishResult]:
-    """Put a copy of a message into each subscribed queue whose filter matches, atomically."""
-    return PublishResult.decode((yield from _produce(self, Op.PUBLISH, [entry(body, options)]))[0])
-
-
-def create_topic(self: Named) -> Plan[bool]:
-    """Create the topic. Returns False if it already existed."""
-    return not (yield Request(Op.TOPIC_CREATE, {Field.TOPIC: self.name})).fields.get(Field.EXISTED)
-
-
-def subscribe(self: Named, queue: str, *, filter: str | None = None, where: str | None = None) -> Plan[None]:
-    """Let a queue get the topic's messages, or those whose tag matches `filter` and attributes match `where`."""
-    fields = {Field.TOPIC: self.name, Field.QUEUE: queue, Field.FILTER: filter, Field.WHERE: where}
-    yield Request(Op.TOPIC_SUBSCRIBE, fields)
 
 
 def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
@@ -114,15 +96,15 @@ def receive(self: Named, max: int, wait: Duration, lease: Duration | None, filte
     return list((yield Request(Op.RECEIVE, fields)).fields.get(Field.MESSAGES, ()))
 
 
-def _modify(self: Named, kind: ModifyKind, key: str | None, id: str | None, fields: Fields) -> Plan[int]:
+def modify(op: int, kind: ModifyKind, key: str | None, id: str | None, fields: Fields) -> Plan[int]:
     if (key is None) == (id is None):
         raise TypeError("give either key= or id=")
-    fields |= {Field.QUEUE: self.name, Field.KIND: kind}
+    fields |= {Field.KIND: kind}
     fields |= {Field.KEY: key} if id is None else {Field.ID: bytes.fromhex(id)}
     count = 0
     while True:
         try:
-            reply = (yield Request(Op.MODIFY, fields)).fields
+            reply = (yield Request(op, fields)).fields
         except HoldfastError as error:
             if count == 0:
                 raise
@@ -144,7 +126,15 @@ def cancel(
     Raises `MessageNotFound` if there is none, and `InFlight` if a consumer holds it. The number is too low if a
     reply was lost on the way.
     """
-    return _modify(self, ModifyKind.CANCEL, key, id, {Field.INCLUDE_READY: include_ready, Field.REVOKE: revoke})
+    fields = {Field.QUEUE: self.name, Field.INCLUDE_READY: include_ready, Field.REVOKE: revoke}
+    return modify(Op.MODIFY, ModifyKind.CANCEL, key, id, fields)
+
+
+def new_time(delay: Duration | None, deliver_at: datetime | None) -> Fields:
+    return {
+        Field.DELAY: None if delay is None else milliseconds(delay),
+        Field.DELIVER_AT: None if deliver_at is None else unix_ms(deliver_at),
+    }
 
 
 def reschedule(
@@ -156,11 +146,7 @@ def reschedule(
     deliver_at: datetime | None = None,
 ) -> Plan[int]:
     """Give the scheduled messages with this key or id a new time, and return their number."""
-    fields = {
-        Field.DELAY: None if delay is None else milliseconds(delay),
-        Field.DELIVER_AT: None if deliver_at is None else unix_ms(deliver_at),
-    }
-    return _modify(self, ModifyKind.RESCHEDULE, key, id, fields)
+    return modify(Op.MODIFY, ModifyKind.RESCHEDULE, key, id, {Field.QUEUE: self.name, **new_time(delay, deliver_at)})
 
 
 def recur(
@@ -197,3 +183,14 @@ def recur(
 def remove_recurring(self: Named, *, key: str) -> Plan[None]:
     """Remove a rule. The messages that it has sent are kept."""
     yield Request(Op.RECUR_REMOVE, {Field.QUEUE: self.name, Field.KEY: key})
+
+
+def set_push(self: Named, url: str, *, timeout: Duration | None = None, **settings: str | bool | None) -> Plan[None]:
+    """Have the gateways POST the queue's messages to `url`. The settings are those of `holdfast push set`."""
+    attributes = {**settings, "url": url} | ({} if timeout is None else {"timeout": milliseconds(timeout)})
+    yield Request(Op.PUSH_SET, {Field.QUEUE: self.name, Field.ATTRIBUTES: attributes})
+
+
+def remove_push(self: Named) -> Plan[None]:
+    """Stop pushing. The messages stay in the queue."""
+    yield Request(Op.PUSH_REMOVE, {Field.QUEUE: self.name})

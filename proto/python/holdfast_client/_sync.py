@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Self, Unpack
 
 from . import _calls as calls
+from . import _topic_calls as topic_calls
 from ._core.job import Policy, WorkOptions
 from ._message import Message, tx
 from ._ops import Ops
@@ -70,6 +71,8 @@ class Queue(calls.Named, SyncCaller):
     reschedule = blocking(calls.reschedule)
     recur = blocking(calls.recur)
     remove_recurring = blocking(calls.remove_recurring)
+    set_push = blocking(calls.set_push)
+    remove_push = blocking(calls.remove_push)
 
     def receive(
         self, *, max: int = 1, wait: Duration = 0, lease: Duration | None = None, filter: str | None = None
@@ -101,6 +104,13 @@ class Queue(calls.Named, SyncCaller):
 class Topic(calls.Named, SyncCaller):
     """A topic, from `Client.topic`."""
 
-    create = blocking(calls.create_topic)
-    subscribe = blocking(calls.subscribe)
-    publish = blocking(calls.publish)
+    create = blocking(topic_calls.create)
+    subscribe = blocking(topic_calls.subscribe)
+    publish = blocking(topic_calls.publish)
+    publish_when_due = blocking(topic_calls.publish_when_due)
+    cancel = blocking(topic_calls.cancel)
+    reschedule = blocking(topic_calls.reschedule)
+    prepare = blocking(topic_calls.prepare)
+    commit = blocking(topic_calls.commit)
+    rollback = blocking(topic_calls.rollback)
+    check = blocking(topic_calls.check)

@@ -155,6 +155,14 @@ def session_forgotten_after_a_lost_publish(t):
 
 
 @case()
+def lost_reply_to_a_prepare(t):
+    t.cluster.call("TOPIC_CREATE", topic=t.queue)
+    t.network.once(lambda p: p.is_reply("TOPIC_PREPARE"), CUT)
+    t.driver().do("prepare", topic=t.queue, message=message("a"))
+    assert len(t.cluster.call("TOPIC_PEEK", topic=t.queue, prepared=True)["messages"]) == 1
+
+
+@case()
 def no_session_left(t):
     t.create()
     t.network.add(lambda p: p.reject("RateLimited") if p.is_request("SESSION_OPEN") else None)

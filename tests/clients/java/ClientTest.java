@@ -11,10 +11,12 @@ import example.holdfast.QueueOptions;
 import example.holdfast.SendResult;
 import example.holdfast.testing.HoldfastServer;
 import example.holdfast.testing.TestNode;
+import example.holdfast.wire.Wire;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -31,6 +33,44 @@ class ClientTest {
         Holdfast.Queue queue = client.queue("q");
         queue.create();
         return queue;
+    }
+
+    @Test
+    void topicsHoldTimersAndPreparedMessages(TestNode node) {
+        Holdfast.Queue queue = create(node.client());
+        Holdfast.Topic orders = node.client().topic("orders");
+        orders.create();
+        for (String key : List.of("moved", "cancelled")) {
+            orders.publishWhenDue(Outgoing.text(key).key(key).delay(Duration.ofHours(1)).attribute("amount", 200));
+        }
+        String kept = orders.prepare(Outgoing.text("kept").attribute("amount", 200));
+        String dropped = orders.prepare(Outgoing.text("dropped").attribute("amount", 200));
+        orders.subscribeWhere("q", "amount > 100");
+        orders.publish(Outgoing.text("small").attribute("amount", 1));
+        assertEquals(0, queue.stats().sent());
+
+        orders.commit(kept);
+        orders.rollback(dropped);
+        assertThrows(HoldfastException.AlreadyDecided.class, () -> orders.commit(dropped));
+        orders.cancel("cancelled");
+        orders.reschedule("moved", Duration.ZERO);
+        for (String body : List.of("kept", "moved")) {
+            assertEquals(body, queue.receive(1, Duration.ofMinutes(1)).get(0).text());
+        }
+
+        node.client().ops().topicSet(new Wire.TopicSetRequest().topic("orders").checkAfter(Duration.ZERO));
+        String forgotten = orders.prepare(Outgoing.text("forgotten"));
+        assertEquals(forgotten, orders.check(5, Duration.ofMinutes(1)).get(0).id());
+    }
+
+    @Test
+    void pushTarget(TestNode node) {
+        Holdfast.Queue queue = create(node.client());
+        var list = new Wire.PushListRequest();
+        queue.setPush("http://127.0.0.1:9/jobs", Map.of("timeout", Duration.ofSeconds(5)));
+        assertEquals(5000L, node.client().ops().pushList(list).targets().get(0).attributes().get("timeout"));
+        queue.removePush();
+        assertEquals(List.of(), node.client().ops().pushList(list).targets());
     }
 
     @Test

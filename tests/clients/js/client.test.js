@@ -157,3 +157,38 @@ test("a missing holdfastd is explained", async (t) => {
   process.env.HOLDFASTD = "./no-such-program";
   await assert.rejects(startServer(), /ENOENT.*set HOLDFASTD/);
 });
+
+scenario("topics hold timers and prepared messages", {}, async (queue, { client }) => {
+  const orders = client.topic("orders");
+  const attributes = { amount: 200 };
+  await orders.create();
+  await Promise.all([
+    orders.publish("unrouted", { attributes, delay: "1h" }), // must not share a request with the timers
+    ...["moved", "cancelled"].map((key) => orders.publishWhenDue({ body: key, key, delay: "1h", attributes })),
+  ]);
+  const kept = await orders.prepare({ body: "kept", attributes });
+  const dropped = await orders.prepare({ body: "dropped", attributes });
+  await orders.subscribe("q", { where: "amount > 100" });
+  await orders.publish("small", { attributes: { amount: 1 } });
+  assert.equal((await queue.stats()).sent, 0);
+
+  await orders.commit(kept);
+  await orders.rollback(dropped);
+  await assert.rejects(orders.commit(dropped), { status: "AlreadyDecided" });
+  assert.equal(await orders.cancel({ key: "cancelled" }), 1);
+  assert.equal(await orders.reschedule({ key: "moved", delay: 0 }), 1);
+  for (const body of ["kept", "moved"]) {
+    assert.equal((await queue.receive({ wait: "1m" }))[0].text(), body);
+  }
+
+  await client.ops.topicSet({ topic: "orders", checkAfter: 0 });
+  const forgotten = await orders.prepare({ json: 1 });
+  assert.equal((await orders.check({ max: 5, wait: "1m" }))[0].id, forgotten);
+});
+
+scenario("a queue has a push target", {}, async (queue, { client }) => {
+  await queue.setPush("http://127.0.0.1:9/jobs", { timeout: "5s", rejectOn: "400" });
+  assert.equal((await client.ops.pushList()).targets[0].attributes.timeout, 5000);
+  await queue.removePush();
+  assert.deepEqual((await client.ops.pushList()).targets, []);
+});

@@ -186,3 +186,32 @@ def test_a_redelivery_begins_a_new_trace_with_a_link(jobs):
     assert (send.name, first.name, first.attributes["messaging.system"]) == ("send jobs", "process jobs", "holdfast")
     assert first.parent.span_id == send.context.span_id and first.status.is_ok
     assert second.parent is None and second.links[0].context.span_id == send.context.span_id
+
+
+def test_topics_hold_timers_and_prepared_messages(holdfast, jobs):
+    orders = holdfast.client.topic("orders")
+    orders.create()
+    for key in "moved", "cancelled":
+        orders.publish_when_due(key, key=key, delay=3600, attributes={"amount": 200})
+    kept, dropped = (orders.prepare(body, attributes={"amount": 200}) for body in ("kept", "dropped"))
+    orders.subscribe("jobs", where="amount > 100")
+    orders.publish("small", attributes={"amount": 1})
+    assert jobs.stats().sent == 0
+
+    orders.commit(kept)
+    orders.rollback(dropped)
+    with pytest.raises(hf.AlreadyDecided):
+        orders.commit(dropped)
+    assert orders.cancel(key="cancelled") == orders.reschedule(key="moved", delay=0) == 1
+    assert [jobs.receive(wait=PATIENCE)[0].text() for _ in range(2)] == ["kept", "moved"]
+
+    holdfast.client.ops.topic_set(topic="orders", check_after=timedelta(0))
+    forgotten = orders.prepare("forgotten")
+    assert [message.id for message in orders.check(max=5, wait=PATIENCE)] == [forgotten]
+
+
+def test_push_target(holdfast, jobs):
+    jobs.set_push("http://127.0.0.1:9/jobs", timeout=5, breaker=False)
+    assert holdfast.client.ops.push_list().targets[0].attributes["timeout"] == 5000
+    jobs.remove_push()
+    assert not holdfast.client.ops.push_list().targets

@@ -1,13 +1,12 @@
 // Gets each call to the leader, retries it where that is safe, and ends it at its deadline.
 
 import { Closed, InvalidArgument, Timeout, UnknownOutcome } from "../../generated/errors.js";
-import { Op } from "../../generated/spec.js";
 import { HoldfastError } from "../error.js";
 import { describe } from "../values.js";
 import { after, backoff } from "./call.js";
 import { Finder } from "./finder.js";
 import { Lost } from "./link.js";
-import { isHarmless, judge, unknownOutcome } from "./repeat.js";
+import { isHarmless, judge, LONG_POLLS, unknownOutcome } from "./repeat.js";
 
 /** @import { Call, Outcome } from "./call.js" */
 /** @import { Link } from "./link.js" */
@@ -129,7 +128,7 @@ export class Dispatcher {
       return this.#giveUp(call, call.lastError ?? new Timeout("the time limit passed before the request was sent"));
     }
     const { op, fields } = call.request;
-    if (op === Op.RECEIVE && fields.wait > 0) {
+    if (LONG_POLLS.includes(op) && fields.wait > 0) {
       fields.wait = Math.min(fields.wait, Math.max(0, Math.ceil(left - this.timeout)));
     }
     try {

@@ -8,7 +8,7 @@ import { milliseconds } from "../values.js";
 import { Call, ignore } from "./call.js";
 import { Dispatcher } from "./dispatcher.js";
 import { Producer } from "./producer.js";
-import { isHarmless, NUMBERED, unknownOutcome } from "./repeat.js";
+import { isHarmless, LONG_POLLS, NUMBERED, unknownOutcome } from "./repeat.js";
 
 /** @import { Done, Reply, Request } from "./call.js" */
 
@@ -91,7 +91,7 @@ export class Engine {
    * @param {Done} done
    */
   #startCall({ op, fields }, done) {
-    const wait = op === Op.RECEIVE && fields.wait ? milliseconds(fields.wait, "wait") : 0;
+    const wait = LONG_POLLS.includes(op) && fields.wait ? milliseconds(fields.wait, "wait") : 0;
     const request = { op, fields: wait ? { ...fields, wait } : fields };
     const call = new Call(request, done, this.#dispatcher.deadline() + Math.max(wait, 0));
     this.#dispatcher.start(call);

@@ -60,7 +60,7 @@ function hasRoom({ next, unanswered: [oldest = next] }) {
  */
 function mayShare({ send: first, alone }, { send, alone: otherAlone }) {
   const [a, b] = [first.request.fields, send.request.fields];
-  const sameDestination = a.queue === b.queue && a.topic === b.topic;
+  const sameDestination = a.queue === b.queue && a.topic === b.topic && a.routeWhenDue === b.routeWhenDue;
   return sameDestination && !alone && !otherAlone && Math.abs(send.deadline - first.deadline) <= DEADLINE_SPREAD;
 }
 

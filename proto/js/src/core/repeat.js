@@ -10,7 +10,9 @@ import { decode } from "../codec.js";
 /** @import { Operation, Outcome, Request } from "./call.js" */
 
 /** @type {Operation[]} */
-export const NUMBERED = [Op.SEND, Op.PUBLISH, Op.TX];
+export const NUMBERED = [Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE];
+/** @type {Operation[]} */
+export const LONG_POLLS = [Op.RECEIVE, Op.TOPIC_CHECK];
 /** @type {Operation[]} */
 const QUERIES = [Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_HISTORY, Op.QUEUE_SEARCH];
 /** @type {Operation[]} */

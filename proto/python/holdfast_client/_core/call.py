@@ -6,10 +6,13 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from .._error import HoldfastError
+from .._spec import Op
 from .._values import Fields
 
 if TYPE_CHECKING:
     from .link import Link
+
+LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK})
 
 
 @dataclass(slots=True)

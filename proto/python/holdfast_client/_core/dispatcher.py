@@ -5,9 +5,9 @@ from functools import partial
 
 from .._error import HoldfastError
 from .._settings import Settings
-from .._spec import Field, Op, may_repeat
+from .._spec import Field, may_repeat
 from ..errors import Closed, InvalidArgument, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
-from .call import Call, Outcome, Reply, backoff
+from .call import LONG_POLLS, Call, Outcome, Reply, backoff
 from .finder import Finder
 from .host import Host, Timer
 from .link import Link, Lost
@@ -94,7 +94,7 @@ class Dispatcher:
         request, left = call.request, call.deadline - self.now()
         if left <= 0:
             return self._give_up(call, call.last_error or Timeout("the time limit passed before the request was sent"))
-        if request.op == Op.RECEIVE and request.fields.get(Field.WAIT, 0) > 0:
+        if request.op in LONG_POLLS and request.fields.get(Field.WAIT, 0) > 0:
             request.fields[Field.WAIT] = max(0, math.ceil((left - self.timeout) * 1000))
         try:
             call.request_id = link.send(request, partial(self._answered, call, link))

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from .._settings import Settings
 from .._spec import Field, Op
 from ..records import SettleKind
-from .call import Call, Done, Outcome, Reply, Request, ignore
+from .call import LONG_POLLS, Call, Done, Outcome, Reply, Request, ignore
 from .dispatcher import Dispatcher
 from .host import Host
 from .producer import Producer, Send
@@ -22,7 +22,7 @@ class Engine:
         """Begin a call. The result identifies it to `abandon`."""
         if request.op in NUMBERED and Field.SESSION not in request.fields:
             return self._producer.start(request, done)
-        wait_ms = request.fields.get(Field.WAIT, 0) if request.op == Op.RECEIVE else 0
+        wait_ms = request.fields.get(Field.WAIT, 0) if request.op in LONG_POLLS else 0
         call = Call(request, done, self.dispatcher.deadline() + max(0, wait_ms) / 1000)
         self.dispatcher.start(call)
         return call

@@ -10,7 +10,7 @@ from .._spec import READS, Field, Op
 from ..records import GoneReason, ModifyKind
 from .call import Outcome, Reply, Request
 
-NUMBERED = frozenset({Op.SEND, Op.PUBLISH, Op.TX})
+NUMBERED = frozenset({Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE})
 HARMLESS = READS | {Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_HISTORY, Op.QUEUE_SEARCH}
 REMOVALS = frozenset({Op.TOPIC_DELETE, Op.TOPIC_UNSUBSCRIBE, Op.RECUR_REMOVE, Op.USER_REMOVE, Op.TOKEN_REVOKE})
 # The node rejects with these without consulting the state.

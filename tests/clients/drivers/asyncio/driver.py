@@ -66,6 +66,8 @@ async def run(command):
             return common.describe_batch(await target.send_batch(map(outgoing, command["messages"])))
         case "publish":
             await client.topic(command["topic"]).publish(**message_arguments(command["message"]))
+        case "prepare":
+            await client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
         case "flood":
             return await flood(target, command["lanes"], command["count"])
         case "receive":

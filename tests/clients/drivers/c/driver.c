@@ -190,6 +190,11 @@ static json_t *call(const char *name, const json_t *command,
                              error) == HF_OK) {
             *error = result.error;
         }
+    } else if (strcmp(name, "prepare") == 0) {
+        struct hf_id id;
+
+        (void)hf_topic_prepare(client, text_in(command, "topic"), entry, 6000, &id,
+                               NULL, error);
     } else if (strcmp(name, "fork") == 0) {
         send_from_child(queue, entry->body, error);
     } else if (strcmp(name, "ack") == 0) {

@@ -121,6 +121,8 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 		result["results"] = batch(ctx, queue, c.Messages)
 	case "publish":
 		_, err = d.client.Topic(c.Topic).Publish(ctx, c.Message.body(), c.Message.options()...)
+	case "prepare":
+		_, err = d.client.Topic(c.Topic).Prepare(ctx, c.Message.body(), c.Message.options()...)
 	case "flood":
 		result["errors"] = flood(ctx, queue, c.Lanes, c.Count)
 	case "receive":

@@ -132,6 +132,7 @@ public final class Driver {
                 return Map.of("results", queue.sendBatch(batch).stream().map(Values::describe).toList());
             }
             case "publish" -> client.topic(Values.text(c, "topic")).publish(message);
+            case "prepare" -> client.topic(Values.text(c, "topic")).prepare(message);
             case "flood" -> {
                 return Map.of("errors", flood(queue, Values.number(c, "lanes"), Values.number(c, "count")));
             }

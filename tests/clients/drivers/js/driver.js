@@ -123,6 +123,9 @@ async function run(command) {
     }
     case "publish":
       return client.topic(command.topic).publish(body, options);
+    case "prepare":
+      await client.topic(command.topic).prepare({ body, ...options });
+      return {};
     case "flood":
       return flood(queue, command);
     case "receive": {

@@ -76,6 +76,8 @@ def run(command):
             return common.describe_batch(target.send_batch(map(outgoing, command["messages"])))
         case "publish":
             client.topic(command["topic"]).publish(**message_arguments(command["message"]))
+        case "prepare":
+            client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
         case "flood":
             return flood(target, command["lanes"], command["count"])
         case "fork":

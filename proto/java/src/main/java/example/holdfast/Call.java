@@ -44,6 +44,8 @@ final class Call<R extends Fields> {
                 }
                 if (request instanceof Wire.ReceiveRequest receive && receive.waitTime() != null) {
                     receive.waitTime(Time.atLeastZero(receive.waitTime().minusMillis(Time.now() - started)));
+                } else if (request instanceof Wire.TopicCheckRequest check && check.waitTime() != null) {
+                    check.waitTime(Time.atLeastZero(check.waitTime().minusMillis(Time.now() - started)));
                 }
             }
         } catch (HoldfastException | CancellationException e) {
@@ -141,7 +143,7 @@ final class Call<R extends Fields> {
             return false;
         }
         if (request instanceof Wire.SendRequest || request instanceof Wire.PublishRequest
-                || request instanceof Wire.TxRequest) {
+                || request instanceof Wire.TxRequest || request instanceof Wire.TopicPrepareRequest) {
             return !Errors.sessionIsGone(error); // otherwise the session would have remembered a success
         }
         return request instanceof Wire.ReceiveRequest || error.status() == Status.UNSUPPORTED;

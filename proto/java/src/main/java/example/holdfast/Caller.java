@@ -3,6 +3,7 @@ package example.holdfast;
 import example.holdfast.wire.Fields;
 import example.holdfast.wire.Request;
 import example.holdfast.wire.Wire;
+import java.time.Duration;
 
 /** What every part of a client needs to make a call. */
 record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
@@ -12,7 +13,8 @@ record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
 
     /** Runs a request within the client's timeout, to which a long poll adds its wait. */
     <R extends Fields> R call(Request<R> request) {
-        long wait = request instanceof Wire.ReceiveRequest r && r.waitTime() != null ? Time.millis(r.waitTime()) : 0;
-        return new Call<>(this, request, deadline() + Math.max(wait, 0)).run();
+        Duration wait = request instanceof Wire.ReceiveRequest receive ? receive.waitTime()
+                : request instanceof Wire.TopicCheckRequest check ? check.waitTime() : null;
+        return new Call<>(this, request, deadline() + (wait == null ? 0 : Math.max(Time.millis(wait), 0))).run();
     }
 }

@@ -86,7 +86,8 @@ final class Connection {
         if (failure != null) {
             throw lost();
         }
-        boolean longPoll = request instanceof Wire.ReceiveRequest || request instanceof Wire.SubscribeRequest;
+        boolean longPoll = request instanceof Wire.ReceiveRequest || request instanceof Wire.SubscribeRequest
+                || request instanceof Wire.TopicCheckRequest;
         pending.put(++lastId, new Pending(listener, longPoll, Time.now()));
         unwritten.add(new Frame(lastId, request.operation(), fields));
         notifyAll();

@@ -5,12 +5,16 @@ import example.holdfast.wire.Wire;
 import java.lang.System.Logger;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /**
  * A client of a Holdfast cluster. It finds the leader, follows it through failovers, and retries sends so that each is
@@ -100,6 +104,25 @@ public final class Holdfast implements AutoCloseable {
         }
     }
 
+    /** Visits all pages of a key's messages. */
+    private static void modifyPages(Supplier<Wire.ModifyReply> modify, Consumer<byte[]> setCursor) {
+        boolean changed = false;
+        try {
+            for (var page = modify.get(); page.more(); page = modify.get()) {
+                changed |= page.count() > 0;
+                setCursor.accept(page.cursor());
+            }
+        } catch (HoldfastException | CancellationException e) {
+            if (!changed) {
+                throw e;
+            }
+            // These only say that the last page had nothing to change.
+            if (!Errors.has(e, Status.MESSAGE_NOT_FOUND, Status.IN_FLIGHT, Status.INVALID_ARGUMENT)) {
+                throw Errors.unknownOutcome(e);
+            }
+        }
+    }
+
     /** A handle for a named queue. It is safe for concurrent use. */
     public final class Queue {
         private final String name;
@@ -107,7 +130,7 @@ public final class Holdfast implements AutoCloseable {
 
         private Queue(String name) {
             this.name = name;
-            destination = new Producer.Destination(name, false);
+            destination = new Producer.Destination(name, Producer.Route.QUEUE);
         }
 
         public String name() {
@@ -182,23 +205,8 @@ public final class Holdfast implements AutoCloseable {
             modify(new Wire.ModifyRequest().kind(Wire.ModifyKind.RESCHEDULE).key(key).deliverAt(time));
         }
 
-        /** Visits all pages of a key's messages. */
         private void modify(Wire.ModifyRequest request) {
-            boolean changed = false;
-            try {
-                for (var page = ops.modify(request.queue(name)); page.more(); page = ops.modify(request)) {
-                    changed |= page.count() > 0;
-                    request.cursor(page.cursor());
-                }
-            } catch (HoldfastException | CancellationException e) {
-                if (!changed) {
-                    throw e;
-                }
-                // These only say that the last page had nothing to change.
-                if (!Errors.has(e, Status.MESSAGE_NOT_FOUND, Status.IN_FLIGHT, Status.INVALID_ARGUMENT)) {
-                    throw Errors.unknownOutcome(e);
-                }
-            }
+            modifyPages(() -> ops.modify(request.queue(name)), request::cursor);
         }
 
         /** Creates or replaces the rule with this key, by which the cluster sends a message repeatedly. */
@@ -211,6 +219,19 @@ public final class Holdfast implements AutoCloseable {
         /** Removes the rule with this key. */
         public void removeRecurring(String key) {
             ops.recurRemove(new Wire.RecurRemoveRequest().queue(name).key(key));
+        }
+
+        /** Makes the gateways POST the queue's messages to a URL. The settings are those of "holdfast push set". */
+        public void setPush(String url, Map<String, ?> settings) {
+            Map<String, Object> values = new HashMap<>(settings);
+            values.replaceAll((setting, value) -> value instanceof Duration time ? Time.millis(time) : value);
+            values.put("url", url);
+            ops.pushSet(new Wire.PushSetRequest().queue(name).attributes(values));
+        }
+
+        /** Stops pushing. The messages stay in the queue. */
+        public void removePush() {
+            ops.pushRemove(new Wire.PushRemoveRequest().queue(name));
         }
 
         /** Configures a worker that calls the handler for each message. */
@@ -260,6 +281,11 @@ public final class Holdfast implements AutoCloseable {
             ops.topicSubscribe(new Wire.TopicSubscribeRequest().topic(name).queue(queue).filter(filter));
         }
 
+        /** Makes a queue receive the messages whose attributes match an expression, such as "region = 'eu'". */
+        public void subscribeWhere(String queue, String where) {
+            ops.topicSubscribe(new Wire.TopicSubscribeRequest().topic(name).queue(queue).where(where));
+        }
+
         /** Stores a message in all matching queues atomically. */
         public SendResult publish(Outgoing message) {
             return publishBatch(List.of(message)).get(0).orThrow();
@@ -267,7 +293,51 @@ public final class Holdfast implements AutoCloseable {
 
         /** Publishes any number of messages, and reports on them like {@link Queue#sendBatch}. */
         public List<SendResult> publishBatch(List<Outgoing> messages) {
-            return producer.send(new Producer.Destination(name, true), messages);
+            return producer.send(new Producer.Destination(name, Producer.Route.TOPIC), messages);
+        }
+
+        /** Lets the topic hold a message until its delay or delivery time. The subscribers of that moment get it. */
+        public SendResult publishWhenDue(Outgoing message) {
+            var destination = new Producer.Destination(name, Producer.Route.TOPIC_WHEN_DUE);
+            return producer.send(destination, List.of(message)).get(0).orThrow();
+        }
+
+        /** Removes the messages of {@link #publishWhenDue} with a key. Throws MessageNotFound if there is none. */
+        public void cancel(String key) {
+            modify(new Wire.TopicModifyRequest().kind(Wire.ModifyKind.CANCEL).key(key));
+        }
+
+        /** Makes the messages of {@link #publishWhenDue} with a key due after a delay. */
+        public void reschedule(String key, Duration delay) {
+            var request = new Wire.TopicModifyRequest().kind(Wire.ModifyKind.RESCHEDULE);
+            modify(request.key(key).delay(Time.atLeastZero(delay)));
+        }
+
+        private void modify(Wire.TopicModifyRequest request) {
+            modifyPages(() -> ops.topicModify(request.topic(name)), request::cursor);
+        }
+
+        /** Stores a message that no queue gets until it is committed, and returns its id. */
+        public String prepare(Outgoing message) {
+            return producer.prepare(name, message);
+        }
+
+        /** Publishes a prepared message. Throws AlreadyDecided if it was rolled back. */
+        public void commit(String id) {
+            ops.topicDecide(new Wire.TopicDecideRequest().topic(name).id(id).kind(Wire.Decision.COMMIT));
+        }
+
+        /** Discards a prepared message. Throws AlreadyDecided if it was committed. */
+        public void rollback(String id) {
+            ops.topicDecide(new Wire.TopicDecideRequest().topic(name).id(id).kind(Wire.Decision.ROLLBACK));
+        }
+
+        /**
+         * Returns up to {@code max} prepared messages that are still undecided, and waits up to a minute for the first.
+         * Commit or roll back each by its id. One that you leave undecided is offered again later.
+         */
+        public List<Wire.Message> check(int max, Duration wait) {
+            return ops.topicCheck(new Wire.TopicCheckRequest().topic(name).max(max).waitTime(wait)).messages();
         }
     }
 }

@@ -11,6 +11,7 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
+import java.util.function.LongFunction;
 
 /** Sends, publishes and runs transactions. */
 final class Producer {
@@ -20,7 +21,9 @@ final class Producer {
     private static final int BACKLOG_BYTES = 32 << 20;
     private static final int OVERHEAD_BYTES = 2048;
 
-    record Destination(String name, boolean isTopic) {}
+    enum Route { QUEUE, TOPIC, TOPIC_WHEN_DUE }
+
+    record Destination(String name, Route route) {}
 
     private final Caller caller;
     private final Session session;
@@ -127,7 +130,8 @@ final class Producer {
     /** Appends the results of one request. Splits a request that an invalid entry has spoiled. */
     private void isolate(Destination to, List<Wire.SendEntry> entries, long deadline, List<SendResult> results) {
         try {
-            List<SendResult> own = to.isTopic ? publish(to.name, entries, deadline) : store(to.name, entries, deadline);
+            List<SendResult> own =
+                    to.route == Route.QUEUE ? store(to.name, entries, deadline) : publish(to, entries, deadline);
             Errors.checkCount(own.size(), entries.size());
             results.addAll(own);
         } catch (CancellationException e) { // the results of the batch's earlier requests must not be lost
@@ -152,9 +156,12 @@ final class Producer {
         return reply.results().stream().map(SendResult::of).toList();
     }
 
-    private List<SendResult> publish(String topic, List<Wire.SendEntry> entries, long deadline) {
+    private List<SendResult> publish(Destination to, List<Wire.SendEntry> entries, long deadline) {
         Wire.PublishReply reply = session.call(n -> {
-            var request = new Wire.PublishRequest().topic(topic).entries(entries);
+            var request = new Wire.PublishRequest().topic(to.name).entries(entries);
+            if (to.route == Route.TOPIC_WHEN_DUE) {
+                request.routeWhenDue(true);
+            }
             return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
         }, deadline);
         return reply.results().stream().map(SendResult::of).toList();
@@ -182,14 +189,37 @@ final class Producer {
     }
 
     private List<Wire.TxResult> commit(List<Wire.TxItem> items) {
+        Wire.TxReply reply = whole(deadline -> session.call(n -> {
+            var request = new Wire.TxRequest().items(items);
+            return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
+        }, deadline));
+        return reply.results();
+    }
+
+    String prepare(String topic, Outgoing message) {
+        Wire.SendEntry entry = message.entry();
+        Consumer<Throwable> done = caller.hooks().onSend(topic, List.of(entry));
+        Wire.TopicPrepareReply reply;
+        try {
+            reply = whole(deadline -> session.call(n -> {
+                var request = new Wire.TopicPrepareRequest().topic(topic).send(entry);
+                return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
+            }, deadline));
+        } catch (RuntimeException e) {
+            done.accept(e);
+            throw e;
+        }
+        done.accept(null);
+        return reply.id();
+    }
+
+    /** Runs a request that succeeds or fails as a whole, and repeats it after temporary errors. */
+    private <R> R whole(LongFunction<R> attempt) {
         long deadline = caller.deadline();
         Backoff backoff = new Backoff();
         while (true) {
             try {
-                return session.<Wire.TxReply>call(n -> {
-                    var request = new Wire.TxRequest().items(items);
-                    return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
-                }, deadline).results();
+                return attempt.apply(deadline);
             } catch (HoldfastException e) {
                 if (!Errors.isRetriable(e) || !backoff.pause(e, deadline, caller.timeout())) {
                     throw e;

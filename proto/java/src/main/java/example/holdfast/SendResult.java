@@ -25,7 +25,10 @@ public record SendResult(String id, Instant due, long copies, boolean duplicate,
 
     static SendResult of(Wire.PublishResult r) {
         HoldfastException error = Errors.ofEntry(r.status(), r);
-        return error != null ? failed(error) : new SendResult(r.topicMessageId(), null, r.count(), r.duplicate(), null);
+        if (error != null) {
+            return failed(error);
+        }
+        return new SendResult(r.topicMessageId(), r.due(), r.count(), r.duplicate(), null);
     }
 
     /** Throws the error if there is one, and otherwise returns this result. */

@@ -1,0 +1,37 @@
+// Cancelling and rescheduling, for queues and topics.
+
+import { UnknownOutcome } from "../generated/errors.js";
+import { HoldfastError } from "./error.js";
+import { invalid } from "./values.js";
+
+/** @import { Fields } from "./codec.js" */
+
+/**
+ * Visits all pages of the target's messages, and returns how many were changed.
+ * @param {(fields: Fields) => Promise<Fields>} call
+ * @param {number} kind
+ * @param {Fields} target
+ */
+export async function modify(call, kind, target) {
+  if (!target?.key === !target?.id) {
+    throw invalid("the target", "an object with either key or id", target);
+  }
+  let count = 0;
+  let cursor;
+  try {
+    do {
+      const reply = await call({ ...target, kind, cursor });
+      count += reply.count;
+      cursor = reply.more ? reply.cursor : undefined;
+    } while (cursor);
+  } catch (error) {
+    if (count === 0 || !(error instanceof HoldfastError)) {
+      throw error;
+    }
+    // These only say that the last page had nothing to change.
+    if (!["MessageNotFound", "InFlight", "InvalidArgument"].includes(error.status)) {
+      throw new UnknownOutcome(`only some of the messages were changed: ${error.message}`, { cause: error });
+    }
+  }
+  return count;
+}
