@@ -154,8 +154,8 @@ def stuck_message(one):
     assert "no paper" in one.inline("peek Q --state parked")
     one.inline("kick Q ID", ID=held["id"])
     one.run("holdfast queue create dead && holdfast queue set mail dead_letter=dead && " + reject)
-    assert "no paper" in one.inline("peek DEAD", DEAD="dead")
-    one.inline("redrive start DEAD", DEAD="dead")
+    assert "no paper" in one.inline("holdfast peek DEAD", DEAD="dead")
+    one.inline("holdfast redrive start DEAD", DEAD="dead")
     one.has("mail", "stuck")
 
 
