@@ -179,6 +179,11 @@ def queue_troubles(one):
     one.inline("queue resume Q")
     one.inline("queue set Q retention=0")
     one.inline("holdfast recur list Q")
+    one.run("holdfast topic create news && holdfast publish news draft --prepare")
+    assert "draft" in one.inline("holdfast topic undecided T", T="news")
+    one.run("holdfast queue create hooks && holdfast push set hooks http://127.0.0.1:9/ && holdfast push stop hooks")
+    assert "stopped" in one.inline("holdfast push show QUEUE", QUEUE="hooks")
+    one.inline("holdfast push resume QUEUE", QUEUE="hooks")
     one.run("(echo x >lines; tail -f lines | holdfast send dead --lines >/dev/null 2>&1 & echo $! >sender)")
     one.until("holdfast connection list dead --json | grep connection")
     connection = one.json("connection list dead")[0]["connection"]
