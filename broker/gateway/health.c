@@ -31,9 +31,9 @@ static void on_read(struct client_call *call, const struct hf_error *error,
     if (!is_ready(error->status)) {
         http_answer_text(call->ctx, 503, error->sentence);
     } else {
-        http_answer_text(call->ctx, 200,
-                         error->status == HF_OK ? "ready"
-                                                : "ready: the cluster wants a login");
+        http_answer_text(
+            call->ctx, 200,
+            error->status == HF_OK ? "ready" : "ready: the cluster requires a login");
     }
 }
 

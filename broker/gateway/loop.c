@@ -83,13 +83,13 @@ static void reload(const struct gateway_options *o)
 
     if (o->tls_cert == NULL) {
         if (o->push_allow == NULL) {
-            log_line(LOG_INFO, "gateway", "there is no certificate to read again");
+            log_line(LOG_INFO, "gateway", "there is no certificate to reload");
         }
     } else if (server_tls_load(o->tls_cert, o->tls_key, &error) != HF_OK) {
-        log_line(LOG_ERROR, "gateway", "the certificate in use stays: %s: %s: %s",
+        log_line(LOG_ERROR, "gateway", "keeping the current certificate: %s: %s: %s",
                  error.what, error.why, error.remedy);
     } else {
-        log_line(LOG_INFO, "gateway", "certificate read again days=%lld",
+        log_line(LOG_INFO, "gateway", "certificate reloaded days=%lld",
                  (long long)(server_tls_expires() - clock_wall_ms() / 1000) / 86400);
     }
 }

@@ -135,7 +135,7 @@ static int start(struct gateway *g, struct hf_options *login)
     }
     g->console = console_open(g->logins, &g->visitors, g->pusher, o->key_secret);
     if (g->console == NULL) {
-        log_fatal("the gateway cannot start", "out of memory", "free some");
+        log_fatal("the gateway cannot start", "out of memory", "free some memory");
         return EXIT_CANNOT_START;
     }
     return ports_open(g) == HF_OK ? 0 : EXIT_CANNOT_START;
@@ -187,8 +187,8 @@ int main(int argc, char **argv)
         return rc == OPTIONS_SHOWN ? 0 : EXIT_WRONG_OPTIONS;
     }
     if (loop_init(&loop, &g) != HF_OK) {
-        log_fatal("the gateway cannot start", "no file descriptor is left",
-                  "raise the limit of open files");
+        log_fatal("the gateway cannot start", "out of file descriptors",
+                  "raise the open file limit");
         return EXIT_CANNOT_START;
     }
     net_init(&g.net, &g.loop, g.options.client_timeout_ms);

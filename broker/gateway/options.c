@@ -44,7 +44,7 @@ static const struct option_item signals[] = {
 static const struct option_item exit_codes[] = {
     {"0", "clean shutdown"},
     {"1", "the gateway cannot listen; the last line of its log says why"},
-    {"2", "wrong usage"},
+    {"2", "invalid usage"},
     {0},
 };
 
@@ -54,14 +54,14 @@ static const struct option_table table = {
     .count = sizeof rows / sizeof rows[0],
     .commands = commands,
     .abbreviations = true, /* release 0.2.0 accepts them */
-    .summary = "Holdfast for programs that speak HTTP",
+    .summary = "gateway to Holdfast for HTTP, SQS, MNS, RocketMQ and beanstalkd "
+               "clients",
     .usages = usages,
     .description =
-        "An HTTP port in front of a Holdfast cluster. Every operation of the cluster "
-        "is "
-        "POST /v1/OPERATION with a JSON object; GET /v1/openapi.json describes them. "
-        "The "
-        "gateway holds no state: run one beside each node, or any number elsewhere.",
+        "Serves the HTTP API, the console and the protocols of other brokers for a "
+        "Holdfast cluster. Every operation is POST /v1/OPERATION with a JSON object; "
+        "GET /v1/openapi.json describes them. The gateway is stateless: run one next "
+        "to each node, or any number elsewhere.",
     .signals = signals,
     .exit_codes = exit_codes,
     .see_also = "holdfastd(1), holdfast(1)",
@@ -92,7 +92,9 @@ static bool read_secret(const char *option, const char *path,
     }
     (void)snprintf(what, sizeof what, "the file of --%s", option);
     if (file == NULL) {
-        log_fatal(what, strerror(errno), "name a file whose first line is the secret");
+        log_fatal(what, strerror(errno),
+                  "specify a file whose first line is the "
+                  "secret");
         return false;
     }
     (void)text_secret_read(file, text, OPTION_SECRET_BYTES, &input);
@@ -103,7 +105,7 @@ static bool read_secret(const char *option, const char *path,
     }
     doubt = text_secret_doubt(text);
     if (doubt != NULL) {
-        log_line(LOG_WARN, "gateway", "%s: %s, which counts as a part of the secret",
+        log_line(LOG_WARN, "gateway", "%s: %s, which counts as part of the secret",
                  what, doubt);
     }
     return true;
@@ -122,9 +124,9 @@ static bool is_safe(const struct gateway_options *o, const char *listen)
     (void)snprintf(what, sizeof what, "listening on %.128s", listen);
     log_fatal(what,
               o->tls_cert == NULL
-                  ? "without TLS everybody on the way reads tokens and messages"
-                  : "other machines could reach this port and nobody has to log in",
-              "set tls-cert, tls-key and auth, listen on 127.0.0.1, or say "
+                  ? "without TLS, tokens and messages can be read on the network"
+                  : "other machines could connect to this port without logging in",
+              "set tls-cert, tls-key and auth, listen on 127.0.0.1, or set "
               "--allow-insecure");
     return false;
 }
@@ -179,9 +181,9 @@ static bool is_beanstalk_safe(const struct gateway_options *o)
         return true;
     }
     log_fatal("option beanstalk-listen",
-              "programs of beanstalkd speak plain text and do not log in, so whoever "
-              "reaches this port may do what the gateway may",
-              "listen on 127.0.0.1, or say --allow-insecure");
+              "beanstalkd clients use plain text and do not log in, so anyone who "
+              "can reach this port gets the gateway's permissions",
+              "listen on 127.0.0.1, or set --allow-insecure");
     return false;
 }
 
@@ -199,7 +201,7 @@ static bool are_origins_safe(const struct gateway_options *o)
     if (strcmp(o->allow_origin, "*") == 0 && !o->auth) {
         log_fatal("option allow-origin",
                   "with *, every web site could use the cluster without a login",
-                  "name the origins, or set auth");
+                  "list the origins, or set auth");
         return false;
     }
     return true;
@@ -211,14 +213,14 @@ static bool read_proxy(struct gateway_options *o)
         o->public_url != NULL ? proxy_read_url(&o->proxy, o->public_url) : NULL;
 
     if (why != NULL) {
-        log_fatal("option public-url", why, "write it like https://example.org/mq");
+        log_fatal("option public-url", why, "use the form https://example.org/mq");
         return false;
     }
     why = o->trusted_proxies != NULL ? proxy_read_trusted(&o->proxy, o->trusted_proxies)
                                      : NULL;
     if (why != NULL) {
         log_fatal("option trusted-proxies", why,
-                  "write it like 10.0.0.5,10.1.0.0/16,::1");
+                  "use the form 10.0.0.5,10.1.0.0/16,::1");
     }
     return why == NULL;
 }
@@ -232,7 +234,7 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
     }
     if ((o->tls_cert == NULL) != (o->tls_key == NULL)) {
         log_fatal("options tls-cert and tls-key", "one of them is missing",
-                  "a certificate needs its key, and the other way");
+                  "set the certificate and its key together");
         return OPTIONS_WRONG;
     }
     return read_secret("token-file", o->token_file, o->token) &&

@@ -18,22 +18,20 @@
  * is not given and has no default is NULL. */
 #define GATEWAY_OPTIONS(X)                                                             \
     X(const char *, cluster, "cluster", TEXT,                                          \
-      "nodes of the cluster; those that are not named are found. Also from "           \
+      "addresses of cluster nodes; the rest are discovered. Also read from "           \
       "HOLDFAST_CLUSTER",                                                              \
       .placeholder = "HOST:PORT,...", .initial = "127.0.0.1:7400", .low = 1,           \
       .high = OPTION_STRING_MAX)                                                       \
-    X(const char *, http_listen, "http-listen", ADDRESS,                               \
-      "where HTTP clients connect to", .placeholder = "HOST:PORT",                     \
-      .initial = "127.0.0.1:7480")                                                     \
+    X(const char *, http_listen, "http-listen", ADDRESS, "address for HTTP clients",   \
+      .placeholder = "HOST:PORT", .initial = "127.0.0.1:7480")                         \
     X(const char *, grpc_listen, "grpc-listen", ADDRESS,                               \
-      "where programs of RocketMQ 5 connect to, by TLS or in plain text; off: "        \
-      "nowhere",                                                                       \
+      "address for RocketMQ 5 clients, with or without TLS; off disables it",          \
       .placeholder = "HOST:PORT", .initial = GRPC_LISTEN_USUAL, .may_be_off = true)    \
     X(bool, reject_unknown_groups, "reject-unknown-groups", FLAG,                      \
       "reject a RocketMQ consumer whose group does not exist, instead of creating it", \
       .initial = "no")                                                                 \
     X(const char *, beanstalk_listen, "beanstalk-listen", ADDRESS,                     \
-      "where programs of beanstalkd connect to, always in plain text; off: nowhere",   \
+      "address for beanstalkd clients, always without TLS; off disables it",           \
       .placeholder = "HOST:PORT", .initial = BEANSTALK_LISTEN_USUAL,                   \
       .may_be_off = true)                                                              \
     X(int64_t, client_timeout_ms, "client-timeout", MS,                                \
@@ -46,25 +44,27 @@
       "the default applies only behind a load balancer",                               \
       .placeholder = "DURATION", .initial = "5s", .low = 0, .high = 600000)            \
     X(int64_t, max_logins, "max-logins", NUMBER,                                       \
-      "the most connections to the cluster; each key, token or console session in "    \
-      "use needs one",                                                                 \
+      "maximum number of connections to the cluster; each key, token or console "      \
+      "session in use needs one",                                                      \
       .placeholder = "NUMBER", .initial = "4096", .low = 256, .high = 65536)           \
     X(const char *, tls_cert, "tls-cert", PATH,                                        \
-      "certificate of both ports, in PEM; switches TLS on at http-listen",             \
+      "certificate for the HTTP and RocketMQ ports, in PEM format; enables TLS on "    \
+      "http-listen",                                                                   \
       .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
     X(const char *, tls_key, "tls-key", PATH,                                          \
-      "private key of tls-cert; not readable by others", .placeholder = "FILE",        \
+      "private key of tls-cert; must not be world-readable", .placeholder = "FILE",    \
       .low = 1, .high = OPTION_STRING_MAX)                                             \
     X(bool, auth, "auth", FLAG,                                                        \
       "require a token with every request; if the nodes do not have auth set, all "    \
       "requests are rejected",                                                         \
       .initial = "no")                                                                 \
     X(const char *, token_file, "token-file", PATH,                                    \
-      "the gateway's own login, for requests without one; its first line is a token",  \
+      "file whose first line is the gateway's own token, used for requests without "   \
+      "credentials",                                                                   \
       .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
     X(const char *, key_secret_file, "key-secret-file", PATH,                          \
-      "its first line is the secret that access keys are made with: signed requests "  \
-      "act with the rights of their key",                                              \
+      "file whose first line is the secret from which access keys are derived; "       \
+      "signed requests get the permissions of their key",                              \
       .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
     X(const char *, push_allow, "push-allow", PATH,                                    \
       "the allow-list of queues and URLs for push delivery; without it, nothing is "   \
@@ -86,16 +86,17 @@
       "addresses or networks of the HTTP proxies whose X-Forwarded-For, "              \
       "X-Forwarded-Host and X-Forwarded-Prefix headers are used",                      \
       .placeholder = "ADDRESS[/BITS],...", .low = 1, .high = OPTION_STRING_MAX)        \
-    X(bool, cluster_tls, "cluster-tls", FLAG, "speak TLS with the nodes",              \
+    X(bool, cluster_tls, "cluster-tls", FLAG, "connect to the nodes with TLS",         \
       .initial = "no")                                                                 \
     X(const char *, cluster_tls_ca, "cluster-tls-ca", PATH,                            \
-      "authorities of the nodes' certificates, in PEM, instead of the system's; "      \
-      "switches TLS on",                                                               \
+      "CA certificates for verifying the nodes, in PEM format, instead of the "        \
+      "system's; enables TLS",                                                         \
       .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
     X(bool, allow_insecure, "allow-insecure", FLAG,                                    \
-      "listen beyond loopback without TLS or logins all the same", .initial = "no")    \
-    X(bool, hints, "hints", FLAG,                                                      \
-      "when it is ready, print lines to copy into a shell", .initial = "no")
+      "allow listening on non-loopback addresses without TLS or logins",               \
+      .initial = "no")                                                                 \
+    X(bool, hints, "hints", FLAG, "print example commands when the gateway is ready",  \
+      .initial = "no")
 
 #define OPTION_SECRET_BYTES 256
 

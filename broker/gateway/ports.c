@@ -121,7 +121,7 @@ static int port_open(struct port *port, const struct port_row *row)
     if (listener_open(&port->listener, &g->net, address, why, sizeof why) == HF_OK) {
         port->server = row->open(port);
     } else if (row->optional_at != NULL && strcmp(address, row->optional_at) == 0) {
-        log_line(LOG_WARN, "gateway", "there is no door for %s: %s", row->name, why);
+        log_line(LOG_WARN, "gateway", "not listening for %s: %s", row->name, why);
         return HF_OK;
     }
     if (port->server == NULL) {

@@ -39,7 +39,7 @@ static bool reject_forged(const struct gateway *g, struct http_request *request)
         return false;
     }
     http_answer_text(request, 403,
-                     "a page of another site must send the header Authorization");
+                     "a cross-site request must have an Authorization header");
     return true;
 }
 
@@ -66,7 +66,7 @@ static void handle_sqs(struct gateway *g, struct http_request *request)
     if (strcmp(request->method, "HEAD") == 0 ||
         strcmp(request->method, "OPTIONS") == 0) {
         http_add_header(request, "Allow", "GET, POST");
-        http_answer_text(request, 405, "SQS takes GET and POST");
+        http_answer_text(request, 405, "SQS accepts only GET and POST");
     } else if (!reject_forged(g, request)) {
         sqs_handle(g->logins, g->options.key_secret, token_of(g, request), request);
     }
@@ -81,8 +81,8 @@ static void handle_api(struct gateway *g, struct http_request *request)
 {
     static const struct hf_error forged = {
         .status = HF_E_ACCESS_DENIED,
-        .sentence = "a page of another site must send a token, or "
-                    "Content-Type: application/json"};
+        .sentence = "a cross-site request must have a token or Content-Type: "
+                    "application/json"};
     struct hf_error error;
     struct hf_client *client;
 
@@ -209,9 +209,8 @@ void routes_handle(void *ctx, struct http_request *request)
     } else if (route == NULL) {
         http_answer_text(
             request, 404,
-            "there is nothing here: the API is at /v1/, described by "
-            "/v1/openapi.json; programs of Amazon SQS call / itself, those "
-            "of MNS /queues and /topics");
+            "not found: the API is at /v1/ and described by /v1/openapi.json; Amazon "
+            "SQS clients use /, and MNS clients /queues and /topics");
     } else if (!reject_compressed(route, request)) {
         route->handle(g, request);
     }

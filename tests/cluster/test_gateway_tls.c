@@ -184,12 +184,12 @@ static void a_new_certificate_needs_no_restart(void **state)
     assert_int_equal(curl(x, x->next, "/healthz", NULL, NULL), CURL_NOT_TRUSTED);
     write_file(x->files.cert, "nothing\n");
     assert_int_equal(kill(x->gateway.pid, SIGHUP), 0);
-    gateway_wait_log(&x->gateway, "the certificate in use stays");
+    gateway_wait_log(&x->gateway, "keeping the current certificate");
     assert_int_equal(curl(x, x->authority, "/healthz", NULL, NULL), 0);
 
     x->files = authority_issue(x->next, "port", NULL);
     assert_int_equal(kill(x->gateway.pid, SIGHUP), 0);
-    gateway_wait_log(&x->gateway, "certificate read again");
+    gateway_wait_log(&x->gateway, "certificate reloaded");
     assert_int_equal(curl(x, x->next, "/healthz", NULL, NULL), 0);
     assert_int_equal(curl(x, x->authority, "/healthz", NULL, NULL), CURL_NOT_TRUSTED);
     assert_int_equal(gateway_term(&x->gateway), 0);

@@ -80,16 +80,16 @@ void gateway_metrics_text(const struct gateway_metrics *m,
 #undef X
     metrics_head(
         out, "gateway_requests_total", "counter",
-        "Requests by door and outcome: done, refused (HTTP 4xx), failed (5xx), "
-        "or gone: the client left before the answer");
+        "Requests by protocol (door) and outcome: done, refused (HTTP 4xx), failed "
+        "(5xx), or gone (the client disconnected first)");
     for (int i = DOOR_NONE + 1; i < DOORS; i++) {
         add_outcomes(&m->doors[i], names[i], out);
     }
     metrics_head(out, "gateway_request_seconds", "histogram",
-                 "From a whole request to its answer, by door, without receives that "
-                 "could wait");
+                 "Time from a complete request to its response, by protocol (door), "
+                 "excluding long polls");
     add_times(m, false, "gateway_request_seconds", out);
     metrics_head(out, "gateway_receive_seconds", "histogram",
-                 "The same of receives that could wait for messages");
+                 "Time from a complete request to its response, for long polls");
     add_times(m, true, "gateway_receive_seconds", out);
 }

@@ -24,14 +24,15 @@ enum gateway_door {
     X(grpc_connections, "gateway_grpc_connections", "Connections of RocketMQ clients") \
     X(beanstalk_connections, "gateway_beanstalk_connections",                          \
       "Connections of beanstalkd clients")                                             \
-    X(pending, "gateway_requests_pending", "Requests that have no answer yet")         \
-    X(waiting, "gateway_receives_waiting",                                             \
-      "Of these, receives that wait for messages")                                     \
+    X(pending, "gateway_requests_pending", "Requests in progress")                     \
+    X(waiting, "gateway_receives_waiting", "Receives that are waiting for messages")   \
     X(parked, "gateway_connections_parked", "Deprecated, always 0")                    \
-    X(streams, "gateway_subscriptions", "Clients that are sent messages as they come") \
-    X(logins, "gateway_cluster_clients", "Clients of the cluster, one for each login") \
+    X(streams, "gateway_subscriptions", "Clients that are streaming messages")         \
+    X(logins, "gateway_cluster_clients",                                               \
+      "Connections to the cluster, one for each "                                      \
+      "login")                                                                         \
     X(certificate_expires_s, "gateway_tls_certificate_expires_seconds",                \
-      "Unix time when the certificate of the HTTP port expires, 0 = there is none")
+      "Unix time when the certificate of the HTTP port expires, 0 = no certificate")
 
 struct gateway_gauges {
 #define X(field, name, help) int64_t field;

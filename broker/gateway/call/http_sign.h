@@ -13,8 +13,8 @@
 #define HTTP_SIGN_SKEW_S 900
 
 #define HTTP_SIGN_MISMATCH                                                             \
-    "the signature is not that of this key: check its secret, and that the gateways "  \
-    "and 'holdfast user key' have the same key secret"
+    "the signature does not match this key: check its secret, and that the "           \
+    "gateways and 'holdfast user key' use the same key secret"
 
 /* Call this for a request that is signed. Without a key secret it returns false: the key is
  * ignored, and an error about the call's login or permissions says so. */

@@ -208,7 +208,7 @@ static size_t fit_open_files(size_t clients_max)
         return clients_max;
     }
     log_line(LOG_WARN, "gateway",
-             "the limit of open files lowers max-logins to %zu: raise it to %zu",
+             "the open file limit lowers max-logins to %zu: raise it to %zu",
              (size_t)files.rlim_cur / FILES_PER_CLIENT, clients_max * FILES_PER_CLIENT);
     return files.rlim_cur / FILES_PER_CLIENT;
 }
@@ -419,14 +419,15 @@ struct hf_client *logins_find(struct logins *l, const char *token,
     }
     if (token == NULL && l->auth) {
         (void)client_error(error, HF_E_AUTH_FAILED,
-                           "log in: send the header Authorization: Bearer TOKEN");
+                           "authentication required: send the header Authorization: "
+                           "Bearer TOKEN");
         return NULL;
     }
     if (token == NULL) {
         return logins_own(l);
     }
     if (token[0] == '\0' || strlen(token) >= TOKEN_BYTES) {
-        (void)client_error(error, HF_E_AUTH_FAILED, "this is no token");
+        (void)client_error(error, HF_E_AUTH_FAILED, "the token is malformed");
         return NULL;
     }
     c = main_of(l, token);

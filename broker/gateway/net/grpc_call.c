@@ -250,7 +250,7 @@ static bool next_message(struct h2_call *x)
     }
     len = (size_t)p[1] << 24 | (size_t)p[2] << 16 | (size_t)p[3] << 8 | p[4];
     if (p[0] != 0) {
-        h2_call_end(x, GRPC_UNIMPLEMENTED, "compressed messages are not taken");
+        h2_call_end(x, GRPC_UNIMPLEMENTED, "compressed messages are not supported");
         return false;
     }
     if (len > MESSAGE_BYTES) {
@@ -292,7 +292,7 @@ static void hand_over(struct h2_call *x)
         return;
     }
     if (x->in.len != x->in_read) {
-        h2_call_end(x, GRPC_INVALID, "the message is not whole");
+        h2_call_end(x, GRPC_INVALID, "the message is incomplete");
     } else if (!x->had_message) {
         h2_call_end(x, GRPC_UNIMPLEMENTED, "the call has no message");
     } else {
@@ -433,7 +433,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
         op_buffer_done(&x->in);
         x->in_read = 0;
         h2_call_end(x, GRPC_EXHAUSTED,
-                    "too much is being sent here: try again in a moment");
+                    "the gateway is overloaded: try again in a moment");
     } else {
         hand_over(x);
     }

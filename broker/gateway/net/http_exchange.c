@@ -120,7 +120,7 @@ static enum MHD_Result exchange_send(struct exchange *x)
 static void refuse(struct exchange *x)
 {
     const struct http_config *config = &x->http->config;
-    char why[128] = "too much is being sent and not read here: try again in a moment";
+    char why[128] = "the gateway has too much data buffered: try again in a moment";
 
     if (x->headers_too_large) {
         (void)snprintf(why, sizeof why,

@@ -208,6 +208,6 @@ const char *proxy_read_url(struct proxy_config *config, const char *url)
         return "its port is not valid";
     }
     return path_len > 0 && is_own_path(config->path)
-               ? "its path begins like one that the gateway serves"
+               ? "its path conflicts with a route of the gateway"
                : NULL;
 }

@@ -69,8 +69,8 @@ static int load_credential(const char *cert, const char *key,
         if (c != NULL) {
             credential_free(c);
         }
-        *error =
-            (struct config_error){.remedy = "give a certificate and its key in PEM"};
+        *error = (struct config_error){.remedy = "specify a certificate and its key in "
+                                                 "PEM format"};
         (void)snprintf(error->what, sizeof error->what, "TLS for clients, %.200s",
                        cert);
         (void)snprintf(error->why, sizeof error->why, "%s", gnutls_strerror(rc));
@@ -89,7 +89,7 @@ int server_tls_load(const char *cert, const char *key, struct config_error *erro
     int rc;
 
     *error = (struct config_error){.what = "TLS of the RocketMQ port",
-                                   .remedy = "give --tls-cert and --tls-key"};
+                                   .remedy = "specify --tls-cert and --tls-key"};
     if (cert == NULL) {
         rc = tls_context_open(&self_signed, &fresh.client, error->why,
                               sizeof error->why);

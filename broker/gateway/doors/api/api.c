@@ -313,14 +313,13 @@ void api_handle(struct hf_client *cluster, struct http_request *http)
     op = route != NULL ? route->op : operation_of(http->path);
     if (op == 0 || !api_has(op)) {
         refuse(http, HF_E_NOT_FOUND,
-               op == 0
-                   ? "there is no such operation: see /v1/openapi.json"
-                   : "this operation belongs to a connection of the native protocol");
+               op == 0 ? "there is no such operation: see /v1/openapi.json"
+                       : "this operation is available only in the native protocol");
     } else if (strcmp(http->method, "POST") != 0) {
         http_add_header(http, "Allow", "POST");
         answer_json(http, 405,
                     json_pack("{s:s, s:s}", "status", "Unsupported", "message",
-                              "operations are called with POST"));
+                              "operations must be called with POST"));
     } else if (route != NULL) {
         run_route(cluster, http, route, name);
     } else {

@@ -184,7 +184,7 @@ static void on_ended(void *ctx)
     s->off = true;
     if (http != NULL && !s->begun) {
         s->http = NULL;
-        (void)client_error(&error, HF_E_UNAVAILABLE, "the gateway stops");
+        (void)client_error(&error, HF_E_UNAVAILABLE, "the gateway is stopping");
         api_refuse(http, &error);
     }
     free_if_over(s);

@@ -83,18 +83,20 @@ void console_key_make(struct call *call, const char *key_secret)
     }
     if (key_secret[0] == '\0') {
         console_refuse(call, HF_E_UNSUPPORTED,
-                       slice_text("this gateway cannot make keys: start it with "
+                       slice_text("this gateway cannot create keys: start it with "
                                   "--key-secret-file"));
     } else if (!read_key(call->http->body, key, token)) {
         console_refuse(
             call, HF_E_INVALID_ARGUMENT,
-            slice_text("give a user and a name: each 1 to 64 letters, digits "
-                       "and _ . - : /"));
+            slice_text("specify a user and a name: each 1 to 64 letters, digits and "
+                       "_ . - : /"));
     } else if (unit_is_seconds(token->expires_at.value)) {
         refuse_seconds(call, token->expires_at.value);
     } else if (!access_key_create(key_secret, token->user, token->name,
                                   &key->created)) {
-        console_refuse(call, HF_E_IO, slice_text("the system gives no random bytes"));
+        console_refuse(call, HF_E_IO,
+                       slice_text("cannot get random bytes from the "
+                                  "system"));
     } else {
         key->call = call;
         secret_hash(slice_text(key->created.secret), key->hash);

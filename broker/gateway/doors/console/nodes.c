@@ -192,7 +192,7 @@ void console_nodes_ask(struct hf_client *cluster, struct arena *arena,
                          .question = question,
                          .pending = 1, /* this loop */
                          .status = HF_E_UNAVAILABLE,
-                         .why = "no member of the cluster answers",
+                         .why = "no node of the cluster responds",
                          .nodes = json_array(),
                          .done = done,
                          .ctx = ctx};

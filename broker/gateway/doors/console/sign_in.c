@@ -177,7 +177,7 @@ static void end_sign_in(struct signing *s, int status, struct slice why)
 static void begin_local(struct signing *s)
 {
     if (!console_session_draw(&s->session, true)) {
-        end_sign_in(s, HF_E_IO, slice_text("the system has no random bytes"));
+        end_sign_in(s, HF_E_IO, slice_text("cannot get random bytes from the system"));
     } else if (!console_session_keep(&s->all->sessions, &s->session)) {
         end_sign_in(s, HF_E_MEMORY_LOW, slice_text("the gateway is out of memory"));
     } else {
@@ -276,7 +276,7 @@ static void sign_in(struct signing *s)
     json_decref(given);
     if (!valid) {
         respond(s, HF_E_INVALID_ARGUMENT,
-                slice_text("give a user with a password, or a token"));
+                slice_text("enter a user name and password, or a token"));
         return;
     }
     s->key = console_throttle_key(s->client.host, s->session.user);
@@ -303,7 +303,7 @@ static void on_extended(void *ctx, const struct op_error *error,
 static void extend(struct signing *s, bool signed_in)
 {
     if (!signed_in) {
-        respond(s, HF_E_AUTH_FAILED, slice_text("nobody is signed in"));
+        respond(s, HF_E_AUTH_FAILED, slice_text("you are not signed in"));
     } else if (s->session.local) { /* each request extends it */
         respond(s, HF_OK, slice_text(""));
     } else if (call_sign_in(s->call, s->all->logins, "", s->session.login)) {

@@ -109,7 +109,7 @@ void mns_refuse_error(void *ctx, const struct op_error *error)
             http_header(c->call.http, "Authorization") == NULL
                 ? MNS_FAULT_NO_AUTHORIZATION
                 : MNS_FAULT_AUTHORIZATION,
-            "this gateway wants requests that are signed with an access key");
+            "this gateway requires requests to be signed with an access key");
     } else {
         (void)mns_fault_from(&refusal, error);
     }

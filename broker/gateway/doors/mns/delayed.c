@@ -34,7 +34,7 @@ void mns_delayed_refusal(const struct op_error *error, struct mns_refusal *out)
 {
     if (error->state != 0) {
         (void)mns_fault_set(out, MNS_FAULT_MESSAGE_MISSING,
-                            "the message is not delayed any more");
+                            "the message is no longer delayed");
     } else {
         (void)mns_fault_from(out, error);
     }

@@ -152,11 +152,11 @@ static bool check_name(const struct mns_call *c, enum place place,
     if (c->name.len > LIMIT_QUEUE_NAME) {
         return mns_fault_set(
             refusal, topic ? MNS_FAULT_TOPIC_NAME_LENGTH : MNS_FAULT_QUEUE_NAME_LENGTH,
-            "a name has up to %u characters", LIMIT_QUEUE_NAME);
+            "a name can have at most %u characters", LIMIT_QUEUE_NAME);
     }
     return mns_fault_set(refusal, topic ? MNS_FAULT_TOPIC_NAME : MNS_FAULT_QUEUE_NAME,
-                         "a name has letters, digits and - _ . : /, and begins with a "
-                         "letter, a digit or _");
+                         "a name can contain letters, digits and - _ . : /, and must "
+                         "begin with a letter, a digit or _");
 }
 
 /* Some programs send the digest itself, others its text; both in base64. */
@@ -180,7 +180,7 @@ static bool check_digest(const struct mns_call *c, struct mns_refusal *refusal)
     }
     return strcmp(given, encoded) == 0 ||
            mns_fault_set(refusal, MNS_FAULT_DIGEST,
-                         "Content-MD5 is not that of the body that came");
+                         "Content-MD5 does not match the request body");
 }
 
 struct query_check {
@@ -283,7 +283,8 @@ static const struct route *read_request(struct mns_call *c, struct mns_refusal *
     if (c->call.http->body.len > 0) {
         c->input = xml_read(c->call.http->body, c->call.arena);
         if (c->input == NULL) {
-            (void)mns_fault_set(refusal, MNS_FAULT_XML, "the body is no sound XML");
+            (void)mns_fault_set(refusal, MNS_FAULT_XML,
+                                "the body is not well-formed XML");
             return NULL;
         }
         if (!check_texts(c->input, refusal)) {
@@ -296,8 +297,8 @@ static const struct route *read_request(struct mns_call *c, struct mns_refusal *
             return &routes[i];
         }
     }
-    (void)mns_fault_set(refusal, MNS_FAULT_URL,
-                        "there is nothing to %s at this address", c->call.http->method);
+    (void)mns_fault_set(refusal, MNS_FAULT_URL, "%s is not supported at this path",
+                        c->call.http->method);
     return NULL;
 }
 

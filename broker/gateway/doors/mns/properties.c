@@ -78,8 +78,8 @@ static bool read_one(struct mns_call *c, const struct xml *property, const char 
         (*prefix == '\0' && name.len >= 4 && memcmp(name.data, "MNS.", 4) == 0)) {
         return mns_fault_set(
             refusal, MNS_FAULT_ARGUMENT,
-            "the Name of a property has 1 to %zu bytes, no tab or line "
-            "feed, and does not begin with MNS.",
+            "the Name of a property must have 1 to %zu bytes, no tab or line feed, "
+            "and must not begin with MNS.",
             LIMIT_ATTRIBUTE_NAME - strlen(prefix));
     }
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
@@ -89,8 +89,8 @@ static bool read_one(struct mns_call *c, const struct xml *property, const char 
                              type.len > 0 ? type : slice_text("STRING"), map, types)) {
         return mns_fault_set(
             refusal, MNS_FAULT_ARGUMENT,
-            "the property %.*s needs a Type of STRING, NUMBER, BOOLEAN "
-            "or BINARY, and a Value of it",
+            "the property %.*s needs a Type of STRING, NUMBER, BOOLEAN or BINARY, "
+            "and a Value of that type",
             (int)given.len, (const char *)given.data);
     }
     return true;
@@ -105,7 +105,7 @@ static bool read_all(struct mns_call *c, const struct xml *properties,
     for (; one != NULL; one = one->next) {
         if (map->count + 2 > LIMIT_ATTRIBUTES) {
             return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
-                                 "a message has up to %u properties",
+                                 "a message can have at most %u properties",
                                  LIMIT_ATTRIBUTES - 2);
         }
         if (!read_one(c, one, prefix, map, types, refusal)) {

@@ -74,7 +74,9 @@ static void compare(void *ctx, const struct op_reply *reply)
                         &wanted, &refusal) ||
             wanted != there) {
             mns_refuse_with(c, MNS_FAULT_QUEUE_EXISTS,
-                            "there is a queue of this name with another %s", s->name);
+                            "a queue with this name already exists with a different "
+                            "%s",
+                            s->name);
             return;
         }
     }

@@ -25,7 +25,7 @@ static bool read_message(struct mns_call *c, const struct xml *message,
     int64_t priority = 0;
 
     if (xml_find(message, "MessageBody") == NULL) {
-        return mns_fault_set(refusal, MNS_FAULT_ARGUMENT, "MessageBody is needed");
+        return mns_fault_set(refusal, MNS_FAULT_ARGUMENT, "MessageBody is required");
     }
     if (!mns_number(xml_find_text(message, "DelaySeconds"), "DelaySeconds", 0,
                     DELAY_MAX, &delay, refusal) ||

@@ -38,12 +38,13 @@ static bool read_receipt(struct mns_call *c, struct slice text, struct settling 
     }
     s->texts[s->count] = text;
     if (text.len == 0) {
-        return mns_fault_set(refusal, MNS_FAULT_NO_RECEIPT, "ReceiptHandle is needed");
+        return mns_fault_set(refusal, MNS_FAULT_NO_RECEIPT,
+                             "ReceiptHandle is required");
     }
     if (!hex_read(text, c->call.arena, out) || out->len == 0 ||
         out->len > LIMIT_RECEIPT) {
         return mns_fault_set(
-            refusal, MNS_FAULT_RECEIPT, "%.*s is no receipt of a message",
+            refusal, MNS_FAULT_RECEIPT, "%.*s is not a valid receipt handle",
             (int)(text.len < 64 ? text.len : 64), (const char *)text.data);
     }
     s->count++;
@@ -57,7 +58,7 @@ static bool judge(const struct op_settle_result *r, struct mns_refusal *refusal)
         return mns_fault_from(refusal, &r->error);
     }
     return !r->already || mns_fault_set(refusal, MNS_FAULT_MESSAGE_MISSING,
-                                        "the message was deleted before");
+                                        "the message was already deleted");
 }
 
 /* ---- delete ---- */
@@ -118,7 +119,7 @@ static bool read_receipts(struct mns_call *c, struct settling *s,
                           struct mns_refusal *refusal)
 {
     static struct mns_refusal unreadable = {MNS_FAULT_RECEIPT,
-                                            "this is no receipt of a message"};
+                                            "the receipt handle is not valid"};
     const struct xml *one = c->input != NULL ? c->input->first : NULL;
 
     if (c->input == NULL) {
@@ -263,7 +264,7 @@ void mns_change_visibility(struct mns_call *c)
         return;
     }
     if (seconds < 0) {
-        mns_refuse_with(c, MNS_FAULT_NO_VISIBILITY, "VisibilityTimeout is needed");
+        mns_refuse_with(c, MNS_FAULT_NO_VISIBILITY, "VisibilityTimeout is required");
         return;
     }
     c->state = s;

@@ -113,13 +113,14 @@ static bool read_date(const struct mns_call *c, struct tm *out,
     end = strptime(text, "%a, %d %b %Y %H:%M:%S GMT", out);
     if (end == NULL || *end != '\0') {
         return mns_fault_set(refusal, MNS_FAULT_DATE,
-                             "the Date must be like Thu, 24 Dec 2026 14:27:21 GMT");
+                             "the Date must have the form Thu, 24 Dec 2026 14:27:21 "
+                             "GMT");
     }
     then = timegm(out);
     return (then <= now + HTTP_SIGN_SKEW_S && then >= now - HTTP_SIGN_SKEW_S) ||
            mns_fault_set(refusal, MNS_FAULT_TIME,
-                         "the request was signed at %.40s: the clock of its sender is "
-                         "wrong, or it comes too late",
+                         "the request was signed at %.40s: the client's clock is "
+                         "wrong, or the request has expired",
                          text);
 }
 

@@ -87,7 +87,7 @@ static void show_topic(struct mns_call *c, call_reply_fn done)
 static void refuse_missing(struct mns_call *c)
 {
     mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_MISSING,
-                    "the topic has no subscription of this name");
+                    "the topic has no subscription with this name");
 }
 
 /* ---- what is asked for ---- */
@@ -130,14 +130,15 @@ static bool read_fields(const struct mns_call *c, struct subscription *s,
 
     if (!is_one_of(format, formats) || !is_one_of(strategy, strategies)) {
         return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
-                             "NotifyContentFormat is XML, JSON or SIMPLIFIED; "
-                             "NotifyStrategy BACKOFF_RETRY or EXPONENTIAL_DECAY_RETRY");
+                             "NotifyContentFormat must be XML, JSON or SIMPLIFIED, "
+                             "and NotifyStrategy BACKOFF_RETRY or "
+                             "EXPONENTIAL_DECAY_RETRY");
     }
     if (encoding_utf8_count(tag) > TAG_MAX ||
         (tag.len > 0 && (memchr(tag.data, '|', tag.len) != NULL ||
                          memchr(tag.data, '*', tag.len) != NULL))) {
         return mns_fault_set(refusal, MNS_FAULT_ARGUMENT,
-                             "FilterTag has up to %u characters, without | and *",
+                             "FilterTag can have at most %u characters, and no | or *",
                              TAG_MAX);
     }
     s->format = format.len > 0 ? format : s->format;
@@ -248,8 +249,8 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
         if (slice_equal(s->queue, wanted.queue) &&
             label_of(s, NOTICE_NAME, (struct slice){0}).len > 0) {
             mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
-                            "the queue subscribes to this topic already, by another "
-                            "name: it can do so once");
+                            "the queue already subscribes to this topic under "
+                            "another name: it can subscribe only once");
             return;
         }
     }
@@ -262,7 +263,8 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
         mns_done(c, 204);
     } else {
         mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
-                        "there is a subscription of this name with other fields");
+                        "a subscription with this name already exists with different "
+                        "attributes");
     }
 }
 

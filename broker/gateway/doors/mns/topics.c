@@ -74,8 +74,9 @@ static void existing_shown(void *ctx, const struct op_reply *reply)
         topic_created(c, 204);
         return;
     }
-    mns_refuse_with(c, MNS_FAULT_TOPIC_EXISTS,
-                    "there is a topic of this name with another " SIZE_NAME);
+    mns_refuse_with(
+        c, MNS_FAULT_TOPIC_EXISTS,
+        "a topic with this name already exists with a different " SIZE_NAME);
 }
 
 /* The create was retried, so the topic that it found may be its own. */

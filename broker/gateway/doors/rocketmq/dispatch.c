@@ -11,7 +11,9 @@
 
 static void end_transaction(struct rocketmq_call *c)
 {
-    rocketmq_refuse(c, CODE_NOT_IMPLEMENTED, "there are no transactional messages");
+    rocketmq_refuse(c, CODE_NOT_IMPLEMENTED,
+                    "transactional messages are not "
+                    "supported");
 }
 
 static const struct {
@@ -95,7 +97,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         return;
     }
     if (i == OPERATIONS) {
-        grpc_end(grpc, GRPC_UNIMPLEMENTED, "there is no such call here");
+        grpc_end(grpc, GRPC_UNIMPLEMENTED, "this method is not supported");
         return;
     }
     c = arena_get(&grpc->arena, sizeof *c);
@@ -119,7 +121,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
     visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->socket,
                  grpc->headers[GRPC_CLIENT_ID]);
     if (c->input == NULL) {
-        rocketmq_refuse(c, CODE_BAD_REQUEST, "the message cannot be read");
+        rocketmq_refuse(c, CODE_BAD_REQUEST, "the request cannot be decoded");
     } else if (rocketmq_strings_check(c) && sign_in(c)) {
         operations[i].run(c);
     }

@@ -385,7 +385,7 @@ static void on_queue(void *ctx, const struct op_reply *reply)
     struct pack_scalar value;
 
     if (reply == NULL && f->group.names.topic.data == NULL) {
-        rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "there are no dead letters of it");
+        rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
     } else if (reply == NULL && c->door->reject_unknown_groups) {
         refuse_unknown(c, &f->group.names);
     } else if (reply == NULL) {
@@ -454,7 +454,9 @@ static void look(struct rocketmq_call *c)
                                        .topic_show.topic = f->group.names.topic};
 
     if (f->rounds++ == ROUNDS_MAX) {
-        rocketmq_refuse(c, CODE_TIMEOUT, "somebody else changes this group: try again");
+        rocketmq_refuse(c, CODE_TIMEOUT,
+                        "the group is being changed by another "
+                        "client: try again");
     } else if (f->group.names.topic.data == NULL) {
         look_at_queue(c);
     } else {

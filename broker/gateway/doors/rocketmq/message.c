@@ -106,7 +106,7 @@ static bool check_user(struct rocketmq_call *c, const Rmq__Message *m,
 {
     if (m->n_user > NOTE_ROCKETMQ_PROPERTIES) {
         return refuse(refusal, CODE_PROPERTIES_TOO_LARGE,
-                      "a message has up to 128 properties");
+                      "a message can have at most 128 properties");
     }
     for (size_t i = 0; i < m->n_user; i++) {
         const char *name = m->user[i]->key;
@@ -132,7 +132,8 @@ static bool check_keys(const Rmq__Properties *p, struct message_refusal *refusal
                           "a key must not contain control characters");
         }
         if (strlen(p->keys[i]) > PROPERTIES_BYTES) {
-            return refuse(refusal, CODE_PROPERTIES_TOO_LARGE, "a key has up to 16 KiB");
+            return refuse(refusal, CODE_PROPERTIES_TOO_LARGE,
+                          "a key can have at most 16 KiB");
         }
     }
     return true;
@@ -150,11 +151,11 @@ static bool check(const Rmq__Message *m, const Rmq__Properties *p,
     }
     if (strlen(p->group) > LIMIT_GROUP) {
         return refuse(refusal, CODE_ILLEGAL_MESSAGE_GROUP,
-                      "a message group has up to 128 bytes");
+                      "a message group can have at most 128 bytes");
     }
     if (strlen(p->message_id) > LIMIT_KEY) {
         return refuse(refusal, CODE_ILLEGAL_MESSAGE_ID,
-                      "a message id has up to 128 bytes");
+                      "a message id can have at most 128 bytes");
     }
     if (p->deliver_at != NULL && rocketmq_ms(p->deliver_at) < 0) {
         return refuse(refusal, CODE_ILLEGAL_DELIVERY_TIME,
@@ -162,8 +163,8 @@ static bool check(const Rmq__Message *m, const Rmq__Properties *p,
     }
     if (p->type > DELAY) {
         return refuse(refusal, CODE_NOT_IMPLEMENTED,
-                      "messages of this type are not taken: transactions, lite topics "
-                      "and priorities are not there");
+                      "unsupported message type: transactions, lite topics and "
+                      "priorities are not supported");
     }
     return true;
 }
@@ -308,8 +309,7 @@ bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
     }
     out->attributes = read_attributes(c, m, p);
     if (out->attributes.data == NULL) {
-        return refuse(refusal, CODE_TOO_MANY_REQUESTS,
-                      "the gateway is short of memory");
+        return refuse(refusal, CODE_TOO_MANY_REQUESTS, "the gateway is out of memory");
     }
     /* RocketMQ counts only the body. Smaller messages do without, as level 3 requires. */
     if (m->body.len + out->attributes.len > LIMIT_MESSAGE_BYTES) {

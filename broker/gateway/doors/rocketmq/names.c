@@ -47,8 +47,8 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
     }
     if (!is_name(name) || (space[0] != '\0' && !is_name(space))) {
         rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
-                        "the name of a topic has letters, digits, - and _, and is not "
-                        "'" GROUP_DEAD_LETTERS "'");
+                        "a topic's name can contain letters, digits, - and _, and "
+                        "must not be '" GROUP_DEAD_LETTERS "'");
         return false;
     }
     if (dead) {
@@ -69,7 +69,7 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
     }
     if (dead && group != NULL && (out->group.len == 0 || out->group.len > 255)) {
         rocketmq_refuse(c, CODE_ILLEGAL_GROUP,
-                        "a consumer group's name has 1 to 255 characters");
+                        "a consumer group's name must have 1 to 255 characters");
         return false;
     }
     if (dead || group == NULL) {

@@ -99,8 +99,8 @@ static void next_queue(struct rocketmq_call *c)
         find(c);
     } else if (!r->recalled) {
         rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND,
-                        "no scheduled message has this handle: it was delivered or "
-                        "recalled before, or never sent");
+                        "no scheduled message has this handle: it was already "
+                        "delivered or recalled, or was never sent");
     } else {
         answer.status = rocketmq_status(c, CODE_OK, slice_text("OK"));
         answer.message_id = in->recall;
@@ -174,7 +174,7 @@ void rocketmq_recall_message(struct rocketmq_call *c)
     struct names names;
 
     if (in->recall[0] == '\0' || strlen(in->recall) > LIMIT_KEY) {
-        rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND, "this is no recall handle");
+        rocketmq_refuse(c, CODE_MESSAGE_NOT_FOUND, "the recall handle is not valid");
         return;
     }
     r = call_alloc(&c->call, sizeof *r);
@@ -182,7 +182,9 @@ void rocketmq_recall_message(struct rocketmq_call *c)
         return;
     }
     if (names.topic.data == NULL) {
-        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "nothing is scheduled there");
+        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
+                        "a dead-letter topic has no scheduled "
+                        "messages");
         return;
     }
     r->queues = call_alloc(&c->call, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);

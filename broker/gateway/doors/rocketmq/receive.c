@@ -83,8 +83,11 @@ static void respond(struct rocketmq_call *c, Rmq__Message **messages, uint32_t c
 
     c->code = count > 0 ? CODE_OK : CODE_MESSAGE_NOT_FOUND;
     part.content_case = RMQ__RECEIVE_ANSWER__CONTENT_STATUS;
-    part.status = rocketmq_status(
-        c, c->code, slice_text(count > 0 ? "OK" : "no message came in this time"));
+    part.status =
+        rocketmq_status(c, c->code,
+                        slice_text(count > 0 ? "OK"
+                                             : "no message arrived before the "
+                                               "timeout"));
     whole = !c->call.arena->failed;
     for (uint32_t i = 0; i < count; i++) {
         whole = whole && messages[i] != NULL;
@@ -131,7 +134,7 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
                rocketmq_consumers_awaited(r->group.created_ms);
     }
     rocketmq_warn("the consumers of a group have different filters",
-                  "messages that none of them takes stay in the queue",
+                  "messages that match none of them stay in the queue",
                   r->group.names.topic, r->group.names.group);
     return true;
 }
@@ -397,7 +400,8 @@ static bool read_request(struct rocketmq_call *c, const struct names *names,
 
     if (lease_ms <= 0 || lease_ms > LIMIT_LEASE_MAX_MS) {
         rocketmq_refuse(c, CODE_ILLEGAL_INVISIBLE_TIME,
-                        "the invisible duration is up to 12 hours, and not 0");
+                        "the invisible duration must be more than 0 and at most 12 "
+                        "hours");
         return false;
     }
     if (!rocketmq_filter_read(c, in->filter, &r->filter)) {
@@ -434,7 +438,9 @@ void rocketmq_receive_message(struct rocketmq_call *c)
     }
     c->state = r;
     if (in->group == NULL || in->queue == NULL) {
-        rocketmq_refuse(c, CODE_BAD_REQUEST, "a group and a message queue are needed");
+        rocketmq_refuse(c, CODE_BAD_REQUEST,
+                        "a group and a message queue are "
+                        "required");
         return;
     }
     c->log_topic = in->queue->topic;

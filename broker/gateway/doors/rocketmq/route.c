@@ -90,11 +90,11 @@ static void on_looked(void *ctx, const struct op_reply *reply)
         }
         l->found(c, reply);
     } else if (l->names.topic.data == NULL) {
-        rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "there are no dead letters of it");
+        rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
     } else {
         rocketmq_refuse(
             c, CODE_TOPIC_NOT_FOUND,
-            "there is no such topic: make it with 'holdfast topic create %.*s'",
+            "there is no such topic: create it with 'holdfast topic create %.*s'",
             (int)l->names.topic.len, (const char *)l->names.topic.data);
     }
 }

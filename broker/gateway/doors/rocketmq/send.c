@@ -222,7 +222,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
     struct sending *s;
 
     if (in->n_messages == 0 || in->n_messages > LIMIT_BATCH) {
-        rocketmq_refuse(c, CODE_BAD_REQUEST, "a send has 1 to %u messages",
+        rocketmq_refuse(c, CODE_BAD_REQUEST, "a send must have 1 to %u messages",
                         LIMIT_BATCH);
         return;
     }
@@ -231,7 +231,9 @@ void rocketmq_send_message(struct rocketmq_call *c)
         return;
     }
     if (s->names.topic.data == NULL) {
-        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "nobody sends to the dead letters");
+        rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
+                        "messages cannot be sent to a "
+                        "dead-letter topic");
         return;
     }
     s->entries = call_alloc(&c->call, in->n_messages * sizeof *s->entries);
@@ -243,7 +245,9 @@ void rocketmq_send_message(struct rocketmq_call *c)
         struct message_refusal refusal;
 
         if (!same_topic(in->messages[0], in->messages[i])) {
-            rocketmq_refuse(c, CODE_ILLEGAL_TOPIC, "a send is of one topic");
+            rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
+                            "all messages of a send must have "
+                            "the same topic");
             return;
         }
         if (!rocketmq_message_read(c, in->messages[i], &s->entries[i], &refusal)) {

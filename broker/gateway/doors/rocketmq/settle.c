@@ -43,7 +43,7 @@ static void note(struct acking *a, size_t place, Rmq__Status *status)
         a->why = status->message;
     } else {
         a->code = CODE_MULTIPLE_RESULTS;
-        a->why = "some entries ended otherwise than others";
+        a->why = "the entries have different results";
     }
 }
 
@@ -102,7 +102,7 @@ static bool prepare(struct rocketmq_call *c, struct acking *a)
         if (!rocketmq_handle_read(c, in->entries[i]->receipt, &a->handles[i])) {
             note(a, i,
                  rocketmq_status(c, CODE_INVALID_RECEIPT,
-                                 slice_text("this is no receipt handle")));
+                                 slice_text("the receipt handle is not valid")));
         }
     }
     return true;
@@ -115,7 +115,9 @@ void rocketmq_ack_message(struct rocketmq_call *c)
     size_t n = in->n_entries;
 
     if (n == 0 || n > LIMIT_BATCH || in->group == NULL) {
-        rocketmq_refuse(c, CODE_BAD_REQUEST, "an ack has a group and 1 to %u entries",
+        rocketmq_refuse(c, CODE_BAD_REQUEST,
+                        "an ack must have a group and 1 to %u "
+                        "entries",
                         LIMIT_BATCH);
         return;
     }
@@ -149,7 +151,7 @@ static void settle_one(struct rocketmq_call *c, const Rmq__Resource *topic,
         return;
     }
     if (!rocketmq_handle_read(c, receipt, &handle)) {
-        rocketmq_refuse(c, CODE_INVALID_RECEIPT, "this is no receipt handle");
+        rocketmq_refuse(c, CODE_INVALID_RECEIPT, "the receipt handle is not valid");
         return;
     }
     entry->receipt = handle.receipt;
@@ -190,7 +192,7 @@ void rocketmq_change_invisible_duration(struct rocketmq_call *c)
     }
     if (ms < 0 || ms > (failed ? LIMIT_DELAY_HARD_MS : LIMIT_LEASE_MAX_MS)) {
         rocketmq_refuse(c, CODE_ILLEGAL_INVISIBLE_TIME,
-                        "the invisible duration is up to 12 hours");
+                        "the invisible duration can be at most 12 hours");
         return;
     }
     entry->delay = (struct optional_ms){true, ms};

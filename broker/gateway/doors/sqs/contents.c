@@ -109,7 +109,7 @@ static bool check_name(const char *name, struct sqs_refusal *refusal)
         if ((at < 0x80 && strchr("_-.", at) == NULL && isalnum(at) == 0) ||
             (at >= 0xc0 && !is_letter(name + i))) {
             return wrong(refusal, name,
-                         "may have letters, digits, _ - and . in its name");
+                         "can contain only letters, digits, _ - and . in its name");
         }
     }
     return true;
@@ -175,7 +175,7 @@ static bool read_items(struct sqs_call *c, const json_t *map, bool system,
         if (system && strcmp(name, "AWSTraceHeader") != 0) {
             return wrong(
                 refusal, name,
-                "is no message system attribute: AWSTraceHeader is the only one");
+                "is not a message system attribute: only AWSTraceHeader is supported");
         }
         if ((!system && !check_name(name, refusal)) ||
             !read_item(c, name, value, &items[*count], refusal)) {

@@ -309,7 +309,7 @@ static bool read_attempt(struct sqs_call *c, uint8_t hash[SECRET_HASH_BYTES],
 
     if (id.len > 128) {
         return sqs_fault_value(refusal, id, "ReceiveRequestAttemptId",
-                               "It has up to 128 characters.");
+                               "It can have at most 128 characters.");
     }
     if (id.len > 0 && c->fifo) {
         secret_hmac(c->queue, id, hash);

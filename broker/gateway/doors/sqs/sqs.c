@@ -124,7 +124,7 @@ static bool read_input(struct sqs_call *c, const char **name,
                        : json_read(c->call.http->body, JSON_ALLOW_NUL, &where);
         if (!json_is_object(c->input)) {
             return sqs_fault_set(
-                refusal, FAULT_UNREADABLE, "the body is no JSON object%s%s",
+                refusal, FAULT_UNREADABLE, "the body is not a JSON object%s%s",
                 c->input == NULL ? ": " : "", c->input == NULL ? where.text : "");
         }
         return true;

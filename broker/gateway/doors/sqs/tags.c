@@ -30,14 +30,15 @@ bool sqs_tags_write(const json_t *tags, struct pairs *labels,
             json_string_length(value) > VALUE_BYTES || is_setting(slice_text(key))) {
             return sqs_fault_set(
                 refusal, FAULT_VALUE,
-                "a tag has a key of 1 to 128 characters that does not begin "
-                "with aws:, and a value of up to 256: %.64s",
+                "a tag needs a key of 1 to 128 characters that does not begin with "
+                "aws:, and a value of at most 256: %.64s",
                 key);
         }
         pairs_text(labels, key, sqs_slice(value));
     }
     return json_object_size(tags) <= TAGS ||
-           sqs_fault_set(refusal, FAULT_VALUE, "a queue has %u tags at most", TAGS);
+           sqs_fault_set(refusal, FAULT_VALUE, "a queue can have at most %u tags",
+                         TAGS);
 }
 
 json_t *sqs_tags_show(const struct op_queue_info *queue)
@@ -91,7 +92,7 @@ static void tag_shown(void *ctx, const struct op_reply *reply)
 
     (void)json_object_update(present, (json_t *)(uintptr_t)tags);
     if (json_object_size(present) > TAGS) {
-        sqs_refuse_with(c, FAULT_VALUE, "a queue has %u tags at most", TAGS);
+        sqs_refuse_with(c, FAULT_VALUE, "a queue can have at most %u tags", TAGS);
     } else if (!sqs_tags_write(tags, &labels, &refusal)) {
         pairs_drop(&labels);
         sqs_refuse(c, &refusal);
@@ -125,7 +126,7 @@ void sqs_untag_queue(struct sqs_call *c)
 
         if (name == NULL || is_setting(slice_text(name)) || i >= TAGS) {
             pairs_drop(&labels);
-            sqs_refuse_with(c, FAULT_VALUE, "TagKeys must be the keys of tags");
+            sqs_refuse_with(c, FAULT_VALUE, "TagKeys must be a list of tag keys");
             return;
         }
         pairs_nil(&labels, name);
