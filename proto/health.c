@@ -26,32 +26,31 @@ void health_sentence(const struct health *h, char *out, size_t size)
     if (!health_serves(h)) {
         (void)snprintf(
             out, size,
-            "NO SERVICE: %" PRIu32 " of %" PRIu32 " voting nodes work, %" PRIu32
-            " are needed: start the others; if their disks are lost for good, "
-            "see 'holdfastd --rescue'",
+            "NO SERVICE: %" PRIu32 " of %" PRIu32 " voting nodes are healthy, %" PRIu32
+            " "
+            "are needed: start the others; if their disks are permanently lost, see "
+            "'holdfastd --rescue'",
             h->working, h->voters, majority(h));
     } else if (h->working < h->voters && spare == 0) {
-        (void)snprintf(
-            out, size,
-            "DEGRADED: %" PRIu32 " of %" PRIu32
-            " voting nodes work: one more that fails stops service: start the "
-            "others",
-            h->working, h->voters);
-    } else if (h->working < h->voters) {
         (void)snprintf(out, size,
                        "DEGRADED: %" PRIu32 " of %" PRIu32
-                       " voting nodes work: %" PRIu32
-                       " more may fail before service stops: start the others",
+                       " voting nodes are healthy: one more "
+                       "failure stops service: start the others",
+                       h->working, h->voters);
+    } else if (h->working < h->voters) {
+        (void)snprintf(out, size,
+                       "DEGRADED: %" PRIu32 " of %" PRIu32 " voting nodes are healthy: "
+                       "%" PRIu32 " more may fail without stopping service: start the "
+                       "others",
                        h->working, h->voters, spare);
     } else if (h->voters == 1) {
         (void)snprintf(
             out, size,
-            "DEGRADED: only 1 node votes: service stops when it fails: add two "
-            "more ('holdfast cluster add ID')");
+            "DEGRADED: only 1 node votes: service stops if it fails: add two more "
+            "('holdfast cluster add ID')");
     } else if (spare == 0) {
         (void)snprintf(out, size,
-                       "DEGRADED: only %" PRIu32
-                       " nodes vote: service stops when one of "
+                       "DEGRADED: only %" PRIu32 " nodes vote: service stops if one of "
                        "them fails: add another ('holdfast cluster add ID')",
                        h->voters);
     } else {

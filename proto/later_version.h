@@ -12,13 +12,15 @@
 #define HF_PROTO_LATER_VERSION_H
 
 /* Follows the name of what was read and a colon, or " was ". */
-#define LATER_VERSION        LATER_VERSION_WHY ": " LATER_VERSION_REMEDY
-#define LATER_VERSION_WHY    "written by a later version of holdfastd"
-#define LATER_VERSION_REMEDY "start that one; nothing is damaged, remove nothing"
+#define LATER_VERSION     LATER_VERSION_WHY ": " LATER_VERSION_REMEDY
+#define LATER_VERSION_WHY "written by a later version of holdfastd"
+#define LATER_VERSION_REMEDY                                                           \
+    "run that version; nothing is damaged, so do not "                                 \
+    "remove anything"
 /* The same of a version from so long ago that this one cannot read it any more. */
 #define EARLIER_VERSION                                                                \
-    "written by an earlier version of holdfastd than this one can read: start that "   \
-    "one, and upgrade from one release to the next; nothing is damaged, remove "       \
-    "nothing"
+    "written by an earlier version of holdfastd than this one can read: run that "     \
+    "version, and upgrade one release at a time; nothing is damaged, so do not "       \
+    "remove anything"
 
 #endif

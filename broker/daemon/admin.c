@@ -209,7 +209,7 @@ static void api_queues(struct admin *admin, struct MHD_Connection *connection,
         unsigned long n = strtoul(limit, NULL, 10);
 
         if (n < 1 || n > ADMIN_QUEUES_MAX) {
-            answer_text(a, MHD_HTTP_BAD_REQUEST, "limit must be in 1..1000");
+            answer_text(a, MHD_HTTP_BAD_REQUEST, "limit must be from 1 to 1000");
             return;
         }
         op.limit = (uint32_t)n;
@@ -238,7 +238,7 @@ static void answer_ready(struct admin *admin, struct answer *a)
         char text[300];
 
         snprintf(text, sizeof text, "ready%s%s",
-                 why[0] != '\0' ? ", but sends are refused: " : "", why);
+                 why[0] != '\0' ? ", but sends are rejected: " : "", why);
         answer_text(a, MHD_HTTP_OK, text);
     } else {
         answer_text(a, MHD_HTTP_SERVICE_UNAVAILABLE, why);
@@ -252,7 +252,7 @@ static void answer_path(struct admin *admin, struct MHD_Connection *connection,
         bool health = strcmp(path, "/healthz") == 0;
 
         answer_text(a, health ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE,
-                    "starting: the node loads its state");
+                    "starting: the node is loading its state");
     } else if (strcmp(path, "/healthz") == 0) {
         answer_text(a, MHD_HTTP_OK, "alive");
     } else if (strcmp(path, "/readyz") == 0) {
@@ -270,7 +270,7 @@ static void answer_path(struct admin *admin, struct MHD_Connection *connection,
     } else if (strcmp(path, "/api/queues") == 0) {
         api_queues(admin, connection, a);
     } else {
-        answer_text(a, MHD_HTTP_NOT_FOUND, "there is no such page: see /");
+        answer_text(a, MHD_HTTP_NOT_FOUND, "page not found: see /");
     }
 }
 
@@ -379,7 +379,7 @@ static enum MHD_Result admin_on_request(void *ctx, struct MHD_Connection *connec
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 &&
         strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         answer_text(&a, MHD_HTTP_METHOD_NOT_ALLOWED,
-                    "only GET and HEAD are known here");
+                    "only GET and HEAD are supported");
     } else {
         answer_path(ctx, connection, url, &a);
     }
@@ -449,7 +449,7 @@ static int admin_start_daemon(struct admin *a, const char *address, char *why,
         admin_on_visitor, a, MHD_OPTION_EXTERNAL_LOGGER,
         admin_on_error, NULL, MHD_OPTION_END);
     if (a->daemon == NULL) {
-        snprintf(why, size, "the HTTP daemon does not start");
+        snprintf(why, size, "cannot start the HTTP server");
         close(fd);
         return HF_E_IO;
     }
@@ -476,7 +476,7 @@ int admin_open(const char *address, struct admin **out, char *why, size_t size)
     }
     a->wake_fd = eventfd(0, EFD_CLOEXEC);
     if (a->wake_fd < 0 || uv_thread_create(&a->thread, admin_thread, a) != 0) {
-        snprintf(why, size, "no thread can be started");
+        snprintf(why, size, "cannot start a thread");
         rc = HF_E_IO;
         goto fail_daemon;
     }

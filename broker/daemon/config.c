@@ -204,7 +204,7 @@ static int finish_dev(struct config *c, struct config_error *error)
         SAY(c->data, "%s/holdfast-dev-XXXXXX", tmp);
         if (mkdtemp(c->data) == NULL) {
             return refuse(error, "a temporary directory for --dev", strerror(errno),
-                          "name a directory with --data");
+                          "specify a directory with --data");
         }
         c->temporary_data = true;
     }
@@ -224,13 +224,13 @@ static int read_secret(const char *option, const char *path, char *text,
     SAY(error->what, "%s %s", option, path);
     if (file == NULL) {
         SAY(error->why, "%s", strerror(errno));
-        SAY(error->remedy, "name a file that this user can read");
+        SAY(error->remedy, "specify a file that this user can read");
         return HF_E_INVALID_ARGUMENT;
     }
     if (fstat(fileno(file), &st) == 0 && S_ISREG(st.st_mode) &&
         (st.st_mode & S_IROTH) != 0) {
         fclose(file);
-        SAY(error->why, "everybody on this machine can read it");
+        SAY(error->why, "the file is readable by all users");
         SAY(error->remedy, "chmod 600 %s", path);
         return HF_E_INVALID_ARGUMENT;
     }
@@ -243,17 +243,17 @@ static int read_secret(const char *option, const char *path, char *text,
         return HF_E_INVALID_ARGUMENT;
     }
     if (strlen(text) != len || len == CONFIG_TEXT_BYTES - 1) {
-        SAY(error->why, "it holds more than 255 bytes, or a zero byte");
-        SAY(error->remedy, "write one line of text into it");
+        SAY(error->why, "the file is longer than 255 bytes or contains a zero byte");
+        SAY(error->remedy, "write one line of text to it");
         return HF_E_INVALID_ARGUMENT;
     }
     while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r')) {
         text[--len] = '\0';
     }
     if (len == 0) {
-        SAY(error->why, "it is empty");
+        SAY(error->why, "the file is empty");
         SAY(error->remedy,
-            "write one line of text into it, for instance from `openssl rand -hex 32`");
+            "write one line of text to it, for example from `openssl rand -hex 32`");
         return HF_E_INVALID_ARGUMENT;
     }
     return HF_OK;
@@ -299,8 +299,8 @@ static int finish_secret_file(struct config *c, const char *option, const char *
         return rc;
     }
     SAY(doubt.what, "%s %.400s", option, path);
-    SAY(doubt.why, "%s, which would count as a part of it", why);
-    SAY(doubt.remedy, "write one line of text into it, and nothing else%s",
+    SAY(doubt.why, "%s, which would become part of the secret", why);
+    SAY(doubt.remedy, "write one line of text to it, and nothing else%s",
         strcmp(option, "secret-file") == 0
             ? "; if the other nodes have the same file, see docs/options/secret-file.md"
             : "");
@@ -313,8 +313,8 @@ static int finish_secret(struct config *c, struct config_error *error)
 
     if (c->secret_file[0] != '\0') {
         if (c->secret[0] != '\0') {
-            return refuse(error, "secret and secret-file", "both are given",
-                          "leave one of them out");
+            return refuse(error, "secret and secret-file", "both are set",
+                          "remove one of them");
         }
         rc = finish_secret_file(c, "secret-file", c->secret_file, c->secret, error);
     }
@@ -325,8 +325,8 @@ static int finish_secret(struct config *c, struct config_error *error)
     if (rc == HF_OK && c->root_token[0] != '\0' &&
         (strlen(c->root_token) < LIMIT_TOKEN_MIN || strlen(c->root_token) > LIMIT_TOKEN)) {
         SAY(error->what, "root-token-file %s", c->root_token_file);
-        SAY(error->why, "its line has not 16 to 128 characters");
-        SAY(error->remedy, "make one with `openssl rand -hex 32`");
+        SAY(error->why, "the token must have 16 to 128 characters");
+        SAY(error->remedy, "create one with `openssl rand -hex 32`");
         return HF_E_INVALID_ARGUMENT;
     }
     return rc;
@@ -337,7 +337,7 @@ static int refuse_peers(const struct config *c, struct config_error *error,
 {
     SAY(error->what, "option peers = '%.200s'", c->peers);
     SAY(error->why, "%s", why);
-    SAY(error->remedy, "give every founding node once, this one included: "
+    SAY(error->remedy, "list every initial node once, including this one: "
                        "1@10.0.0.1:7401,2@10.0.0.2:7401,3@10.0.0.3:7401");
     return HF_E_INVALID_ARGUMENT;
 }
@@ -361,25 +361,26 @@ static int finish_peers(struct config *c, struct config_error *error)
         at = strchr(item, '@');
         if (at == NULL) {
             return refuse_peers(c, error,
-                                "an element has no @ between its node id and address");
+                                "an entry has no @ between the node id and the "
+                                "address");
         }
         *at = '\0';
         if (!unit_read_number(item, 1, CONFIG_NODE_MAX, &node)) {
-            return refuse_peers(c, error, "a node id is not a number in 1..65535");
+            return refuse_peers(c, error, "a node id is not a number from 1 to 65535");
         }
         if (strlen(at + 1) > LIMIT_ADDRESS ||
             !host_port_split(at + 1, 0, host, sizeof host, &port)) {
             return refuse_peers(c, error, "an address is not HOST:PORT");
         }
         if (c->peer_count == CONFIG_PEERS_MAX) {
-            return refuse_peers(c, error, "there are more than 16");
+            return refuse_peers(c, error, "more than 16 nodes are listed");
         }
         for (uint32_t i = 0; i < c->peer_count; i++) {
             if (c->peer_list[i].node == (uint64_t)node) {
-                return refuse_peers(c, error, "a node id stands there twice");
+                return refuse_peers(c, error, "a node id is listed twice");
             }
             if (strcmp(c->peer_list[i].address, at + 1) == 0) {
-                return refuse_peers(c, error, "an address stands there twice");
+                return refuse_peers(c, error, "an address is listed twice");
             }
         }
         c->peer_list[c->peer_count].node = (uint64_t)node;
@@ -388,7 +389,7 @@ static int finish_peers(struct config *c, struct config_error *error)
         self = self || node == c->node_id;
     }
     if (!self) {
-        return refuse_peers(c, error, "this node's own id is not among them");
+        return refuse_peers(c, error, "this node's own id is not listed");
     }
     return HF_OK;
 }
@@ -405,7 +406,7 @@ static int finish_addresses(struct config *c, struct config_error *error)
         if (address_has_port_0(all[i][1])) {
             SAY(error->what, "option %s = '%s'", all[i][0], all[i][1]);
             SAY(error->why, "port 0 is allowed only with --dev");
-            SAY(error->remedy, "give a port in 1..65535");
+            SAY(error->remedy, "specify a port from 1 to 65535");
             return HF_E_INVALID_ARGUMENT;
         }
     }
@@ -413,20 +414,22 @@ static int finish_addresses(struct config *c, struct config_error *error)
         strcmp(c->listen, c->http_listen) == 0 ||
         strcmp(c->peer_listen, c->http_listen) == 0) {
         return refuse(error, "options listen, peer-listen and http-listen",
-                      "two of them are the same address", "give each its own port");
+                      "two of them have the same address", "give each its own port");
     }
     if (c->advertise[0] == '\0') {
         if (host_is_wildcard(c->listen)) {
             return refuse(error, "option advertise",
-                          "listen names no address that a client could be told",
-                          "set advertise = HOST:PORT as clients reach this node");
+                          "listen is a wildcard address, which clients cannot "
+                          "connect to",
+                          "set advertise to the HOST:PORT at which clients reach "
+                          "this node");
         }
         memcpy(c->advertise, c->listen, sizeof c->advertise);
     }
     if (!address_is_loopback(c->listen) && !c->auth && !c->allow_insecure &&
         strcmp(c->tls_client_auth, "require") != 0) {
         SAY(error->what, "listening on %s", c->listen);
-        SAY(error->why, "other machines could reach this node and nobody has to log in");
+        SAY(error->why, "other machines could connect to this node without logging in");
         SAY(error->remedy,
             "set auth = yes and root-token-file, or tls-client-auth = require, listen on "
             "127.0.0.1, or set allow-insecure = yes");
@@ -436,7 +439,7 @@ static int finish_addresses(struct config *c, struct config_error *error)
         if (!address_is_loopback(open[i]) && c->secret[0] == '\0' && !c->allow_insecure) {
             SAY(error->what, "listening on %s", open[i]);
             SAY(error->why,
-                "other machines could reach this node and there is no secret");
+                "other machines could connect to this node, and no secret is set");
             SAY(error->remedy,
                 "set secret-file (the same secret on all nodes), listen on "
                 "127.0.0.1, or set allow-insecure = yes");
@@ -463,13 +466,13 @@ static int finish_timing(struct config *c, struct config_error *error)
             c->heartbeat_ms, c->election_ms);
         SAY(error->why, "one lost heartbeat could cause an election");
         SAY(error->remedy,
-            "keep election-ms at 3 times heartbeat-ms or more; 10 times is usual");
+            "set election-ms to at least 3 times heartbeat-ms; 10 times is typical");
         return HF_E_INVALID_ARGUMENT;
     }
     if (c->disk_stop_bytes > c->disk_refuse_bytes) {
         return refuse(error, "options disk-stop-bytes and disk-refuse-bytes",
-                      "the node would stop before it refuses sends",
-                      "make disk-refuse-bytes the larger one");
+                      "the node would stop before it starts to reject sends",
+                      "set disk-refuse-bytes higher than disk-stop-bytes");
     }
     return HF_OK;
 }
@@ -478,8 +481,8 @@ int config_offline(const struct config *c, struct config_error *error)
 {
     return c->data[0] != '\0'
                ? HF_OK
-               : refuse(error, "option data", "it is not given",
-                        "name the data directory: --data DIR");
+               : refuse(error, "option data", "not set",
+                        "specify the data directory with --data DIR");
 }
 
 /* Beside the data directory, which may be a disk's mount point. Data that nobody keeps needs
@@ -519,7 +522,8 @@ static int finish_gateways(const struct config *c, struct config_error *error)
     (void)snprintf(why, sizeof why, "'%.*s' is not an IP address or network",
                    (int)entry.len, (const char *)entry.data);
     return refuse(error, "option trusted-gateways", why,
-                  "give a list without names or ports, such as 127.0.0.1,10.0.4.0/24");
+                  "specify a list without host names or ports, such as "
+                  "127.0.0.1,10.0.4.0/24");
 }
 
 int config_finish(struct config *c, struct config_error *error)
@@ -527,13 +531,14 @@ int config_finish(struct config *c, struct config_error *error)
     int rc = HF_OK;
 
     if (!c->dev && !option_given(c, "node-id")) {
-        return refuse(error, "option node-id", "it is not given",
-                      "set it to a number in 1..65535, or start one node with --dev");
+        return refuse(error, "option node-id", "not set",
+                      "set it to a number from 1 to 65535, or start a single node "
+                      "with --dev");
     }
     if (!c->dev && c->data[0] == '\0') {
         return refuse(
-            error, "option data", "it is not given",
-            "name the directory for log and state, or start one node with --dev");
+            error, "option data", "not set",
+            "specify the data directory, or start a single node with --dev");
     }
     finish_member_file(c);
     for (size_t i = 0; i < sizeof c->doubts / sizeof c->doubts[0]; i++) {
@@ -557,9 +562,9 @@ int config_finish(struct config *c, struct config_error *error)
         rc = finish_dev(c, error);
     }
     if (rc == HF_OK && c->peers[0] == '\0') {
-        rc = refuse(error, "option peers", "it is not given",
-                    "give every founding node, this one included: ID@HOST:PORT,... ; "
-                    "or start one node with --dev");
+        rc = refuse(error, "option peers", "not set",
+                    "list every initial node, including this one, as "
+                    "ID@HOST:PORT,... or start a single node with --dev");
     }
     return rc == HF_OK ? finish_peers(c, error) : rc;
 }
@@ -619,7 +624,7 @@ void config_tell(const struct config *c, FILE *out)
 
     if (!c->temporary_data) {
         fprintf(out, "holdfastd: data: %s: %s\n", c->data,
-                config_has_data(c) ? "it holds data" : "it is empty: this is a new node");
+                config_has_data(c) ? "contains data" : "empty, so this is a new node");
     }
     while (*at != '\0') {
         size_t len = strcspn(at, "\n");

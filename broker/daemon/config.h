@@ -33,95 +33,106 @@
  * option_row). An empty default means: none. */
 #define CONFIG_OPTIONS(X)                                                              \
     X(node_id, "node-id", NUMBER, "", 1, CONFIG_NODE_MAX, false,                       \
-      "number of this node, unique in its cluster and never used again")               \
+      "ID of this node; must be unique in the cluster")               \
     X(data, "data", PATH, "", 1, CONFIG_PATH_BYTES - 1, false,                         \
-      "directory of log and state; one node's alone")                                  \
+      "directory for the log and the state; each node needs its own")                                  \
     X(listen, "listen", ADDRESS, "127.0.0.1:7400", 0, 0, false,                        \
-      "where clients connect to", .may_have_port_0 = true)                             \
+      "address for client connections", .may_have_port_0 = true)                             \
     X(peer_listen, "peer-listen", ADDRESS, "127.0.0.1:7401", 0, 0, false,              \
-      "where the other nodes connect to", .may_have_port_0 = true)                     \
+      "address for connections from other nodes", .may_have_port_0 = true)                     \
     X(http_listen, "http-listen", ADDRESS, "127.0.0.1:7402", 0, 0, false,              \
-      "health, metrics and console; `off` for none",                                   \
+      "address for health checks, metrics and the status page; `off` disables it",                                   \
       .may_be_off = true, .may_have_port_0 = true)                                     \
     X(gateway_listen, "gateway-listen", ADDRESS, "127.0.0.1:7480", 0, 0, false,        \
-      "where the gateway listens that --dev starts too; `off` for none",               \
+      "address of the gateway that --dev starts; `off` disables it",               \
       .may_be_off = true, .may_have_port_0 = true)                                     \
     X(advertise, "advertise", ADDRESS, "", 0, 0, false,                                \
-      "client address told to others; none = the value of listen")                     \
+      "address at which clients reach this node; defaults to the value of listen")                     \
     X(peers, "peers", PEERS, "", 0, CONFIG_LIST_BYTES - 1, false,                      \
-      "the founding nodes, this one included: ID@HOST:PORT,... with peer addresses")   \
+      "the initial nodes, including this one, with their peer addresses: " \
+      "ID@HOST:PORT,...")   \
     X(bootstrap, "bootstrap", FLAG, "no", 0, 1, false,                                 \
-      "may found the cluster when the disks of all peers are empty")                   \
+      "allow this node to create the cluster if the disks of all peers are empty")                   \
     X(member_file, "member-file", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,           \
-      "file that keeps a former member from founding a cluster; none = the value of "  \
-      "data with .member")                                                             \
+      "file that stops a former member from bootstrapping a new cluster; defaults " \
+      "to the value of data plus .member")                                                             \
     X(cluster, "cluster", TEXT, "holdfast", 1, 64, false,                              \
-      "name of the cluster; nodes of another name are refused")                        \
+      "name of the cluster; nodes with a different name are rejected")                        \
     X(secret, "secret", TEXT, "", 0, CONFIG_TEXT_BYTES - 1, false,                     \
-      "shared by the nodes of a cluster, proves membership; better: secret-file")      \
+      "shared secret that authenticates nodes to each other; prefer secret-file")      \
     X(secret_file, "secret-file", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,           \
-      "file that holds the secret; not readable by others")                            \
+      "file that contains the secret; must not be world-readable")                            \
     X(auth, "auth", FLAG, "no", 0, 1, false,                                           \
-      "clients must log in; what they may do is granted by holdfast user grant")       \
+      "require clients to log in; grant permissions with holdfast user grant")       \
     X(root_token_file, "root-token-file", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,   \
-      "file with a token that may do everything on this node, for the first users")    \
+      "file with a token that has all permissions on this node, for creating the " \
+      "first users")    \
     X(trusted_gateways, "trusted-gateways", TEXT, "", 0, CONFIG_TEXT_BYTES - 1, true,  \
-      "addresses or networks of the gateways whose clients the audit log may name")    \
+      "addresses or networks of gateways that are trusted to report client " \
+      "addresses for the audit log")    \
     X(tls_cert, "tls-cert", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,                 \
-      "certificate of this node for clients, in PEM; switches TLS on at listen")       \
+      "certificate for client connections, in PEM format; enables TLS on listen")       \
     X(tls_key, "tls-key", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,                   \
-      "private key of tls-cert; not readable by others")                               \
+      "private key of tls-cert; must not be world-readable")                               \
     X(tls_ca, "tls-ca", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,                     \
-      "authorities of clients' certificates, in PEM")                                  \
+      "CA certificates for verifying clients, in PEM format")                                  \
     X(tls_client_auth, "tls-client-auth", CHOICE, "none", 0, 0, false,                 \
-      "none, request or require: whether clients must show a certificate of tls-ca",   \
+      "whether clients must present a certificate signed by tls-ca: none, request " \
+      "or require",   \
       .words = "none, request, require")                                               \
     X(peer_tls_cert, "peer-tls-cert", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,       \
-      "certificate for other nodes, in PEM; switches TLS on between nodes")            \
+      "certificate for connections between nodes, in PEM format; enables TLS " \
+      "between nodes")            \
     X(peer_tls_key, "peer-tls-key", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,         \
-      "private key of peer-tls-cert; not readable by others")                          \
+      "private key of peer-tls-cert; must not be world-readable")                          \
     X(peer_tls_ca, "peer-tls-ca", PATH, "", 0, CONFIG_PATH_BYTES - 1, false,           \
-      "authority of all nodes' certificates, in PEM")                                  \
+      "CA certificate for verifying other nodes, in PEM format")                                  \
     X(allow_insecure, "allow-insecure", FLAG, "no", 0, 1, false,                       \
-      "listen beyond loopback without a secret or logins all the same")                \
+      "allow listening on non-loopback addresses without a secret or logins")                \
     X(profile, "profile", CHOICE, "default", 0, 0, false,                              \
-      "default or calm: timing for a local network, or for a slow or busy one",        \
+      "timing preset: default for a local network, or calm for a slow or busy one",        \
       .words = "default, calm")                                                        \
     X(election_ms, "election-ms", MS, "", 100, 60000, false,                           \
-      "silence of the leader after which another is elected; none = by profile, 300 "  \
-      "or 1000")                                                                       \
+      "time without contact from the leader before an election starts; defaults to " \
+      "300 or 1000 ms, depending on profile")                                                                       \
     X(heartbeat_ms, "heartbeat-ms", MS, "", 10, 20000, false,                          \
-      "between two signs of life of the leader; none = by profile, 30 or 100")         \
+      "interval between the leader's heartbeats; defaults to 30 or 100 ms, " \
+      "depending on profile")         \
     X(checkpoint_bytes, "checkpoint-bytes", BYTES, "128MiB", CONFIG_MIB, CONFIG_TIB,   \
-      false, "log written before it is cut at a checkpoint")                           \
+      false, "amount of log to write between checkpoints")                           \
     X(trailing_bytes, "trailing-bytes", BYTES, "64MiB", 0, CONFIG_TIB, false,          \
-      "log kept behind a checkpoint for followers that lag")                           \
+      "amount of log to keep before a checkpoint, for followers that lag")                           \
     X(compare_ms, "compare-ms", MS, "24h", 0, 31536000000ll, false,                    \
-      "between two comparisons of the whole state with that of the other nodes; 0 = "  \
+      "interval between comparisons of the whole state with the other nodes; 0 = " \
       "never")                                                                         \
     X(cache_bytes, "cache-bytes", BYTES, "32MiB", CONFIG_MIB, CONFIG_TIB, false,       \
-      "log entries kept in memory")                                                    \
+      "size of the in-memory cache of log entries")                                                    \
     X(map_bytes, "map-bytes", BYTES, "1TiB", 16 * CONFIG_MIB, 64 * CONFIG_TIB, false,  \
-      "address space of the store; a bound, not a reservation")                        \
+      "maximum size of the store; uses address space, not memory or disk")                        \
     X(quota_bytes, "quota-bytes", BYTES, "0", 0, 64 * CONFIG_TIB, false,               \
-      "size of the store above which sends are refused; 0 = none")                     \
+      "store size above which sends are rejected; 0 = no limit")                     \
     X(disk_refuse_bytes, "disk-refuse-bytes", BYTES, "256MiB", 0, CONFIG_TIB, false,   \
-      "free space below which sends are refused and leadership is handed over")        \
+      "free disk space below which sends are rejected and leadership is transferred")        \
     X(disk_stop_bytes, "disk-stop-bytes", BYTES, "64MiB", 0, CONFIG_TIB, false,        \
-      "free space below which the node stops")                                         \
+      "free disk space below which the node stops")                                         \
     X(max_connections, "max-connections", NUMBER, "10000", 1, LIMIT_CONNECTIONS, true, \
-      "client connections at the same time")                                           \
+      "maximum number of client connections")                                           \
     X(connections_per_address, "max-connections-per-address", NUMBER, "0", 0,          \
-      LIMIT_CONNECTIONS, true, "client connections from one address; 0 = no limit")    \
+      LIMIT_CONNECTIONS, true, "maximum number of client connections from one " \
+                               "address; 0 = no limit")    \
     X(connections_per_user, "max-connections-per-user", NUMBER, "0", 0,                \
-      LIMIT_CONNECTIONS, true, "client connections of one user; 0 = no limit")         \
+      LIMIT_CONNECTIONS, true, "maximum number of client connections of one user; " \
+                               "0 = no limit")         \
     X(requests_per_second, "max-requests-per-second", NUMBER, "0", 0, 10000000, true,  \
-      "of one user, or of one address without logins; 0 = no limit")                   \
+      "maximum request rate per user, or per address if logins are off; 0 = no " \
+      "limit")                   \
     X(unsent_bytes, "max-unsent-bytes", BYTES, "1GiB", 16 * CONFIG_MIB, CONFIG_TIB,    \
-      true, "answers that clients have not taken yet, of all connections")             \
+      true, "maximum size of the responses that clients have not read yet, over " \
+            "all connections")             \
     X(auto_rejoin, "auto-rejoin", FLAG, "yes", 0, 1, false,                            \
-      "as leader, replace a member that comes back with an empty disk")                \
-    X(log_level, "log-level", CHOICE, "info", 0, 0, true, "debug, info, warn or error", \
+      "automatically add a member again when it returns with an empty disk")                \
+    X(log_level, "log-level", CHOICE, "info", 0, 0, true, "minimum severity to log: debug, " \
+                                                          "info, warn or error", \
       .words = "debug, info, warn, error")
 
 /* Storage of a kind. */

@@ -41,7 +41,7 @@ static int take_variable(struct config *c, const char *pair, struct config_error
             return config_set(c, options[i].name, equals + 1, origin, error);
         }
     }
-    config_note(c, "%s names no option and is ignored: see --help", origin);
+    config_note(c, "ignoring %s, which is not an option: see --help", origin);
     return HF_OK;
 }
 

@@ -129,15 +129,15 @@ static int choose_data(struct line *l, struct config_error *error)
     }
     if (stat(l->before, &st) == 0 && S_ISDIR(st.st_mode)) {
         config_note(l->config,
-                    "%s: data: the directory '%s' is there, so it is used: rename it "
-                    "while the node does not run, and write its new name",
+                    "%s: data: using the existing directory '%s': rename it while "
+                    "the node is stopped, and set data to its new name",
                     l->origin, l->before);
         l->value = l->before;
         return HF_OK;
     }
     return odd ? refuse_line(l, l->value,
-                             "the directory's name would have a quote, an invisible "
-                             "character, or bytes that are no UTF-8",
+                             "the directory name contains a quote, an invisible "
+                             "character or invalid UTF-8",
                              "type the line again, and save the file as UTF-8", error)
                : HF_OK;
 }
@@ -148,12 +148,12 @@ static void doubt(struct line *l)
 
     (void)snprintf(d->what, sizeof d->what, "%.300s: option %s", l->origin, l->name);
     (void)snprintf(d->why, sizeof d->why,
-                   "quotes, a comment or an invisible character would be a part of the "
-                   "value, which is taken literally");
+                   "the value is taken literally, so quotes, a comment or an "
+                   "invisible character would become part of it");
     (void)snprintf(
         d->remedy, sizeof d->remedy,
-        "leave them out; if the other nodes have them, give the same text with "
-        "the flag --%s",
+        "remove them; if the other nodes have them too, pass the same text with the "
+        "flag --%s",
         l->name);
 }
 
@@ -182,8 +182,11 @@ static int set_line(struct line *l, struct config_error *error)
 
     if (strcmp(l->name, "peers") == 0 &&
         count_nodes(l->value) < count_nodes(l->before)) {
-        return refuse_line(l, l->before, "what stands behind the ; would be a comment",
-                           "part the nodes with commas, or begin the comment with #",
+        return refuse_line(l, l->before,
+                           "the text after the ; would be treated as a "
+                           "comment",
+                           "separate the nodes with commas, or begin the comment "
+                           "with #",
                            error);
     }
 
@@ -191,8 +194,8 @@ static int set_line(struct line *l, struct config_error *error)
         return rc;
     }
     if (!kept && l->value != l->before && begins_foreign_quote(l->value)) {
-        return refuse_line(l, l->value, "its quotes are those of a word processor",
-                           "write \", or no quotes", error);
+        return refuse_line(l, l->value, "the value has typographic quotes",
+                           "use \" or no quotes", error);
     }
     rc = config_set(l->config, l->name, kept ? l->before : l->value, l->origin, error);
     if (rc == HF_OK && cluster && !kept && other) {
@@ -222,8 +225,8 @@ static int read_line(struct line *l, char *text, char *before,
         return HF_OK;
     }
     if (equals == NULL || strchr(before, '=') == NULL) {
-        return refuse_line(l, name, "it is not of the form name = value",
-                           "write `name = value`, or # before a comment", error);
+        return refuse_line(l, name, "the line is not of the form name = value",
+                           "write `name = value`, or begin a comment with #", error);
     }
     *equals = '\0';
     l->name = invisible_trim(name);
@@ -242,8 +245,7 @@ static void note_again(const struct line *l, unsigned number, unsigned *lines)
     for (size_t i = 0; l->name != NULL && i < count; i++) {
         if (strcmp(options[i].name, l->name) == 0) {
             if (lines[i] != 0) {
-                config_note(l->config,
-                            "%s: %s is given again: this counts, not line %u",
+                config_note(l->config, "%s: %s is set again, which overrides line %u",
                             l->origin, l->name, lines[i]);
             }
             lines[i] = number;
@@ -267,11 +269,11 @@ static int read_lines(struct config *c, const char *path, struct text_file *file
 
         (void)snprintf(origin, sizeof origin, "%s:%u", path, number);
         if (before == NULL) {
-            return refuse_line(&l, "", "out of memory", "free some", error);
+            return refuse_line(&l, "", "out of memory", "free some memory", error);
         }
         rc = strlen(text) == len
                  ? read_line(&l, text, before, error)
-                 : refuse_line(&l, text, "it has a zero byte, so it is no text",
+                 : refuse_line(&l, text, "not a text file (it contains a zero byte)",
                                "save the file as UTF-8", error);
         note_again(&l, number, lines);
         free(before);
@@ -287,7 +289,7 @@ int config_load(struct config *c, const char *path, struct config_error *error)
 
     if (in == NULL) {
         file.input.why = strerror(errno);
-        file.input.remedy = "name a file that this user can read";
+        file.input.remedy = "specify a file that this user can read";
         rc = HF_E_IO;
     } else if (!text_file_read(&file, in, FILE_MAX)) {
         rc = HF_E_IO;

@@ -33,14 +33,12 @@ static const struct option_command commands[] = {
     {"check-backup", CONFIG_CHECK_BACKUP, "FILE",
      "read a whole backup, report whether it can be restored, and exit"},
     {"rescue", CONFIG_RESCUE, NULL,
-     "after a majority is lost for good, turn the data directory of the last survivor "
-     "into "
-     "that of a new cluster, and exit; without --confirm, only show what it holds and "
-     "what "
-     "may be lost"},
-    {"confirm", CONFIG_COMMAND_CONFIRM, NULL, "with --rescue: do it"},
+     "after a majority is permanently lost, start a new cluster from the data "
+     "directory of the last surviving node, and exit; without --confirm, only show "
+     "what it holds and what may be lost"},
+    {"confirm", CONFIG_COMMAND_CONFIRM, NULL, "with --rescue: perform the rescue"},
     {"without-log", CONFIG_COMMAND_WITHOUT_LOG, NULL,
-     "with --rescue: use the state alone, because the log is damaged"},
+     "with --rescue: use only the state, because the log is damaged"},
     {"json", CONFIG_COMMAND_JSON, NULL,
      "print the result of --restore, --check-backup or --rescue as one JSON object"},
     {"help", CONFIG_HELP, NULL, "print this help, and exit"},
@@ -62,15 +60,15 @@ static const char *const usages[] = {
 
 static const struct option_item signals[] = {
     {"SIGTERM",
-     "hand over leadership, finish pending requests, save the state, and exit"},
-    {"SIGHUP", "read the configuration file again"},
+     "transfer leadership, finish pending requests, save the state, and exit"},
+    {"SIGHUP", "reload the configuration file"},
     {0},
 };
 
 static const struct option_item exit_codes[] = {
     {"0", "clean shutdown"},
     {"1", "the node cannot continue; the last line of its log says why"},
-    {"2", "wrong usage"},
+    {"2", "invalid usage"},
     {0},
 };
 
@@ -121,11 +119,11 @@ void config_man_file(FILE *out)
     roff_section(out, "DESCRIPTION");
     roff_text(
         out,
-        "Lines of the form name = value. The value may stand in quotes. A # at the "
-        "start of a line or after a space begins a comment. Sizes may be written "
-        "64MiB, times 300ms, 5s or 2m. Flags of holdfastd(1) have the same names "
-        "and win over the file.");
-    roff_paragraph(out, "Check a change before the node is started anew:");
+        "Each line has the form name = value. The value may be quoted. A # at the "
+        "start of a line or after a space begins a comment. Sizes can be written as "
+        "64MiB, and durations as 300ms, 5s or 2m. The flags of holdfastd(1) have the "
+        "same names and override the file.");
+    roff_paragraph(out, "Check a change before you restart the node:");
     roff_example(out, "holdfastd --config /etc/holdfast/holdfastd.conf --check-config");
     roff_section(out, "OPTIONS");
     option_man_rows(&config_table, "", out);

@@ -16,9 +16,9 @@ static void say(const char *text)
 static void on_missing_page(int number)
 {
     (void)number;
-    say("holdfast: the state cannot be read: its file is cut off, or the disk fails: "
-        "check "
-        "the disk, then remove the data directory: the other nodes fill it again\n");
+    say("holdfast: the state cannot be read: its file is truncated, or the disk is "
+        "failing: check the disk, then remove the data directory; the node will "
+        "resync from the others\n");
     _exit(1);
 }
 
@@ -26,11 +26,9 @@ static void on_missing_page(int number)
 static void on_fault(int number)
 {
     (void)number;
-    say("holdfast: the process has crashed: by a fault of the program, or because the "
-        "state "
-        "is damaged: start the node again; if it crashes again, remove the data "
-        "directory: "
-        "the other nodes fill it again\n");
+    say("holdfast: the process has crashed: the cause is a bug or a damaged state: "
+        "restart the node; if it crashes again, remove the data directory; the node "
+        "will resync from the others\n");
 }
 
 /* Unless somebody else, a sanitizer for one, takes care of it. */

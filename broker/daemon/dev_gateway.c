@@ -96,9 +96,11 @@ pid_t dev_gateway_start(struct config *config)
         return 0;
     }
     if (config->tls_cert[0] != '\0' || !installed_program("holdfast-gateway", path)) {
-        log_line(LOG_INFO, "server", "no gateway is started: %s",
-                 config->tls_cert[0] != '\0' ? "it would need the authority of tls-cert"
-                                             : "there is none beside this program");
+        log_line(LOG_INFO, "server", "not starting a gateway: %s",
+                 config->tls_cert[0] != '\0' ? "it would need the CA certificate for "
+                                               "tls-cert"
+                                             : "holdfast-gateway was not found next "
+                                               "to this program");
         return 0;
     }
     if (!config->ports_chosen) { /* otherwise stdout is for the report of the ports */
@@ -120,7 +122,7 @@ pid_t dev_gateway_start(struct config *config)
         become_gateway(argv, parent);
     }
     if (gateway < 0) {
-        log_line(LOG_WARN, "server", "no gateway is started: %s", strerror(errno));
+        log_line(LOG_WARN, "server", "not starting a gateway: %s", strerror(errno));
         return 0;
     }
     return gateway;

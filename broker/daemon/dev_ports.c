@@ -51,7 +51,7 @@ int dev_ports_choose(struct config *c, struct config_error *error)
             (void)snprintf(error->what, sizeof error->what,
                            "choosing a port for %.200s", address);
             (void)snprintf(error->remedy, sizeof error->remedy,
-                           "give an address of this machine, such as 127.0.0.1:0");
+                           "specify an address of this machine, such as 127.0.0.1:0");
             return HF_E_IO;
         }
         c->ports_chosen = true;

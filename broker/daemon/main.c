@@ -62,7 +62,7 @@ int main(int argc, char **argv)
             rmdir(config.data);
         }
         certificates_done(&certificates);
-        printf("holdfastd: the configuration is sound\n");
+        printf("holdfastd: the configuration is valid\n");
         config_tell(&config, stdout);
         return 0;
     }

@@ -37,7 +37,7 @@ static void print_json(json_t *object)
 static int done(void)
 {
     if (fflush(stdout) != 0) {
-        log_fatal("output", "stdout cannot be written", "check where it goes");
+        log_fatal("output", "cannot write to stdout", "check where it is redirected");
         return 1;
     }
     return 0;
@@ -82,7 +82,7 @@ int offline_check_backup(const struct config *c)
 {
     struct raftlog_backup b;
     struct shown s;
-    char why[WHY_BYTES] = "out of memory: free some: try again";
+    char why[WHY_BYTES] = "out of memory: free some memory and try again";
     struct progress line;
     const struct raftlog_progress progress = {progress_report, &line};
     int rc;
@@ -98,8 +98,8 @@ int offline_check_backup(const struct config *c)
         return done();
     }
     s = show(&b);
-    printf("%s is whole: the state of cluster \"%s\" (%s) at index %" PRIu64
-           ", term %" PRIu64 ", as node %" PRIu64 " wrote it at %s, digest %s\n",
+    printf("%s is intact: the state of cluster \"%s\" (%s) at index %" PRIu64 ", term "
+           "%" PRIu64 ", written by node %" PRIu64 " at %s, digest %s\n",
            c->restore, b.cluster, s.id, b.index, b.term, b.node, s.when, s.digest);
     return done();
 }
@@ -108,7 +108,7 @@ int offline_restore(const struct config *c)
 {
     struct raftlog_backup b;
     struct shown s;
-    char why[WHY_BYTES] = "out of memory: free some: try again";
+    char why[WHY_BYTES] = "out of memory: free some memory and try again";
     struct progress line;
     const struct raftlog_progress progress = {progress_report, &line};
     int rc;
@@ -128,11 +128,15 @@ int offline_restore(const struct config *c)
     }
     s = show(&b);
     printf(
-        "%s holds the state of cluster \"%s\" (%s) at index %" PRIu64 ", term %" PRIu64
-        ",\nas node %" PRIu64 " wrote it at %s. Its digest is %s, as it should be.\n"
-        "It belongs to no cluster yet. Start a node on it with --bootstrap: it founds "
-        "a new cluster of\nitself alone; then start the other nodes with empty data "
-        "directories and take them in\nwith `holdfast cluster add ID`.\n",
+        "%s holds the state of cluster \"%s\" (%s) at index %" PRIu64 ", term "
+        "%" PRIu64 ",\n"
+        "written by node %" PRIu64 " at %s. Its digest is %s, which matches the "
+        "backup.\n"
+        "It belongs to no cluster yet. Start a node on it with --bootstrap to create "
+        "a new single-node\n"
+        "cluster. Then start the other nodes with empty data directories and add "
+        "them\n"
+        "with `holdfast cluster add ID`.\n",
         c->data, b.cluster, s.id, b.index, b.term, b.node, s.when, s.digest);
     return done();
 }
@@ -142,27 +146,31 @@ int offline_restore(const struct config *c)
 static void tell_survivor(const struct config *c, const struct raftlog_rescue *a)
 {
     if (a->resumed) {
-        printf("%s is in the middle of a rescue that was cut short.\n", c->data);
+        printf("%s contains an interrupted rescue.\n", c->data);
         return;
     }
     printf("%s belongs to node %" PRIu64 " of the cluster \"%s\" (%016" PRIx64 ")",
            c->data, a->node, a->cluster, a->cluster_id);
     if (a->members[0] != '\0') {
-        printf(",\nwhose members were the nodes %s when it last heard", a->members);
+        printf(",\n"
+               "whose last known members were the nodes %s", a->members);
     }
-    printf(".\nIts saved state is at index %" PRIu64 ", term %" PRIu64
-           ": all of that was confirmed.\n",
+    printf(".\n"
+           "Its saved state is at index %" PRIu64 ", term %" PRIu64 ". Everything up to "
+           "there was confirmed.\n",
            a->applied, a->applied_term);
     if (!c->without_log) {
-        printf("Its log goes on to index %" PRIu64 ", term %" PRIu64
-               " (the newest term it knew of: %" PRIu64
-               "):\nthat is kept, too; nobody can say any more whether all of it was "
-               "confirmed.\n",
+        printf("Its log continues to index %" PRIu64 ", term %" PRIu64 " (newest known "
+               "term: %" PRIu64 ").\n"
+               "These entries are kept too, although some of them may never have "
+               "been confirmed.\n",
                a->last, a->last_term, a->term);
     }
     printf(
-        "What may be lost: everything that the others confirmed behind index %" PRIu64
-        "\nwithout this node: sends, acks and receives of clients that were told OK.\n",
+        "What may be lost: everything that the other nodes confirmed after index "
+        "%" PRIu64 "\n"
+        "without this node, including sends, acks and receives that clients saw "
+        "succeed.\n",
         a->last);
 }
 
@@ -170,17 +178,21 @@ static void tell_rescue(const struct config *c, const struct raftlog_rescue *a)
 {
     if (!a->done) {
         printf(
-            "\nNothing was changed. If the other nodes, or their disks, can be had "
-            "back "
-            "in any way,\ndo that instead. Else add --confirm: this directory then "
-            "begins a new cluster, which\nthe old nodes can never join with their old "
-            "disks.\n");
+            "\n"
+            "Nothing was changed. If you can recover the other nodes or their "
+            "disks,\n"
+            "do that instead. Otherwise add --confirm to start a new cluster from "
+            "this directory.\n"
+            "The old nodes can never join it with their old disks.\n");
         return;
     }
     printf(
-        "\nRescued. %s holds that state for a new cluster of this node alone; what was "
-        "there before is\nin %s/%s. Start the node, empty the data directories of all "
-        "the others,\nstart them, and take each in with `holdfast cluster add ID`.\n",
+        "\n"
+        "Rescued. %s now holds this state for a new single-node cluster. The "
+        "previous contents are\n"
+        "in %s/%s. Start the node. Then empty the data directories of all other "
+        "nodes,\n"
+        "start them, and add each with `holdfast cluster add ID`.\n",
         c->data, c->data, a->kept);
 }
 
@@ -203,7 +215,7 @@ static json_t *rescue_json(const struct config *c, const struct raftlog_rescue *
 int offline_rescue(const struct config *c)
 {
     struct raftlog_rescue about;
-    char why[WHY_BYTES] = "out of memory: free some: try again";
+    char why[WHY_BYTES] = "out of memory: free some memory and try again";
 
     if (raftlog_rescue(c->data, c->confirm, !c->without_log, &about, why, sizeof why) !=
         HF_OK) {

@@ -155,8 +155,8 @@ static void server_on_stop_time(uv_timer_t *timer)
 {
     (void)timer;
     log_fatal(
-        "the node did not stop in time", "a part of it did not end within 10 s",
-        "nothing is lost: what was confirmed is on disk; report this with the log");
+        "the node did not stop in time", "a component did not finish within 10 s",
+        "no confirmed data is lost; report this as a bug, with the log");
     _exit(1);
 }
 
@@ -165,7 +165,7 @@ static void server_on_drain_time(uv_timer_t *timer)
     struct server *s = timer->data;
 
     log_line(LOG_INFO, "server",
-             "closing clients that do not take their answers count=%u", s->conns.count);
+             "closing clients that are not reading their responses count=%u", s->conns.count);
     conn_set_abort(&s->conns);
 }
 
@@ -242,7 +242,7 @@ static void server_apply_options(struct server *s)
     if (s->conns.max > s->conns_most) {
         s->conns.max = s->conns_most;
         log_line(LOG_WARN, "server",
-                 "the system allows too few open files for max-connections: count=%u",
+                 "the open file limit is too low for max-connections: count=%u",
                  s->conns.max);
     }
     s->conns.unsent_max = (uint64_t)s->config->unsent_bytes;
@@ -280,13 +280,13 @@ static void server_reload_certificates(struct server *s)
     }
     if (certificates_reload(config_certificates(s->config), &s->certificates, &error) !=
         HF_OK) {
-        log_line(LOG_ERROR, "server", "the certificates in use stay: %s: %s: %s",
+        log_line(LOG_ERROR, "server", "keeping the current certificates: %s: %s: %s",
                  error.what, error.why, error.remedy);
         return;
     }
     s->conns.tls = s->certificates.client;
     raftlog_set_peer_tls(s->log, s->certificates.peer);
-    log_line(LOG_INFO, "server", "certificates read again days=%" PRId64,
+    log_line(LOG_INFO, "server", "certificates reloaded days=%" PRId64,
              (certificates_expire(&s->certificates) - (int64_t)time(NULL)) / 86400);
     server_tell_expiry(s);
 }
@@ -310,7 +310,7 @@ static void server_reload(struct server *s)
     int rc;
 
     if (fresh == NULL) {
-        log_line(LOG_WARN, "config", "not read again: out of memory");
+        log_line(LOG_WARN, "config", "not reloaded: out of memory");
         return;
     }
     config_init(fresh);
@@ -323,12 +323,12 @@ static void server_reload(struct server *s)
         rc = config_finish(fresh, &error);
     }
     if (rc != HF_OK) {
-        log_line(LOG_ERROR, "config", "not read again, nothing changed: %s: %s: %s",
+        log_line(LOG_ERROR, "config", "not reloaded, nothing changed: %s: %s: %s",
                  error.what, error.why, error.remedy);
     } else if (config_reload(s->config, fresh, waiting, sizeof waiting) > 0) {
-        log_line(LOG_WARN, "config", "read again; these need a restart: %s", waiting);
+        log_line(LOG_WARN, "config", "reloaded; these need a restart: %s", waiting);
     } else {
-        log_line(LOG_INFO, "config", "read again");
+        log_line(LOG_INFO, "config", "configuration reloaded");
     }
     server_tell_notes(fresh);
     server_apply_options(s);
@@ -419,9 +419,9 @@ static void server_tell_parked(struct server *s)
     }
     log_line(
         LOG_WARN, "server",
-        "%" PRIu64 " dead letters are parked where they were, the last in queue %s: "
-        "its dead-letter queue is full or deleted: make room or make it, then kick "
-        "them",
+        "%" PRIu64 " dead letters are parked in their own queues, most recently in "
+        "queue %s: its dead-letter queue is full or deleted: make room in it or "
+        "create it, then kick them",
         parked - s->parked_told, queue);
     s->parked_told = parked;
     s->parked_told_ns = now_ns;
@@ -438,11 +438,10 @@ static void server_tell_deletions(struct server *s)
                     machine_deletes_soon(m, now_ms, &d);
          i++) {
         log_line(LOG_WARN, "server",
-                 "queue %s deletes its oldest messages %s%" PRId64
-                 " s, because nobody fetched them and its retention is %" PRId64
-                 " s: fetch them, or keep them with "
-                 "'holdfast queue set %s retention=0'",
-                 d.queue, d.deletes_ms > now_ms ? "in " : "since ",
+                 "queue %s deletes its oldest messages %s%" PRId64 " s, because nobody "
+                 "received them and its retention is %" PRId64 " s: receive them, or "
+                 "keep them with 'holdfast queue set %s retention=0'",
+                 d.queue, d.deletes_ms > now_ms ? "in " : "and has done so for ",
                  (d.deletes_ms > now_ms ? d.deletes_ms - now_ms : now_ms - d.deletes_ms) /
                      1000,
                  d.retention_ms / 1000, d.queue);
@@ -511,7 +510,7 @@ static void server_on_connection(uv_stream_t *listener, int status)
     struct server *s = listener->data;
 
     if (status < 0) {
-        log_line(LOG_WARN, "server", "a client could not be accepted: %s",
+        log_line(LOG_WARN, "server", "cannot accept a client: %s",
                  uv_strerror(status));
         return;
     }
@@ -796,8 +795,9 @@ static int server_open_parts(struct server *s)
     if (dispatch_open(&config, &s->metrics, &s->dispatch) != HF_OK ||
         leader_open(&s->loop, &s->metrics, &dispatch_leader_callbacks, s->dispatch,
                     &s->leader) != HF_OK) {
-        server_fail("starting", "out of memory, or the kernel gives no random bytes",
-                    "free memory, then start again");
+        server_fail("starting", "out of memory, or the kernel provides no random "
+                                "bytes",
+                    "free some memory, then restart the node");
         return HF_E_MEMORY_LOW;
     }
     conn_set_init(&s->conns, &s->loop, s->dispatch, &s->metrics,
@@ -910,7 +910,7 @@ static int server_start(struct server *s)
     dispatch_attach(s->dispatch, s->log, s->leader);
     if (s->admin != NULL &&
         admin_attach(s->admin, &s->loop, &server_admin_calls, s) != HF_OK) {
-        server_fail("starting HTTP", "its descriptor cannot be watched",
+        server_fail("starting HTTP", "cannot poll its file descriptor",
                     "set http-listen = off");
         return HF_E_IO;
     }
@@ -969,7 +969,8 @@ int server_run(struct config *config, int argc, char **argv)
     server_mask_signals(SIG_BLOCK);
     if (s == NULL || uv_loop_init(&s->loop) != 0 ||
         uv_loop_configure(&s->loop, UV_METRICS_IDLE_TIME) != 0) {
-        log_fatal("starting", "out of memory", "free memory, then start again");
+        log_fatal("starting", "out of memory", "free some memory, then restart the "
+                                               "node");
         free(s);
         return 1;
     }

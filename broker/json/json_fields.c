@@ -193,8 +193,8 @@ static int read_number(struct writer *w, const struct field *f, const char *name
         return HF_OK;
     }
     if (json_is_real(value) && (field_is_time(f) || field_is_duration(f))) {
-        return refuse(w, name, "%s must be %" PRId64 " to %" PRId64 " ms", name, f->low,
-                      f->high);
+        return refuse(w, name, "%s must be from %" PRId64 " to %" PRId64 " ms", name,
+                      f->low, f->high);
     }
     if (f->words != NULL &&
         (text != NULL || (json_is_array(value) && (f->flags & FIELD_SUM) != 0))) {
@@ -207,7 +207,8 @@ static int read_number(struct writer *w, const struct field *f, const char *name
                : doubt != NULL
                    ? refuse(w, name, "%s: %s", name, doubt)
                    : refuse(w, name,
-                            "%s must be a time as 2031-01-01T00:00:00Z, or in Unix ms",
+                            "%s must be a time such as 2031-01-01T00:00:00Z, or Unix "
+                            "milliseconds",
                             name);
     }
     if (field_is_duration(f)) {
@@ -304,7 +305,8 @@ static int write_map(struct writer *w, const struct field *f, const char *name,
         case JSON_ARRAY:
             if (!api_is_message_attributes(f) || !read_binary(w, value, &bytes)) {
                 return refuse(w, name,
-                              "%s.%.64s must be a text, a number, a boolean or null%s",
+                              "%s.%.64s must be a string, a number, a boolean or "
+                              "null%s",
                               name, key,
                               api_is_message_attributes(f)
                                   ? ", or {\"base64\": \"...\"} for bytes"
@@ -344,7 +346,7 @@ static int write_list(struct writer *w, const struct field *f, const char *name,
         } else if (json_is_string(item)) {
             pack_text(&w->out, text_of(item));
         } else {
-            return refuse(w, name, "%s must be an array of texts", name);
+            return refuse(w, name, "%s must be an array of strings", name);
         }
     }
     return HF_OK;
@@ -385,7 +387,7 @@ static int write_value(struct writer *w, const struct field *f, const char *name
             return HF_OK;
         }
         if (!json_is_string(value)) {
-            return refuse(w, name, "%s must be a text", name);
+            return refuse(w, name, "%s must be a string", name);
         }
         (f->kind == KIND_TEXT ? pack_text : pack_bytes)(&w->out, text_of(value));
         return HF_OK;
@@ -441,7 +443,7 @@ static int refuse_unknown(struct writer *w, const struct record *record,
                                     field_name(record->fields[i].number));
         }
     }
-    return refuse(w, name, "unknown member %.64s in %s, which takes: %s", key, name,
+    return refuse(w, name, "unknown field %.64s in %s, which takes: %s", key, name,
                   known);
 }
 
@@ -478,7 +480,7 @@ static int write_record(struct writer *w, const struct record *record,
         if (base64) {
             if (!json_is_string(value) ||
                 !base64_read(text_of(value), w->arena, &bytes)) {
-                return refuse(w, key, "%s must be base64 with its padding", key);
+                return refuse(w, key, "%s must be base64 with padding", key);
             }
             pack_bytes(&w->out, bytes);
             continue;

@@ -118,17 +118,18 @@ static void print_level(const struct hf_node *best, const struct hf_node *nodes,
     if (highest <= level) {
         printf("level %u of the cluster\n", level);
     } else if (behind == NULL) {
-        printf("level %u of the cluster: every node knows level %u, which is used ten "
-               "minutes after the last upgrade, or from 'holdfast cluster upgrade' on; "
-               "until then the version before can be started again\n",
+        printf("level %u of the cluster: every node supports level %u, which takes "
+               "effect ten minutes after the last upgrade or when you run 'holdfast "
+               "cluster upgrade'; until then you can go back to the previous "
+               "version\n",
                level, common);
     } else if (tool_health_refused(behind)) {
-        printf("level %u of the cluster: node %" PRIu64 " refuses this login, so whether it "
-               "knows level %u cannot be seen\n",
+        printf("level %u of the cluster: node %" PRIu64 " rejects this login, so it is "
+               "unknown whether it supports level %u\n",
                level, behind->node, highest);
     } else if (behind->error.status != HF_OK) {
-        printf("level %u of the cluster: node %" PRIu64 " does not answer: start it, so "
-               "that level %u can be used\n",
+        printf("level %u of the cluster: node %" PRIu64 " does not respond: start it, "
+               "so that level %u can be used\n",
                level, behind->node, highest);
     } else {
         printf("level %u of the cluster: node %" PRIu64 " runs version %s: upgrade it, so "

@@ -235,7 +235,8 @@ static void judge_voters(struct tool_health *h, size_t count)
     }
     if (h->leader_id == 0 && health_serves(&h->voters)) {
         say(h, true,
-            "NO SERVICE: the nodes have no leader now: look again in a second");
+            "NO SERVICE: the cluster has no leader at the moment: check again in a "
+            "second");
     }
 }
 
@@ -247,45 +248,43 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
     if (n != NULL && answered(n) && h->leader != NULL && h->leader->level > 1 &&
         n->level_highest < h->leader->level) {
         say(h, true,
-            "node %" PRIu64 " runs version %s, which does not know level %u of the "
-            "cluster: upgrade it, and remove nothing",
+            "node %" PRIu64 " runs version %s, which does not support level %u of the "
+            "cluster: upgrade it, and do not remove its data",
             m->node, n->version, h->leader->level);
     } else if (works(nodes, h, m)) {
         if (n != NULL && !answered(n) && !tool_health_refused(n)) {
             h->doubt = true;
             say(h, true,
-                "node %" PRIu64
-                " works, but cannot be reached from here at %s: clients "
-                "will miss it when it leads: check its address (option advertise) and "
-                "the network",
+                "node %" PRIu64 " is healthy, but cannot be reached from here at %s: "
+                "clients will fail if it becomes the leader: check its address "
+                "(option advertise) and the network",
                 m->node, n->address);
         }
     } else if (h->leader_id == 0) {
         return; /* nobody could do anything for it */
     } else if (n != NULL && answered(n) && strcmp(n->state, "blank") == 0) {
         say(h, !m->reachable,
-            "node %" PRIu64 " has an empty disk: the leader takes it in and fills it, "
-            "without auto-rejoin after 'holdfast cluster add %" PRIu64 "'",
+            "node %" PRIu64 " has an empty disk: the leader will add and resync it; if "
+            "auto-rejoin is off, run 'holdfast cluster add %" PRIu64 "'",
             m->node, m->node);
     } else if (n != NULL && answered(n) && n->refill_percent != 0) {
-        say(h, false, "node %" PRIu64 " is being filled with the state: %u %% received",
+        say(h, false, "node %" PRIu64 " is receiving a snapshot: %u %% received",
             m->node, (unsigned)n->refill_percent);
     } else if (n != NULL && answered(n) && strcmp(n->state, "joining") == 0) {
-        say(h, false, "node %" PRIu64 " is being filled with the state", m->node);
+        say(h, false, "node %" PRIu64 " is receiving a snapshot", m->node);
     } else if (n != NULL && answered(n) && !is_fit(n->state)) {
-        say(h, true, "node %" PRIu64 " is %s: its log says what to do", m->node,
+        say(h, true, "node %" PRIu64 " is %s: see its log for what to do", m->node,
             n->state);
     } else if (n != NULL && tool_health_refused(n)) {
         say(h, true,
-            "node %" PRIu64
-            " runs, but the leader does not count on it: its log says why",
+            "node %" PRIu64 " is running, but the leader does not count it as healthy: "
+            "see its log for the reason",
             m->node);
     } else if (h->leader != NULL) {
         say(h, true,
-            "node %" PRIu64
-            " does not answer the leader: start it, or check the network "
-            "between the nodes; if it is gone for good: 'holdfast cluster remove "
-            "%" PRIu64 "'",
+            "node %" PRIu64 " does not respond to the leader: start it, or check the "
+            "network between the nodes; if it is permanently lost, run 'holdfast "
+            "cluster remove %" PRIu64 "'",
             m->node, m->node);
     }
 }
@@ -324,9 +323,9 @@ static void judge_pair(const struct hf_node *nodes, struct tool_health *h,
         works(nodes, h, a) && works(nodes, h, b) &&
         (misses(nodes, h, a->node, b->node) || misses(nodes, h, b->node, a->node))) {
         say(h, true,
-            "nodes %" PRIu64 " and %" PRIu64 " do not hear each other: service may "
-            "stop when the leader fails: check the "
-            "network between them",
+            "nodes %" PRIu64 " and %" PRIu64
+            " cannot reach each other: service may stop "
+            "if the leader fails: check the network between them",
             a->node, b->node);
     }
 }
@@ -336,9 +335,9 @@ static void judge_stranger(struct tool_health *h, const struct hf_node *n)
 {
     if (answered(n) && n->leader_id != 0 && is_foreign(n, h->best)) {
         say(h, true,
-            "TWO CLUSTERS: node %" PRIu64 " at %s belongs to another one of this name, "
-            "which has a leader: clients that name it go there: stop it, and empty its "
-            "data directory if this cluster is the right one",
+            "TWO CLUSTERS: node %" PRIu64 " at %s belongs to another cluster with this "
+            "name, which has a leader: clients that connect to it use that cluster: "
+            "stop it, and empty its data directory if this cluster is the right one",
             n->node, n->address);
     }
 }

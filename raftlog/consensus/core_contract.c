@@ -112,11 +112,10 @@ int core_contract_check(char *why, size_t size)
     if (rc != HF_OK || t.taken != 1 || t.others != 0) {
         (void)snprintf(
             why, size,
-            "this program was built with a libraft that calls itself 0.22.1 but treats "
-            "the memory of entries otherwise, so that confirmed messages would be "
-            "lost: "
-            "build it again with the released libraft 0.22.1, which deploy/packages "
-            "installs");
+            "this program was built with a libraft that reports version 0.22.1 but "
+            "manages the memory of entries differently, which would lose confirmed "
+            "messages: rebuild it with the released libraft 0.22.1, which "
+            "deploy/packages installs");
         return HF_E_INTERNAL;
     }
     return HF_OK;

@@ -47,19 +47,19 @@ void driver_fail(struct driver *d, const char *what, const char *why,
 void driver_fail_write(struct driver *d, const char *what, int rc)
 {
     driver_fail(d, what, status_text(rc),
-                "check the disk; the node has stopped and may be started again");
+                "check the disk, then restart the node");
 }
 
 bool driver_stepped(struct driver *d, int rc)
 {
     if (rc == HF_E_MEMORY_LOW) {
-        driver_fail(d, "the log cannot go on", "out of memory",
-                    "give the node more and start it again");
+        driver_fail(d, "cannot append to the log", "out of memory",
+                    "give the node more memory and restart it");
     } else if (rc == HF_E_CORRUPT) {
         driver_fail(d, "the log contradicts the leader's",
-                    "an entry that is known to be committed is another one there",
+                    "a committed entry differs from the leader's entry",
                     "compare the nodes' digests; remove this data directory and let "
-                    "the node join anew");
+                    "the node rejoin");
     }
     return !d->failed;
 }
@@ -114,9 +114,9 @@ static int on_entries(void *ctx, uint64_t index, struct core_entry *entries,
             free(entries[i].payload);
         }
         driver_fail(d, "an entry of the log was not written",
-                    "its checksum is wrong: the memory of this node, or of the leader, "
-                    "gave back other bytes than were stored",
-                    "check the memory of both; this node may be started again");
+                    "its checksum is wrong: the memory of this node or of the leader "
+                    "is corrupting data",
+                    "check the memory of both, then restart this node");
         return HF_E_IO;
     }
     return journal_append(&d->journal, index, entries, count);

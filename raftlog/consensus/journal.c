@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define REJOIN "remove the data directory and let the node join anew"
+#define REJOIN "remove the data directory and let the node rejoin"
 
 uint64_t journal_term(const struct journal *j, uint64_t index)
 {
@@ -254,8 +254,8 @@ static int check_parts(struct journal *j, uint64_t applied, char *why, size_t si
     if (applied + 1 < first) {
         return refuse(
             why, size,
-            "the state is older than the beginning of the log; entries between them "
-            "are gone");
+            "the state is older than the beginning of the log; the entries between "
+            "them are missing");
     }
     return HF_OK;
 }
@@ -271,7 +271,7 @@ static int renew_log(struct journal *j, char *why, size_t size)
         rc = wal_reset(j->wal, segment, j->mark.mark.index);
     }
     if (rc != HF_OK) {
-        (void)snprintf(why, size, "the log cannot be begun anew: %s: check the disk",
+        (void)snprintf(why, size, "the log cannot be reset: %s: check the disk",
                        status_text(rc));
     }
     return rc;
@@ -432,11 +432,11 @@ int journal_install(struct journal *j, const struct snapshot_mark *mark,
 
     *what = "the snapshot mark cannot be written";
     if (rc == HF_OK) {
-        *what = "the received state cannot be put in place";
+        *what = "the received state cannot be installed";
         rc = swap(ctx);
     }
     if (rc == HF_OK) {
-        *what = "the log cannot be begun anew";
+        *what = "the log cannot be reset";
         rc = wal_reset(j->wal, segment, mark->index);
     }
     if (rc == HF_OK) {

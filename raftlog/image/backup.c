@@ -145,7 +145,7 @@ int backup_look(const char *file, int fd, struct raftlog_backup *out, char *why,
     }
     if (st.st_size < (off_t)(sizeof header + sizeof end)) {
         return refuse(file, HF_E_CORRUPT,
-                      "it is too short to be a backup: use a whole copy", why, size);
+                      "it is too short to be a backup: use a complete copy", why, size);
     }
     rc = backup_decode(header, out);
     if (rc == HF_E_VERSION_UNSUPPORTED || rc == HF_E_UNSUPPORTED) {
@@ -154,8 +154,8 @@ int backup_look(const char *file, int fd, struct raftlog_backup *out, char *why,
     }
     if (rc != HF_OK) {
         return refuse(file, rc,
-                      "it does not begin as a whole backup does: it was not finished, "
-                      "is damaged, or is no backup: use another copy",
+                      "its header is invalid: it is unfinished, damaged or not a "
+                      "backup: use another copy",
                       why, size);
     }
     length = sizeof header + out->stream_bytes + sizeof end;
@@ -167,9 +167,8 @@ int backup_look(const char *file, int fd, struct raftlog_backup *out, char *why,
         char text[160];
 
         (void)snprintf(text, sizeof text,
-                       "it has %jd bytes of %" PRIu64
-                       ", or another end than its own: it was cut or damaged: use "
-                       "another copy",
+                       "it has %jd of %" PRIu64 " bytes, or an invalid trailer: it is "
+                       "truncated or damaged: use another copy",
                        (intmax_t)st.st_size, length);
         return refuse(file, HF_E_CORRUPT, text, why, size);
     }

@@ -33,11 +33,12 @@
 
 /* Said of a backup that is not damaged (proto/later_version.h). */
 #define BACKUP_LATER                                                                   \
-    "it was written by a later version of holdfastd: restore it with that one; it is "   \
-    "not damaged"
+    "it was written by a later version of holdfastd: restore it with that version; " \
+    "it is not damaged"
 #define BACKUP_EARLIER                                                                 \
-    "it was written by an earlier version of holdfastd than this one can read: restore " \
-    "it with that one, and upgrade from one release to the next; it is not damaged"
+    "it was written by an earlier version of holdfastd than this one can read: " \
+    "restore it with that version, and upgrade one release at a time; it is not " \
+    "damaged"
 
 /* Any thread: write the whole file to fd, which is empty. Of `b` cluster_id, cluster,
  * node and cluster_ms are given; the rest is filled. As export_run. */

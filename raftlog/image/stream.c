@@ -524,7 +524,7 @@ int machine_import_reporting(int fd, const char *dir,
         return HF_E_INVALID_ARGUMENT;
     }
     if (access(dir, F_OK) == 0) {
-        (void)snprintf(why, size, "state in %s: it exists already: remove it first",
+        (void)snprintf(why, size, "state in %s: it already exists: remove it first",
                        dir);
         return HF_E_CONFLICT;
     }
@@ -543,7 +543,7 @@ int machine_import_reporting(int fd, const char *dir,
         (void)roots_remove(staging); /* a later import would remove it too */
         (void)snprintf(why, size, "state stream into %s: %s", dir,
                        rc == HF_E_CORRUPT
-                           ? "it is damaged or ends too early: transfer it again"
+                           ? "it is damaged or truncated: transfer it again"
                        : rc == HF_E_VERSION_UNSUPPORTED ? LATER_VERSION
                        : i.too_old                      ? EARLIER_VERSION
                                                         : status_text(rc));

@@ -171,7 +171,7 @@ static int see_message(void *ctx, struct slice key, struct slice value)
         struct seen *original = find_seen(v, message.original);
 
         if (original->id == 0 || !original->original) {
-            return wrong(v, "message %llu is a copy of %llu, which is not there",
+            return wrong(v, "message %llu is a copy of %llu, which does not exist",
                          (unsigned long long)id, (unsigned long long)message.original);
         }
         original->references++;
@@ -197,18 +197,18 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     struct slot slot;
 
     if (t == NULL) {
-        return wrong(v, "message %llu stands in queue %u, which is not there",
+        return wrong(v, "message %llu is in queue %u, which does not exist",
                      (unsigned long long)id, number);
     }
     if (slot_decode(value, &slot) != HF_OK) {
         return wrong(v, "the slot of message %llu is damaged", (unsigned long long)id);
     }
     if (seen->id == 0) {
-        return wrong(v, "message %llu stands in state %d without a record",
+        return wrong(v, "message %llu is in state %d without a record",
                      (unsigned long long)id, (int)state);
     }
     if (seen->places++ != 0) {
-        return wrong(v, "message %llu stands in two places", (unsigned long long)id);
+        return wrong(v, "message %llu is in two places", (unsigned long long)id);
     }
     if (((slot.flags & SLOT_COPY) != 0) != seen->copy) {
         return wrong(v, "slot and record of message %llu differ in SLOT_COPY",
@@ -234,7 +234,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     }
     if (slot.arrival != 0 && ((slot.flags & SLOT_MOVED) == 0 || slot.arrival <= id ||
                               slot.arrival >= v->m->next_id)) {
-        return wrong(v, "message %llu is away without a record of it",
+        return wrong(v, "message %llu was moved, but has no move record",
                      (unsigned long long)id);
     }
     must_be_moved = slot.arrival != 0 || slot.version != 0 ||
@@ -258,7 +258,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     seen->priority = slot.priority;
     if (place_is_purged(q, id, &slot)) {
         if ((q->flags & QUEUE_SWEEPING) == 0) {
-            return wrong(v, "message %llu is purged and nobody sweeps",
+            return wrong(v, "message %llu is purged, but no sweep is pending",
                          (unsigned long long)id);
         }
         return HF_OK;
@@ -338,7 +338,7 @@ static int see_due(void *ctx, struct slice key, struct slice value)
 
     if (number == 0) {
         if (lane == LANE_EXPIRE && due_ms < v->m->consumer_due_ms) {
-            return wrong(v, "a consumer session is looked at before the bound");
+            return wrong(v, "a consumer session is due before the bound");
         }
         if (lane == LANE_CHORE && due_ms < v->m->session_due_ms) {
             return wrong(v, "a session chore is due before the bound");
@@ -356,7 +356,7 @@ static int see_due(void *ctx, struct slice key, struct slice value)
 
         /* The record of a purged message may go before its ttl. */
         if (t == NULL || (seen->id == 0 && id >= q->floor_id)) {
-            return wrong(v, "a ttl of message %llu, which is not there",
+            return wrong(v, "a ttl refers to message %llu, which does not exist",
                          (unsigned long long)id);
         }
         return HF_OK;
@@ -384,14 +384,14 @@ static int see_moved(void *ctx, struct slice key, struct slice value)
     struct seen *seen = find_seen(v, bytes_get_u64(key.data));
 
     if (seen->id == 0) {
-        return wrong(v, "a moved record of message %llu, which is not there",
+        return wrong(v, "a move record refers to message %llu, which does not exist",
                      (unsigned long long)bytes_get_u64(key.data));
     }
     seen->moved = true;
     if (bytes_get_u32(value.data + 4) != (seen->away ? seen->queue : 0) ||
         bytes_get_i64(value.data + 16) != seen->position_ms ||
         bytes_get_u32(value.data + 24) != seen->priority) {
-        return wrong(v, "the moved record of message %llu says another place",
+        return wrong(v, "the move record of message %llu has a different place",
                      (unsigned long long)seen->id);
     }
     return HF_OK;
@@ -405,7 +405,8 @@ static int see_key(void *ctx, struct slice key, struct slice value)
 
     (void)value;
     if (seen->id == 0 || seen->places == 0 || seen->queue != bytes_get_u32(key.data)) {
-        return wrong(v, "a key of queue %u leads to message %llu, which is not there",
+        return wrong(v, "a key of queue %u refers to message %llu, which does not "
+                        "exist",
                      bytes_get_u32(key.data), (unsigned long long)id);
     }
     seen->indexed++;
@@ -453,7 +454,7 @@ static int see_tagged(void *ctx, struct slice key, struct slice value)
     }
     if (message_field(v->m->store, id, FIELD_TAG, copy, sizeof copy, &tag) != HF_OK ||
         tag.data == NULL || !slice_equal(tag, slice_of(key.data + 5, key.data[4]))) {
-        return wrong(v, "message %llu is filed under a tag that it has not",
+        return wrong(v, "message %llu is indexed under a tag that it does not have",
                      (unsigned long long)id);
     }
     return HF_OK;
@@ -472,7 +473,8 @@ static int see_acked(void *ctx, struct slice key, struct slice value)
 
     if (t == NULL || seen->id == 0 || slot_decode(value, &slot) != HF_OK ||
         seen->places++ != 0) {
-        return wrong(v, "acked message %llu has no record, or stands elsewhere",
+        return wrong(v, "acked message %llu has no record, or is also in another "
+                        "state",
                      (unsigned long long)id);
     }
     memcpy(look, key.data, 4);
@@ -545,12 +547,13 @@ static int see_group(void *ctx, struct slice key, struct slice value)
     t->groups.parked += g.parked;
     (void)grouped_key(at, q->number, g.number, 0, 0);
     if (count_range(v, TREE_READY, at) != g.ready) {
-        return wrong(v, "a group of queue %u counts %u ready messages and has others",
+        return wrong(v, "a group of queue %u counts %u ready messages, which is wrong",
                      q->number, g.ready);
     }
     bytes_put_u32(at, q->number);
     if (count_range(v, TREE_HELD, at) != g.leased) {
-        return wrong(v, "a group of queue %u counts %u leased messages and has others",
+        return wrong(v, "a group of queue %u counts %u leased messages, which is "
+                        "wrong",
                      q->number, g.leased);
     }
     memcpy(g.key, key.data, key.len);
@@ -563,7 +566,7 @@ static int see_group(void *ctx, struct slice key, struct slice value)
         return wrong(v, "a group of queue %u is open without a head", q->number);
     }
     if (g.open && g.head_tagged != find_seen(v, g.head_id)->tagged) {
-        return wrong(v, "a group of queue %u does not know whether its head has a tag",
+        return wrong(v, "a group of queue %u has the wrong tag flag for its head",
                      q->number);
     }
     v->tagged_first += g.open && g.head_tagged;
@@ -604,7 +607,8 @@ static int see_topicsub(void *ctx, struct slice key, struct slice value)
     if (queue_find_number(&v->m->queues, number) == NULL ||
         !store_get(v->m->store, TREE_TOPIC, topic, &other) ||
         !store_get(v->m->store, TREE_QUEUESUB, slice_of(back, 4 + topic.len), &other)) {
-        return wrong(v, "queue %u subscribes to a topic and one of them is not there",
+        return wrong(v, "queue %u subscribes to a topic, and one of the two does not "
+                        "exist",
                      number);
     }
     return HF_OK;
@@ -645,7 +649,7 @@ static int see_token(void *ctx, struct slice key, struct slice value)
         !store_get(v->m->store, TREE_THASH, slice_of(token.hash, USER_HASH_BYTES),
                    &back) ||
         !slice_equal(back, key)) {
-        return wrong(v, "a token is damaged, of no user, or not found by its hash");
+        return wrong(v, "a token is damaged, has no user, or is not found by its hash");
     }
     v->tokens++;
     return HF_OK;
@@ -659,7 +663,7 @@ static int see_sign_in(void *ctx, struct slice key, struct slice value)
     return value.len == SIGN_IN_RECORD_BYTES &&
                    (see_owner(v, key) || user_key_of(key, slice_text(SIGN_IN_ROOT), &hash))
                ? HF_OK
-               : wrong(v, "a sign-in is damaged, or of no user");
+               : wrong(v, "a sign-in is damaged or has no user");
 }
 
 static int see_thash(void *ctx, struct slice key, struct slice value)
@@ -677,7 +681,7 @@ static int see_grant(void *ctx, struct slice key, struct slice value)
     struct verify *v = ctx;
 
     if (value.len != 4 || !see_owner(v, key)) {
-        return wrong(v, "a grant is damaged or of no user");
+        return wrong(v, "a grant is damaged or has no user");
     }
     v->grants++;
     return HF_OK;
@@ -716,7 +720,7 @@ static int see_pause(void *ctx, struct slice key, struct slice value)
                    value.data[1] == q->paused && q->paused != PAUSE_NONE &&
                    bytes_get_i64(value.data + 4) == q->paused_until
                ? HF_OK
-               : wrong(v, "queue %u does not know its pause", bytes_get_u32(key.data));
+               : wrong(v, "queue %u and its pause record disagree", bytes_get_u32(key.data));
 }
 
 static int see_name(void *ctx, struct slice key, struct slice value)
@@ -746,7 +750,7 @@ static int see_holder(void *ctx, struct slice key, struct slice value)
     struct seen *seen = find_seen(v, bytes_get_u64(key.data));
 
     if (seen->id == 0 || value.len != 8) {
-        return wrong(v, "the holder of message %llu, which is not there",
+        return wrong(v, "a holder record refers to message %llu, which does not exist",
                      (unsigned long long)bytes_get_u64(key.data));
     }
     seen->holder = true;
@@ -825,7 +829,8 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
                      q->number, (unsigned long long)t->ranked, (unsigned long long)t->aged);
     }
     if (t->leased_ms < q->active_since_ms) {
-        return wrong(v, "queue %u has a lease of another consumer than the active one",
+        return wrong(v, "queue %u has a lease held by a consumer that is not the "
+                        "active one",
                      q->number);
     }
     for (int lane = LANE_LEASE; lane <= LANE_EXPIRE; lane++) {
@@ -863,11 +868,11 @@ static int compare(struct verify *v)
             continue;
         }
         if (seen->places != 1) {
-            return wrong(v, "message %llu stands nowhere",
+            return wrong(v, "message %llu is in no queue",
                          (unsigned long long)seen->id);
         }
         if (seen->moved != ((seen->slot_flags & SLOT_MOVED) != 0)) {
-            return wrong(v, "message %llu and its moved record disagree",
+            return wrong(v, "message %llu and its move record disagree",
                          (unsigned long long)seen->id);
         }
         if (seen->indexed != seen->keys) {
@@ -910,7 +915,7 @@ static int compare(struct verify *v)
                      (unsigned long long)paused, (unsigned long long)v->pauses);
     }
     if (v->tagged != v->tagged_first) {
-        return wrong(v, "%llu messages of the lines have a tag, the index has %llu",
+        return wrong(v, "%llu queued messages have a tag, the index has %llu",
                      (unsigned long long)v->tagged_first,
                      (unsigned long long)v->tagged);
     }
@@ -923,7 +928,8 @@ static int compare(struct verify *v)
     }
     if (v->users != user_count(v->m) || v->tokens != v->user_tokens ||
         v->tokens != v->token_hashes || v->grants != v->user_grants) {
-        return wrong(v, "%llu users, %llu tokens and %llu grants are not as counted",
+        return wrong(v, "%llu users, %llu tokens and %llu grants do not match their "
+                        "counters",
                      (unsigned long long)v->users, (unsigned long long)v->tokens,
                      (unsigned long long)v->grants);
     }

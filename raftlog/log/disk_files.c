@@ -451,8 +451,8 @@ int disk_files_open(struct disk_files *f, const char *dir, char *why, size_t siz
         }
         (void)snprintf(
             why, size,
-            "the data directory %s is in use by another process: stop that one, or "
-            "use another directory",
+            "the data directory %s is in use by another process: stop that process, "
+            "or use another directory",
             dir);
         return HF_E_CONFLICT;
     }

@@ -420,7 +420,7 @@ int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
     d->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (d->wake_fd < 0 || uv_poll_init(loop, &d->wake, d->wake_fd) != 0) {
         (void)snprintf(why, size,
-                       "no event descriptor left: raise the limit of open files");
+                       "out of file descriptors: raise the open file limit");
         rc = HF_E_MEMORY_LOW;
         goto fail_disk;
     }

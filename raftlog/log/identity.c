@@ -237,7 +237,7 @@ int identity_open(const struct disk *disk, const char *cluster, uint64_t node,
         (void)snprintf(
             why, size,
             "both copies of the disk's identity are damaged: remove the data "
-            "directory; the node then comes back as a new member");
+            "directory; the node then rejoins as a new member");
         return rc;
     }
     if (rc == HF_E_VERSION_UNSUPPORTED) {
@@ -261,8 +261,8 @@ int identity_open(const struct disk *disk, const char *cluster, uint64_t node,
     }
     if (id.node != node) {
         (void)snprintf(why, size,
-                       "the data directory belongs to node %" PRIu64 ", not %" PRIu64
-                       ": correct the node number or the data directory",
+                       "the data directory belongs to node %" PRIu64 ", not %" PRIu64 ": "
+                       "correct node-id or the data directory",
                        id.node, node);
         return HF_E_CONFLICT;
     }

@@ -10,9 +10,7 @@
 #include <string.h>
 
 #define REJOIN                                                                         \
-    "restore the file from where it went, or remove the data directory and let the "   \
-    "node "                                                                            \
-    "join anew"
+    "restore the file, or remove the data directory and let the node rejoin"
 
 /* A scan under way. */
 struct pass {
@@ -70,8 +68,8 @@ static int search(struct pass *p, uint32_t segment, const uint8_t *data, size_t 
                 return refuse_later(position, p->why, p->size);
             }
             return refuse(p, p->bad,
-                          "stored bytes are damaged: later records say that they "
-                          "had been written whole");
+                          "stored bytes are damaged: later records show that they "
+                          "were written completely");
         }
     }
     return HF_OK;
@@ -90,11 +88,11 @@ static int take(struct pass *p, uint64_t position, const struct record *r)
     bool begins = (position & 0xffffffffu) == 0;
 
     if (begins != (r->type == RECORD_SEGMENT)) {
-        return refuse(p, position, "a segment must begin with its own record");
+        return refuse(p, position, "the segment does not begin with a segment record");
     }
     if (misses_bytes(p, position, r)) {
         return refuse(p, p->gap_end,
-                      "the segment ends too early: stored bytes are missing");
+                      "the segment is truncated: stored bytes are missing");
     }
     return p->scan->record(p->scan->ctx, position, r, p->why, p->size);
 }
@@ -131,11 +129,10 @@ static int scan_segment(struct pass *p, uint32_t segment, const uint8_t *data,
         record_decode_foreign(data, len, record_position(segment, 0), &other)) {
         (void)snprintf(
             p->why, p->size,
-            "the log segment %" PRIu32 " belongs to another log (%016" PRIx64
-            ", not %016" PRIx64
-            "): this is not the data directory of this node, or its parts were mixed: "
-            "restore the right one, or remove the data directory and let the node join "
-            "anew",
+            "the log segment %" PRIu32 " belongs to another log (%016" PRIx64 ", not "
+            "%016" PRIx64 "): this is not this node's data directory, or it mixes "
+            "files of several nodes: restore the right one, or remove the data "
+            "directory and let the node rejoin",
             segment, other, p->scan->log_id);
         return HF_E_CORRUPT;
     }

@@ -165,9 +165,9 @@ int snapmark_open(struct snapmark *s, struct disk disk, uint64_t log_id,
         if (copies[i].valid && copies[i].foreign) {
             return refuse(
                 why, size,
-                "it belongs to another log: this is not the data directory of this "
-                "node, or its parts were mixed; restore the right one, or remove the "
-                "data directory and let the node join anew");
+                "it belongs to another log: this is not this node's data directory, "
+                "or it mixes files of several nodes; restore the right one, or "
+                "remove the data directory and let the node rejoin");
         }
         s->generation =
             copies[i].generation > s->generation ? copies[i].generation : s->generation;
@@ -180,8 +180,8 @@ int snapmark_open(struct snapmark *s, struct disk disk, uint64_t log_id,
     } else if (copies[0].present && copies[1].present && !pending) {
         return refuse(
             why, size,
-            "both copies are damaged: remove the data directory and let the node join "
-            "anew");
+            "both copies are damaged: remove the data directory and let the node "
+            "rejoin");
     }
     if (!pending) {
         return HF_OK;

@@ -74,9 +74,9 @@ int vote_open(struct vote *v, struct disk disk, uint64_t log_id, char *why, size
     if (state[0] == COPY_FOREIGN || state[1] == COPY_FOREIGN) {
         (void)snprintf(
             why, size,
-            "term and vote belong to another log: this is not the data directory of "
-            "this node, or its parts were mixed: restore the right one, or remove the "
-            "data directory and let the node join anew");
+            "term and vote belong to another log: this is not this node's data "
+            "directory, or it mixes files of several nodes: restore the right one, "
+            "or remove the data directory and let the node rejoin");
         return HF_E_CORRUPT;
     }
     if (state[0] == COPY_GOOD && state[1] == COPY_GOOD) {
@@ -92,7 +92,7 @@ int vote_open(struct vote *v, struct disk disk, uint64_t log_id, char *why, size
     (void)snprintf(
         why, size,
         "both copies of term and vote are damaged; without them this node could vote "
-        "twice: remove the data directory and let the node join anew");
+        "twice: remove the data directory and let the node rejoin");
     return HF_E_CORRUPT;
 }
 

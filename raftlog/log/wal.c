@@ -242,8 +242,8 @@ static int load_refuse(uint64_t position, char *why, size_t size, const char *te
                        uint64_t index)
 {
     (void)snprintf(why, size,
-                   "the log at segment %" PRIu64 ", byte %" PRIu64 ": %s %" PRIu64
-                   ": remove the data directory and let the node join anew",
+                   "the log at segment %" PRIu64 ", byte %" PRIu64 ": %s %" PRIu64 ": "
+                   "remove the data directory and let the node rejoin",
                    position >> 32, position & 0xffffffffu, text, index);
     return HF_E_CORRUPT;
 }
@@ -271,7 +271,7 @@ static int load_record(void *ctx, uint64_t position, const struct record *r, cha
     entries_truncate(w, r->index);
     if (entries_reserve(w) != HF_OK || load_change(r, &payload) != HF_OK) {
         (void)snprintf(why, size,
-                       "the log does not fit into memory: give the node more");
+                       "the log does not fit into memory: give the node more memory");
         return HF_E_MEMORY_LOW;
     }
     entries_push(w, r, position, payload);
@@ -543,7 +543,7 @@ static void on_written(struct disk_write *write, int status)
     }
     if (status != HF_OK) {
         fail(w, "the log cannot be written", status_text(status),
-             "check the disk; the node has stopped and may be started again");
+             "check the disk, then restart the node");
         return;
     }
     if (w->failed) {
@@ -572,7 +572,7 @@ void wal_flush(struct wal *w)
     if (rc != HF_OK) {
         w->writing = false;
         fail(w, "the log cannot be written", status_text(rc),
-             "check the disk; the node has stopped and may be started again");
+             "check the disk, then restart the node");
     }
 }
 
@@ -650,17 +650,17 @@ static void on_read(struct disk_read *read, int status)
     }
     payloads = malloc(reading->count * sizeof *payloads);
     if (payloads == NULL) {
-        fail(w, "the log cannot be read", "out of memory", "give the node more");
+        fail(w, "the log cannot be read", "out of memory", "give the node more memory");
         goto out;
     }
     if (status != HF_OK) {
         fail(w, "the log cannot be read", status_text(status),
-             "check the disk; the node has stopped and may be started again");
+             "check the disk, then restart the node");
         goto out;
     }
     if (!read_decode(reading, payloads)) {
         fail(w, "the log cannot be read", "stored bytes are damaged",
-             "check the disk, remove the data directory and let the node join anew");
+             "check the disk, remove the data directory and let the node rejoin");
         goto out;
     }
     reading->done(reading->ctx, reading->first, payloads, reading->count);

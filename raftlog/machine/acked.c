@@ -236,7 +236,7 @@ int check_replay(struct machine *m, const struct op_replay *op, struct op_error 
     if (op->cursor.data != NULL &&
         (op->cursor.len != CURSOR_BYTES || bytes_get_i64(op->cursor.data) < 0)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
-                      "this cursor is not from a response to such a request");
+                      "the cursor is not valid for this request");
     }
     if (q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
@@ -275,7 +275,8 @@ static int refuse_full(struct machine *m, const struct queue *q, uint32_t bytes,
                              queue_largest(q));
     }
     return refuse(&m->arena, error, HF_E_QUEUE_FULL, "queue",
-                  "the queue is at max_messages or max_bytes: consume, or raise them");
+                  "the queue is at max_messages or max_bytes: consume messages, or "
+                  "raise the limit");
 }
 
 /* The entry of a message that is kept, with the cursor on it. */

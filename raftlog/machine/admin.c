@@ -48,8 +48,8 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
         error->high = LIMIT_QUEUE_NAME;
         return refuse(
             &m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
-            "a queue name is 1 to %u letters, digits and . _ - : / and begins with a "
-            "letter, a digit or _",
+            "a queue name must have 1 to %u letters, digits and . _ - : / and begin "
+            "with a letter, a digit or _",
             LIMIT_QUEUE_NAME);
     }
     q = queue_find(&m->queues, op->queue);
@@ -85,7 +85,7 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
     }
     if (q == NULL && m->queues.count >= LIMIT_QUEUES) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
-                      "there are %u queues already: delete some", m->queues.count);
+                      "the limit of %u queues is reached: delete some", m->queues.count);
     }
     return q == NULL ? dead_letter_check(m, op->queue, config, error) : HF_OK;
 }
@@ -320,8 +320,9 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
     if (!op->force && source != NULL) {
         return refuse(&m->arena, error,
                       m->level >= 2 ? HF_E_IN_USE : HF_E_INVALID_ARGUMENT, "queue",
-                      "the dead letters of %.*s come here: set another dead_letter "
-                      "there first, or delete with force and they are parked",
+                      "this is the dead-letter queue of %.*s: change dead_letter "
+                      "there first, or delete with force to have its dead letters "
+                      "parked",
                       (int)source->name_len, (const char *)source->name);
     }
     return HF_OK;

@@ -144,7 +144,7 @@ static int refuse_name(struct slice name, struct arena *arena, struct op_error *
     error->element = name;
     if (foreign != NULL) {
         error->message = refuse_text(
-            arena, "there is no attribute %s; here it is called %s", shown, foreign);
+            arena, "there is no attribute %s; in Holdfast it is called %s", shown, foreign);
         return HF_E_INVALID_ARGUMENT;
     }
     for (unsigned i = 0; i < QUEUE_ATTRIBUTES; i++) {
@@ -175,8 +175,8 @@ static int refuse_level(const struct queue_attribute_info *info, struct arena *a
     error->element = slice_text(info->name);
     error->message =
         refuse_text(arena,
-                    "not every node knows the attribute %s yet: upgrade them all, then "
-                    "run 'holdfast cluster upgrade'",
+                    "not every node supports the attribute %s yet: upgrade them all, "
+                    "then run 'holdfast cluster upgrade'",
                     info->name);
     return HF_E_INVALID_ARGUMENT;
 }
@@ -202,16 +202,15 @@ static int refuse_value(const struct queue_attribute_info *info, uint32_t level,
         if (info->number == attribute_table[QUEUE_retry_steps].number) {
             error->message = refuse_text(
                 arena,
-                "attribute %s must be a list of 1 to %u waits of 0 to %lld ms, as in "
-                "1s 10s 5m (units ms, s, m, h, d; at most %lld bytes)",
+                "attribute %s must be a list of 1 to %u delays of 0 to %lld ms, as "
+                "in 1s 10s 5m (units ms, s, m, h, d; at most %lld bytes)",
                 info->name, LIMIT_RETRY_STEPS, (long long)LIMIT_DELAY_HARD_MS,
                 (long long)info->high);
             break;
         }
         error->message =
             refuse_text(arena,
-                        "attribute %s must be text of %lld to %lld "
-                        "bytes",
+                        "attribute %s must be a string of %lld to %lld bytes",
                         info->name, (long long)info->low, (long long)info->high);
         error->has_bounds = true;
         error->low = info->low;
@@ -419,7 +418,8 @@ int queue_config_parse(struct slice attributes, const struct queue_config *unset
     if (parsed.value[QUEUE_retry] == RETRY_STEPS &&
         parsed.value[QUEUE_retry_steps] == 0) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "retry_steps",
-                      "retry = steps needs retry_steps, the waits, as in 1s 10s 5m");
+                      "retry = steps requires retry_steps, a list of delays such as "
+                      "1s 10s 5m");
     }
     if (parsed.value[QUEUE_delete_unused_after] != 0 &&
         parsed.value[QUEUE_delete_unused_after] < LIMIT_UNUSED_MIN_MS) {

@@ -107,7 +107,7 @@ void machine_queue_contents(struct machine *m, const struct op_queue_contents *o
     if ((op->cursor.len > 0 && op->cursor.len != key_bytes(c.tree, op->cursor)) ||
         !count_state(&c, op, &next)) {
         (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
-                     "this cursor is not from a count of this queue and state");
+                     "the cursor is not from a count of this queue and state");
         return;
     }
     if (next.data != NULL) {

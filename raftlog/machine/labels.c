@@ -93,7 +93,7 @@ int labels_change(struct slice labels, struct slice changes, uint32_t bytes_max,
 
     if (!overlay(labels, list, &count) || !overlay(changes, list, &count)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "labels",
-                      "labels must be a map of up to %u texts", LIMIT_LABELS);
+                      "labels must be a map of up to %u strings", LIMIT_LABELS);
     }
     qsort(list, count, sizeof *list, by_name);
     rc = pack(list, count, arena, out);
@@ -102,7 +102,7 @@ int labels_change(struct slice labels, struct slice changes, uint32_t bytes_max,
     }
     if (rc == HF_OK && (kept > LIMIT_LABELS || out->len > bytes_max)) {
         rc = refuse(arena, error, HF_E_INVALID_ARGUMENT, "labels",
-                    "at most %u labels, of %u bytes in all, are kept here: remove some",
+                    "the limit is %u labels with a total of %u bytes: remove some",
                     LIMIT_LABELS, bytes_max);
     }
     if (rc == HF_E_MEMORY_LOW) {

@@ -46,8 +46,8 @@ static int refuse_gone(struct machine *m, struct queue *q, uint64_t id,
                 slice_of(arena_copy(arena, to->name, to->name_len), to->name_len);
         }
         return refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
-                      "the message was dead-lettered, to %s%.*s",
-                      to == NULL || to->name_len == 0 ? "a queue that is deleted"
+                      "the message was dead-lettered to %s%.*s",
+                      to == NULL || to->name_len == 0 ? "a queue that has been deleted"
                                                       : "the queue ",
                       to == NULL ? 0 : (int)to->name_len,
                       to == NULL ? "" : (const char *)to->name);

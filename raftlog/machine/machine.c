@@ -226,15 +226,16 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
     if (rc != HF_OK) {
         (void)snprintf(
             why, size,
-            "state in %s: %s: remove the data directory, the other nodes fill "
-            "it again",
+            "state in %s: %s: remove the data directory; the node will resync from "
+            "the others",
             config->dir, status_text(rc));
         return rc;
     }
     if (m->applied != index || m->term != term) {
         (void)snprintf(why, size,
-                       "state in %s: the checkpoint is of entry %llu, the file of "
-                       "%llu: remove the data directory, the other nodes fill it again",
+                       "state in %s: the checkpoint is at entry %llu, but the file "
+                       "is at %llu: remove the data directory; the node will resync "
+                       "from the others",
                        config->dir, (unsigned long long)index,
                        (unsigned long long)m->applied);
         return HF_E_CORRUPT;
@@ -585,8 +586,8 @@ int machine_check(struct machine *m, const struct op_request *request,
     arena_reset(&m->arena); /* texts live until the next check */
     rc = request->level > m->level
              ? refuse(&m->arena, error, HF_E_UNSUPPORTED, "operation",
-                      "not every node knows all that this %s says: upgrade them all, "
-                      "then run 'holdfast cluster upgrade'",
+                      "not every node supports all fields of this %s: upgrade them "
+                      "all, then run 'holdfast cluster upgrade'",
                       op_name(request->op))
              : check_request(m, request, error);
     m->check_arena = m->arena;

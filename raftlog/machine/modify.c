@@ -44,7 +44,7 @@ int check_modify(struct machine *m, const struct op_modify *op, struct op_error 
     }
     if (op->cursor.data != NULL && op->cursor.len != 8) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
-                      "this cursor is not from an answer to such a request");
+                      "the cursor is not valid for this request");
     }
     return HF_OK;
 }
@@ -81,8 +81,8 @@ static int may_cancel(struct change *c, const struct lookup *found,
         error->state = state;
         return refuse(&c->m->arena, error, HF_E_IN_FLIGHT, element_of(c->op),
                       "a consumer holds the message, and it is not among the %u "
-                      "leases that end first: it cannot be revoked by its id; give "
-                      "messages a key to have them found",
+                      "leases that end first: it cannot be revoked by its id; send "
+                      "messages with a key, and revoke by key",
                       LOOKUP_LEASES);
     }
     if (state == MESSAGE_READY && found->slot.first_received_ms != 0) {
@@ -96,7 +96,7 @@ static int may_cancel(struct change *c, const struct lookup *found,
     }
     if (state == MESSAGE_READY && !c->op->include_ready) {
         return refuse_state(c, state,
-                            "the message is READY already: cancel it with "
+                            "the message is already READY: cancel it with "
                             "include_ready (--include-ready)",
                             error);
     }
@@ -134,12 +134,13 @@ static int check_rates(struct change *c, uint64_t id, const struct lookup *found
 
     if (rate_room(c->m, c->q) == 0) {
         return refuse_state(c, found->place.state,
-                            "the queue is at the limit of its rate: try again later", error);
+                            "the queue is at its rate limit: try again later", error);
     }
     if ((found->slot.flags & SLOT_GROUPED) != 0 && group_name_of(c->m, id, copy, &name) &&
         group_rate_room(c->m, c->q, name) == 0) {
         return refuse_state(c, found->place.state,
-                            "its group is at the limit of group_rate: try again later", error);
+                            "the message's group is at its group_rate limit: try "
+                            "again later", error);
     }
     return HF_OK;
 }
@@ -156,8 +157,8 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
         return refuse(
             &c->m->arena, error, HF_E_IN_FLIGHT, element_of(c->op),
             c->op->kind == MODIFY_CANCEL
-                ? "a consumer holds the message: it is too late to cancel it, "
-                  "unless with revoke (--revoke)"
+                ? "a consumer holds the message: it is too late to cancel it, except "
+                  "with revoke (--revoke)"
                 : "a consumer holds the message: it is too late to change it");
     }
     if (c->op->kind == MODIFY_CANCEL) {
@@ -165,8 +166,8 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
     } else if (c->op->kind == MODIFY_TAKE) {
         if (!has_its_turn(c, id, found)) {
             rc = refuse_state(c, state,
-                              "its group or single_active_consumer promises an order: "
-                              "receive the message in its turn",
+                              "its group or single_active_consumer guarantees an "
+                              "order: receive the message in that order",
                               error);
         } else {
             rc = check_rates(c, id, found, error);
@@ -176,13 +177,14 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
         rc = refuse_state(c, state,
                           state == MESSAGE_PARKED
                               ? "the message is PARKED: kick it first"
-                              : "the message is READY already: its time has come",
+                              : "the message is already READY: it is no longer "
+                                "scheduled",
                           error);
     }
     if (rc == HF_OK && c->op->if_version != 0 && c->op->if_version != version) {
         error->state = state;
         rc = refuse(&c->m->arena, error, HF_E_VERSION_MISMATCH, "if_version",
-                    "the message has version %llu: look at it and decide again",
+                    "the message has version %llu: read it again before you change it",
                     (unsigned long long)version);
     }
     return rc;
@@ -262,7 +264,8 @@ static int refuse_expired(struct change *c, struct message_id id,
     return rc != HF_OK
                ? rc
                : refuse_state(c, found.place.state,
-                              "the message was over its time, and is set aside", error);
+                              "the message had expired, and was removed from the "
+                              "queue", error);
 }
 
 /* One message. The first that is changed is the one that the answer shows. */
@@ -357,7 +360,7 @@ static int change_keyed(struct change *c, struct op_modify_reply *out,
 
         refuse_printable(op->key, shown);
         first = refuse(&c->m->arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
-                       "no message of this %s carries the key %s", queue_noun(c->q), shown);
+                       "no message in this %s has the key %s", queue_noun(c->q), shown);
     }
     return first;
 }

@@ -381,7 +381,7 @@ static int see_record(void *ctx, struct slice key, struct slice value)
     return store_get(c->m->store, TREE_ONCE_LOOK,
                      look_key(look, key.data, once.look_ms), &found)
                ? HF_OK
-               : wrong(c, "a dedup id is never looked at again");
+               : wrong(c, "a dedup id has no expiry timer");
 }
 
 static int see_look(void *ctx, struct slice key, struct slice value)
@@ -391,12 +391,12 @@ static int see_look(void *ctx, struct slice key, struct slice value)
 
     (void)value;
     if (q == NULL || c->records-- == 0) {
-        return wrong(c, "a look at a dedup id that is not there");
+        return wrong(c, "an expiry timer refers to a dedup id that does not exist");
     }
     return (q->flags & QUEUE_DELETED) != 0 ||
                    q->earliest_ms[LANE_CHORE] <= bytes_get_i64(key.data + 4)
                ? HF_OK
-               : wrong(c, "a dedup id is looked at too late");
+               : wrong(c, "the expiry timer of a dedup id is too late");
 }
 
 int once_verify(struct machine *m, struct store_view *view, char *why, size_t size)

@@ -26,8 +26,8 @@ int pause_check_send(struct machine *m, const struct queue *q, struct op_error *
     }
     error->retry_after_ms = q->paused_until == 0 ? 0 : left < 60000 ? left : 60000;
     return refuse(&m->arena, error, HF_E_PAUSED, "queue",
-                  "the queue takes no messages while it is paused%s%.*s%s: resume it, or "
-                  "wait",
+                  "the queue accepts no messages while it is paused%s%.*s%s: resume "
+                  "it, or wait",
                   q->pause_reason_len != 0 ? " (" : "", (int)q->pause_reason_len,
                   (const char *)q->pause_reason, q->pause_reason_len != 0 ? ")" : "");
 }

@@ -298,15 +298,16 @@ int check_policy_set(struct machine *m, const struct op_policy_set *op,
 
     if (!pattern_is_valid(op->pattern)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
-                      "a pattern has the signs of queue names, * ? and [a-z]; a comma "
-                      "joins patterns and ! excludes one, as in mail/*,!*-dead");
+                      "a pattern can contain the characters of queue names, * ? and "
+                      "[a-z]; a comma separates patterns and ! excludes one, as in "
+                      "mail/*,!*-dead");
     }
     for (struct op_policy_info p = {0}; next_policy(m, &p);) {
         others += p.override != op->override || !slice_equal(p.pattern, op->pattern);
     }
     if (others >= LIMIT_POLICIES && !removes(op)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
-                      "there are %u policies already: remove some", others);
+                      "the limit of %u policies is reached: remove some", others);
     }
     queue_config_defaults(&config, m->level);
     if (queue_config_parse(op->attributes, &config, &m->arena, &config, error) !=

@@ -236,7 +236,7 @@ int purge_check(struct machine *m, const struct op_queue_purge *op,
         return HF_OK;
     }
     return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
-                  "this cursor is not from an answer to such a request");
+                  "the cursor is not valid for this request");
 }
 
 static void begin(struct purge *p, struct slice cursor)

@@ -668,7 +668,7 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
         (!in_range(&r, op->cursor) ||
          (r.from_ms != 0 && bytes_get_i64(op->cursor.data + 5) < r.from_ms))) {
         (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
-                     "this cursor is not from a peek of this queue and state");
+                     "the cursor is not from a peek of this queue and state");
         return;
     }
     reply->receive.messages =
@@ -734,7 +734,7 @@ static void refuse_key(struct machine *m, const struct queue *q, struct slice ke
     error->gone = GONE_DEAD_LETTERED;
     error->moved_to = refuse_text(arena, "%.*s", (int)to->name_len, (const char *)to->name);
     (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
-                 "the message with the key %s was dead-lettered, to the queue %.*s", shown,
+                 "the message with the key %s was dead-lettered to the queue %.*s", shown,
                  (int)to->name_len, (const char *)to->name);
 }
 
@@ -792,7 +792,7 @@ void read_get(struct machine *m, struct queue *q, const struct op_get *op,
     }
     if (op->cursor.data != NULL && op->cursor.len != 8) {
         (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
-                     "this cursor is not from an answer to such a request");
+                     "the cursor is not valid for this request");
         return;
     }
     reply->receive.messages = arena_get(arena, limit * sizeof *reply->receive.messages);

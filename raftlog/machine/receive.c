@@ -43,11 +43,11 @@ int check_receive(struct machine *m, const struct op_receive *op,
     }
     if (op->attempt.data != NULL && op->attempt.len != ATTEMPT_ID_BYTES) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "attempt",
-                      "an attempt id is 16 bytes");
+                      "an attempt id must be 16 bytes");
     }
     if (op->session.data != NULL && !consumer_is_id(op->session)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "session",
-                      "a session id is 16 random bytes, not all zero");
+                      "a session id must be 16 random bytes, not all zero");
     }
     if (op->push_version != 0) {
         return breaker_check_receive(m, op, error);

@@ -94,7 +94,8 @@ int check_send(struct machine *m, const struct op_send *op, struct op_error *err
         queue_find(&m->queues, op->queue)->config.value[QUEUE_on_full] == FULL_REFUSES) {
         return refuse(
             &m->arena, error, HF_E_QUEUE_FULL, "queue",
-            "the queue is at max_messages or max_bytes: consume, or raise them");
+            "the queue is at max_messages or max_bytes: consume messages, or raise "
+            "the limit");
     }
     return rc;
 }
@@ -114,7 +115,7 @@ static int check_fields(struct machine *m, const struct queue *q,
     }
     if (e->delay.set && e->deliver_at.set) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "delay",
-                      "give delay or deliver_at, not both");
+                      "specify delay or deliver_at, not both");
     }
     if (e->ttl.set && (e->ttl.value < 1 || e->ttl.value > LIMIT_DELAY_HARD_MS)) {
         return refuse_spans(arena, error, HF_E_INVALID_ARGUMENT, "ttl", 1,
@@ -135,7 +136,7 @@ int send_decide_due(struct machine *m, const struct queue *q,
                     const struct op_send_entry *e, int64_t *due_ms,
                     struct op_error *error)
 {
-    static const char whose[] = ", as max_delay of the queue says";
+    static const char whose[] = ", because of the queue's max_delay";
     int64_t max_delay = q->config.value[QUEUE_max_delay];
     int64_t delay = q->config.value[QUEUE_delay];
 
@@ -288,8 +289,8 @@ static int refuse_full(struct machine *m, const struct queue *q, struct op_error
                       (q->flags & QUEUE_TIMERS) != 0 ? "timers" : "undecided messages");
     }
     return refuse(&m->arena, error, HF_E_QUEUE_FULL, "queue",
-                  "the queue holds %llu messages and %llu bytes: consume or raise "
-                  "max_messages and max_bytes",
+                  "the queue holds %llu messages and %llu bytes: consume messages, "
+                  "or raise max_messages and max_bytes",
                   (unsigned long long)queue_messages(q), (unsigned long long)q->bytes);
 }
 

@@ -77,16 +77,17 @@ int check_session_open(struct machine *m, const struct op_session_open *op,
 
     if (op->session.data == NULL || op->session.len != SESSION_ID_BYTES) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "session",
-                      "a session id is 16 bytes");
+                      "a session id must be 16 bytes");
     }
     if (bytes_are_zero(op->session.data, SESSION_ID_BYTES)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "session",
-                      "a session id must not be all zero: draw 16 random bytes");
+                      "a session id must not be all zero: use 16 random bytes");
     }
     if (m->sessions >= LIMIT_SESSIONS &&
         !store_get(m->store, TREE_SESSION, op->session, &value)) {
         return refuse(&m->arena, error, HF_E_RATE_LIMITED, "session",
-                      "there are %u producer sessions already: close idle producers",
+                      "the limit of %u producer sessions is reached: close idle "
+                      "producers",
                       m->sessions);
     }
     return HF_OK;
@@ -150,7 +151,8 @@ int session_check(struct machine *m, const struct session_number *n,
                                     n->sequence == 0 || n->sequence > INT64_MAX)) {
         return refuse(
             &m->arena, error, HF_E_INVALID_ARGUMENT, "sequence",
-            "a numbered request carries a session of 16 bytes and a sequence from 1");
+            "an idempotent request needs a 16-byte session id and a sequence number "
+            "of at least 1");
     }
     return HF_OK;
 }
@@ -167,8 +169,8 @@ static int read_results(struct machine *m, struct slice value, enum session_kind
     word = bytes_get_u16(value.data + 8);
     if (word >> 12 != (unsigned)kind) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "sequence",
-                      "another kind of request was done under this number: give each "
-                      "request a number of its own");
+                      "this sequence number was used for another kind of request: "
+                      "give each request its own number");
     }
     results->at_ms = bytes_get_i64(value.data);
     results->count = word & SESSION_COUNT_MAX;
@@ -201,7 +203,8 @@ int session_begin(struct machine *m, const struct session_number *n,
     }
     if (n->sequence + LIMIT_SESSION_WINDOW <= session->highest) {
         return refuse(&m->arena, error, HF_E_SEQUENCE_TOO_OLD, "sequence",
-                      "results are kept for the last %u numbers of a session",
+                      "results are kept only for the last %u sequence numbers of a "
+                      "session",
                       LIMIT_SESSION_WINDOW);
     }
     if (n->sequence > session->highest ||
@@ -377,7 +380,7 @@ int check_session_close(struct machine *m, const struct op_session_close *op,
     if (op->session.len != SESSION_ID_BYTES ||
         bytes_are_zero(op->session.data, SESSION_ID_BYTES)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "session",
-                      "a session id is 16 bytes that are not all zero");
+                      "a session id must be 16 bytes, not all zero");
     }
     return HF_OK;
 }

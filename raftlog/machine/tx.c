@@ -110,8 +110,8 @@ static int check_twice(struct machine *m, const struct op_tx *op, uint32_t i,
         if (is_same(&op->items[k], &op->items[i])) {
             return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT,
                           op->items[i].settle != NULL ? "settle.receipt" : "cancel.id",
-                          "item %u is about the same message: say once what is to "
-                          "become of it",
+                          "item %u refers to the same message: a transaction can "
+                          "change a message only once",
                           k);
         }
     }
@@ -148,7 +148,7 @@ int check_tx(struct machine *m, const struct op_tx *op, struct op_error *error)
         keyed += is_keyed(&op->items[i]);
         if (keyed > KEYED_MAX) {
             (void)refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cancel.key",
-                         "at most %u items of a transaction cancel by key", KEYED_MAX);
+                         "at most %u items of a transaction can cancel by key", KEYED_MAX);
             return blame(m, i, error);
         }
     }
@@ -279,7 +279,7 @@ static int do_cancel(struct machine *m, const struct op_tx_item *item,
 
     if (rc == HF_OK && r.more) {
         return refuse(&m->arena, error, HF_E_TOO_LARGE, "cancel.key",
-                      "more than %u messages carry this key: cancel them outside of a "
+                      "more than %u messages have this key: cancel them outside a "
                       "transaction",
                       LIMIT_BATCH);
     }

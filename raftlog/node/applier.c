@@ -15,14 +15,14 @@ static const char *applier_remedy(int rc)
 {
     switch (rc) {
     case HF_E_NO_SPACE:
-        return "free space on the disk or raise the map, then start again";
+        return "free disk space or raise map-bytes, then restart the node";
     case HF_E_MEMORY_LOW:
-        return "free memory, then start again: nothing is lost";
+        return "free some memory, then restart the node: nothing is lost";
     case HF_E_VERSION_UNSUPPORTED:
         return LATER_VERSION_REMEDY;
     default:
-        return "check the disk; the node repairs itself from its peers when its data "
-               "directory is removed";
+        return "check the disk; if you remove the data directory, the node will "
+               "resync from the others";
     }
 }
 
@@ -30,7 +30,7 @@ static void applier_fatal(struct raftlog *r, const char *what, int rc)
 {
     node_fatal(r, what,
                rc == HF_E_VERSION_UNSUPPORTED
-                   ? "what the log has next was " LATER_VERSION_WHY
+                   ? "the next log entry was " LATER_VERSION_WHY
                    : status_text(rc),
                applier_remedy(rc));
 }
@@ -171,7 +171,7 @@ void applier_tick(struct raftlog *r)
     r->checkpoint_ms = now;
     rc = machine_checkpoint_begin(r->machine, &r->checkpoint);
     if (rc != HF_OK) {
-        applier_fatal(r, "a checkpoint cannot be begun", rc);
+        applier_fatal(r, "a checkpoint cannot be started", rc);
         return;
     }
     witness_begin(r);

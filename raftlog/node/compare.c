@@ -38,13 +38,12 @@ void compare_damaged(struct raftlog *r, const char *how)
     }
     node_note(
         r, RAFTLOG_ERROR,
-        "the state in %s is damaged: %s: check disk and memory; this node serves "
-        "nobody "
-        "until %s",
+        "the state in %s is damaged: %s: check the disk and memory; this node serves "
+        "no clients until %s",
         r->config.dir, how,
         r->config.auto_rejoin
-            ? "the others have filled it anew"
-            : "it was stopped, its data directory removed, and it was added again");
+            ? "it has resynced from the others"
+            : "you stop it, remove its data directory and add it again");
 }
 
 void compare_judge(struct raftlog *r)
@@ -78,7 +77,8 @@ void compare_judge(struct raftlog *r)
         char how[128];
 
         (void)snprintf(how, sizeof how,
-                       "at entry %" PRIu64 " it is not that of a majority of the nodes",
+                       "at entry %" PRIu64 " it differs from the state of a majority "
+                       "of the nodes",
                        r->digest_index);
         compare_damaged(r, how);
     }
@@ -107,7 +107,7 @@ static void digest_after(uv_work_t *work, int status)
         report_all(r);
         compare_judge(r);
     } else if (r->digest_status == HF_E_CORRUPT) {
-        compare_damaged(r, "it cannot be read to its end");
+        compare_damaged(r, "it cannot be read completely");
     }
     if (r->digest_done != NULL) {
         r->digest_done(r->digest_ctx, r->digest_status, r->digest_run_index,

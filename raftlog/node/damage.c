@@ -30,27 +30,24 @@ static bool mark(const struct raftlog *r)
 static const char *remedy(const struct raftlog *r)
 {
     if (!has_others(r)) {
-        return "check both; no other node can fill this one: restore the newest backup "
-               "into another, empty directory";
+        return "check both; there is no other node to resync from: restore the "
+               "newest backup into another, empty directory";
     }
     if (!r->config.auto_rejoin) {
-        return "check both, then remove the data directory, start the node, and take "
-               "it in "
-               "with holdfast cluster add";
+        return "check both, then remove the data directory, start the node, and add "
+               "it with holdfast cluster add";
     }
     return mark(r)
-               ? "check both, then start the node again: it is filled by the others"
-               : "check both, then remove the data directory and start the node: it is "
-                 "filled by the others";
+               ? "check both, then restart the node: it will resync from the others"
+               : "check both, then remove the data directory and start the node: it "
+                 "will resync from the others";
 }
 
 void damage_found(struct raftlog *r)
 {
-    node_fatal(
-        r, "the state is damaged",
-        "it contradicts itself: the disk or the memory gave back other bytes than "
-        "were written",
-        remedy(r));
+    node_fatal(r, "the state is damaged",
+               "it is inconsistent: the disk or the memory has corrupted data",
+               remedy(r));
 }
 
 void damage_recall(struct raftlog *r)
@@ -60,6 +57,6 @@ void damage_recall(struct raftlog *r)
     mark_path(r, path);
     if (unlink(path) == 0 && has_others(r)) {
         r->contradicts = true;
-        compare_damaged(r, "it contradicts itself");
+        compare_damaged(r, "it is inconsistent");
     }
 }

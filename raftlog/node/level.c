@@ -59,8 +59,8 @@ static void raise_on_done(void *ctx, int status, const struct op_reply *reply)
     raise.log->level_raising = false;
     if (status == HF_OK) {
         node_note(raise.log, RAFTLOG_INFO,
-                  "the cluster is at level %" PRIu32
-                  " now: versions that do not know it cannot take part any more",
+                  "the cluster is at level %" PRIu32 " now: versions that do not "
+                  "support it can no longer join",
                   raise.level);
     }
     if (raise.done != NULL) {
@@ -101,7 +101,7 @@ void raftlog_raise_level(struct raftlog *r, raftlog_member_fn done, void *ctx)
         done(ctx,
              r->leader_id != 0 && r->leader_id != r->raft_id ? HF_E_NOT_LEADER
                                                              : HF_E_NO_LEADER,
-             "this node does not lead");
+             "this node is not the leader");
         return;
     }
     known = level_known(r);
@@ -113,10 +113,10 @@ void raftlog_raise_level(struct raftlog *r, raftlog_member_fn done, void *ctx)
         (void)snprintf(
             why, sizeof why,
             known.silent
-                ? "node %" PRIu64
-                  " has not said which levels it knows: start it, or remove it"
-                : "node %" PRIu64
-                  " runs a version that knows no higher level: upgrade it first",
+                ? "node %" PRIu64 " has not reported which levels it supports: start "
+                  "it, or remove it"
+                : "node %" PRIu64 " runs a version that supports no higher level: "
+                  "upgrade it first",
             known.node);
         done(ctx, HF_E_CONFLICT, why);
         return;

@@ -31,12 +31,12 @@ static bool op_begin(struct raftlog *r, enum member_op_kind kind, uint64_t node,
         done(ctx,
              r->leader_id != 0 && r->leader_id != r->raft_id ? HF_E_NOT_LEADER
                                                              : HF_E_NO_LEADER,
-             "this node does not lead");
+             "this node is not the leader");
         return false;
     }
     if (r->op.kind != CHANGE_NONE) {
         done(ctx, HF_E_CONFLICT,
-             "another change of the membership is under way: try again");
+             "another membership change is in progress: try again");
         return false;
     }
     r->op = (struct member_op){
@@ -74,22 +74,23 @@ void raftlog_member_add(struct raftlog *r, uint64_t node, raftlog_member_fn done
     k = join_find(&r->join, node, node_mono(r));
     newest = roster_newest(driver_membership(r->driver), node);
     if (k == NULL) {
-        op_invalid(r, newest != NULL ? "is a member already"
-                                     : "has not knocked: start it with an empty data "
-                                       "directory and with --peers "
-                                       "naming a member");
+        op_invalid(r, newest != NULL ? "is already a member"
+                                     : "has not asked to join: start it with an "
+                                       "empty data directory and with --peers naming "
+                                       "a member");
         return;
     }
     r->op.raft_id = identity_raft_id(node, k->disk_id);
     if (newest != NULL && node_alive(r, newest->raft_id)) {
-        op_invalid(r, "is a member already, and answers");
+        op_invalid(r, "is already a member, and is responding");
         return;
     }
     rc = reform_add(driver_membership(r->driver), k, &x);
     if (rc == HF_E_CONFLICT) {
-        op_invalid(r, "is a member already");
+        op_invalid(r, "is already a member");
     } else if (rc != HF_OK) {
-        op_invalid(r, "cannot come in, the membership is full: remove a member first");
+        op_invalid(r, "cannot be added, because the cluster is full: remove a member "
+                      "first");
     }
 }
 
@@ -119,8 +120,8 @@ void raftlog_member_remove(struct raftlog *r, uint64_t node, raftlog_member_fn d
     }
     if (alive < voters / 2 + 1) {
         op_invalid(r,
-                   "cannot go, as no majority of the others would be left that answers: start "
-                   "the others, or add one, first");
+                   "cannot be removed, because the rest would have no healthy "
+                   "majority: start the others or add a node first");
     }
 }
 
@@ -185,7 +186,7 @@ static void op_in_log(struct raftlog *r)
 static void op_try(struct raftlog *r, int rc)
 {
     if (rc != HF_OK && rc != HF_E_CONFLICT) {
-        member_end(r, rc, "the change was refused");
+        member_end(r, rc, "the change was rejected");
     }
 }
 
@@ -218,7 +219,7 @@ static void op_remove(struct raftlog *r)
         int rc = driver_transfer(r->driver, 0);
 
         if (rc != HF_OK && rc != HF_E_CONFLICT) {
-            member_end(r, rc, "no member can take over from this one now: try again");
+            member_end(r, rc, "no member can take over from this node now: try again");
         }
         return;
     }
@@ -248,7 +249,7 @@ static void op_promote(struct raftlog *r)
     const struct member *x = roster_newest(driver_membership(r->driver), r->op.node);
 
     if (x == NULL) {
-        member_end(r, HF_E_INVALID_ARGUMENT, "the node is not a member any more");
+        member_end(r, HF_E_INVALID_ARGUMENT, "the node is no longer a member");
         return;
     }
     if (x->role == MEMBER_VOTER) {
@@ -273,20 +274,23 @@ static void op_tick(struct raftlog *r, int64_t now)
             member_end(r, HF_OK, "");
             break;
         case CHANGE_REMOVE:
-            member_end(r, HF_E_NOT_LEADER, "another node leads now: ask it");
+            member_end(r, HF_E_NOT_LEADER, "another node is the leader now: send the "
+                                           "request there");
             break;
         default:
             member_end(r, HF_E_UNKNOWN_OUTCOME,
-                       "leadership was lost on the way: look at the membership");
+                       "leadership was lost during the change: check cluster status");
         }
         return;
     }
     if (now > r->op.deadline_ms) {
         member_end(r, HF_E_UNKNOWN_OUTCOME,
                    r->op.kind == CHANGE_TRANSFER
-                       ? "no other node took over in time: it hangs, or is behind: look "
-                         "at cluster status, and name another one"
-                       : "it takes longer than a minute: look at the membership");
+                       ? "no other node took over in time: the target is "
+                         "unresponsive or behind: check cluster status, and choose "
+                         "another node"
+                       : "the change is taking longer than a minute: check cluster "
+                         "status");
         return;
     }
     switch (r->op.kind) {
@@ -314,7 +318,8 @@ static void move(struct raftlog *r, const struct member *m)
     if (driver_member_move(r->driver, m->raft_id, m->address) == HF_OK &&
         roster_parse(m, &e) == HF_OK) {
         node_note(r, RAFTLOG_INFO,
-                  "node %" PRIu64 " has moved: nodes reach it at %s now, clients at %s",
+                  "node %" PRIu64 " has moved: its peer address is now %s, its client "
+                  "address %s",
                   e.node, e.peer_address, e.client_address);
     }
 }
@@ -344,15 +349,14 @@ static void reform(struct raftlog *r, int64_t now)
         if (driver_member_add(r->driver, step.member.raft_id, step.member.address) ==
             HF_OK) {
             node_note(r, RAFTLOG_INFO,
-                      "node %" PRIu64
-                      " has an empty disk: it is taken in as a new member",
+                      "node %" PRIu64 " has an empty disk: adding it as a new member",
                       node);
         }
         break;
     case REFORM_REMOVE:
         if (driver_member_remove(r->driver, step.member.raft_id) == HF_OK) {
             node_note(r, RAFTLOG_INFO,
-                      "the former disk of node %" PRIu64 " leaves the membership",
+                      "removing the former disk of node %" PRIu64 " from the membership",
                       node);
         }
         break;
@@ -361,7 +365,8 @@ static void reform(struct raftlog *r, int64_t now)
         break;
     case REFORM_PROMOTE:
         if (driver_member_promote(r->driver, step.member.raft_id) == HF_OK) {
-            node_note(r, RAFTLOG_INFO, "node %" PRIu64 " catches up and then votes",
+            node_note(r, RAFTLOG_INFO, "node %" PRIu64 " is catching up, and will then "
+                                       "become a voter",
                       node);
         }
         break;

@@ -49,9 +49,9 @@ int member_mark_write(const char *path, const struct identity *id)
     int len =
         snprintf(text, sizeof text,
                  "Node %" PRIu64 " of the Holdfast cluster \"%s\" (%016" PRIx64 ").\n"
-                 "While this file exists, this node founds no other cluster, also "
-                 "when its data\n"
-                 "directory is empty because its disk is not mounted.\n",
+                 "While this file exists, this node does not bootstrap another "
+                 "cluster, even if its\n"
+                 "data directory is empty because its disk is not mounted.\n",
                  id->node, id->cluster, id->cluster_id);
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     bool ok;

@@ -102,9 +102,9 @@ static void say_member(struct raftlog *r, uint64_t node, enum seen_state before,
     switch (state) {
     case SEEN_WORKS:
         node_note(r, RAFTLOG_INFO, "node %" PRIu64 " %s", node,
-                  before == SEEN_COMES  ? "is filled and works"
+                  before == SEEN_COMES  ? "has resynced and is healthy"
                   : before == SEEN_FULL ? "has room on its disk again"
-                                        : "works again");
+                                        : "is healthy again");
         break;
     case SEEN_FULL:
         node_note(r, RAFTLOG_WARN,
@@ -114,19 +114,18 @@ static void say_member(struct raftlog *r, uint64_t node, enum seen_state before,
                   node);
         break;
     case SEEN_SILENT:
-        node_note(r, RAFTLOG_WARN, "node %" PRIu64 " does not answer", node);
+        node_note(r, RAFTLOG_WARN, "node %" PRIu64 " does not respond", node);
         break;
     case SEEN_EMPTY:
         node_note(r, RAFTLOG_WARN,
-                  "node %" PRIu64 " has an empty disk: 'holdfast cluster add %" PRIu64
-                  "' takes it in and fills it",
+                  "node %" PRIu64 " has an empty disk: run 'holdfast cluster add "
+                  "%" PRIu64 "' to add and resync it",
                   node, node);
         break;
     case SEEN_UNFIT:
         node_note(r, RAFTLOG_WARN,
-                  "node %" PRIu64
-                  " runs, but its disk cannot be used: its log says why, "
-                  "and what to do",
+                  "node %" PRIu64 " is running, but its disk cannot be used: see its "
+                  "log for the cause and the remedy",
                   node);
         break;
     case SEEN_COMES:
@@ -193,11 +192,11 @@ static void watch_voters(struct raftlog *r, bool leads)
     }
     (void)snprintf(r->health_said, sizeof r->health_said, "%s", sentence);
     if (sentence[0] == '\0') {
-        node_note(r, RAFTLOG_INFO, "all %" PRIu32 " voting nodes work", voters.voters);
+        node_note(r, RAFTLOG_INFO, "all %" PRIu32 " voting nodes are healthy",
+                  voters.voters);
     } else {
-        node_note(
-            r, RAFTLOG_WARN, "%s%s",
-            leads ? "" : "no leader is known, and as this node sees it: ", sentence);
+        node_note(r, RAFTLOG_WARN, "%s%s",
+                  leads ? "" : "no leader is known; from this node's view: ", sentence);
     }
 }
 

@@ -184,8 +184,8 @@ int node_found(struct raftlog *r, const struct membership *m)
         rc = node_open_driver(r, why, sizeof why);
     }
     if (rc != HF_OK) {
-        node_fatal(r, "the cluster cannot be founded", why,
-                   "check the disk, then start again");
+        node_fatal(r, "the cluster cannot be bootstrapped", why,
+                   "check the disk, then restart the node");
         return rc;
     }
     node_remember(r);
@@ -217,7 +217,8 @@ int node_seed(struct raftlog *r, const struct seed *seed, char *why, size_t size
         rc = identity_set_founded(&disk, &r->identity, &mark.membership);
     }
     if (rc != HF_OK) {
-        (void)snprintf(why, size, "no cluster can be founded on the state in %s: %s",
+        (void)snprintf(why, size, "cannot bootstrap a cluster from the state in %s: "
+                                  "%s",
                        r->config.dir, status_text(rc));
     }
     return rc;
@@ -235,7 +236,7 @@ int node_join(struct raftlog *r, uint64_t cluster_id)
     }
     if (rc != HF_OK) {
         node_fatal(r, "the node cannot join its cluster", why,
-                   "check the disk, then start again");
+                   "check the disk, then restart the node");
     }
     return rc;
 }
@@ -252,7 +253,7 @@ void node_joined(struct raftlog *r)
     rc = identity_set_state(&disk, &r->identity, IDENTITY_MEMBER);
     if (rc != HF_OK) {
         node_fatal(r, "the disk's identity cannot be written", status_text(rc),
-                   "check the disk, then start again");
+                   "check the disk, then restart the node");
         return;
     }
     node_remember(r);
@@ -266,9 +267,9 @@ void node_remember(struct raftlog *r)
         return;
     }
     node_note(r, RAFTLOG_WARN,
-              "%s cannot be written: %s: if the data disks of all nodes are missing one "
-              "day, they may found a second, empty cluster: name a place with member-file, "
-              "or take bootstrap out of the configuration",
+              "%s cannot be written: %s: if all nodes ever start without their data "
+              "disks, they may bootstrap a second, empty cluster: set member-file to "
+              "a writable path, or remove bootstrap from the configuration",
               r->config.member_file, strerror(errno));
 }
 
@@ -290,9 +291,8 @@ static int64_t begin_time(struct raftlog *r, int64_t now)
     if (!known && begin > applied_ms &&
         (wall - begin > CLUSTER_TIME_GAP_MS || begin - wall > CLUSTER_TIME_GAP_MS)) {
         node_note(r, RAFTLOG_WARN,
-                  "this node's wall clock is %" PRId64
-                  " ms away from that of most nodes: cluster time begins with theirs; "
-                  "check its time service",
+                  "this node's wall clock differs by %" PRId64 " ms from that of most "
+                  "nodes: cluster time starts from theirs; check its time service",
                   wall - begin);
     }
     if (r->leader_alive_ms != INT64_MIN) {

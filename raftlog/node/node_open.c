@@ -61,7 +61,7 @@ static int check_config(const struct raftlog_config *c, char *why, size_t size)
 
     if (c->node < 1 || c->node > 65535) {
         (void)snprintf(why, size,
-                       "the node number must be from 1 to 65535: correct node-id");
+                       "the node id must be from 1 to 65535: correct node-id");
         return HF_E_INVALID_ARGUMENT;
     }
     if (c->cluster[0] == '\0' || strlen(c->cluster) >= IDENTITY_CLUSTER_BYTES) {
@@ -70,7 +70,7 @@ static int check_config(const struct raftlog_config *c, char *why, size_t size)
         return HF_E_INVALID_ARGUMENT;
     }
     if (c->peer_count > RAFTLOG_PEERS_MAX) {
-        (void)snprintf(why, size, "at most %u peers can be named: shorten the list",
+        (void)snprintf(why, size, "at most %u peers can be listed: shorten the list",
                        RAFTLOG_PEERS_MAX);
         return HF_E_INVALID_ARGUMENT;
     }
@@ -79,16 +79,16 @@ static int check_config(const struct raftlog_config *c, char *why, size_t size)
         if (c->peers[i].node < 1 || c->peers[i].node > 65535 ||
             !roster_address_valid(c->peers[i].address)) {
             (void)snprintf(why, size,
-                           "peer %" PRIu64
-                           "@%s is not NUMBER@HOST:PORT: correct the list of peers",
+                           "peer %" PRIu64 "@%s is not ID@HOST:PORT: correct the list "
+                           "of peers",
                            c->peers[i].node, c->peers[i].address);
             return HF_E_INVALID_ARGUMENT;
         }
         for (k = 0; k < i; k++) {
             if (c->peers[k].node == c->peers[i].node) {
                 (void)snprintf(why, size,
-                               "peer %" PRIu64
-                               " is named twice: correct the list of peers",
+                               "peer %" PRIu64 " is listed twice: correct the list of "
+                               "peers",
                                c->peers[i].node);
                 return HF_E_INVALID_ARGUMENT;
             }
@@ -96,8 +96,8 @@ static int check_config(const struct raftlog_config *c, char *why, size_t size)
     }
     if (c->bootstrap && !listed) {
         (void)snprintf(why, size,
-                       "a founding node must be in its own list of peers: add %" PRIu64
-                       "@HOST:PORT",
+                       "a node that bootstraps must be in its own list of peers: add "
+                       "%" PRIu64 "@HOST:PORT",
                        c->node);
         return HF_E_INVALID_ARGUMENT;
     }
@@ -138,9 +138,9 @@ static int check_nameless(struct raftlog *r, bool empty, char *why, size_t size)
     }
     (void)snprintf(
         why, size,
-        "the data directory %s holds a log or a state, but the identity that goes with "
-        "them is gone: bring back its files identity.0 and identity.1, or remove the "
-        "data directory; the node then comes back as a new member",
+        "the data directory %s holds a log or a state, but its identity is missing: "
+        "restore the files identity.0 and identity.1, or remove the data directory; "
+        "the node then rejoins as a new member",
         r->config.dir);
     return HF_E_CORRUPT;
 }
@@ -175,8 +175,8 @@ static int open_identity(struct raftlog *r, bool seeded, char *why, size_t size)
         (void)snprintf(
             why, size,
             "the disk belongs to a member of the cluster, but its log and vote are "
-            "gone: "
-            "remove the data directory %s; the node then comes back as a new member",
+            "missing: remove the data directory %s; the node then rejoins as a new "
+            "member",
             r->config.dir);
         return HF_E_CORRUPT;
     }
@@ -217,8 +217,8 @@ static int open_seed(struct raftlog *r, struct seed *seed, char *why, size_t siz
 
     if (rescue_is_due(r->config.dir)) {
         (void)snprintf(why, size,
-                       "the data directory %s is in the middle of a rescue: run holdfastd "
-                       "--rescue --confirm --data %s again",
+                       "the data directory %s contains an interrupted rescue: run "
+                       "holdfastd --rescue --confirm --data %s again",
                        r->config.dir, r->config.dir);
         return HF_E_CONFLICT;
     }
@@ -245,8 +245,9 @@ static int found_seed(struct raftlog *r, const struct seed *seed, char *why,
         if (seed->kind == SEED_RESTORED && !r->config.bootstrap) {
             (void)snprintf(
                 why, size,
-                "the data directory %s holds a state restored from a backup, which belongs "
-                "to no cluster yet: start this node with --bootstrap to found one on it",
+                "the data directory %s holds a state restored from a backup, which "
+                "belongs to no cluster yet: start this node with --bootstrap to "
+                "create one",
                 r->config.dir);
             return HF_E_CONFLICT;
         }
@@ -260,8 +261,8 @@ static int found_seed(struct raftlog *r, const struct seed *seed, char *why,
         rc = node_seed(r, seed, why, size);
         if (rc == HF_OK) {
             node_note(r, RAFTLOG_INFO,
-                      "founded the cluster \"%s\" (%016" PRIx64
-                      ") with this member alone, on the %s state at index %" PRIu64,
+                      "bootstrapped the cluster \"%s\" (%016" PRIx64 ") with this node "
+                      "as its only member, from the %s state at index %" PRIu64,
                       r->config.cluster, r->identity.cluster_id,
                       seed->kind == SEED_RESTORED ? "restored" : "rescued",
                       seed->index);
@@ -288,13 +289,13 @@ static void judge_founding(struct raftlog *r)
     }
     if (r->config.member_file[0] != '\0' && member_mark_exists(r->config.member_file)) {
         (void)snprintf(r->no_founding, sizeof r->no_founding,
-                       "it has been in a cluster, as %s says; only for a new, empty cluster "
-                       "remove that file",
+                       "it has been in a cluster, according to %s; remove that file "
+                       "only if you want a new, empty cluster",
                        r->config.member_file);
     } else if (member_mark_disk_missing("/etc/fstab", r->config.dir, mount_point,
                                         sizeof mount_point)) {
         (void)snprintf(r->no_founding, sizeof r->no_founding,
-                       "the disk that /etc/fstab names for %s is not mounted", mount_point);
+                       "the disk that /etc/fstab lists for %s is not mounted", mount_point);
     }
     r->config.bootstrap = r->no_founding[0] == '\0';
 }

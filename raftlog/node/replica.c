@@ -44,12 +44,12 @@ static void out_finished(void *ctx, int status, uint64_t bytes, int64_t took_ms)
     r->out = NULL;
     if (status == HF_OK) {
         node_note(r, RAFTLOG_INFO,
-                  "node %" PRIu64 " has taken over the state: %" PRIu64
-                  " MiB in %" PRId64 " ms",
+                  "node %" PRIu64 " has received the snapshot: %" PRIu64 " MiB in "
+                  "%" PRId64 " ms",
                   node, bytes >> 20, took_ms);
     } else {
         node_note(r, RAFTLOG_WARN,
-                  "the state's transfer to node %" PRIu64 " ended early: %s", node,
+                  "the snapshot transfer to node %" PRIu64 " ended early: %s", node,
                   status_text(status));
     }
     r->transfer_exact = status == HF_E_DISK_LOW;
@@ -136,8 +136,8 @@ static int out_begin(struct raftlog *r, uint64_t raft_id)
     }
     r->transfer_to = raft_id;
     node_note(r, RAFTLOG_INFO,
-              "node %" PRIu64 " lacks more than the log holds: sending it the state at "
-              "index %" PRIu64,
+              "node %" PRIu64 " is too far behind to catch up from the log: sending it "
+              "a snapshot at index %" PRIu64,
               e.node, config.mark.index);
     return HF_OK;
 
@@ -179,7 +179,7 @@ static void out_tick(struct raftlog *r)
         driver_transfer_done(r->driver, raft_id);
         if (rc != HF_E_NOT_LEADER) {
             node_note(r, RAFTLOG_WARN,
-                      "the state cannot be sent to node %" PRIu64 ": %s",
+                      "cannot send a snapshot to node %" PRIu64 ": %s",
                       identity_node_of(raft_id), status_text(rc));
         }
     }
@@ -259,7 +259,7 @@ static void in_finished(void *ctx, int status, const char *why)
     }
     if (status != HF_OK) {
         node_note(r, RAFTLOG_WARN,
-                  "the state from node %" PRIu64 " was not taken over: %s: %s",
+                  "the snapshot from node %" PRIu64 " was not installed: %s: %s",
                   identity_node_of(r->in_from), status_text(status), why);
     }
 }
@@ -287,9 +287,9 @@ static int in_swap(void *ctx)
         rc = machine_open(&config, &r->machine, why, sizeof why);
     }
     if (rc != HF_OK) {
-        node_fatal(r, "the received state cannot be put in force",
+        node_fatal(r, "the received snapshot cannot be installed",
                    why[0] == '\0' ? status_text(rc) : why,
-                   "check the disk, then start again");
+                   "check the disk, then restart the node");
         return rc;
     }
     r->due.applied = true;
@@ -311,7 +311,7 @@ static void in_install(struct raftlog *r)
     }
     if (rc == HF_OK) {
         node_note(r, RAFTLOG_INFO,
-                  "the state at index %" PRIu64 " was taken over from node %" PRIu64,
+                  "installed the snapshot at index %" PRIu64 " from node %" PRIu64,
                   r->staged_mark.index, identity_node_of(r->in_from));
     }
     transfer_in_answer(r->in, rc);
@@ -417,7 +417,7 @@ void replica_cancel(struct raftlog *r)
         transfer_out_cancel(r->out, HF_E_CLOSED);
     }
     if (r->in != NULL) {
-        transfer_in_cancel(r->in, HF_E_CLOSED, "the node stops");
+        transfer_in_cancel(r->in, HF_E_CLOSED, "the node is stopping");
     }
 }
 

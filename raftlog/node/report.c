@@ -245,14 +245,13 @@ static void note_refused(struct raftlog *r, uint64_t raft_id,
 
     if (verdict == WITNESS_FORGOT) {
         node_note(r, RAFTLOG_WARN,
-                  "node %" PRIu64
-                  "'s disk is older than what it told this node: nothing "
-                  "is taken from it, it counts as lost",
+                  "node %" PRIu64 "'s disk is older than what it reported earlier: "
+                  "ignoring the node and treating its disk as lost",
                   node);
     } else if (verdict == WITNESS_TWICE) {
         node_note(r, RAFTLOG_WARN,
-                  "two processes use copies of node %" PRIu64
-                  "'s disk: nothing is taken from the one that came later",
+                  "two processes use copies of node %" PRIu64 "'s disk: ignoring the "
+                  "one that connected later",
                   node);
     }
 }
@@ -295,15 +294,13 @@ static void told_forgot(struct raftlog *r, uint64_t from)
         r->forgot = true;
         node_note(
             r, RAFTLOG_ERROR,
-            "the data directory %s is older than what this node told node %" PRIu64
-            ": it was restored from a copy, or the disk lost what it had called "
-            "written; it counts as lost: this node takes part in nothing until "
-            "%s",
+            "the data directory %s is older than what this node reported to node "
+            "%" PRIu64 ": it was restored from a copy, or the disk lost synced writes; "
+            "it is treated as lost: this node stays inactive until %s",
             r->config.dir, identity_node_of(from),
             r->config.auto_rejoin
-                ? "a majority of the others has a leader, which fills it anew"
-                : "it was stopped, its data directory removed, and it was added "
-                  "again");
+                ? "the other nodes have a leader from which it can resync"
+                : "you stop it, remove its data directory and add it again");
     }
 }
 
@@ -315,16 +312,17 @@ static void begin_anew(struct raftlog *r)
 
     if (rc != HF_OK) {
         node_fatal(r, "the disk's identity cannot be written", status_text(rc),
-                   "check the disk, then start again");
+                   "check the disk, then restart the node");
     } else if (r->forgot) {
         node_fatal(
-            r, "the data directory is older than what this node told the others",
-            "it was restored from a copy, or the disk lost what it had called written",
-            "start the node again: it is filled by the others");
+            r, "the data directory is older than what this node reported to the "
+               "others",
+            "it was restored from a copy, or the disk lost synced writes",
+            "restart the node: it will resync from the others");
     } else {
         node_fatal(r, "the state is damaged",
-                   "the disk or the memory gave back other bytes than were written",
-                   "check both, then start the node again: it is filled by the others");
+                   "the disk or the memory has corrupted data",
+                   "check both, then restart the node: it will resync from the others");
     }
 }
 
@@ -332,9 +330,9 @@ static void hear_judgement(struct raftlog *r, uint64_t from, uint8_t flags)
 {
     if ((flags & REPORT_TWICE) != 0) {
         node_fatal(r, "another process uses a copy of this data directory",
-                   "it is the same node, and was there first",
-                   "remove this copy; a node of its own needs an empty data directory "
-                   "and a number of its own");
+                   "it has the same node id, and connected first",
+                   "remove this copy; a separate node needs an empty data directory "
+                   "and its own node id");
         return;
     }
     if ((flags & REPORT_FORGOT) != 0) {

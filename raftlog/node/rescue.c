@@ -66,8 +66,7 @@ static int refuse_log(struct rescue *r, int rc)
         *end = '\0';
     }
     (void)snprintf(text, sizeof text,
-                   "%s: what its state alone holds, without the log, can be rescued: "
-                   "add --without-log",
+                   "%s: the state can be rescued without the log: add --without-log",
                    r->why);
     return refuse(r, rc, text);
 }
@@ -80,13 +79,13 @@ static int look_identity(struct rescue *r)
     if (rc != HF_OK) {
         return refuse(
             r, rc,
-            "its identity is damaged or gone: restore a backup instead, or bring "
-            "back the files identity.0 and identity.1");
+            "its identity is damaged or missing: restore a backup instead, or "
+            "restore the files identity.0 and identity.1");
     }
     if (r->identity.state != IDENTITY_MEMBER) {
         return refuse(r, HF_E_INVALID_ARGUMENT,
-                      "its node has never been a member of a cluster: there is nothing "
-                      "to rescue on it");
+                      "its node has never been a member of a cluster: there is "
+                      "nothing to rescue");
     }
     r->about->node = r->identity.node;
     r->about->cluster_id = r->identity.cluster_id;
@@ -103,7 +102,7 @@ static int look_state(struct rescue *r)
     int rc = HF_E_MEMORY_LOW;
 
     if (roots == NULL) {
-        return refuse(r, rc, "out of memory: free some");
+        return refuse(r, rc, "out of memory: free some memory");
     }
     rc = statedir_exists(r->dir)
              ? statedir_open(r->dir, &r->state, r->why, r->size)
@@ -114,7 +113,7 @@ static int look_state(struct rescue *r)
         if (rc != HF_OK) {
             rc =
                 refuse(r, rc,
-                       "its state has no checkpoint that can be read: restore a backup "
+                       "its state has no readable checkpoint: restore a backup "
                        "instead");
         }
     }
@@ -172,7 +171,7 @@ static int look(struct rescue *r)
 
     if (rc != HF_E_MESSAGE_NOT_FOUND) {
         return refuse(r, HF_E_CONFLICT,
-                      "it was restored or rescued already: start its node");
+                      "it was already restored or rescued: start its node");
     }
     rc = look_identity(r);
     if (rc == HF_OK) {
@@ -257,9 +256,9 @@ static int check_room(struct rescue *r, const char *state)
         char text[160];
 
         (void)snprintf(text, sizeof text,
-                       "%" PRIu64 " MiB are free and %" PRIu64
-                       " MiB are needed beside the old state: free space, or move the "
-                       "directory to a larger disk",
+                       "%" PRIu64 " MiB are free and %" PRIu64 " MiB are needed in "
+                       "addition to the old state: free space, or move the directory "
+                       "to a larger disk",
                        available >> 20, needed >> 20);
         return refuse(r, HF_E_NO_SPACE, text);
     }
@@ -317,7 +316,8 @@ static int apply_log(struct rescue *r)
     }
     rc = scan_run(&scan, &end, r->why, r->size);
     if (rc == HF_OK && machine_applied(r->machine) != r->about->last) {
-        return refuse(r, HF_E_CORRUPT, "the log does not lead to where it ends");
+        return refuse(r, HF_E_CORRUPT, "replaying the log did not reach its last "
+                                       "entry");
     }
     return rc;
 }
@@ -416,7 +416,7 @@ static int build(struct rescue *r)
     }
     return rc == HF_OK
                ? HF_OK
-               : refuse(r, rc, "the new state cannot be put there: check the disk");
+               : refuse(r, rc, "the new state cannot be installed: check the disk");
 }
 
 static int carry_out(struct rescue *r)
@@ -425,7 +425,7 @@ static int carry_out(struct rescue *r)
 
     if (rc != HF_OK) {
         return refuse(r, rc,
-                      "the rescue was cut short: check the disk, then run it again");
+                      "the rescue was interrupted: check the disk, then run it again");
     }
     r->about->done = true;
     return HF_OK;
@@ -478,8 +478,8 @@ int raftlog_rescue(const char *dir, bool confirmed, bool with_log,
     memset(about, 0, sizeof *about);
     if (!is_data(dir)) {
         return refuse(&r, HF_E_MESSAGE_NOT_FOUND,
-                      "no node has ever run on it: name that of the survivor with "
-                      "--data");
+                      "no node has ever run on it: specify the surviving node's "
+                      "directory with --data");
     }
     rc = disk_files_open(&r.files, dir, why, size);
     if (rc == HF_OK) {

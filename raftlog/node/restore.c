@@ -38,11 +38,9 @@ static int compare(const char *file, int rc, const struct raftlog_backup *b,
                              why, size);
     }
     if (index != b->index || term != b->term || digest != b->digest) {
-        return refuse_backup(
-            file, HF_E_CORRUPT,
-            "the state in it is not the one that its header tells of: use "
-            "another copy",
-            why, size);
+        return refuse_backup(file, HF_E_CORRUPT,
+                             "its state does not match its header: use another copy",
+                             why, size);
     }
     return HF_OK;
 }
@@ -60,7 +58,8 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
     }
     if (d == NULL) {
         (void)snprintf(why, size,
-                       "the data directory %s cannot be opened: %s: name another one",
+                       "the data directory %s cannot be opened: %s: specify another "
+                       "one",
                        dir, strerror(errno));
         return HF_E_IO;
     }
@@ -68,8 +67,8 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
         if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
             strcmp(e->d_name, "lost+found") != 0) {
             (void)snprintf(why, size,
-                           "the data directory %s is not empty (it holds %.80s): name "
-                           "one that is empty or not there yet",
+                           "the data directory %s is not empty (it holds %.80s): "
+                           "specify an empty or new directory",
                            dir, e->d_name);
             (void)closedir(d); /* read only */
             return HF_E_CONFLICT;

@@ -110,8 +110,9 @@ static void explain(struct raftlog *r)
             r->config.node, r->disk_free >> 20, r->config.disk_refuse_bytes >> 20);
     } else if (r->disk_low) {
         (void)snprintf(r->disk_why, sizeof r->disk_why,
-                       "the state of node %" PRIu64 " has %" PRIu64 " MiB, all that "
-                       "quota-bytes and map-bytes leave for sends",
+                       "the state of node %" PRIu64 " has %" PRIu64
+                       " MiB, the most that "
+                       "quota-bytes and map-bytes allow for sends",
                        r->config.node, machine_store_bytes(r->machine) >> 20);
     } else if (full != 0) {
         (void)snprintf(r->disk_why, sizeof r->disk_why,
@@ -135,11 +136,12 @@ void space_judge(struct raftlog *r)
     r->disk_low = r->disk_full || machine_store_full(r->machine);
     explain(r);
     if (!refused && r->disk_why[0] != '\0') {
-        node_note(r, RAFTLOG_WARN, "sends are refused: %s; its data is in %.250s",
+        node_note(r, RAFTLOG_WARN, "sends are rejected: %s; its data is in %.250s",
                   r->disk_why, r->config.dir);
     } else if (refused && r->disk_why[0] == '\0') {
         node_note(r, RAFTLOG_WARN,
-                  "sends are taken again: %" PRIu64 " MiB are free where %.300s is",
+                  "sends are accepted again: %" PRIu64 " MiB are free on the disk of "
+                  "%.300s",
                   r->disk_free >> 20, r->config.dir);
     }
 }
@@ -212,10 +214,10 @@ static void stop_node(struct raftlog *r)
     char why[512];
 
     (void)snprintf(why, sizeof why,
-                   "%" PRIu64 " MiB are free where %.300s is, and disk-stop-bytes "
-                   "wants %" PRIu64 " MiB",
+                   "%" PRIu64 " MiB are free on the disk of %.300s, and "
+                   "disk-stop-bytes requires %" PRIu64 " MiB",
                    r->disk_free >> 20, r->config.dir, r->config.disk_stop_bytes >> 20);
-    node_fatal(r, "the disk is full", why, "free space on the disk, then start again");
+    node_fatal(r, "the disk is full", why, "free disk space, then restart the node");
 }
 
 void space_watch(struct raftlog *r)
@@ -255,6 +257,8 @@ void space_cut_log(struct raftlog *r)
     }
     if (driver_snapshot(r->driver, machine_durable(r->machine), trailing_bytes) !=
         HF_OK) {
-        node_note(r, RAFTLOG_DEBUG, "the log is not cut now: a snapshot is under way");
+        node_note(r, RAFTLOG_DEBUG,
+                  "not truncating the log yet: a snapshot is in "
+                  "progress");
     }
 }

@@ -240,13 +240,13 @@ int statedir_open(const char *dir, uint64_t *number, char *why, size_t size)
     if (rc == HF_E_CORRUPT) {
         (void)snprintf(
             why, size,
-            "%s/CURRENT does not name a state that is there: remove the data "
-            "directory; the node then comes back as a new member",
+            "%s/CURRENT does not refer to an existing state: remove the data "
+            "directory; the node then rejoins as a new member",
             dir);
     } else if (rc != HF_OK) {
         (void)snprintf(
             why, size,
-            "the state's directory in %s cannot be prepared: %s: check the disk", dir,
+            "the state directory in %s cannot be prepared: %s: check the disk", dir,
             strerror(errno));
     }
     if (rc == HF_OK) {

@@ -139,12 +139,12 @@ void raftlog_stop(struct raftlog *r)
     if (r->phase != NODE_RUNNING) {
         return;
     }
-    member_end(r, HF_E_UNAVAILABLE, "the node stops");
+    member_end(r, HF_E_UNAVAILABLE, "the node is stopping");
     applier_stop_jobs(r);
     replica_cancel(r);
     copy_stop(r);
     stop_phase(r, NODE_HANDING_OVER, node_mono(r));
-    shrink_cancel(r, "the node stops");
+    shrink_cancel(r, "the node is stopping");
     propose_refuse(&r->propose, HF_E_UNAVAILABLE);
 }
 

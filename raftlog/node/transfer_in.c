@@ -118,7 +118,7 @@ static void in_was_imported(uv_work_t *work, int status)
     if (t->work_status != HF_OK) {
         in_end(t, t->work_status, t->why);
     } else if (t->import_index != t->mark.index || t->import_term != t->mark.term) {
-        in_end(t, HF_E_CORRUPT, "the state is not of the announced index");
+        in_end(t, HF_E_CORRUPT, "the snapshot does not have the announced index");
     } else {
         t->imported = true;
         in_maybe_staged(t);
@@ -207,7 +207,7 @@ void transfer_in_tick(struct transfer_in *t)
     int64_t now = in_now(t);
 
     if (!t->ended && t->chunks == 0 && now - t->heard_ms > TRANSFER_SILENCE_MS) {
-        in_end(t, HF_E_TIMEOUT, "the leader sends nothing");
+        in_end(t, HF_E_TIMEOUT, "the leader stopped sending");
     }
     if (t->state >= IN_RECEIVING && !t->ending && t->config.link != NULL &&
         now - t->working_ms >= WORKING_MS) {
@@ -227,8 +227,8 @@ static bool in_fits(struct transfer_in *t, uint64_t bytes)
 {
     if (bytes > t->config.room_bytes - t->config.room_bytes / 5) {
         in_end(t, HF_E_DISK_LOW,
-               "it has no room beside the present one: free space, or remove the data "
-               "directory and let the node join anew");
+               "there is no room for it next to the current state: free space, or "
+               "remove the data directory and let the node rejoin");
     }
     return !t->ending;
 }
@@ -247,7 +247,7 @@ static int in_begin(struct transfer_in *t, struct slice payload)
     }
     rc = in_open_pipe(t);
     if (rc != HF_OK) {
-        in_end(t, rc, "no descriptors are left for a pipe");
+        in_end(t, rc, "out of file descriptors for a pipe");
         return HF_OK;
     }
     t->state = IN_RECEIVING;
@@ -329,5 +329,5 @@ void transfer_in_answer(struct transfer_in *t, int status)
 {
     CHECK(t->state == IN_STAGED);
 
-    in_end(t, status, status == HF_OK ? "" : "the state is not wanted any more");
+    in_end(t, status, status == HF_OK ? "" : "the snapshot is no longer needed");
 }

@@ -48,8 +48,8 @@ static void watch_handover(struct raftlog *r, int64_t now)
     }
     r->disk_handover_ms = now + WATCH_HANDOVER_PAUSE_MS;
     node_note(r, RAFTLOG_WARN,
-              "leadership goes to node %" PRIu64 ": only %" PRIu64
-              " MiB are free on this disk",
+              "transferring leadership to node %" PRIu64 ": only %" PRIu64 " MiB are "
+              "free on this disk",
               identity_node_of(heir), r->disk_free >> 20);
     (void)driver_transfer(r->driver, heir); /* tried again after the pause */
 }
@@ -68,8 +68,8 @@ static void watch_stall(struct raftlog *r)
         return;
     }
     node_note(r, RAFTLOG_WARN,
-              "leadership goes to node %" PRIu64
-              ": this disk has synced nothing of the log for %" PRId64 " ms",
+              "transferring leadership to node %" PRIu64 ": this disk has not "
+              "completed a log sync for %" PRId64 " ms",
               identity_node_of(heir), stall_ms);
     (void)driver_transfer(r->driver, heir); /* tried again in a second */
 }
@@ -123,8 +123,8 @@ static void watch_gap(struct raftlog *r)
     gap = r->gap_ms < 0 ? -r->gap_ms : r->gap_ms;
     if (gap > CLUSTER_TIME_GAP_MS && !r->gap_warned) {
         node_note(r, RAFTLOG_WARN,
-                  "this machine's wall clock is %" PRId64
-                  " ms away from cluster time: check its time service",
+                  "this machine's wall clock differs by %" PRId64 " ms from cluster "
+                  "time: check its time service",
                   r->gap_ms);
     }
     r->gap_warned = gap > CLUSTER_TIME_GAP_MS;

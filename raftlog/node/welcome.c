@@ -206,7 +206,7 @@ static int on_knock_answer(struct raftlog *r, struct slice payload)
     if (answer.founding.count > 0) {
         if (roster_find(&answer.founding, r->raft_id) != NULL) {
             node_note(r, RAFTLOG_INFO,
-                      "the cluster was founded with %" PRIu32 " members",
+                      "the cluster was bootstrapped with %" PRIu32 " members",
                       answer.founding.count);
             (void)node_found(r, &answer.founding); /* a failure is fatal there */
         }
@@ -240,7 +240,7 @@ static const char *waiting_reason(struct raftlog *r, uint32_t i, bool founding)
         return "it was started without --bootstrap, or has been in a cluster before";
     }
     return k->peers_hash != r->join.self.peers_hash
-               ? "its list of peers differs from this one"
+               ? "its list of peers differs from this node's"
                : NULL;
 }
 
@@ -257,19 +257,19 @@ static void waiting_note(struct raftlog *r, int64_t now)
     r->waiting_note_ms = now + WAITING_NOTE_MS;
     if (r->no_founding[0] != '\0' && !exists) {
         node_note(r, RAFTLOG_WARN,
-                  "the data directory %s is empty, and no member of a cluster answers: if "
-                  "its disk is not mounted, stop this node and mount it; this node founds "
-                  "no cluster, because %s",
+                  "the data directory %s is empty, and no cluster member responds: "
+                  "if its disk is not mounted, stop this node and mount it; this "
+                  "node will not bootstrap a cluster, because %s",
                   r->config.dir, r->no_founding);
     }
     (void)snprintf(by_hand, sizeof by_hand,
-                   "the cluster exists: waiting for its leader to take this node in, "
-                   "or for 'holdfast cluster add %" PRIu64 "'",
+                   "the cluster exists: waiting for its leader to add this node, or "
+                   "for 'holdfast cluster add %" PRIu64 "'",
                    r->config.node);
     node_note(r, RAFTLOG_INFO, "the disk is empty: %s",
-              founding ? "waiting for all peers, to found a cluster"
+              founding ? "waiting for all peers, to bootstrap a cluster"
               : exists ? by_hand
-                       : "waiting for a member of a cluster to answer");
+                       : "waiting for a cluster member to respond");
     for (i = 0; i < r->config.peer_count; i++) {
         const struct raftlog_peer *p = &r->config.peers[i];
         const char *reason =
@@ -314,7 +314,7 @@ void welcome_tick(struct raftlog *r)
     if (r->member_ms == INT64_MIN && join_may_found(&r->join, now, &m)) {
         if (node_found(r, &m) == HF_OK) {
             node_note(r, RAFTLOG_INFO,
-                      "founded the cluster \"%s\" with %" PRIu32 " members",
+                      "bootstrapped the cluster \"%s\" with %" PRIu32 " members",
                       r->config.cluster, m.count);
         }
         return;
@@ -394,7 +394,7 @@ static int on_raft(struct raftlog *r, const struct peer_link *l, struct slice pa
         if (r->phase != NODE_RUNNING || node_join(r, peer_link_peer(l)->cluster_id) != HF_OK) {
             return HF_OK;
         }
-        node_note(r, RAFTLOG_INFO, "node %" PRIu64 " takes this node in",
+        node_note(r, RAFTLOG_INFO, "node %" PRIu64 " is adding this node to the cluster",
                   identity_node_of(raft_id));
     }
     rc = driver_receive(r->driver, raft_id, payload);
@@ -465,9 +465,9 @@ static void refused_origin(struct raftlog *r)
     } else if (now - r->origin_ms >= ORIGIN_NOTE_MS) {
         r->origin_ms = INT64_MAX; /* said once */
         node_note(r, RAFTLOG_ERROR,
-                  "the other nodes are another cluster now, without this one: if that is "
-                  "the one that goes on, stop this node and remove its data directory %s; "
-                  "started again it waits for 'holdfast cluster add %" PRIu64 "'",
+                  "the other nodes have formed another cluster without this node: to "
+                  "join it, stop this node, remove its data directory %s, start it "
+                  "again and run 'holdfast cluster add %" PRIu64 "'",
                   r->config.dir, r->config.node);
     }
 }
@@ -482,7 +482,7 @@ static void on_refused(void *ctx, const struct handshake_peer *wanted,
         if (r->config.peers[i].node == wanted->node) {
             if (r->refused[i] != status && status != HANDSHAKE_BUSY) {
                 node_note(r, RAFTLOG_WARN,
-                          "node %" PRIu64 " at %s refuses this node: %s", wanted->node,
+                          "node %" PRIu64 " at %s rejects this node: %s", wanted->node,
                           r->config.peers[i].address, handshake_text(status));
             }
             r->refused[i] = (uint8_t)status;
@@ -494,10 +494,9 @@ static void on_refused(void *ctx, const struct handshake_peer *wanted,
     if (proven && status == HANDSHAKE_REMOVED && r->driver != NULL && !r->removed) {
         r->removed = true;
         node_note(r, RAFTLOG_ERROR,
-                  "this node's disk is not a member of the cluster any more: stop it "
-                  "and remove the "
-                  "data directory %s; to have the node back, start it again and run "
-                  "'holdfast cluster add %" PRIu64 "'",
+                  "this node's disk is no longer a member of the cluster: stop the "
+                  "node and remove the data directory %s; to add the node again, "
+                  "start it and run 'holdfast cluster add %" PRIu64 "'",
                   r->config.dir, r->config.node);
     }
 }

@@ -210,17 +210,19 @@ const char *handshake_text(enum handshake_status status)
         [HANDSHAKE_OK] = "accepted",
         [HANDSHAKE_OTHER_CLUSTER] = "the cluster names differ",
         [HANDSHAKE_WRONG_SECRET] = "the cluster secrets differ",
-        [HANDSHAKE_OTHER_NODE] = "another node answers at this address",
-        [HANDSHAKE_OTHER_DISK] = "the node has another disk than the membership says",
-        [HANDSHAKE_SAME_NODE] = "both nodes have the same number",
-        [HANDSHAKE_REMOVED] = "this node's disk is not a member any more",
+        [HANDSHAKE_OTHER_NODE] = "a different node responds at this address",
+        [HANDSHAKE_OTHER_DISK] = "the node's disk is not the one in the membership",
+        [HANDSHAKE_SAME_NODE] = "both nodes have the same node id",
+        [HANDSHAKE_REMOVED] = "this node's disk is no longer a member",
         [HANDSHAKE_BUSY] = "the node has no room for another connection",
         [HANDSHAKE_OTHER_ORIGIN] =
-            "it belongs to another cluster of this name, founded or restored apart",
+            "it belongs to another cluster with this name, which was bootstrapped or "
+            "restored separately",
         [HANDSHAKE_OTHER_LEVEL] =
-            "the cluster is at a level that this program does not know: start a later "
-            "version of holdfastd; nothing is damaged, remove nothing",
-        [HANDSHAKE_UNKNOWN] = "for a reason that only a later version knows",
+            "the cluster is at a level that this program does not support: run a "
+            "later version of holdfastd; nothing is damaged, so do not remove "
+            "anything",
+        [HANDSHAKE_UNKNOWN] = "a reason that only a later version understands",
     };
 
     return status < HANDSHAKE_STATUSES ? texts[status] : "an unknown reason";

@@ -300,15 +300,16 @@ static void refuse_words(struct peer_link *l, int rc, const char *reason)
 {
     peer_net_note(l, NOTE_PROTOCOL,
                   rc == HF_E_VERSION_UNSUPPORTED
-                      ? "it speaks as a later version of holdfastd does: start that one here, "
-                        "too; nothing is damaged, remove nothing"
+                      ? "it uses the protocol of a later version of holdfastd: run "
+                        "that version here too; nothing is damaged, so do not remove "
+                        "anything"
                       : reason);
     peer_link_close(l);
 }
 
 static void refuse_stranger(struct peer_link *l, int rc)
 {
-    refuse_words(l, rc, "it does not speak this protocol");
+    refuse_words(l, rc, "it does not use the peer protocol");
 }
 
 static void accepted_proof(struct peer_link *l)
@@ -369,7 +370,7 @@ static void dialled_answer(struct peer_link *l)
         return;
     }
     if (rc == HF_E_PROTOCOL) {
-        peer_net_note(l, NOTE_PROTOCOL, "it does not speak this protocol");
+        peer_net_note(l, NOTE_PROTOCOL, "it does not use the peer protocol");
     } else if (rc == HF_E_AUTH_FAILED && status == HANDSHAKE_OK) {
         peer_net_note(l, HANDSHAKE_WRONG_SECRET,
                       handshake_text(HANDSHAKE_WRONG_SECRET));
@@ -453,7 +454,7 @@ static size_t link_frame(struct peer_link *l, size_t at)
     }
     len = bytes_get_u32(p);
     if (len > LIMIT_PEER_FRAME_BYTES) {
-        peer_net_note(l, NOTE_PROTOCOL, "a frame is longer than any frame may be");
+        peer_net_note(l, NOTE_PROTOCOL, "a frame exceeds the maximum length");
         peer_link_close(l);
         return 0;
     }
@@ -462,13 +463,13 @@ static size_t link_frame(struct peer_link *l, size_t at)
     }
     payload = slice_of(p + FRAME_HEADER_BYTES, len);
     if (crc32c(0, payload.data, payload.len) != bytes_get_u32(p + 8)) {
-        peer_net_note(l, NOTE_PROTOCOL, "a frame's checksum does not hold");
+        peer_net_note(l, NOTE_PROTOCOL, "a frame has a wrong checksum");
         peer_link_close(l);
         return 0;
     }
     rc = n->config.callbacks->frame(n->config.ctx, l, bytes_get_u32(p + 4), payload);
     if (rc != HF_OK && l->state == LINK_OPEN) {
-        refuse_words(l, rc, "a frame is not what this peer may send");
+        refuse_words(l, rc, "a frame is not allowed from this peer");
     }
     return FRAME_HEADER_BYTES + len;
 }

@@ -367,7 +367,7 @@ static void net_evict(struct peer_net *n)
     }
     if (pending > PEER_PENDING_MAX) {
         peer_net_note(oldest, HANDSHAKE_BUSY,
-                      "too many connections that have not proven themselves");
+                      "too many unauthenticated connections");
         peer_link_close(oldest);
     }
 }
@@ -517,8 +517,8 @@ static void note_silence(struct peer_link *l)
         peer_net_note(l, NOTE_SILENCE, "no TLS handshake within 2 s");
     } else if (l->state == LINK_CHALLENGED && l->got == 0) {
         peer_net_note(l, NOTE_SILENCE,
-                      "it said nothing within 2 s: it hangs, or speaks TLS, which this "
-                      "node does not (peer-tls-cert)");
+                      "it sent nothing within 2 s: it is unresponsive, or uses TLS "
+                      "while this node does not (peer-tls-cert)");
     }
 }
 

@@ -352,27 +352,27 @@ static void explain(char *why, size_t size, const char *dir, int rc,
 
     switch (rc) {
     case HF_E_NO_SPACE:
-        text = "the disk is full: free space and start again";
+        text = "the disk is full: free space and restart the node";
         break;
     case HF_E_MEMORY_LOW:
-        text = "out of memory, or of address space: free some, or raise the limit "
+        text = "out of memory or address space: free some memory, or raise the limit "
                "(ulimit -v)";
         break;
     case HF_E_UNSUPPORTED:
         (void)snprintf(other, sizeof other,
-                       "the memory pages of this kernel have %ld bytes, and Holdfast needs "
-                       "4,096: start a kernel that has such pages",
+                       "the memory pages of this kernel have %ld bytes, and Holdfast "
+                       "needs 4,096: use a kernel with that page size",
                        page);
         text = page != (long)STORE_PAGE
                    ? other
-                   : "the pages of the file are not 4,096 bytes: it was made on another "
-                     "kind of machine; remove the data directory, the other nodes fill it "
-                     "again";
+                   : "the pages of the file are not 4,096 bytes: it was created on "
+                     "another kind of machine; remove the data directory; the node "
+                     "will resync from the others";
         break;
     case HF_E_CORRUPT:
         text =
-            "the file is damaged: remove the data directory, the other nodes fill it "
-            "again";
+            "the file is damaged: remove the data directory; the node will resync "
+            "from the others";
         break;
     case HF_E_VERSION_UNSUPPORTED:
         text = LATER_VERSION;
@@ -406,8 +406,8 @@ int store_open(const char *dir, uint64_t map_bytes, struct store **out, uint64_t
     if (rc == HF_E_MESSAGE_NOT_FOUND) {
         (void)snprintf(
             why, size,
-            "state in %s: there is no checkpoint record, so it is not "
-            "whole: remove the data directory, the other nodes fill it again",
+            "state in %s: there is no checkpoint record, so it is incomplete: remove "
+            "the data directory; the node will resync from the others",
             dir);
         return HF_E_CORRUPT;
     }
@@ -440,7 +440,8 @@ int store_open(const char *dir, uint64_t map_bytes, struct store **out, uint64_t
     rc = add_missing(s);
     if (rc != HF_OK) {
         store_close(s);
-        explain(why, size, dir, rc, "new trees cannot be made in it: check the disk");
+        explain(why, size, dir, rc, "new trees cannot be created in it: check the "
+                                    "disk");
         return rc;
     }
     *out = s;

@@ -74,7 +74,7 @@ static void a_restored_directory_is_noticed(void **state)
     load_stop(l);
     load_check(l);
     assert_false(wiped);
-    assert_true(node_log_contains(c, node, "is older than what this node told"));
+    assert_true(node_log_contains(c, node, "is older than what this node reported"));
     caller_done(&k);
     cluster_agree(c);
 }
@@ -150,7 +150,7 @@ static void without_auto_rejoin_it_waits(void **state)
         probe_pause(20);
     } while (node_status(c, node, false, &a) != HF_OK ||
              !slice_equal(a.reply.node_status.state, slice_text("outdated")));
-    assert_true(node_log_contains(c, node, "and it was added again"));
+    assert_true(node_log_contains(c, node, "and add it again"));
 
     node_kill(c, node);
     node_wipe(c, node);
@@ -310,7 +310,7 @@ static void a_state_unlike_the_others_is_noticed(void **state)
     assert_true(flip_text(path, "needle-in-the-store") > 0);
     node_start(c, node);
     end = probe_mono_ms() + 60000;
-    while (!node_log_contains(c, node, "is not that of a majority")) {
+    while (!node_log_contains(c, node, "differs from the state of a majority")) {
         assert_true(probe_mono_ms() < end);
         i += queue_text(&k, "unlike", "more").status == HF_OK;
         probe_pause(50);
@@ -386,7 +386,7 @@ static void a_queue_that_lacks_messages_is_noticed(void **state)
     c = start_flipped(3, &node, &k);
     cluster_transfer(c, node);
     assert_int_equal(queue_drain(&k, "flipped", 1000, 10000, NULL, NULL), 1000);
-    assert_true(node_log_contains(c, node, "it contradicts itself"));
+    assert_true(node_log_contains(c, node, "it is inconsistent"));
     rot_mend(c, node, &wiped);
     assert_false(wiped);
     caller_done(&k);
@@ -414,7 +414,7 @@ static void a_node_alone_says_that_its_state_is_damaged(void **state)
     }
     answer_done(&a);
     assert_int_equal(node_reap(c, node, 10000), 1);
-    assert_true(node_log_contains(c, node, "no other node can fill this one"));
+    assert_true(node_log_contains(c, node, "no other node to resync from"));
     assert_false(node_log_contains(c, node, "remove the data directory"));
     caller_done(&k);
     cluster_stop(c);
@@ -440,7 +440,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
     rot_entry(c->node[node].data);
     assert_true(rot_mend_under(c, node, l, &wiped) > 0);
     assert_false(wiped);
-    assert_true(node_log_contains(c, node, "it contradicts itself"));
+    assert_true(node_log_contains(c, node, "it is inconsistent"));
     load_stop(l);
     load_check(l);
     caller_done(&k);
@@ -497,7 +497,7 @@ static void a_second_process_with_one_disk_is_sent_away(void **state)
     node_start(c, 4);
     assert_int_equal(node_reap(c, 4, 20000), 1);
     assert_true(node_log_contains(c, 4, "another process uses a copy") ||
-                node_log_contains(c, 4, "is older than what this node told"));
+                node_log_contains(c, 4, "is older than what this node reported"));
     assert_status(queue_text(&k, "twice", "M").status, HF_OK);
     caller_done(&k);
     cluster_agree(c);

@@ -166,11 +166,11 @@ static void parking_instead_raises_an_alarm(void **state)
     }
     assert_true(queue_until(&k, "alarm", 1000, queue_parked_is, 2));
     end_ms = probe_mono_ms() + 10000;
-    while (!node_log_contains(c, leader, "dead letters are parked where they were")) {
+    while (!node_log_contains(c, leader, "dead letters are parked in their own queues")) {
         assert_true(probe_mono_ms() < end_ms);
         probe_pause(50);
     }
-    assert_true(node_log_contains(c, leader, "the last in queue alarm:"));
+    assert_true(node_log_contains(c, leader, "most recently in queue alarm:"));
     assert_int_equal(
         probe_http(c->node[leader].http_port, "/metrics", page, sizeof page), 200);
     assert_true(probe_metric(page, "holdfast_dead_letters_parked_total", "") >= 2);

@@ -30,7 +30,7 @@
 
 #define NODE       3
 #define PATH_BYTES 4400u
-#define LATER_PEER "as a later version of holdfastd does"
+#define LATER_PEER "the protocol of a later version of holdfastd"
 
 static char whole[4200]; /* a copy of the node's data directory, as it was stopped */
 
@@ -617,7 +617,7 @@ static void a_later_client_is_told_so(void **state)
     len = recv(fd, answer, sizeof answer - 1, 0);
     assert_true(len > 0);
     assert_non_null(
-        memmem(answer, (size_t)len, "the client is of a later version", 32));
+        memmem(answer, (size_t)len, "the client is newer than this node", 32));
     assert_true(probe_closed(fd, 10000));
     close(fd);
     raised("proto/op.h");

@@ -256,7 +256,7 @@ static void m11_last_survivor_is_rescued(void **state)
     assert_int_equal(count_names(c->node[survivor].data), names);
     snprintf(line, sizeof line, "--rescue --confirm --data %s", c->node[survivor].data);
     expect(0, "Rescued.", "holdfastd", line);
-    expect(1, "restored or rescued already", "holdfastd", line);
+    expect(1, "already restored or rescued", "holdfastd", line);
     snprintf(line, sizeof line, "%s/before-rescue-1/identity.0",
              c->node[survivor].data);
     assert_int_equal(access(line, F_OK), 0);
@@ -277,7 +277,7 @@ static void m11_last_survivor_is_rescued(void **state)
     move(aside, c->node[second].data);
     term = cluster_term(c);
     node_start(c, second);
-    wait_log(c, second, "the other nodes are another cluster now, without this one");
+    wait_log(c, second, "the other nodes have formed another cluster without this node");
     snprintf(line, sizeof line, "--cluster 127.0.0.1:%u --timeout 1s send kept x",
              c->node[second].client_port);
     expect(3, "NoLeader", "holdfast", line);
@@ -325,7 +325,7 @@ static void a_rescue_cut_short_is_finished(void **state)
     move(from, to);
     node_start(c, 1);
     assert_int_equal(node_reap(c, 1, 10000), 1);
-    assert_true(node_log_contains(c, 1, "is in the middle of a rescue"));
+    assert_true(node_log_contains(c, 1, "contains an interrupted rescue"));
     /* And to its beginning: nothing has moved but one file. */
     snprintf(from, sizeof from, "%s/CURRENT", data);
     snprintf(to, sizeof to, "%s/rescue.ready/CURRENT", data);
@@ -339,7 +339,7 @@ static void a_rescue_cut_short_is_finished(void **state)
     snprintf(from, sizeof from, "%s/rescue.ready/old/state-1", data);
     snprintf(to, sizeof to, "%s/state-1", data);
     move(from, to);
-    expect(0, "cut short", "holdfastd", line);
+    expect(0, "interrupted rescue", "holdfastd", line);
     snprintf(from, sizeof from, "%s/before-rescue-1/vote.0", data);
     assert_int_equal(access(from, F_OK), 0);
     node_start(c, 1);
@@ -635,7 +635,7 @@ static void an_interrupted_backup_leaves_nothing(void **state)
     }
     snprintf(line, sizeof line, "--cluster %s cluster backup %s/no/such/folder",
              addresses, c->dir);
-    expect(1, "cannot be written", "holdfast", line);
+    expect(1, "cannot write", "holdfast", line);
     no_backup_is_open(c);
     for (int i = 0; i < 2; i++) {
         char other[700];

@@ -89,7 +89,7 @@ static void lag_behind(struct cluster *c, struct caller *k, int leader, int foll
 
 static void campaign_while_installing(struct cluster *c, struct caller *k, int round)
 {
-    static const char sending[] = "sending it the state";
+    static const char sending[] = "sending it a snapshot";
     int leader = cluster_leader(c, 10000);
     int follower = cluster_follower(c);
     unsigned begun = said(c, leader, sending);
@@ -174,7 +174,7 @@ static void the_status_shows_the_progress_of_a_refill(void **state)
     answer_done(&a);
     snprintf(line, sizeof line, "--cluster %s cluster status", cluster_addresses(c));
     run_words(cluster_program("holdfast"), line, "", 0, 30000, &r);
-    assert_non_null(strstr(r.out, "is being filled with the state: "));
+    assert_non_null(strstr(r.out, "is receiving a snapshot: "));
     assert_non_null(strstr(r.out, " % received"));
     run_done(&r);
     link_heal_all(c);

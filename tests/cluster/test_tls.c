@@ -307,7 +307,7 @@ static void tls_and_plain_text_tell_each_other(void **state)
            "stats --timeout 1m");
     unsetenv("HOLDFAST_TLS_CA");
     expect(cluster_addresses(c), 1, "ProtocolError, 127.0.0.1:", "stats --timeout 1m");
-    expect(cluster_addresses(c), 1, "plain text on a port that speaks TLS",
+    expect(cluster_addresses(c), 1, "plain text on a TLS port",
            "stats --timeout 1m");
     expect(address_of(l.port), 0, "", "stats");
     setenv("HOLDFAST_TLS_CA", authority_file(pki.clients), 1);
@@ -458,7 +458,7 @@ static void a_node_without_tls_stays_out(void **state)
     node_wipe(c, STRANGER);
     c->node_flags[STRANGER] = plain;
     node_start(c, STRANGER);
-    wait_log(c, STRANGER, "it hangs, or speaks TLS, which this node does not");
+    wait_log(c, STRANGER, "it is unresponsive, or uses TLS while this node does not");
     node_kill(c, STRANGER);
     c->node_flags[STRANGER] = before;
     cluster_agree(c);
@@ -517,7 +517,7 @@ static void certificates_are_renewed_under_load(void **state)
 
     (void)authority_issue(pki.clients, "port", &fresh);
     (void)authority_issue(pki.nodes, "peer", &fresh);
-    reload_all(c, "certificates read again");
+    reload_all(c, "certificates reloaded");
     expect(cluster_addresses(c), 0, "renewal", fresh_name);
     assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 20000));
     assert_status(wire_call(w, &stats, 5000, &a), HF_OK);
@@ -531,7 +531,7 @@ static void certificates_are_renewed_under_load(void **state)
     fputs("nothing of use\n", file);
     assert_int_equal(fclose(file), 0);
     kill(c->node[leader].pid, SIGHUP);
-    wait_log(c, leader, "the certificates in use stay: TLS for clients");
+    wait_log(c, leader, "keeping the current certificates: TLS for clients");
     (void)authority_issue(pki.clients, "port", &old);
     kill(c->node[leader].pid, SIGHUP);
     wait_log(c, leader, "a new certificate has already expired");

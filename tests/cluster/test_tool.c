@@ -440,7 +440,7 @@ static void status_and_exit_codes(void **state)
     tool(c, 0, "send codes x");
     tool_input(c, &r, "", 0, "cluster status");
     assert_int_equal(r.exit_code, 0); /* it could be told */
-    assert_non_null(strstr(r.out, "DEGRADED: 2 of 3 voting nodes work: one more"));
+    assert_non_null(strstr(r.out, "DEGRADED: 2 of 3 voting nodes are healthy: one more"));
     run_done(&r);
     tool(c, 1, "cluster status --check");
     node_kill(c, leader);

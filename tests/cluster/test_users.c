@@ -107,8 +107,8 @@ static void who_does_not_log_in_gets_one_sentence(void **state)
     unsetenv("HOLDFAST_USER");
     expect(c, 1, "unknown, expired or revoked", "queue create q1");
     as_user("eve", "secret");
-    expect(c, 1, "no right to manage on q1", "queue create q1");
-    expect(c, 1, "no right to any queue or topic", "queue list");
+    expect(c, 1, "no permission to manage on q1", "queue create q1");
+    expect(c, 1, "no permission on any queue or topic", "queue list");
     as_root();
     expect(c, 0, "q1", "queue create q1");
     cluster_agree(c);
@@ -122,15 +122,15 @@ static void rights_are_taken_and_given_at_once(void **state)
     expect(c, 0, "", "queue create jobs");
     expect(c, 0, "", "queue create jobs/eu");
     as_user("ann", "secret");
-    expect(c, 1, "no right to send on jobs", "send jobs hello");
+    expect(c, 1, "no permission to send on jobs", "send jobs hello");
     as_root();
     expect(c, 0, "may send on jobs", "user grant ann jobs send");
     as_user("ann", "secret");
     expect(c, 0, "", "send jobs hello");
-    expect(c, 1, "no right to receive on jobs", "receive jobs");
-    expect(c, 1, "no right to send on jobs/eu", "send jobs/eu hello");
-    expect(c, 1, "no right to cluster", "user list");
-    expect(c, 1, "no right to cluster", "user grant ann * all");
+    expect(c, 1, "no permission to receive on jobs", "receive jobs");
+    expect(c, 1, "no permission to send on jobs/eu", "send jobs/eu hello");
+    expect(c, 1, "no permission to cluster", "user list");
+    expect(c, 1, "no permission to cluster", "user grant ann * all");
     as_root();
     expect(c, 0, "may send receive on jobs*", "user grant ann jobs* send receive");
     as_user("ann", "secret");
@@ -141,7 +141,7 @@ static void rights_are_taken_and_given_at_once(void **state)
     expect(c, 0, "", "user revoke ann jobs*");
     expect(c, 0, "", "user revoke ann jobs");
     as_user("ann", "secret");
-    expect(c, 1, "no right to send on jobs", "send jobs hello");
+    expect(c, 1, "no permission to send on jobs", "send jobs hello");
     cluster_agree(c);
 }
 
@@ -195,7 +195,7 @@ static void one_changes_the_own_password(void **state)
     expect(c, 0, "", "queue create pats");
     snprintf(line, sizeof line, "user password ann --new-password-file %s",
              password_file);
-    expect(c, 1, "no right to cluster", line);
+    expect(c, 1, "no permission to cluster", line);
     write_file(password_file, "secret\n");
     cluster_agree(c);
 }
@@ -252,7 +252,7 @@ static void a_user_has_its_own_limit_of_connections(void **state)
 
     make_user(c, "lim");
     as_user("lim", "secret");
-    expect(c, 1, "no right to cluster", "user limit lim --connections 9");
+    expect(c, 1, "no permission to cluster", "user limit lim --connections 9");
     as_root();
     expect(c, 0, "limited", "user limit lim --connections 1");
     expect(c, 0, "enabled", "user enable lim");
@@ -277,7 +277,7 @@ static void policies_are_for_administrators(void **state)
 
     make_user(c, "polly");
     expect(c, 0, "", "user grant polly p/* manage");
-    expect(c, 1, "a pattern has", "policy set ^p/ lease=7m");
+    expect(c, 1, "a pattern can contain", "policy set ^p/ lease=7m");
     expect(c, 0, "has its policy", "policy set p/* lease=7m --max-queues 1");
     expect(c, 0, "has its policy", "policy set * --max-queues 900");
     expect(c, 0, "* --max-queues 900\np/* lease=7m --max-queues 1\n", "policy list");
@@ -286,7 +286,7 @@ static void policies_are_for_administrators(void **state)
     expect(c, 0, "created", "queue create p/1");
     expect(c, 0, " 7m", "queue show p/1");
     expect(c, 1, "the policy for p/* allows 1", "queue create p/2");
-    expect(c, 1, "no right to cluster", "policy remove p/*");
+    expect(c, 1, "no permission to cluster", "policy remove p/*");
     as_root();
     expect(c, 0, "has no ordinary policy", "policy remove p/*");
     expect(c, 0, "created", "queue create p/2");
@@ -307,8 +307,8 @@ static void connections_are_for_administrators(void **state)
     expect(c, 0, "", "user grant carl * send receive manage");
     cluster_agree(c); /* each node judges by itself */
     as_user("carl", "secret");
-    expect(c, 1, "no right to cluster", "connection list");
-    expect(c, 1, "no right to cluster", "connection close 1.1");
+    expect(c, 1, "no permission to cluster", "connection list");
+    expect(c, 1, "no permission to cluster", "connection close 1.1");
     as_root();
     expect(c, 0, "user @root", "connection list");
     cluster_agree(c);
@@ -371,7 +371,7 @@ static void administrators_leave_a_trace(void **state)
     expect(c, 1, "", "cluster remove 77");
     assert_true(node_log_contains(c, leader, "op=MEMBER_REMOVE target=77 result="));
     as_user("ann", "secret");
-    expect(c, 1, "no right to manage", "queue delete traced");
+    expect(c, 1, "no permission to manage", "queue delete traced");
     assert_true(node_log_contains(
         c, leader, "op=QUEUE_DELETE target=traced result=AccessDenied"));
     /* Who does not say who it is has a line of its own, too, with its own outcome. */

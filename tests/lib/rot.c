@@ -278,7 +278,7 @@ bool rot_obey(struct cluster *c, int node, int code, bool *wiped, char text[4096
         *wiped = true;
         return true;
     }
-    return strstr(text, "start the node again") != NULL;
+    return strstr(text, "restart the node") != NULL;
 }
 
 int rot_mend(struct cluster *c, int node, bool *wiped)

@@ -58,13 +58,26 @@ static void last_word(const struct cluster *c, int node, char word[LINE_BYTES])
             word[0] = '\0';
         } else if (strstr(line, "DEGRADED: ") != NULL ||
                    strstr(line, "NO SERVICE: ") != NULL ||
-                   strstr(line, " voting nodes work") != NULL) {
+                   strstr(line, " voting nodes ") != NULL) {
             memcpy(word, line, sizeof line);
         }
     }
     if (f != NULL) {
         (void)fclose(f);
     }
+}
+
+/* Release 0.2.0 logs the same counts in other words. */
+static bool same_counts(const char *word, const char *voters)
+{
+    const char *end = strstr(voters, " are healthy");
+    char old[LINE_BYTES];
+
+    if (end == NULL) {
+        return false;
+    }
+    (void)snprintf(old, sizeof old, "%.*s work", (int)(end - voters), voters);
+    return strstr(word, old) != NULL;
 }
 
 /* The log of this node and its metrics say the same as the tool. */
@@ -87,7 +100,7 @@ static bool agrees(struct cluster *c, int node, const struct situation *s,
     if (strstr(l->voters, "empty data directories") != NULL) {
         same = word[0] == '\0'; /* no node knows of others */
     } else if (l->voters[0] != '\0') {
-        same = strstr(word, l->voters) != NULL;
+        same = strstr(word, l->voters) != NULL || same_counts(word, l->voters);
     } else {
         same = word[0] == '\0' || strstr(word, ": all ") != NULL;
     }

@@ -277,19 +277,19 @@ static void a_raised_level_is_for_good(void **state)
     change(c, 1, TODAY, false);
     change(c, 2, TODAY, true);
     cluster_transfer(c, 1);
-    expect(c, 1, "node 3 runs a version that knows no higher level",
+    expect(c, 1, "node 3 runs a version that supports no higher level",
            "cluster upgrade --timeout 1s");
     if (first_release) {
         expect(c, 1, "cluster upgrade", "policy set * lease=1m");
         expect(c, 1, "cluster upgrade", "user limit ann --connections 0");
-        expect(c, 1, "not every node knows the attribute wait yet",
+        expect(c, 1, "not every node supports the attribute wait yet",
                "queue create late --set wait=5s");
     }
     snprintf(text, sizeof text, "node 3 runs version %s: upgrade it",
              release_version());
     expect(c, 0, text, "cluster status");
     change(c, 3, TODAY, false);
-    snprintf(text, sizeof text, "every node knows level %u", LEVEL_HIGHEST);
+    snprintf(text, sizeof text, "every node supports level %u", LEVEL_HIGHEST);
     expect(c, 0, text, "cluster status");
     l = load_start(c, &o);
     more_sends(l);

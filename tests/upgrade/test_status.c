@@ -137,7 +137,7 @@ static void two_releases(void **state)
     (void)snprintf(new_level, sizeof new_level, "level %u of the cluster",
                    LEVEL_HIGHEST);
     (void)snprintf(too_old, sizeof too_old,
-                   "node 1 runs version %s, which does not know level %u",
+                   "node 1 runs version %s, which does not support level %u",
                    release_version(), LEVEL_HIGHEST);
     situations_hold(c, "", mixed, sizeof mixed / sizeof mixed[0]);
     if (behind) {

@@ -39,8 +39,8 @@ static bool purge(struct leader *l, int64_t clock_ms)
     if (l->space.logged_ms == 0 || clock_ms - l->space.logged_ms >= LOG_MS) {
         l->space.logged_ms = clock_ms;
         log_line(LOG_WARN, "queue",
-                 "space is low, so %.*s loses its oldest acked messages early "
-                 "(retain_acked_low_disk)",
+                 "disk space is low: deleting the oldest acked messages of %.*s "
+                 "early (retain_acked_low_disk)",
                  (int)found.queue.len, (const char *)found.queue.data);
     }
     request.queue_purge = (struct op_queue_purge){.queue = found.queue,

@@ -26,8 +26,8 @@ static void on_deleted(void *ctx, int status, const struct op_reply *reply)
     if (status == HF_OK && reply->error.status == HF_OK) {
         d->metrics->queues_unused++;
         log_line(reply->count.count > 0 ? LOG_WARN : LOG_INFO, "queue",
-                 "%s is deleted with %" PRIu64
-                 " messages, as its delete_unused_after or temporary says",
+                 "deleting %s with %" PRIu64 " messages, because it is temporary or "
+                 "has delete_unused_after set",
                  d->queue, reply->count.count);
     }
     free(d);

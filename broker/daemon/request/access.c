@@ -86,7 +86,8 @@ static int deny(const struct asking *q, uint32_t right, struct slice name,
     q->error->status = HF_E_ACCESS_DENIED;
     q->error->message = sentence(
         q->arena,
-        "user %s has no right to %s on %s: ask for it (holdfast user grant %s '%s'%s)",
+        "user %s has no permission to %s on %s: ask for it (holdfast user grant %s "
+        "'%s'%s)",
         q->auth->user, right_name(right), scope, q->auth->user, scope, words);
     return HF_E_ACCESS_DENIED;
 }
@@ -129,8 +130,8 @@ static int needs_some_of(const struct asking *q, struct slice prefix)
                ? deny(q, RIGHT_RECEIVE, prefix, true)
                : forbid(q, "user",
                         sentence(q->arena,
-                                 "user %s has no right to any queue or topic: ask for one "
-                                 "(holdfast user grant %s NAME receive)",
+                                 "user %s has no permission on any queue or topic: "
+                                 "ask for one (holdfast user grant %s NAME receive)",
                                  q->auth->user, q->auth->user));
 }
 
@@ -232,7 +233,8 @@ static const struct op_redrive_info *find_redrive(const struct asking *q, uint64
 
     machine_redrive_list(q->machine, &op, q->arena, &reply);
     if (reply.error.status == HF_E_MEMORY_LOW) {
-        (void)forbid(q, "redrive", slice_text("no memory to check permissions: try again"));
+        (void)forbid(q, "redrive", slice_text("out of memory while checking "
+                                              "permissions: try again"));
     }
     return reply.error.status == HF_OK && reply.redrive_list.count > 0
                ? reply.redrive_list.redrives
@@ -246,8 +248,9 @@ static int sign_in_needs(const struct asking *q, const struct op_sign_in_set *op
     }
     q->error->status = HF_E_ACCESS_DENIED;
     q->error->element = slice_text("credential");
-    q->error->message = slice_text("a sign-in is created with the credential that it "
-                                   "stands for, and extended or ended by itself");
+    q->error->message = slice_text("a sign-in can be created only with the "
+                                   "credential that it represents, and extended or "
+                                   "ended only by itself");
     return HF_E_ACCESS_DENIED;
 }
 
@@ -375,8 +378,8 @@ static int content_needs(const struct asking *q, const struct op_request *r)
         return r->queue_history.queue.data != NULL || has_on_all(q, RIGHTS_ALL)
                    ? HF_OK
                    : forbid(q, "queue",
-                            slice_text("the sum of all queues includes some that you may "
-                                       "not see: name a queue"));
+                            slice_text("the total of all queues includes queues that "
+                                       "you may not see: specify a queue"));
     case OP_FAILED_LIST:
         return dead_letters_need(q, RIGHT_RECEIVE, r->failed_list.queue);
     case OP_FAILED_RETRY:

@@ -137,8 +137,8 @@ int auth_start(const struct auth_rules *rules, struct auth *a, struct machine *m
         reply->error.status = HF_E_UNSUPPORTED;
         reply->error.element = slice_text("mechanism");
         reply->error.message =
-            slice_text("this node knows " SCRAM_MECHANISM
-                       ", and tokens by AUTH_TOKEN: use one of these");
+            slice_text("unsupported mechanism: use " SCRAM_MECHANISM ", or a token "
+                       "with AUTH_TOKEN");
         return HF_E_UNSUPPORTED;
     }
     a->exchange = calloc(1, sizeof *a->exchange);
@@ -147,7 +147,7 @@ int auth_start(const struct auth_rules *rules, struct auth *a, struct machine *m
     }
     if (!scram_server_first(a->exchange, op->payload)) {
         return fail(a, reply,
-                    "the message is not what RFC 5802 says of a client's first, "
+                    "the message is not a valid client-first message of RFC 5802 "
                     "without channel binding");
     }
     if (!find_verifier(m, a->exchange->user, &verifier, &found)) {
@@ -169,7 +169,8 @@ int auth_continue(struct auth *a, struct machine *m, const struct op_auth_contin
     note_login(a, slice_text(a->exchange != NULL ? a->exchange->user : ""), "password",
                slice_text(""));
     if (a->exchange == NULL) {
-        return fail(a, reply, "no exchange is under way: begin with AUTH_START");
+        return fail(a, reply, "no authentication is in progress: begin with "
+                              "AUTH_START");
     }
     if (out == NULL) {
         return fail_memory(a, reply);
@@ -238,8 +239,8 @@ int auth_token(const struct auth_rules *rules, struct auth *a, struct machine *m
     note_login(a, slice_text(""), "token", slice_text(""));
     if (!safe) {
         return fail(a, reply,
-                    "a token is not taken over a connection that others can listen to: "
-                    "use TLS, or a password");
+                    "tokens are not accepted over an unencrypted remote connection: "
+                    "use TLS or a password");
     }
     secret_hash(op->token, hash);
     a->by_sign_in = find_sign_in(m, signed_in, hash, now_ms, &sign_in);

@@ -79,11 +79,10 @@ static const char *reason_of(int status)
     case HF_E_CONFLICT:
         return "another backup is being taken from this node";
     case HF_E_DISK_LOW:
-        return "the state does not fit beside itself on this node's disk: free space, "
-               "or "
+        return "this node's disk has no room for a copy of the state: free space, or "
                "take the backup from another node";
     case HF_E_TIMEOUT:
-        return "nothing of it was asked for during 30 s, and it was given up";
+        return "the backup was abandoned because it was not read for 30 s";
     default:
         return status_text(status);
     }
@@ -176,7 +175,7 @@ static void read_piece(struct dispatch *d, struct backup *b,
 
     if (left == 0) {
         refuse(d, b->session, request, HF_E_INVALID_ARGUMENT,
-               "the offset is behind the end of the backup", start_ns);
+               "the offset is past the end of the backup", start_ns);
         return;
     }
     r = request_new(d, b->session, request, start_ns);
@@ -208,7 +207,8 @@ void backup_read(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     if (b->reading != NULL) {
-        refuse(d, s, request, HF_E_CONFLICT, "a piece of it is being read", start_ns);
+        refuse(d, s, request, HF_E_CONFLICT, "another read of this backup is in "
+                                             "progress", start_ns);
         return;
     }
     rc = raftlog_copy_look(b->copy, &bytes);

@@ -206,7 +206,8 @@ static void conn_on_reply(void *ctx, const struct op_reply *reply)
 
         refusal.error.status = HF_E_TOO_LARGE;
         refusal.error.message =
-            slice_text("the answer would not fit into a frame: ask for fewer messages");
+            slice_text("the response would not fit into a frame: request fewer "
+                       "messages");
         rc = conn_encode(c, &refusal);
     }
     if (rc != HF_OK) {
@@ -393,7 +394,8 @@ static void conn_on_end(void *ctx)
 {
     struct conn *c = ctx;
 
-    log_line(LOG_INFO, "conn", "closing: an administrator asked for it from=%s actor=%.*s",
+    log_line(LOG_INFO, "conn", "closing: requested by an administrator from=%s "
+                               "actor=%.*s",
              c->session.peer, (int)c->session.actor_len, c->session.actor);
     conn_drain(c);
 }
@@ -409,10 +411,10 @@ static void conn_process(struct conn *c)
 
         if (rc != HF_OK) {
             dispatch_refuse_bytes(c->set->dispatch, &c->session,
-                                  "the length of the frame is 0 or above the limit "
-                                  "(4 KiB before the hello and a login that "
-                                  "is wanted, 6 MiB after it)");
-            conn_refuse_stream(c, "the length of a frame is out of bounds");
+                                  "the frame length is 0 or above the limit (4 KiB "
+                                  "until the hello and any required login, then 6 "
+                                  "MiB)");
+            conn_refuse_stream(c, "invalid frame length");
             return;
         }
         if (message.data == NULL) {
@@ -429,7 +431,7 @@ static void conn_process(struct conn *c)
             return;
         }
         if (rc != HF_OK) {
-            conn_refuse_stream(c, "the bytes are not the protocol");
+            conn_refuse_stream(c, "the data is not the Holdfast protocol");
             return;
         }
         if (dispatch_session_is_in(c->set->dispatch, &c->session)) {
@@ -480,7 +482,7 @@ static void conn_resume(struct conn *c)
     }
     if (!c->reading &&
         uv_read_start((uv_stream_t *)&c->tcp, conn_on_room, conn_on_read) != 0) {
-        conn_close(c, "reading failed");
+        conn_close(c, "read failed");
         return;
     }
     c->reading = true;
@@ -500,8 +502,8 @@ static void conn_on_tls_failed(struct conn *c, int status)
         tls_close(c->tls);
         c->tls = NULL;
         dispatch_refuse_bytes(c->set->dispatch, &c->session,
-                              "plain text on a port that speaks TLS: connect with TLS "
-                              "(the tool: --tls-ca FILE)");
+                              "plain text on a TLS port: connect with TLS (in the "
+                              "CLI, --tls-ca FILE)");
     }
     conn_drain(c);
 }
@@ -673,7 +675,7 @@ void conn_accept(struct conn_set *set, uv_stream_t *listener)
     struct conn *c = calloc(1, sizeof *c);
 
     if (c == NULL) {
-        log_line(LOG_WARN, "conn", "a connection waits: out of memory");
+        log_line(LOG_WARN, "conn", "cannot accept a connection yet: out of memory");
         set->listener =
             listener; /* libuv offers nothing more before this one is accepted */
         return;
@@ -694,14 +696,14 @@ void conn_accept(struct conn_set *set, uv_stream_t *listener)
     }
     if (set->count > set->max || set->empty != NULL) {
         set->metrics->connections_refused++;
-        conn_close(c, "max-connections are open");
+        conn_close(c, "max-connections reached");
         return;
     }
     set->metrics->connections_accepted++;
     conn_set_options(c);
     if (!conn_set_peer(c)) {
         set->metrics->connections_refused++;
-        conn_close(c, "max-connections-per-address are open");
+        conn_close(c, "max-connections-per-address reached");
         return;
     }
     if (set->tls != NULL && (c->tls = tls_open(set->tls, TLS_ACCEPT, NULL)) == NULL) {
@@ -709,7 +711,7 @@ void conn_accept(struct conn_set *set, uv_stream_t *listener)
         return;
     }
     if (uv_read_start((uv_stream_t *)&c->tcp, conn_on_room, conn_on_read) != 0) {
-        conn_close(c, "reading failed");
+        conn_close(c, "read failed");
         return;
     }
     c->reading = true;
@@ -720,7 +722,7 @@ void conn_accept(struct conn_set *set, uv_stream_t *listener)
 static void conn_flush(struct conn *c)
 {
     if (c->out.failed) {
-        conn_close(c, "an answer found no memory");
+        conn_close(c, "out of memory for a response");
         return;
     }
     conn_send(c);
@@ -731,7 +733,7 @@ static void conn_flush(struct conn *c)
     }
     if (conn_unsent(c) > LIMIT_OUT_HARD_BYTES) {
         c->set->metrics->connections_slow++;
-        conn_close(c, "too many answers are not read");
+        conn_close(c, "too many unread responses");
         return;
     }
     conn_finish_state(c);
@@ -767,18 +769,18 @@ static void conn_sweep(struct conn *c, uint64_t now_ms)
     if (c->state == CONN_OPEN && now_ms - c->since_ms > c->set->hello_ms &&
         !dispatch_session_is_in(c->set->dispatch, &c->session)) {
         c->set->metrics->connections_idle++;
-        conn_close(c, c->session.greeted ? "no login came" : "no hello came");
+        conn_close(c, c->session.greeted ? "timed out waiting for a login" : "timed out waiting for a hello");
         return;
     }
     if (c->state == CONN_OPEN &&
         !dispatch_session_may_stay(c->set->dispatch, &c->session)) {
-        log_line(LOG_INFO, "conn", "closing: rights taken back user=%s from=%s",
+        log_line(LOG_INFO, "conn", "closing: permissions revoked user=%s from=%s",
                  c->session.auth.user, c->session.peer);
         conn_drain(c);
         return;
     }
     if (c->state == CONN_DRAINING && now_ms - c->since_ms > CONN_HELLO_MS) {
-        conn_close(c, "its last answers took too long");
+        conn_close(c, "timed out sending the last responses");
         return;
     }
     if (c->state == CONN_LINGERING && now_ms - c->since_ms >= CONN_LINGER_MS) {
@@ -793,7 +795,7 @@ static void conn_sweep(struct conn *c, uint64_t now_ms)
             c->moved_ms = now_ms;
         } else if (now_ms - c->moved_ms > c->set->stall_ms) {
             c->set->metrics->connections_slow++;
-            conn_close(c, "answers are not read");
+            conn_close(c, "the client is not reading its responses");
             return;
         }
     }

@@ -164,8 +164,8 @@ void connections_close(struct dispatch *d, struct dispatch_session *s,
     if (found == NULL || found->number != number || found->end == NULL) {
         reply.error.element = slice_text("connection");
         reply.error.message =
-            slice_text("this node has no such connection: it has ended, "
-                       "or is another node's");
+            slice_text("this node has no such connection: it was closed, or belongs "
+                       "to another node");
         reply_refuse(d, &reply, HF_E_NOT_FOUND);
         found = NULL;
     }

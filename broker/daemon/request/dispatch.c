@@ -180,8 +180,8 @@ void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
             }
             if (raftlog_serving(d->log) && reply->error.message.data == NULL) {
                 reply->error.message =
-                    slice_text("this node leads, but a majority has not confirmed it "
-                               "just now: ask again in a moment");
+                    slice_text("this node is the leader, but a majority has not "
+                               "confirmed that recently: try again in a moment");
             }
         }
     }
@@ -503,10 +503,9 @@ static int hello(struct dispatch *d, struct dispatch_session *s,
         reply.error.high = PROTOCOL_VERSION;
         reply.error.message = slice_text(
             op->version_low > PROTOCOL_VERSION
-                ? "the client is of a later version than this node: upgrade the node, or "
-                  "use a client of its version"
-                : "the client is of an earlier version than this node can talk to: use a "
-                  "later one");
+                ? "the client is newer than this node: upgrade the node, or use a "
+                  "client of the same version"
+                : "the client is too old for this node: upgrade the client");
         reply_refuse(d, &reply, HF_E_VERSION_UNSUPPORTED);
         rc = HF_E_VERSION_UNSUPPORTED;
     } else {

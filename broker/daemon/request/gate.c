@@ -90,8 +90,10 @@ static int count_user(struct dispatch *d, struct dispatch_session *s,
     reply->error.element = slice_text("user");
     reply->error.message =
         own_max != 0
-            ? slice_text("the user has reached its limit of connections: close some")
-            : slice_text("the user has max-connections-per-user connections: close some");
+            ? slice_text("the user has reached its connection limit: close some "
+                         "connections")
+            : slice_text("the user has reached max-connections-per-user: close some "
+                         "connections");
     return HF_E_RATE_LIMITED;
 }
 
@@ -164,8 +166,8 @@ static bool within_rate(struct dispatch *d, struct dispatch_session *s,
 {
     struct op_error error = {
         .element = slice_text("requests"),
-        .message = slice_text("more than max-requests-per-second: ask less often, or put "
-                              "more into one request")};
+        .message = slice_text("max-requests-per-second exceeded: send fewer "
+                              "requests, or use batches")};
 
     if (s->auth.known && s->auth.root) {
         return true;
@@ -223,7 +225,8 @@ static int guest_pass(struct dispatch *d, struct dispatch_session *s,
 {
     if (!gate_knows_no_users(d)) {
         refuse_with(d, s, request, HF_E_AUTH_FAILED,
-                    "this node knows its users now: connect again, and log in", start_ns);
+                    "this node is now a member of a cluster that requires a login: "
+                    "reconnect and log in", start_ns);
         return HF_E_AUTH_FAILED;
     }
     *answered = false;
@@ -261,8 +264,8 @@ int gate_pass(struct dispatch *d, struct dispatch_session *s,
         return guest_pass(d, s, request, start_ns, answered);
     } else if (!s->auth.known) {
         refuse_with(d, s, request, HF_E_AUTH_FAILED,
-                    "this node wants to know who asks: log in with AUTH_START or "
-                    "AUTH_TOKEN first (holdfast --user, --token-file)",
+                    "authentication required: log in with AUTH_START or AUTH_TOKEN "
+                    "first (holdfast --user, --token-file)",
                     start_ns);
     } else if (dispatch_is_for_leader(d, s, request->op) && !dispatch_leads(d)) {
         *answered = false; /* it goes elsewhere; what is known here of rights may be old */
@@ -270,8 +273,8 @@ int gate_pass(struct dispatch *d, struct dispatch_session *s,
         session_refuse(d, s, request, HF_E_UNAVAILABLE, NULL, start_ns);
     } else if (!auth_holds(&s->auth, m, raftlog_now_ms(d->log))) {
         refuse_with(d, s, request, HF_E_AUTH_FAILED,
-                    "the user was removed or disabled, or its password or token is no "
-                    "longer the one it logged in with: log in again",
+                    "the user was removed or disabled, or its password or token has "
+                    "changed: log in again",
                     start_ns);
         return HF_E_AUTH_FAILED;
     } else {

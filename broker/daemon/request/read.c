@@ -14,8 +14,8 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
 
     if (session_is_full(s)) {
         reply->error.message =
-            slice_text("answers are not taken fast enough, here or on "
-                       "other connections (max-unsent-bytes)");
+            slice_text("too many unread responses on this or other connections "
+                       "(max-unsent-bytes)");
         reply_refuse(d, reply, HF_E_MEMORY_LOW);
         return;
     }

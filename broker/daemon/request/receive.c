@@ -311,10 +311,10 @@ int check_waiters(struct dispatch *d, const struct dispatch_session *s,
     error->has_bounds = true;
     error->high = here ? LIMIT_WAITERS_PER_CONNECTION : LIMIT_WAITERS;
     n = snprintf(text, sizeof text,
-                 "%" PRId64 " receives and subscriptions wait on this %s, the most that may: "
-                 "%s",
+                 "%" PRId64 " receives and subscriptions are waiting on this %s, which "
+                 "is the limit: %s",
                  error->high, here ? "connection" : "node",
-                 here ? "open another one, or let one of them end" : "let some of them end");
+                 here ? "open another connection, or end one of them" : "end some of them");
     error->message = slice_of(arena_copy(&d->arena, text, (size_t)n), (uint32_t)n);
     return HF_E_TOO_MANY_WAITERS;
 }

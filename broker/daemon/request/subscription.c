@@ -460,7 +460,8 @@ static int check(struct dispatch *d, const struct op_subscribe *op,
 
     if (op->watch.len % RECEIPT_BYTES != 0 || op->watch.len / RECEIPT_BYTES > op->credit) {
         error->element = slice_text("watch");
-        error->message = slice_text("watch must be whole receipts, at most `credit` of them");
+        error->message = slice_text("watch must contain complete receipts, at most "
+                                    "`credit` of them");
         return HF_E_INVALID_ARGUMENT;
     }
     memset(&request, 0, sizeof request);
@@ -549,8 +550,8 @@ static void refuse_unknown(struct dispatch *d, struct dispatch_session *s,
 {
     struct op_error error = {
         .element = slice_text("subscription"),
-        .message = slice_text("this connection has no subscription of this number: it "
-                              "has ended")};
+        .message = slice_text("this connection has no subscription with this number: "
+                              "it has ended")};
 
     session_refuse(d, s, request, HF_E_NOT_FOUND, &error, start_ns);
 }

@@ -150,7 +150,7 @@ void machine_grant_dependents(struct machine *m, const struct op_grant_dependent
 
     if (!op_scope_valid(op->scope)) {
         (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "scope",
-                     "a scope is a name, a prefix followed by *, or * alone");
+                     "a scope must be a name, a prefix followed by *, or * alone");
         return;
     }
     if (!user_find(m, op->user, &user)) {

@@ -189,7 +189,7 @@ int check_user_set(struct machine *m, const struct op_user_set *op,
 
     if (user_count(m) >= LIMIT_USERS && !user_find(m, op->user, &user)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "user",
-                      "there are %u users, the most allowed: remove some", LIMIT_USERS);
+                      "the limit of %u users is reached: remove some", LIMIT_USERS);
     }
     return HF_OK;
 }
@@ -240,18 +240,18 @@ int check_token_create(struct machine *m, const struct op_token_create *op,
     }
     if (bytes_are_zero(op->hash.data, op->hash.len)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "hash",
-                      "all zero is the SHA-256 of no known token");
+                      "the token hash must not be all zeros");
     }
     if (store_get(m->store, TREE_THASH, op->hash, &value)) {
         return slice_equal(value, own)
                    ? HF_OK
                    : refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "hash",
-                            "another token has this hash: draw a new one");
+                            "another token has this hash: generate a new token");
     }
     if (user.tokens >= LIMIT_TOKENS_PER_USER &&
         !store_get(m->store, TREE_TOKEN, own, &value)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "user",
-                      "the user has %u tokens, the most allowed: revoke some",
+                      "the user has reached the limit of %u tokens: revoke some",
                       user.tokens);
     }
     return HF_OK;
@@ -289,7 +289,7 @@ int check_grant_set(struct machine *m, const struct op_grant_set *op,
     if (op->rights != 0 && user.grants >= LIMIT_GRANTS_PER_USER &&
         !store_get(m->store, TREE_GRANT, user_key(key, op->user, op->scope), &value)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "user",
-                      "the user has %u grants, the most allowed: take some back",
+                      "the user has reached the limit of %u grants: revoke some",
                       user.grants);
     }
     return HF_OK;

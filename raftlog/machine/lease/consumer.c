@@ -164,8 +164,8 @@ uint64_t consumer_number(struct machine *m, struct slice session,
     }
     if (m->consumers >= LIMIT_CONSUMERS) {
         (void)refuse(&m->arena, error, HF_E_RATE_LIMITED, "session",
-                     "there are %u consumer sessions already: use fewer, each is "
-                     "forgotten an hour after its last lease",
+                     "the limit of %u consumer sessions is reached: use fewer; each "
+                     "expires an hour after its last lease",
                      m->consumers);
         return 0;
     }
@@ -245,7 +245,7 @@ int check_heartbeat(struct machine *m, const struct op_heartbeat *op,
 {
     if (!consumer_is_id(op->session)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "session",
-                      "a session id is 16 random bytes, not all zero");
+                      "a session id must be 16 random bytes, not all zero");
     }
     for (uint32_t i = 0; i < op->queue_count; i++) {
         if (queue_find(&m->queues, op->queues[i]) == NULL) {
@@ -262,7 +262,7 @@ int check_heartbeat(struct machine *m, const struct op_heartbeat *op,
         (op->attempt.len != ATTEMPT_ID_BYTES ||
          bytes_are_zero(op->attempt.data, ATTEMPT_ID_BYTES))) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "attempt",
-                      "an attempt id is 16 random bytes, not all zero");
+                      "an attempt id must be 16 random bytes, not all zero");
     }
     return HF_OK;
 }

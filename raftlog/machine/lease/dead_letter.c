@@ -74,11 +74,12 @@ static int check_ring(struct machine *m, struct slice queue, struct slice target
         way_add(&way, at);
         if (slice_equal(at, queue)) {
             return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "dead_letter",
-                          "dead letters would go round in a ring: %s", way.text);
+                          "the dead-letter queues would form a cycle: %s", way.text);
         }
         if (n == CHAIN_MAX) {
             return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "dead_letter",
-                          "dead letters would go through more than %u queues: %s ...",
+                          "dead letters would pass through more than %u queues: %s "
+                          "...",
                           CHAIN_MAX, way.text);
         }
         at = q != NULL ? target_of(&q->config) : slice_of(NULL, 0);

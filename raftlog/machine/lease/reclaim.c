@@ -27,7 +27,7 @@ int check_reclaim(struct machine *m, const struct op_reclaim *op,
     if (op->cursor.data != NULL &&
         (op->cursor.len != CURSOR_BYTES || bytes_get_i64(op->cursor.data) < 0)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
-                      "this cursor is not from an answer to such a request");
+                      "the cursor is not valid for this request");
     }
     return HF_OK;
 }
@@ -62,7 +62,7 @@ static int take_one(struct machine *m, struct queue *q, struct message_id id,
     if (found.place.state != MESSAGE_LEASED) {
         error->state = found.place.state;
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "id",
-                      "no consumer holds the message: there is nothing to take back");
+                      "no consumer holds the message: there is nothing to reclaim");
     }
     if (!found.exact) {
         lookup_lease(m, q, id.low, &found);
@@ -70,8 +70,8 @@ static int take_one(struct machine *m, struct queue *q, struct message_id id,
     if (!found.exact) {
         error->state = MESSAGE_LEASED;
         return refuse(&m->arena, error, HF_E_IN_FLIGHT, "id",
-                      "a consumer holds the message, and it is not among the %u leases "
-                      "that end first: name the consumer instead",
+                      "a consumer holds the message, and it is not among the %u "
+                      "leases that end first: specify the consumer instead",
                       LOOKUP_LEASES);
     }
     *count = take(m, q, id.low, &found.slot);

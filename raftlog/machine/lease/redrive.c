@@ -256,12 +256,13 @@ int check_redrive_start(struct machine *m, const struct op_redrive_start *op,
     }
     if (op->target.data != NULL && slice_equal(op->target, op->queue)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "target",
-                      "the messages are in this queue already: name another one");
+                      "the messages are already in this queue: specify another target");
     }
     rc = filter_check(&m->arena, op->filter, error);
     if (rc == HF_OK && count_redrives(m, &ended) >= LIMIT_REDRIVES && ended == 0) {
         rc = refuse(&m->arena, error, HF_E_RATE_LIMITED, "redrive",
-                    "%u redrives are under way, the most allowed: cancel some, or wait",
+                    "the limit of %u running redrives is reached: cancel some, or "
+                    "wait",
                     LIMIT_REDRIVES);
     }
     return rc;
@@ -395,13 +396,14 @@ int check_redrive_control(struct machine *m, const struct op_redrive_control *op
 
     if (!redrive_find(m, op->redrive, &r)) {
         return refuse(&m->arena, error, HF_E_NOT_FOUND, "redrive",
-                      "there is no redrive %llu, or it is forgotten: list them",
+                      "there is no redrive %llu, or its record has expired: list the "
+                      "redrives",
                       (unsigned long long)op->redrive);
     }
     if (r.ended_ms != 0 &&
         !(op->kind == REDRIVE_CANCEL && r.state == REDRIVE_CANCELLED)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "redrive",
-                      "redrive %llu is %s already: start another one",
+                      "redrive %llu is already %s: start another one",
                       (unsigned long long)op->redrive, state_name(r.state));
     }
     return HF_OK;
@@ -820,7 +822,8 @@ void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
     }
     if (op->redrive != 0 && !redrive_find(m, op->redrive, &r)) {
         (void)refuse(arena, &reply->error, HF_E_NOT_FOUND, "redrive",
-                     "there is no redrive %llu, or it is forgotten: list them",
+                     "there is no redrive %llu, or its record has expired: list the "
+                     "redrives",
                      (unsigned long long)op->redrive);
         return;
     }

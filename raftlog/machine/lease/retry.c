@@ -162,12 +162,12 @@ int retry_parse(struct slice raw, struct arena *arena, struct queue_config *c,
 
         if (pack_read_bytes(&r, &name) != HF_OK) {
             return refuse(arena, error, HF_E_INVALID_ARGUMENT, "retry",
-                          "a name in retry is not text");
+                          "a field name in retry is not a string");
         }
         if (slice_equal(name, slice_text("steps"))) {
             if (read_own_steps(&r, &parsed) != HF_OK) {
                 return refuse(arena, error, HF_E_INVALID_ARGUMENT, "retry",
-                              "steps of retry must be 1 to %u waits of 0 to %lld ms",
+                              "retry.steps must be 1 to %u delays of 0 to %lld ms",
                               LIMIT_RETRY_STEPS, (long long)LIMIT_DELAY_HARD_MS);
             }
             continue;
@@ -178,14 +178,15 @@ int retry_parse(struct slice raw, struct arena *arena, struct queue_config *c,
         if (k == POLICY_KEYS) {
             return refuse(
                 arena, error, HF_E_INVALID_ARGUMENT, "retry",
-                "retry holds only policy, initial, multiplier, max, jitter and steps");
+                "retry can contain only policy, initial, multiplier, max, jitter and "
+                "steps");
         }
         info = queue_attribute_info(policy_keys[k].attribute);
         rc = k == 0 ? read_policy(&r, &value) : pack_read_i64(&r, &value);
         if (rc != HF_OK || value < info->low || value > info->high) {
             (void)refuse_bounds(arena, error, HF_E_INVALID_ARGUMENT, "retry", info->low,
                                 info->high);
-            error->message = refuse_text(arena, "%s of retry is out of its bounds",
+            error->message = refuse_text(arena, "retry.%s is out of range",
                                          policy_keys[k].name);
             return HF_E_INVALID_ARGUMENT;
         }
@@ -194,7 +195,8 @@ int retry_parse(struct slice raw, struct arena *arena, struct queue_config *c,
     if (parsed.value[QUEUE_retry] == RETRY_STEPS &&
         parsed.value[QUEUE_retry_steps] == 0) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "retry",
-                      "the policy steps needs steps, the waits, here or at the queue");
+                      "the policy steps requires a list of delays, in retry.steps or "
+                      "in the queue's retry_steps");
     }
     *c = parsed;
     return HF_OK;

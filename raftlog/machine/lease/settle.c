@@ -81,15 +81,16 @@ static void answer_gone(struct machine *m, struct op_settle_result *r,
         to = queue_find_number(&m->queues, moved_to);
         if (to == NULL || to->name_len == 0) {
             (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
-                         "the message was dead-lettered, to a queue that is deleted");
+                         "the message was dead-lettered to a queue that has been "
+                         "deleted");
             return;
         }
         (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
-                     "the message was dead-lettered, to the queue %.*s",
+                     "the message was dead-lettered to the queue %.*s",
                      (int)to->name_len, (const char *)to->name);
     } else if (reason == GONE_UNKNOWN) {
         (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
-                     "the message is gone, longer ago than the queue remembers");
+                     "the message is gone, and the queue no longer remembers why");
     } else {
         (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
                      "the message is gone: %s", gone_name(reason));
@@ -126,7 +127,7 @@ static bool read_receipt(struct machine *m, const struct queue *q, struct slice 
         }
     }
     (void)refuse(&m->arena, &r->error, HF_E_RECEIPT_MALFORMED, "receipt",
-                 "this is not a receipt of this queue, or it was changed on the way");
+                 "the receipt is malformed or belongs to another queue");
     return false;
 }
 
@@ -156,8 +157,9 @@ static void ack(struct settling *s, uint64_t id, struct hold *h,
 
 static const char *why_over(const struct hold *h)
 {
-    return (h->slot.flags & SLOT_GIVEN_BACK) != 0 ? "this receipt gave the message back"
-                                                  : "the lease is over";
+    return (h->slot.flags & SLOT_GIVEN_BACK) != 0 ? "this receipt was already used to "
+                                                    "return the message"
+                                                  : "the lease has ended";
 }
 
 static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_ms,
@@ -183,7 +185,7 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
     /* Whoever asked again holds these receipts now: a connection that failed before
      * must not take the messages out of its hands. */
     if ((s->op->undelivered || s->op->closed) && (h->slot.flags & SLOT_REPEATED) != 0) {
-        answer_stale(s->m, r, h->place, "the receive was asked again");
+        answer_stale(s->m, r, h->place, "the receive was repeated");
         return;
     }
     if (how == LEASE_RELEASED && s->op->undelivered) {
@@ -236,24 +238,25 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     if (!leased && (h->slot.flags & SLOT_GROUPED) != 0 &&
         !(backs_off ? group_admits(s->m, s->q, id, &h->slot, MESSAGE_SCHEDULED)
                     : group_allows(s->m, s->q, id))) {
-        answer_stale(s->m, r, h->place, "the lease is over and its group went on");
+        answer_stale(s->m, r, h->place, "the lease has ended and its group has moved "
+                                        "on");
         return;
     }
     if (!leased && active_moved_on(s->q, &h->slot, receipt->deadline_ms)) {
         answer_stale(s->m, r, h->place,
-                     "the lease is over and another consumer has taken over");
+                     "the lease has ended and another consumer has taken over");
         return;
     }
     if (!leased && inflight != 0 && s->q->leased >= (uint64_t)inflight) {
         answer_stale(s->m, r, h->place,
-                     "the lease is over and max_inflight others are out");
+                     "the lease has ended and the queue is at max_inflight");
         return;
     }
     if (place.due_ms > cap) {
         if (cap <= now || (leased && cap == h->place.due_ms)) {
             (void)refuse_spans(&s->m->arena, &r->error, HF_E_LEASE_CAP_REACHED, "lease",
                                0, s->q->config.value[QUEUE_max_lease_total],
-                               " in all, as max_lease_total of the queue says");
+                               " in total, because of the queue's max_lease_total");
             r->state = h->place.state;
             r->next_visible_at = h->place.due_ms;
             return;
@@ -281,7 +284,7 @@ static int read_delay(struct settling *s, const struct op_settle_entry *e,
     case SETTLE_EXTEND:
         if (!e->delay.set) {
             return refuse(&s->m->arena, error, HF_E_INVALID_ARGUMENT, "lease",
-                          "extend needs the new lease, counted from now");
+                          "extend requires the new lease, counted from now");
         }
         high = LIMIT_LEASE_MAX_MS;
         break;
@@ -303,7 +306,7 @@ static int read_delay(struct settling *s, const struct op_settle_entry *e,
                    ? refuse_spans(&s->m->arena, error, HF_E_INVALID_ARGUMENT, "lease", 0,
                                   high, "")
                    : refuse_spans(&s->m->arena, error, HF_E_INVALID_ARGUMENT, "delay", 0,
-                                  high, ", as max_delay of the queue says");
+                                  high, ", because of the queue's max_delay");
     }
     *delay_ms = e->delay.value;
     return HF_OK;
@@ -466,7 +469,7 @@ static void settle_one(struct settling *s, const struct op_settle_entry *e,
             r->error.status == HF_E_STALE_RECEIPT && was_given_back(s, &h, delay_ms);
         break;
     case HOLD_STALE:
-        answer_stale(s->m, r, h.place, "the message was handed out again");
+        answer_stale(s->m, r, h.place, "the message was delivered again");
         break;
     case HOLD_GONE:
         if (s->op->kind == SETTLE_ACK && h.gone == GONE_ACKED &&

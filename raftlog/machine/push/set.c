@@ -49,7 +49,7 @@ static int prepare(struct machine *m, const struct op_push_set *op, struct chang
         return breaker_refuse_missing(m, error);
     } else if (target_set_get(m).count >= LIMIT_PUSH_TARGETS) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
-                      "there are %u push targets already: remove some",
+                      "the limit of %u push targets is reached: remove some",
                       LIMIT_PUSH_TARGETS);
     } else {
         push_settings_init(&c->before);

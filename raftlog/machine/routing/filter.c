@@ -19,13 +19,14 @@ int filter_check(struct arena *arena, struct slice filter, struct op_error *erro
     while (filter_next(&rest, &tag)) {
         if (tag.len == 0 || tag.len > LIMIT_TAG) {
             return refuse(arena, error, HF_E_INVALID_ARGUMENT, "filter",
-                          "a tag of a filter has 1 to %u bytes: write `a`, `a || b`, "
-                          "or `*` for every message",
+                          "a tag in a filter must have 1 to %u bytes: write `a`, `a "
+                          "|| b`, or `*` for every message",
                           LIMIT_TAG);
         }
         if (slice_equal(tag, slice_text("*"))) {
             return refuse(arena, error, HF_E_INVALID_ARGUMENT, "filter",
-                          "`*` stands alone: it takes every message already");
+                          "`*` cannot be combined with tags: it already matches "
+                          "every message");
         }
     }
     return HF_OK;

@@ -45,8 +45,8 @@ int check_publish(struct machine *m, const struct op_publish *op,
     copies = (uint64_t)op->count * topic.subscriptions;
     if (copies > LIMIT_COPIES) {
         return refuse(&m->arena, error, HF_E_TOO_LARGE, "entries",
-                      "%u messages to %u queues are %llu copies, and one publish may "
-                      "make %u: publish %u at a time",
+                      "%u messages to %u queues are %llu copies, and the limit for "
+                      "one publish is %u: publish %u at a time",
                       op->count, topic.subscriptions, (unsigned long long)copies,
                       LIMIT_COPIES, LIMIT_COPIES / topic.subscriptions);
     }

@@ -286,7 +286,7 @@ int check_topic_create(struct machine *m, const struct op_topic_create *op,
 
     if (topics >= LIMIT_TOPICS && !topic_find(m, op->topic, &topic)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
-                      "there are %u topics, the most allowed: delete some", topics);
+                      "the limit of %u topics is reached: delete some", topics);
     }
     return HF_OK;
 }
@@ -343,12 +343,12 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     }
     if (topic.subscriptions >= LIMIT_SUBSCRIPTIONS) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
-                      "%u queues subscribe to the topic, the most allowed",
+                      "the topic has reached the limit of %u subscriptions",
                       topic.subscriptions);
     }
     if (topic_count_of_queue(m, q->number) >= LIMIT_SUBSCRIPTIONS) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
-                      "the queue subscribes to %u topics, the most allowed",
+                      "the queue has reached the limit of %u subscriptions",
                       LIMIT_SUBSCRIPTIONS);
     }
     return HF_OK;

@@ -96,33 +96,34 @@ static const char *read_item(struct item *i, uint64_t *mask)
         high = high == 7 ? 6 : high;
     } else {
         if (!read_value(i, &low)) {
-            return "is not a number within bounds, a range, or *";
+            return "is not a valid number, a range or *";
         }
         high = low;
         if (i->at < i->end && *i->at == '-') {
             i->at++;
             if (!read_value(i, &high)) {
-                return "has a range without an end within bounds";
+                return "has a range without a valid end";
             }
             if (high < low) {
-                return "has a range that runs backwards: make two of it, with a comma";
+                return "has a range that runs backwards: split it in two with a comma";
             }
         } else if (i->at < i->end && *i->at == '/') {
-            return "has steps of a single number: write a-b/n or */n";
+            return "has a step after a single number: write a-b/n or */n";
         }
     }
     if (i->at < i->end && *i->at == '/') {
         i->at++;
         if (!read_number(i, &step) || step < 1) {
-            return "has steps that are not a number from 1 on";
+            return "has a step that is not a positive number";
         }
         /* It would come each time that the field begins anew. */
         if ((i->reading & CALENDAR_NEW) != 0 && step > steps_max(i->rule)) {
-            return "has steps beyond its range: give the interval as `every`, like 90m";
+            return "has a step larger than its range: specify the interval with "
+                   "`every`, such as 90m";
         }
     }
     if (i->at != i->end) {
-        return "is not a number within bounds, a range, or *";
+        return "is not a valid number, a range or *";
     }
     for (int n = low; n <= high; n += step) {
         *mask |= 1ull << n;
@@ -216,19 +217,21 @@ static bool has_any(struct slice word, const char *of)
 static const char *foreign(const struct slice *words, int count, unsigned reading)
 {
     if (count > 0 && words[0].data[0] == '@' && (reading & CALENDAR_CRONTAB) != 0) {
-        return "of the names with @ there are @yearly, @monthly, @weekly, @daily and "
-               "@hourly; give an interval as `every`";
+        return "the supported @ names are @yearly, @monthly, @weekly, @daily and "
+               "@hourly; specify an interval with `every`";
     }
     if (count > 0 && has_any(words[0], "=")) {
-        return "the time zone does not stand in the calendar: give it as `zone`";
+        return "a cron expression cannot contain the time zone: specify it with "
+               "`zone`";
     }
     for (int i = 0; i < count; i++) {
         if (has_any(words[i], "?")) {
-            return "a ? is of Quartz or AWS, which count weekdays from 1 = Sunday, and AWS "
-                   "has no seconds but years: write * and look at the order";
+            return "? is Quartz or AWS syntax, where weekday 1 is Sunday and AWS has "
+                   "years but no seconds: write * and check the fields";
         }
         if (has_any(words[i], "#")) {
-            return "a # is not known here: give the days, as 8-14 for the second week";
+            return "# is not supported: specify the days, such as 8-14 for the "
+                   "second week";
         }
     }
     return NULL;
@@ -237,15 +240,17 @@ static const char *foreign(const struct slice *words, int count, unsigned readin
 static const char *wrong_count(int count, unsigned reading)
 {
     if (count > 6) {
-        return "a calendar has six fields at most: second minute hour day month weekday; "
-               "the command of a crontab line is no part of it";
+        return "a cron expression has at most six fields: second minute hour day "
+               "month weekday; leave out the command of a crontab line";
     }
     if ((reading & CALENDAR_CRONTAB) != 0) {
-        return "a calendar has five or six fields: [second] minute hour day month weekday";
+        return "a cron expression has five or six fields: [second] minute hour day "
+               "month weekday";
     }
-    return count == 5 ? "a calendar has six fields: put the second in front, as in "
-                        "`0 30 8 * * mon` for `30 8 * * mon`"
-                      : "a calendar has six fields: second minute hour day month weekday";
+    return count == 5 ? "a cron expression has six fields: put the second first, as "
+                        "in `0 30 8 * * mon` for `30 8 * * mon`"
+                      : "a cron expression has six fields: second minute hour day "
+                        "month weekday";
 }
 
 /* Words that look right and are not: the message shows what was read. */

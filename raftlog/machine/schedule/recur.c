@@ -195,7 +195,7 @@ static int pace_of(struct machine *m, const struct op_recur_set *op, bool is_new
     }
     if (!zone_decode(op->zone_data, &p->zone)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "zone",
-                      "the time zone is damaged, or of a later version");
+                      "the time zone data is damaged, or from a later version");
     }
     return HF_OK;
 }
@@ -282,7 +282,8 @@ static int check_first(struct machine *m, struct optional_ms first, struct op_er
 
     if (first.set && m->level < 2) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "template.deliver_at",
-                      "not all nodes know a first time yet: leave it out, or upgrade them");
+                      "not every node supports a first time yet: leave it out, or "
+                      "upgrade them");
     }
     return first.set && first.value > latest_ms
                ? refuse_bounds(&m->arena, error, HF_E_INVALID_ARGUMENT,
@@ -313,8 +314,8 @@ int check_recur_set(struct machine *m, const struct op_recur_set *op,
     }
     if (!has_key(op->template->keys, op->key, &keys) && keys >= LIMIT_KEYS) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "keys",
-                      "the key of the rule is one of the %u keys of its messages: give "
-                      "%u others at most",
+                      "the rule's key counts as one of the %u keys of its messages: "
+                      "specify at most %u others",
                       LIMIT_KEYS, LIMIT_KEYS - 1);
     }
     message = message_of(op);
@@ -406,7 +407,7 @@ void apply_recur_set(struct machine *m, const struct apply *a)
     }
     if (!out->existed && m->recurs >= LIMIT_RECURRING) {
         (void)refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "key",
-                     "there are %u rules already: remove some", LIMIT_RECURRING);
+                     "the limit of %u rules is reached: remove some", LIMIT_RECURRING);
         return;
     }
     memcpy(r.key, op->key.data, op->key.len);
@@ -445,7 +446,7 @@ void apply_recur_remove(struct machine *m, const struct apply *a)
     if (!recur_load(m, queue_find(&m->queues, op->queue)->number, op->key, &r)) {
         refuse_printable(op->key, shown);
         (void)refuse(&m->arena, error, HF_E_NOT_FOUND, "key",
-                     "this queue has no recurring message of the key %s", shown);
+                     "this queue has no recurring message with the key %s", shown);
         return;
     }
     recur_remove(m, &r);
@@ -852,7 +853,7 @@ static int see_recur(void *ctx, struct slice key, struct slice value)
     }
     if (r.due_ms != 0 &&
         !due_find(c->m, 0, LANE_SCHEDULED, r.due_ms, r.number, &record)) {
-        return wrong(c, "one is due and not filed");
+        return wrong(c, "one is due but not indexed");
     }
     if (r.due_ms != 0 && r.due_ms < c->m->recur_due_ms) {
         return wrong(c, "one is due before the bound");

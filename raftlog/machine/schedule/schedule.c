@@ -31,8 +31,8 @@ static int refuse_many(struct arena *arena, struct op_error *error,
 {
     return refuse(
         arena, error, HF_E_TOO_LARGE, op->bucket_ms != 0 ? "bucket" : "to",
-        "more than %u records would have to be looked at for %s: ask for less "
-        "at a time, or for whole minutes, whose counts are kept",
+        "more than %u records would have to be scanned for %s: request a shorter "
+        "span, or whole minutes, which are counted in advance",
         COUNT_MAX, op->bucket_ms != 0 ? "one bucket" : "this span");
 }
 

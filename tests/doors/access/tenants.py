@@ -109,7 +109,7 @@ class Hints(Tenant):
         queue = self.b("q").replace(".", "-")
         status, text = sqs("CreateQueue", self.token, QueueName=queue)
         self.assertEqual(status, 403)
-        self.assertIn(f"no right to manage on {queue}", text)
+        self.assertIn(f"no permission to manage on {queue}", text)
 
 
 class Names(Tenant):

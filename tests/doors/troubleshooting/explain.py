@@ -255,7 +255,7 @@ def dead_lettered_by_key(q):
     Queue(dead_letter=dead).give_up("of another queue", keys=["k"])
     q.call("QUEUE_SET", attributes={"dead_letter": dead})
     message = q.give_up(TRACE, "fail", keys=["k"])
-    assert f"dead-lettered, to the queue {dead}" in holdfast("schedule", "get", q.name, "--key", "k").stderr
+    assert f"dead-lettered to the queue {dead}" in holdfast("schedule", "get", q.name, "--key", "k").stderr
     pattern = f"to {dead} at .* after 1 failure; .*ValueError.*failed retry {q.name} {message}"
     return {"key": "k"}, pattern, {"id": message, "moved_to": dead}
 

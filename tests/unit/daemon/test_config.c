@@ -493,7 +493,7 @@ static void wrong_variables_are_named(void **state)
     setenv("HOLDFASTD_NODE_IDS", "2", 1);
     assert_int_equal(config_args(&config, 1, argv, &action, &error), HF_OK);
     unsetenv("HOLDFASTD_NODE_IDS");
-    assert_non_null(strstr(config.notes, "HOLDFASTD_NODE_IDS names no option"));
+    assert_non_null(strstr(config.notes, "HOLDFASTD_NODE_IDS, which is not an option"));
     setenv("HOLDFASTD_NODE_ID", "two", 1);
     assert_int_equal(config_args(&config, 1, argv, &action, &error), HF_E_INVALID_ARGUMENT);
     unsetenv("HOLDFASTD_NODE_ID");

@@ -130,10 +130,10 @@ static void unknown_attribute_lists_near_names(void **state)
     assert_true(says(error.message, "did you mean on_expire?"));
     assert_int_equal(parse(r, rig_attribute(r, "visibility_timeout", 1), &c, &error),
                      HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "here it is called lease"));
+    assert_true(says(error.message, "in Holdfast it is called lease"));
     assert_int_equal(parse(r, rig_attribute(r, "maxReceiveCount", 1), &c, &error),
                      HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "here it is called max_failures"));
+    assert_true(says(error.message, "in Holdfast it is called max_failures"));
     assert_int_equal(parse(r, rig_attribute(r, "lease", 30), &c, &error),
                      HF_E_INVALID_ARGUMENT);
     assert_true(says(error.message, "from 1s to 12h, an integer from 1000 to 43200000 ms"));

@@ -250,7 +250,7 @@ static void a_header_of_another_state_is_refused(void **state)
         f->bytes[fields[i] + 7] ^= 1;
         seal_header(f);
         assert_refused(f, HF_E_CORRUPT);
-        assert_non_null(strstr(f->why, "not the one that its header tells of"));
+        assert_non_null(strstr(f->why, "does not match its header"));
         f->bytes[fields[i] + 7] ^= 1;
     }
 }

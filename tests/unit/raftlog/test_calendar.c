@@ -185,7 +185,7 @@ static void bad_calendars_are_told(void **state)
     expect_refused("* * * * * fri-mon", "backwards");
     expect_refused("* * 22-6 * * *", "backwards");
     expect_refused("5/10 * * * * *", "single number");
-    expect_refused("*/0 * * * * *", "steps");
+    expect_refused("*/0 * * * * *", "a step");
     expect_refused("1,,2 * * * * *", "second");
     expect_refused("1, * * * * *", "second");
     expect_refused("1- * * * * *", "range");
@@ -225,7 +225,7 @@ static void foreign_calendars_are_refused_with_their_cause(void **state)
 {
     (void)state;
     reading = CALENDAR_CRONTAB | CALENDAR_NEW;
-    expect_refused("0 */90 * * * *", "give the interval as `every`, like 90m");
+    expect_refused("0 */90 * * * *", "specify the interval with `every`, such as 90m");
     expect_refused("0 */36 * * *", "the hour");
     expect_refused("0 0 12 ? * 2-6", "Quartz");
     expect_refused("0 0 12 * * 6#3", "8-14");
@@ -233,15 +233,15 @@ static void foreign_calendars_are_refused_with_their_cause(void **state)
     expect_refused("CRON_TZ=Europe/Berlin 0 8 * * *", "`zone`");
     expect_refused("@reboot", "@daily");
     expect_refused("@every 90m", "`every`");
-    expect_refused("30 8 * * mon /usr/local/bin/report", "no part of it");
-    expect_refused("0 5 * * 0 backup", "no part of it");
-    expect_refused("30 8 * * mon /usr/local/bin/report --all", "no part of it");
+    expect_refused("30 8 * * mon /usr/local/bin/report", "leave out the command");
+    expect_refused("0 5 * * 0 backup", "leave out the command");
+    expect_refused("30 8 * * mon /usr/local/bin/report --all", "leave out the command");
     expect_refused("30 8 * *", "five or six fields");
     expect_refused("30 8 * * monday", "monday");
     reading = 0;
     /* Release 0.1.0: by their number, before any is read. */
-    expect_refused("30 8 * * mon", "put the second in front");
-    expect_refused("2 4 * * 0", "put the second in front");
+    expect_refused("30 8 * * mon", "put the second first");
+    expect_refused("2 4 * * 0", "put the second first");
 }
 
 /* A day that never comes. */

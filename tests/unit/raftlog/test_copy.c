@@ -283,7 +283,7 @@ static void a_restored_state_founds_a_cluster(void **state)
 
     assert_int_equal(nodes_start(n, 2), HF_OK);
     assert_true(digest_now(n, 2) == digest);
-    assert_true(nodes_noted(n, 2, "with this member alone, on the restored state"));
+    assert_true(nodes_noted(n, 2, "as its only member, from the restored state"));
     assert_int_equal(nodes_leader(n), 2);
     nodes_wait(n, nodes_applied(n, 2) > about.index);
     raftlog_status(n->node[2].r, &status);
@@ -423,7 +423,7 @@ static void a_folder_without_its_identity_is_refused(void **state)
     remove_in(n->node[1].dir, "identity.0");
     remove_in(n->node[1].dir, "identity.1");
     assert_int_equal(nodes_start(n, 1), HF_E_CORRUPT);
-    assert_non_null(strstr(n->node[1].why, "identity that goes with them is gone"));
+    assert_non_null(strstr(n->node[1].why, "its identity is missing"));
     assert_int_equal(nodes_start(n, 1), HF_E_CORRUPT);
 }
 

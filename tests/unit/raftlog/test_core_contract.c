@@ -60,7 +60,7 @@ static void one_that_copies_entries_is_found(void **state)
     (void)state;
     copies = true;
     assert_int_equal(core_contract_check(why, sizeof why), HF_E_INTERNAL);
-    assert_non_null(strstr(why, "build it again with the released libraft 0.22.1"));
+    assert_non_null(strstr(why, "rebuild it with the released libraft 0.22.1"));
 }
 
 /* The node is refused before it looks at its data directory. */
@@ -73,7 +73,7 @@ static void a_node_does_not_start_with_it(void **state)
     nodes_init(n, 1, 1);
     copies = true;
     assert_int_equal(nodes_start(n, 1), HF_E_INTERNAL);
-    assert_non_null(strstr(n->node[1].why, "confirmed messages would be lost"));
+    assert_non_null(strstr(n->node[1].why, "would lose confirmed messages"));
     copies = false;
     assert_int_equal(nodes_start(n, 1), HF_OK);
     nodes_done(n);

@@ -86,7 +86,7 @@ static void missing_disks_found_no_second_cluster(void **state)
     }
     nodes_start_all(n, 3);
     for (uint64_t i = 1; i <= 3; i++) {
-        nodes_wait(n, nodes_noted(n, i, "this node founds no cluster"));
+        nodes_wait(n, nodes_noted(n, i, "this node will not bootstrap a cluster"));
         assert_true(is_blank(n, i));
     }
     stop_all(n, 1, 3);
@@ -119,8 +119,8 @@ static void removed_nodes_found_none_beside_the_living(void **state)
     nodes_wipe(n, 2);
     assert_int_equal(nodes_start(n, 1), HF_OK);
     assert_int_equal(nodes_start(n, 2), HF_OK);
-    nodes_wait(n, nodes_noted(n, 1, "this node founds no cluster"));
-    nodes_wait(n, nodes_noted(n, 2, "this node founds no cluster"));
+    nodes_wait(n, nodes_noted(n, 1, "this node will not bootstrap a cluster"));
+    nodes_wait(n, nodes_noted(n, 2, "this node will not bootstrap a cluster"));
     assert_true(is_blank(n, 1));
     assert_true(is_blank(n, 2));
 }
@@ -181,7 +181,7 @@ static void a_file_that_cannot_be_written_is_told(void **state)
     }
     nodes_start_all(n, 3);
     (void)nodes_leader(n);
-    nodes_wait(n, nodes_noted(n, 1, "name a place with member-file"));
+    nodes_wait(n, nodes_noted(n, 1, "set member-file to a writable path"));
 }
 
 /* The table of file systems tells of a disk that is not mounted. */

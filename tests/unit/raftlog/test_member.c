@@ -67,12 +67,12 @@ static void an_emptied_node_comes_back_as_a_new_member(void **state)
     term = nodes_term(n, leader);
     assert_true(n->node[follower].bootstrap);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_noted(n, leader, "catches up and then votes"));
+    nodes_wait(n, nodes_noted(n, leader, "will then become a voter"));
     nodes_wait(n, nodes_role(n, follower, follower) == NODE_VOTER);
     nodes_propose_all(n, 10, 100);
     assert_true(nodes_agree(n) != 0);
     assert_int_equal(nodes_term(n, leader), term);
-    assert_true(nodes_noted(n, leader, "has an empty disk: it is taken in"));
+    assert_true(nodes_noted(n, leader, "has an empty disk: adding it"));
     assert_true(nodes_noted(n, leader, "former disk"));
 }
 
@@ -135,7 +135,7 @@ static void without_auto_rejoin_the_operator_decides(void **state)
     nodes_wipe(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
     nodes_wait(n, nodes_noted(n, follower, "the cluster exists"));
-    assert_false(nodes_noted(n, leader, "has an empty disk: it is taken in"));
+    assert_false(nodes_noted(n, leader, "has an empty disk: adding it"));
     assert_int_equal(nodes_change(n, leader, follower, &c, raftlog_member_add), HF_OK);
     nodes_wait(n, nodes_role(n, follower, follower) == NODE_VOTER);
     nodes_propose_all(n, 10, 100);
@@ -173,7 +173,7 @@ static void a_replaced_disk_is_kept_out(void **state)
     assert_int_equal(rename(x->dir, new), 0);
     assert_int_equal(rename(old, x->dir), 0);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_noted(n, follower, "not a member of the cluster any more"));
+    nodes_wait(n, nodes_noted(n, follower, "no longer a member of the cluster"));
     raftlog_status(x->r, &s);
     assert_string_equal(s.state, "removed");
     nodes_propose_all(n, 10, 100);
@@ -200,7 +200,7 @@ static void a_fourth_node_is_added_and_removed(void **state)
     nodes_propose_all(n, 100, 100);
     assert_int_equal(nodes_change(n, leader, 4, &c, raftlog_member_add),
                      HF_E_INVALID_ARGUMENT);
-    assert_non_null(strstr(c.why, "has not knocked"));
+    assert_non_null(strstr(c.why, "has not asked to join"));
     assert_int_equal(nodes_start(n, 4), HF_OK);
     nodes_wait(n, nodes_noted(n, 4, "the cluster exists"));
     assert_int_equal(nodes_change(n, leader, 4, &c, raftlog_member_add), HF_OK);
@@ -211,7 +211,7 @@ static void a_fourth_node_is_added_and_removed(void **state)
                      HF_E_INVALID_ARGUMENT);
     assert_int_equal(nodes_change(n, leader, 4, &c, raftlog_member_remove), HF_OK);
     assert_int_equal(nodes_role(n, leader, 4), -1);
-    nodes_wait(n, nodes_noted(n, 4, "not a member of the cluster any more"));
+    nodes_wait(n, nodes_noted(n, 4, "no longer a member of the cluster"));
     nodes_propose_all(n, 100, 100);
     assert_int_equal(nodes_leader(n), leader);
 }
@@ -234,7 +234,7 @@ static void a_removed_disk_has_not_knocked(void **state)
     nodes_wipe(n, follower);
     assert_int_equal(nodes_change(n, leader, follower, &c, raftlog_member_add),
                      HF_E_INVALID_ARGUMENT);
-    assert_non_null(strstr(c.why, "has not knocked"));
+    assert_non_null(strstr(c.why, "has not asked to join"));
     assert_int_equal(nodes_start(n, follower), HF_OK);
     nodes_wait(n, nodes_noted(n, follower, "the cluster exists"));
     assert_int_equal(nodes_change(n, leader, follower, &c, raftlog_member_add), HF_OK);
@@ -302,7 +302,7 @@ static void an_heir_that_hangs_is_the_cause_that_is_told(void **state)
     nodes_stop(n, heir);
     assert_int_equal(nodes_change(n, leader, heir, &c, raftlog_transfer),
                      HF_E_UNKNOWN_OUTCOME);
-    assert_non_null(strstr(c.why, "name another one"));
+    assert_non_null(strstr(c.why, "choose another node"));
 }
 
 /* The leader is asked to remove itself: another one leads and can do it. */

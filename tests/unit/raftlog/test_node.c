@@ -257,7 +257,7 @@ static void bad_configurations_are_refused(void **state)
     n->config.peers[1] = n->config.peers[0];
     n->config.peer_count = 2;
     assert_int_equal(nodes_start(n, 1), HF_E_INVALID_ARGUMENT);
-    assert_non_null(strstr(n->node[1].why, "named twice"));
+    assert_non_null(strstr(n->node[1].why, "listed twice"));
     n->config = good;
     n->config.peers[0].address = "nonsense";
     assert_int_equal(nodes_start(n, 1), HF_E_INVALID_ARGUMENT);
@@ -486,7 +486,7 @@ static void a_forged_state_is_not_taken(void **state)
     bytes_put_u32(frame + 4, TRANSFER_DATA);
     bytes_put_u32(frame + 8, crc32c(0, frame + 12, 4096));
     assert_int_equal(send(fd, frame, 12 + 4096, MSG_NOSIGNAL), 12 + 4096);
-    nodes_wait(n, nodes_noted(n, follower, "was not taken over"));
+    nodes_wait(n, nodes_noted(n, follower, "was not installed"));
     (void)close(fd);
     (void)snprintf(path, sizeof path, "%s/state-2", n->node[follower].dir);
     nodes_wait(n, access(path, F_OK) != 0);
@@ -516,7 +516,7 @@ static void a_founder_that_stops_early_finishes_later(void **state)
     struct nodes *n = *state;
 
     nodes_start_all(n, 3);
-    nodes_wait(n, nodes_noted(n, 1, "founded the cluster"));
+    nodes_wait(n, nodes_noted(n, 1, "bootstrapped the cluster"));
     nodes_stop(n, 1);
     assert_int_equal(nodes_start(n, 1), HF_OK);
     nodes_wait(n, nodes_applied(n, 1) > 0 && nodes_applied(n, 2) > 0 &&
@@ -606,9 +606,9 @@ static void a_wrong_wall_clock_moves_no_stamp(void **state)
     follower = nodes_follower(n, leader);
     nodes_propose_all(n, 10, 100);
     n->node[follower].wall_offset_ms = 3600000;
-    nodes_wait(n, nodes_noted(n, follower, "wall clock is"));
+    nodes_wait(n, nodes_noted(n, follower, "wall clock differs"));
     n->node[leader].wall_offset_ms = 3600000;
-    nodes_wait(n, nodes_noted(n, leader, "wall clock is"));
+    nodes_wait(n, nodes_noted(n, leader, "wall clock differs"));
     nodes_propose_all(n, 10, 100);
     wall = system->wall_ms(system->ctx);
     assert_true(machine_cluster_ms(raftlog_machine(n->node[leader].r)) < wall + 2000);
@@ -640,7 +640,7 @@ static void a_wrong_wall_clock_begins_no_time(void **state)
     } while (nodes_leader(n) != leader);
     assert_true(raftlog_now_ms(n->node[leader].r) <
                 system->wall_ms(system->ctx) + 60000);
-    assert_true(nodes_noted(n, leader, "cluster time begins with theirs"));
+    assert_true(nodes_noted(n, leader, "cluster time starts from theirs"));
 }
 
 /* A node that starts with a clock that is an hour ahead learns the time from whoever knows
@@ -707,7 +707,7 @@ static void a_nearly_full_disk_does_not_lead(void **state)
     nodes_agree(n);
     /* It is made the leader, and gives it away at once. One that has just started is in
      * doubt for a while, and no leader can be made of it. */
-    while (!nodes_noted(n, low, "leadership goes to node")) {
+    while (!nodes_noted(n, low, "transferring leadership to node")) {
         struct nodes_change c;
 
         (void)nodes_change(n, nodes_leader(n), low, &c, raftlog_transfer);
@@ -730,7 +730,7 @@ static void a_full_disk_stops_the_node(void **state)
         while (n->node[1].fatal[0] == '\0') {
             (void)uv_run(&n->loop, UV_RUN_ONCE);
         }
-        _exit(strstr(n->node[1].fatal, "disk-stop-bytes wants") != NULL ? 7 : 8);
+        _exit(strstr(n->node[1].fatal, "disk-stop-bytes requires") != NULL ? 7 : 8);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));

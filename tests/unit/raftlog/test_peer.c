@@ -739,7 +739,7 @@ static void plain_text_and_tls_do_not_meet(void **state)
     wait_for(f, strstr(f->b.note, "the peer does not use TLS on this port") != NULL);
     peer_target_drop(t);
     (void)dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
-    wait_for(f, strstr(f->a.note, "speaks TLS, which this node does not") != NULL);
+    wait_for(f, strstr(f->a.note, "uses TLS while this node does not") != NULL);
     assert_int_equal(f->a.opened + f->b.opened, 0);
 }
 

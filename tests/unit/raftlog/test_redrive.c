@@ -814,7 +814,7 @@ static void starts_are_checked(void **state)
     assert_true(slice_equal(reply->error.element, slice_text("target")));
     reply = ask_start(r, (struct wish){.queue = "d", .target = "d"});
     assert_int_equal(reply->error.status, HF_E_INVALID_ARGUMENT);
-    assert_true(says(reply->error.message, "in this queue already"));
+    assert_true(says(reply->error.message, "already in this queue"));
 }
 
 /* 256 are kept: an ended one makes room, the oldest first; when none has ended a new

@@ -93,7 +93,7 @@ static void a_large_state_is_transferred(void **state)
     }
     nodes_propose_all(n, 10, 100);
     assert_true(nodes_agree(n) != 0);
-    assert_true(nodes_noted(n, leader, "has taken over the state"));
+    assert_true(nodes_noted(n, leader, "has received the snapshot"));
     assert_int_equal(nodes_leader(n), leader);
     assert_int_equal(nodes_term(n, leader), term);
     nodes_stop(n, follower); /* and it starts from what it was given */
@@ -136,7 +136,7 @@ static void sending_does_not_wait_for_the_export(void **state)
     assert_in_range(status_of(n, follower).refill_bytes, 7u << 20, 10u << 20);
     assert_in_range(status_of(n, follower).refill_total, 20u << 20, 25u << 20);
     holds_export = false;
-    nodes_wait(n, nodes_noted(n, nodes_leader(n), "has taken over the state"));
+    nodes_wait(n, nodes_noted(n, nodes_leader(n), "has received the snapshot"));
     assert_false(nodes_noted(n, nodes_leader(n), "ended early"));
     assert_int_equal(status_of(n, follower).refill_total, 0);
     assert_true(nodes_agree(n) != 0);
@@ -152,8 +152,8 @@ static void without_room_no_state_is_sent(void **state)
         n->node[3].disk_refuse_bytes = 1ull << 60;
     follower = come_back_empty(n);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_noted(n, nodes_leader(n), "the state cannot be sent to node"));
-    assert_false(nodes_noted(n, nodes_leader(n), "sending it the state"));
+    nodes_wait(n, nodes_noted(n, nodes_leader(n), "cannot send a snapshot to node"));
+    assert_false(nodes_noted(n, nodes_leader(n), "sending it a snapshot"));
     nodes_propose_all(n, 10, 100);
 }
 
@@ -165,7 +165,7 @@ static void without_room_no_state_is_taken(void **state)
 
     n->node[follower].disk_refuse_bytes = 1ull << 60;
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_noted(n, follower, "was not taken over"));
+    nodes_wait(n, nodes_noted(n, follower, "was not installed"));
     nodes_wait(n, nodes_noted(n, nodes_leader(n), "ended early"));
     nodes_propose_all(n, 10, 100);
     assert_string_equal(n->node[follower].fatal, "");
@@ -191,8 +191,8 @@ static void m03_a_broken_transfer_begins_anew(void **state)
     nodes_stop(n, follower);
     nodes_wipe(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_noted(n, leader, "sending it the state"));
-    nodes_wait(n, nodes_noted(n, follower, "takes this node in"));
+    nodes_wait(n, nodes_noted(n, leader, "sending it a snapshot"));
+    nodes_wait(n, nodes_noted(n, follower, "is adding this node"));
     for (i = 0; i < 20; i++) {
         (void)uv_run(&n->loop, UV_RUN_ONCE);
     }
@@ -229,7 +229,7 @@ static void a_stopped_follower_begins_anew(void **state)
     nodes_stop(n, follower);
     nodes_wipe(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_noted(n, leader, "sending it the state"));
+    nodes_wait(n, nodes_noted(n, leader, "sending it a snapshot"));
     for (i = 0; i < 40; i++) {
         (void)uv_run(&n->loop, UV_RUN_ONCE);
     }

@@ -119,7 +119,7 @@ static void two_damaged_copies_are_refused(void **state)
     d.slots[DISK_SLOT_VOTE][1].len = 10;
     assert_int_equal(vote_open(&v, simdisk_disk(&d), LOG_ID, why, sizeof why),
                      HF_E_CORRUPT);
-    assert_non_null(strstr(why, "join anew"));
+    assert_non_null(strstr(why, "rejoin"));
     simdisk_done(&d);
 }
 

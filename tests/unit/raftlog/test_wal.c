@@ -807,7 +807,7 @@ static void s11_a_missing_segment_is_named(void **state)
         assert_int_equal(rig_open(&hole), HF_E_CORRUPT);
         assert_true(strstr(hole.why, name) != NULL ||
                     strstr(hole.why, "segments 1 to 1 are missing") != NULL);
-        assert_non_null(strstr(hole.why, "join anew"));
+        assert_non_null(strstr(hole.why, "rejoin"));
         simdisk_done(&hole.disk);
     }
     for (uint32_t s = 1; s <= newest; s++) {

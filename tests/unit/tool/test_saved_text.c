@@ -613,7 +613,7 @@ static void quotes_and_comments_are_no_part_of_a_value(void **state)
     expect_data("//srv/jobs;1");
     assert_int_equal(CONFIGURE("data = \xe2\x80\x9cjobs-data\xe2\x80\x9d\n"),
                      HF_E_INVALID_ARGUMENT);
-    expect_said("the directory's name would have a quote");
+    expect_said("the directory name contains a quote");
 }
 
 /* A node of release 0.1.0 may have its data in a directory with the odd name: it is not to
@@ -630,7 +630,7 @@ static void a_directory_that_is_there_is_used(void **state)
     len = snprintf(text, sizeof text, NODE "data = %s\n", odd);
     assert_int_equal(configure(text, (size_t)len), HF_OK);
     expect_data(odd);
-    assert_non_null(strstr(config.notes, "is there, so it is used"));
+    assert_non_null(strstr(config.notes, "using the existing directory"));
     assert_int_equal(rmdir(odd), 0);
 }
 
@@ -647,10 +647,10 @@ static void odd_names_of_a_cluster_are_refused_to_new_nodes(void **state)
     assert_string_equal(config.cluster_literal, "\"prod\" ; ours");
     assert_int_equal(CONFIGURE("data = nowhere\ncluster = \u201cprod\u201d\n"),
                      HF_E_INVALID_ARGUMENT);
-    expect_said("conf:4: option cluster: quotes");
+    expect_said("conf:4: option cluster: the value is taken literally");
     assert_int_equal(CONFIGURE("data = nowhere\nsecret = abc ; ours\n"),
                      HF_E_INVALID_ARGUMENT);
-    expect_said("conf:4: option secret: quotes, a comment");
+    expect_said("conf:4: option secret: the value is taken literally");
     assert_null(strstr(said, "abc"));
     save("log", "", 0);
     len = snprintf(text, sizeof text, NODE "data = %s\ncluster = \u201cprod\u201d\n",
@@ -666,9 +666,8 @@ static void a_name_given_twice_is_told(void **state)
     (void)state;
     assert_int_equal(CONFIGURE("data = a\n\ndata = b\n"), HF_OK);
     expect_data("b");
-    assert_non_null(strstr(config.notes,
-                           "conf:5: data is given again: this counts, not "
-                           "line 3"));
+    assert_non_null(
+        strstr(config.notes, "conf:5: data is set again, which overrides line 3"));
 }
 
 /* The encoding is named, and what cannot be seen is shown. */
@@ -835,7 +834,7 @@ static const struct change {
     {BEHIND, " ; a comment", NULL, "a comment", 1u << CONF | LAST},
     {BEHIND, " // a comment", NULL, "a comment", 1u << CONF | LAST},
     {BEFORE, "# a comment = \"x\n", NULL, NULL, 1u << CONF},
-    {BEFORE, "; a comment\n", NULL, "or # before a comment", 1u << CONF},
+    {BEFORE, "; a comment\n", NULL, "or begin a comment with #", 1u << CONF},
     {BEFORE, "[holdfast]\n", NULL, "name = value", 1u << CONF},
     {AROUND, "\"", "\"", NULL, 1u << CONF},
     {AROUND, "'", "'", NULL, 1u << CONF},
