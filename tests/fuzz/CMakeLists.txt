@@ -22,6 +22,9 @@ endif()
 # Seeds for operations and records that have none: build/make_seeds tests/fuzz/corpus
 add_executable(make_seeds make_seeds.c)
 target_link_libraries(make_seeds PRIVATE episode testlib)
+# It can make a seed for every tree. The folder does not exist, so nothing is written.
+add_test(NAME make_seeds COMMAND make_seeds ${CMAKE_CURRENT_BINARY_DIR}/no-corpus)
+set_tests_properties(make_seeds PROPERTIES LABELS fuzz TIMEOUT 900)
 
 set(rounds 300000)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some ten times slower

@@ -274,6 +274,22 @@ static void make_push_target(struct state_seeds *seeds)
     rig_done(&r);
 }
 
+static void make_group_rate(struct state_seeds *seeds)
+{
+    struct op_send_entry e = {.body = slice_text("x"), .group = slice_text("g")};
+    const struct op_request q = {
+        .op = OP_SEND, .send = {.queue = slice_text("q0"), .entries = &e, .count = 1}};
+    struct rig r;
+
+    rig_open(&r);
+    rig_level(&r, 4);
+    CHECK(rig_create_with(&r, "q0", "group_rate", 1ll, NULL) == HF_OK);
+    CHECK(rig_apply(&r, &q)->error.status == HF_OK);
+    CHECK(rig_receive(&r, "q0", 1)->count == 1);
+    look_at_state(&r, seeds);
+    rig_done(&r);
+}
+
 /* The payload of the message in `from` becomes its only part. The target sets the
  * checksum right. */
 static void cut_message(const struct op_buffer *from, struct op_buffer *out)
@@ -320,9 +336,10 @@ static bool is_written(const struct state_seeds *seeds, int tree)
     return false;
 }
 
-static void make_states(const char *dir)
+static bool make_states(const char *dir)
 {
     struct state_seeds seeds = {0};
+    bool complete = true;
 
     for (uint64_t seed = 1; seed <= EPISODES; seed++) {
         look_at_episode(seed, &seeds);
@@ -330,11 +347,15 @@ static void make_states(const char *dir)
     make_copies(&seeds);
     make_sign_in(&seeds);
     make_push_target(&seeds);
+    make_group_rate(&seeds);
     seeds.best[TREE_BLOB].len = 0;
     cut_message(&seeds.best[TREE_MSG], &seeds.best[TREE_BLOB]);
     for (int tree = 0; tree < STORE_TREES; tree++) {
-        CHECK(seeds.best[tree].len != 0);
-        if (!is_written(&seeds, tree)) {
+        if (seeds.best[tree].len == 0) {
+            fprintf(stderr, "no state has a record in the tree %s: add one to %s\n",
+                    store_tree_name((enum store_tree)tree), __FILE__);
+            complete = false;
+        } else if (!is_written(&seeds, tree)) {
             write_seed(dir, "stream", store_tree_name((enum store_tree)tree),
                        &seeds.best[tree]);
         }
@@ -342,6 +363,7 @@ static void make_states(const char *dir)
     for (int tree = 0; tree < STORE_TREES; tree++) {
         op_buffer_done(&seeds.best[tree]);
     }
+    return complete;
 }
 
 int main(int argc, char **argv)
@@ -357,6 +379,5 @@ int main(int argc, char **argv)
             make_seed(argv[1], "command", op_all[i], make_command);
         }
     }
-    make_states(argv[1]);
-    return 0;
+    return make_states(argv[1]) ? 0 : 1;
 }
