@@ -344,6 +344,27 @@ class Prune(Case):
         self.assertEqual([one.split()[1] for one in pruned], ["subscription", "rule"])
 
 
+class Topics(Case):
+    def test_settings_are_set_exported_and_reset(self):
+        topic = {"name": "t", "check_after": 0, "check_interval": 120000, "check_max": 3, "max_held": 7}
+        self.assertEqual(self.settles({"topics": [topic]}), ["create topic t"])
+        shown = rows("topic show t")[0]
+        self.assertEqual((shown["check_max"], shown["max_held"]), (3, 7))
+        self.assertEqual(json.loads(export())["topics"], [{**topic, "check_interval": "2m"}])
+        usual = {"name": "t", "check_after": "6s", "check_max": None}
+        self.assertEqual(self.settles({"topics": [usual]}), ["update topic t"])
+        self.assertEqual(json.loads(export())["topics"], [{"name": "t"}])
+        for name, value in (("check_max", 0), ("check_interval", "soon"), ("max_held", -1)):
+            self.rejects({"topics": [{"name": "t", name: value}]}, name)
+
+    def test_held_messages_need_force(self):
+        for flags in ("--prepare", "--delay 1h --route-when-due"):
+            self.settles({"queues": [queue("q")], "topics": [{"name": "t", "subscriptions": [{"queue": "q"}]}]})
+            tool("publish t x " + flags)
+            self.rejects({"topics": []}, "holds 1 message.*--force", "--prune")
+            self.assertIn("delete topic t", self.settles({"topics": []}, "--prune --force"))
+
+
 class Push(Case):
     """The queues stay empty, so no gateway connects to these URLs."""
 

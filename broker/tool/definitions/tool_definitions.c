@@ -39,6 +39,7 @@ void definitions_init(struct definitions *d, struct tool *t)
     *d = (struct definitions){.tool = t, .kept = json_array(), .prefix = ""};
     arena_init(&d->arena, SIZE_MAX / 2);
     d->counts = definitions_keep(d, json_object());
+    d->held = definitions_keep(d, json_object());
     d->gateway_topics = definitions_keep(d, json_object());
     d->problems = definitions_keep(d, json_array());
     d->warnings = definitions_keep(d, json_array());

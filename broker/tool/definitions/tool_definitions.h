@@ -81,6 +81,7 @@ struct definitions {
     json_t *grants;   /* of that user */
     json_t *have[KINDS];
     json_t *counts;          /* by queue: its numbers of messages */
+    json_t *held;            /* by topic: its timers and undecided messages */
     json_t *gateway_topics;  /* those to which a queue of the gateway subscribes */
     json_t *referenced;      /* queues that other objects name; NULL until needed */
     bool policies_hidden;    /* the caller cannot read the policies of its queues */

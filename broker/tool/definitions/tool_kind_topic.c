@@ -6,6 +6,46 @@
 
 #include <string.h>
 
+static const struct setting {
+    const char *name;
+    json_int_t usual;
+    bool is_duration;
+} settings[] = {{"check_after", LIMIT_CHECK_AFTER_DEFAULT_MS, true},
+                {"check_interval", LIMIT_CHECK_INTERVAL_DEFAULT_MS, true},
+                {"check_max", LIMIT_CHECKS_DEFAULT, false},
+                {"max_held", 0, false}};
+
+#define SETTINGS (sizeof settings / sizeof settings[0])
+
+/* Gives the canonical form without labels. `values` are in the order of `settings`. */
+static json_t *canonical_topic(const char *name, const json_int_t values[SETTINGS])
+{
+    json_t *topic = json_pack("{s:s}", "name", name);
+
+    for (size_t i = 0; i < SETTINGS; i++) {
+        if (values[i] != settings[i].usual) {
+            json_object_set_new(topic, settings[i].name,
+                                settings[i].is_duration
+                                    ? definitions_duration(values[i])
+                                    : json_integer(values[i]));
+        }
+    }
+    return topic;
+}
+
+/* The same from TOPIC_SHOW. A zero is absent, and release 0.2.0 has no settings at all. */
+static json_t *topic_of_reply(const char *name, const json_t *shown)
+{
+    bool known = json_integer_value(json_object_get(shown, "check_max")) != 0;
+    json_int_t values[SETTINGS];
+
+    for (size_t i = 0; i < SETTINGS; i++) {
+        values[i] = known ? json_integer_value(json_object_get(shown, settings[i].name))
+                          : settings[i].usual;
+    }
+    return canonical_topic(name, values);
+}
+
 /* Gives the canonical form without labels. */
 static json_t *canonical_subscription(json_t *given)
 {
@@ -31,9 +71,13 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
     if (reply == NULL) {
         return d->error.status == HF_E_NOT_FOUND; /* deleted meanwhile */
     }
-    definitions_have(
-        d, KIND_TOPIC, NULL,
-        json_pack("{s:s, s:o*}", "name", name, "labels", labels_of_reply(topic)));
+    one = topic_of_reply(name, topic);
+    json_object_set_new(one, "labels", labels_of_reply(topic));
+    definitions_have(d, KIND_TOPIC, NULL, one);
+    json_object_set_new(
+        d->held, name,
+        json_integer(json_integer_value(json_object_get(topic, "scheduled")) +
+                     json_integer_value(json_object_get(topic, "undecided"))));
     json_array_foreach(json_object_get(topic, "subscriptions"), i, one)
     {
         json_t *subscription = canonical_subscription(one);
@@ -55,16 +99,49 @@ static bool fetch_topics(struct definitions *d)
 
 /* ---- topics ---- */
 
+/* Gives the fields of TOPIC_SET that turn `before` (may be NULL) into `after`. */
+static json_t *set_fields(const char *name, json_t *before, json_t *after)
+{
+    json_t *fields = json_pack("{s:s}", "topic", name);
+
+    for (size_t i = 0; i < SETTINGS; i++) {
+        json_t *old = json_object_get(before, settings[i].name);
+        json_t *value = json_object_get(after, settings[i].name);
+
+        if (value != NULL ? !json_equal(old, value) : old != NULL) {
+            json_object_set_new(fields, settings[i].name,
+                                value != NULL ? json_incref(value)
+                                              : json_integer(settings[i].usual));
+        }
+    }
+    return fields;
+}
+
+static json_t *canonical_of_set(const char *name, const struct op_topic_set *set)
+{
+    const json_int_t values[SETTINGS] = {
+        set->check_after.set ? set->check_after.value : LIMIT_CHECK_AFTER_DEFAULT_MS,
+        set->check_interval_ms != 0 ? set->check_interval_ms
+                                    : LIMIT_CHECK_INTERVAL_DEFAULT_MS,
+        set->check_max != 0 ? set->check_max : LIMIT_CHECKS_DEFAULT,
+        (json_int_t)set->max_held};
+
+    return canonical_topic(name, values);
+}
+
 static json_t *read_topic(struct definitions *d, const struct object *o)
 {
     struct op_request request;
 
     if (!object_check(d, o, OP_TOPIC_CREATE, json_pack("{s:s}", "topic", o->id),
+                      &request) ||
+        !object_check(d, o, OP_TOPIC_SET, set_fields(o->id, NULL, o->entry),
                       &request)) {
         return NULL;
     }
-    return labels_read(d, o, LIMIT_TOPIC_LABELS_BYTES,
-                       definitions_keep(d, json_pack("{s:s}", "name", o->id)));
+    return labels_read(
+        d, o, LIMIT_TOPIC_LABELS_BYTES,
+        definitions_keep(d, canonical_of_set(o->id, &request.topic_set)));
 }
 
 /* `queue`: of the subscription, or NULL for the topic itself. */
@@ -80,19 +157,42 @@ static void plan_labels(struct definitions *d, struct change *c, const char *top
     }
 }
 
+/* Its subscriptions are removed first, so held messages would then be routed to nobody. */
+static void plan_delete(struct definitions *d, struct change *c)
+{
+    const char *name = c->object.id;
+    json_int_t held = json_integer_value(json_object_get(d->held, name));
+
+    c->step = STEP_DELETE;
+    if (held > 0 && !d->force) {
+        object_problem(d, &c->object, NULL,
+                       "it is not in the file and holds %lld message%s: add it to the "
+                       "file, cancel or decide them, or add --force to delete them too",
+                       (long long)held, held == 1 ? "" : "s");
+    }
+    change_add(d, c, OP_TOPIC_DELETE,
+               json_pack("{s:s, s:b}", "topic", name, "force", d->force));
+}
+
 static void plan_topic(struct definitions *d, struct change *c)
 {
     const char *name = c->object.id;
+    json_t *set;
 
     object_needs(d, &c->object, RIGHT_MANAGE, name);
-    c->step = c->after != NULL ? STEP_TOPIC : STEP_DELETE;
-    if (c->before == NULL || c->after == NULL) {
-        change_add(d, c, c->after != NULL ? OP_TOPIC_CREATE : OP_TOPIC_DELETE,
-                   json_pack("{s:s}", "topic", name));
+    if (c->after == NULL) {
+        plan_delete(d, c);
+        return;
     }
-    if (c->after != NULL) {
-        plan_labels(d, c, name, NULL);
+    c->step = STEP_TOPIC;
+    if (c->before == NULL) {
+        change_add(d, c, OP_TOPIC_CREATE, json_pack("{s:s}", "topic", name));
     }
+    set = definitions_keep(d, set_fields(name, c->before, c->after));
+    if (json_object_size(set) > 1) {
+        change_add(d, c, OP_TOPIC_SET, json_incref(set));
+    }
+    plan_labels(d, c, name, NULL);
 }
 
 static json_t *write_topic(struct definitions *d, const char *id, json_t *value)
@@ -111,7 +211,8 @@ const struct kind kind_topic = {
     .name = "topic",
     .section = "topics",
     .keys = {"name"},
-    .fields = "name, subscriptions, labels",
+    .fields =
+        "name, check_after, check_interval, check_max, max_held, subscriptions, labels",
     .fetch = fetch_topics,
     .read = read_topic,
     .plan = plan_topic,
