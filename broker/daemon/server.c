@@ -109,7 +109,11 @@ static void server_on_serving(void *ctx, bool serving, uint64_t term, int64_t ou
 static void server_on_applied(void *ctx)
 {
     struct server *s = ctx;
+    struct machine *m = raftlog_machine(s->log);
+    uint64_t unrouted = m != NULL ? machine_take_unrouted(m) : 0;
 
+    /* Every node routes held messages, but the sum over the nodes must count each once. */
+    s->metrics.unrouted += leader_active(s->leader) ? unrouted : 0;
     leader_applied(s->leader);
 }
 

@@ -137,6 +137,8 @@ int machine_find_queue(struct machine *m, struct slice name, struct machine_queu
 bool machine_find_checks(struct machine *m, struct slice topic, struct machine_queue *out);
 /* Does the topic hold a timer with this key? */
 bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key);
+/* Timers and committed messages that matched no queue since the last call. */
+uint64_t machine_take_unrouted(struct machine *m);
 /* Each topic that has ever held a message, with its name and what it holds. Reads memory only. */
 void machine_each_holding(struct machine *m,
                           void (*each)(void *ctx, const struct op_topic_info *topic),

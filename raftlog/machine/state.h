@@ -76,6 +76,7 @@ struct machine {
      * because their dead-letter queue did not take them, and the last such queue. */
     uint64_t letters_parked;
     uint32_t letters_parked_in;
+    uint64_t held_unrouted;      /* memory only: see machine_take_unrouted */
     uint64_t dead_counted_below; /* memory only: the walk of lease/dead_count.h */
     uint64_t dead_changes;       /* memory only: grows when one of its counts changes */
     uint32_t warned_queue; /* memory only: where oldest.c looks next */

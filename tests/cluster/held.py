@@ -163,6 +163,17 @@ class Held(unittest.TestCase):
         tool(f"topic commit {t} {parked}")
         self.assertEqual(self.bodies(), ["x"])
 
+    def test_unrouted_messages_are_counted_once(self):
+        def unrouted():
+            return sum(map(int, re.findall(r"^holdfast_unrouted_total (\d+)", metrics(), re.M)))
+
+        t, before = self.name, unrouted()
+        for decision in ("rollback", "commit"):
+            tool(f"topic {decision} {t} {rows(f'publish {t} x --prepare')[0]['id']}")
+        tool(f"publish {t} x --delay 1ms --route-when-due")
+        eventually(lambda: rows(f"topic show {t}")[0].get("unrouted") == 2)
+        self.assertEqual(unrouted() - before, 2)
+
     def test_bench(self):
         result = rows("bench --scenario timers --count 500")[0]
         self.assertEqual((result["routed"], result["early"]), (500, 0))

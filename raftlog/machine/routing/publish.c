@@ -281,9 +281,18 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
     *cost += HELD_COST + audience->count / 8 + slot->bytes / STORE_PAGE;
     topic->published++;
     topic->unrouted += found == 0;
+    m->held_unrouted += found == 0;
     m->chain = machine_mix(m->chain, id ^ ((uint64_t)found << 48));
     arena_done(&arena);
     return (uint32_t)found;
+}
+
+uint64_t machine_take_unrouted(struct machine *m)
+{
+    uint64_t count = m->held_unrouted;
+
+    m->held_unrouted = 0;
+    return count;
 }
 
 static void hold_one(struct machine *m, struct queue *timers,
