@@ -253,6 +253,16 @@ static size_t without_twins(struct hf_node *nodes, size_t count)
     return kept;
 }
 
+int client_check_level(struct hf_client *c, const struct op_node_status_reply *status,
+                       uint32_t level, struct hf_error *error)
+{
+    c->known_level = status->level > c->known_level ? status->level : c->known_level;
+    return c->known_level >= level
+               ? HF_OK
+               : client_error(error, HF_E_UNSUPPORTED,
+                              "this needs cluster level %u: upgrade all nodes", level);
+}
+
 int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error)
 {
     struct client_call *call;
@@ -265,12 +275,7 @@ int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *e
     call = client_call_new(OP_NODE_STATUS);
     rc = call != NULL ? client_ask_numbers(c, call, &reply, error)
                       : client_out_of_memory(error);
-    c->known_level = rc == HF_OK ? (uint32_t)reply.node_status.level : c->known_level;
-    if (rc == HF_OK && reply.node_status.level < level) {
-        return client_error(error, HF_E_UNSUPPORTED,
-                            "this needs cluster level %u: upgrade all nodes", level);
-    }
-    return rc;
+    return rc == HF_OK ? client_check_level(c, &reply.node_status, level, error) : rc;
 }
 
 int hf_cluster_status(struct hf_client *c, int digest, struct hf_node *nodes,

@@ -175,6 +175,17 @@ class Routes(unittest.TestCase):
         self.assertEqual(self.receive("listener")["topic_message_id"], result["topic_message_id"])
         self.assert_error("topics/none/messages", 404, "NotFound")
 
+    def test_publish_a_timer(self):
+        call("topic-create", topic="timers")
+        path = "topics/timers/messages?route_when_due&delay=1h&key=k&dedup_id=d"
+        first = self.ok(path, b"x", 201)
+        self.assertEqual(self.ok(path, b"x")["topic_message_id"], first["topic_message_id"])
+        call("topic-subscribe", topic="timers", queue=create("latecomer"))
+        call("topic-modify", topic="timers", kind="fire", key="k")
+        self.assertEqual(self.receive("latecomer")["topic_message_id"], first["topic_message_id"])
+        self.assert_error("topics/timers/messages?route_when_due=false&dedup_id=d", 400, "InvalidArgument")
+        self.assert_error("topics/timers/messages?route_when_due=soon", 400, "InvalidArgument")
+
     def test_names_may_be_percent_encoded_or_not(self):
         queue = create("a/messages:b/ack")
         self.send(quote(queue, safe=""))

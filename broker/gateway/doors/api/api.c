@@ -1,6 +1,7 @@
 /* api.c: see api.h. */
 #include "broker/gateway/doors/api/api.h"
 
+#include "proto/client/client.h"
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/api/batch.h"
 #include "broker/gateway/doors/api/everyday.h"
@@ -18,6 +19,9 @@
 #include <string.h>
 
 #define PREFIX_BYTES 4u /* "/v1/" */
+/* Nodes of release 0.2.0 reject fields up to this level if the cluster is not ready for them.
+ * They skip those of a higher level, and report success. */
+#define LEVEL_NODES_CHECK 3u
 
 /* ---- answers ---- */
 
@@ -145,6 +149,7 @@ static void answer_openapi(struct http_request *http)
 struct api_call {
     struct call call;
     const struct api_route *route; /* NULL: /v1/OPERATION */
+    struct op_request request;
 };
 
 static void answer_route_error(struct http_request *http, const struct api_route *route,
@@ -203,6 +208,53 @@ static void on_reply(void *ctx, const struct op_reply *reply)
         answer_result(c->call.http, c->route, reply);
     } else {
         answer_reply(c->call.http, reply);
+    }
+}
+
+static void on_level(void *ctx, const struct op_reply *reply)
+{
+    struct api_call *c = ctx;
+    struct hf_error error;
+
+    if (client_check_level(c->call.cluster, &reply->node_status, c->request.level,
+                           &error) == HF_OK) {
+        call_send(&c->call, &c->request, on_reply);
+    } else {
+        struct op_error refusal = error_from_client(&error);
+
+        on_error(c, &refusal);
+    }
+}
+
+/* The level of the request as it is sent on: a field that is false or empty is left out. */
+static uint32_t level_needed(const struct op_request *request, struct arena *arena)
+{
+    struct op_buffer bytes = {0};
+    struct op_error error = {0};
+    struct op_request sent;
+    bool known = op_encode_request(request, &bytes) == HF_OK &&
+                 op_decode_request(slice_of(bytes.data, bytes.len), arena, &sent, NULL,
+                                   &error) == HF_OK;
+
+    op_buffer_done(&bytes);
+    return known ? sent.level : request->level;
+}
+
+static bool is_level_in_doubt(const struct api_call *c)
+{
+    return c->request.level > LEVEL_NODES_CHECK &&
+           c->request.level > c->call.cluster->known_level;
+}
+
+static void send_request(struct api_call *c)
+{
+    if (is_level_in_doubt(c)) {
+        c->request.level = level_needed(&c->request, c->call.arena);
+    }
+    if (is_level_in_doubt(c)) {
+        call_send(&c->call, &(struct op_request){.op = OP_NODE_STATUS}, on_level);
+    } else {
+        call_send(&c->call, &c->request, on_reply);
     }
 }
 
@@ -268,7 +320,8 @@ static void run_request(struct hf_client *cluster, struct http_request *http,
     } else if ((c = call_open_http(http, sizeof *c, on_error)) != NULL) {
         c->call.cluster = cluster;
         c->route = route;
-        call_send(&c->call, &request, on_reply);
+        c->request = request;
+        send_request(c);
     }
 }
 

@@ -53,7 +53,10 @@ const struct api_route api_routes[] = {
      PARAMETERS(PLAIN("id"), PLAIN("key"), PLAIN("delay"), PLAIN("deliver_at"),
                 PLAIN("if_version"), PLAIN("cursor")),
      "reschedule_message", "Move a scheduled message to another time"},
-    {"topics", "messages", OP_PUBLISH, NULL, PARAMETERS(MESSAGE),
+    {"topics", "messages", OP_PUBLISH, NULL,
+     PARAMETERS(MESSAGE, PLAIN("route_when_due"),
+                {"dedup_id", NULL, false,
+                 "Only with `route_when_due`: a repeat within five minutes stores nothing."}),
      "publish_message", "Publish the request body as one message"},
     {0}};
 /* clang-format on */
@@ -98,10 +101,11 @@ static const struct field *entries_of(const struct api_route *route)
 const struct field *api_route_field(const struct api_route *route,
                                     const struct route_parameter *parameter)
 {
+    const char *name = parameter->field != NULL ? parameter->field : parameter->name;
     const struct field *entries = entries_of(route);
+    const struct field *f = entries != NULL ? find_field(entries->record, name) : NULL;
 
-    return find_field(entries != NULL ? entries->record : record_of_request(route->op),
-                      parameter->field != NULL ? parameter->field : parameter->name);
+    return f != NULL ? f : find_field(record_of_request(route->op), name);
 }
 
 /* The list in the reply whose only element is the result. NULL: the reply is the result. */
@@ -370,6 +374,23 @@ static void check_required(struct reading *r)
     }
 }
 
+/* Move the parameters that are not fields of the entry to the request. */
+static void lift_parameters(struct reading *r, json_t *request)
+{
+    const struct field *entries = entries_of(r->route);
+
+    for (const struct route_parameter *p = r->route->parameters;
+         entries != NULL && p->name != NULL; p++) {
+        const char *name = p->field != NULL ? p->field : p->name;
+        json_t *value = json_object_get(r->fields, name);
+
+        if (value != NULL && find_field(entries->record, name) == NULL) {
+            check_added(r, json_object_set(request, name, value));
+            (void)json_object_del(r->fields, name); /* it is there */
+        }
+    }
+}
+
 /* Gives the request around r->fields. */
 static json_t *request_of(struct reading *r, struct slice name)
 {
@@ -379,6 +400,7 @@ static json_t *request_of(struct reading *r, struct slice name)
                           : json_incref(r->fields);
     json_t *target = json_stringn_nocheck((const char *)name.data, name.len);
 
+    lift_parameters(r, request);
     if (route->op == OP_RECEIVE) {
         check_added(r,
                     json_object_set_new(request, "queues", json_pack("[o]", target)));

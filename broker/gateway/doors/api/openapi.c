@@ -221,12 +221,10 @@ static json_t *route_responses(json_t *schemas, const struct api_route *route)
         api_schema_of_record(schemas, api_route_record(route),
                              route->op == OP_RECEIVE ? VIEW_DELIVERY : VIEW_RESULT);
 
-    if (route->op == OP_PUBLISH) {
-        return json_pack("{s:o}", "201",
-                         response("The message is published.", JSON, result));
-    }
-    if (route->op == OP_SEND) {
-        json_t *stored = response("The message is stored.", JSON, json_incref(result));
+    if (api_route_takes_body(route)) {
+        json_t *stored = response(route->op == OP_SEND ? "The message is stored."
+                                                       : "The message is published.",
+                                  JSON, json_incref(result));
 
         return json_pack("{s:o, s:o}", "200",
                          response("The message is a duplicate.", JSON, result), "201",
@@ -277,6 +275,7 @@ static json_t *tags(void)
         {"Messages", "Inspect and recover messages."},
         {"Schedules", "Scheduled and recurring messages."},
         {"Topics", "Fan messages out to several queues."},
+        {"Held", "Timers and transactions: messages that a topic routes later."},
         {"Push", "Deliver a queue to an HTTP endpoint."},
         {"Redrives", "Move messages out of a dead-letter queue."},
         {"Troubleshooting", "Explain a message; list, retry and delete dead letters."},

@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# The HTTP API of this tree in front of a node of a release: it rejects the fields that the node would skip.
+#
+# usage: HOLDFAST_RELEASE=VERSION tests/upgrade/gateway.sh BUILD
+#
+# Needs released.sh to have run.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+build=$(cd "$1" && pwd)
+work=$(mktemp -d)
+cluster() { "$root/deploy/local-cluster" "$@" --dir "$work/cluster"; }
+trap 'cluster stop >/dev/null; rm -rf "$work"' EXIT
+
+mkdir "$work/programs"
+ln -s "$build/released/$HOLDFAST_RELEASE"/holdfast{,d} "$build/holdfast-gateway" "$work/programs"
+cluster start --nodes 1 --build "$work/programs" >/dev/null
+url=$(cluster gateway)
+
+# expect CODE PATH BODY
+expect()
+{
+    local code
+    code=$(curl -sS --noproxy '*' -o "$work/response" -w '%{http_code}' "$url/v1/$2" -d "$3")
+    [ "$code" = "$1" ] || { echo "gateway: $2 $3 gave $code, not $1: $(cat "$work/response")" >&2; exit 1; }
+}
+
+expect 200 topic-create '{"topic": "t"}'
+expect 200 queue-create '{"queue": "q"}'
+expect 501 topic-subscribe '{"topic": "t", "queue": "q", "where": "a = 1"}'
+grep -q 'level 4' "$work/response"
+expect 200 topic-subscribe '{"topic": "t", "queue": "q", "where": null}'
+expect 501 publish '{"topic": "t", "entries": [{"body": "x"}], "route_when_due": true}'
+expect 501 'topics/t/messages?route_when_due=true' x
+expect 204 queues/q/receive ''
+expect 201 'topics/t/messages?route_when_due=false' x
+expect 200 queues/q/receive ''
+
+export HOLDFAST_CLUSTER
+HOLDFAST_CLUSTER=$(cluster addresses)
+"$build/holdfast" export >"$work/export.json"
+! grep check_ "$work/export.json" || exit 1
+"$build/holdfast" apply "$work/export.json" --check
