@@ -10,6 +10,7 @@
 #include "broker/base/service_manager.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/beanstalk/beanstalk.h"
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/net/http.h"
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/net/stream.h"
@@ -192,6 +193,7 @@ static void on_turn(uv_prepare_t *handle)
     cluster_ms = logins_watch(g->logins);
     wake_ms = http_wake_ms(g->ports[PORT_HTTP].server);
     wake_ms = push_ms < wake_ms ? push_ms : wake_ms;
+    wake_ms = rocketmq_wake_ms() < wake_ms ? rocketmq_wake_ms() : wake_ms;
     if (l->phase != LOOP_SERVING && l->phase_until_ms < wake_ms) {
         wake_ms = l->phase_until_ms;
     }

@@ -121,8 +121,11 @@ add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh "clu
 # Filter expressions, and consumer groups when space is short.
 add_cluster_test(filters ${CMAKE_SOURCE_DIR}/tests/cluster/filters.py cluster 300)
 # The rules of RocketMQ, and a day of its clients.
-add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh cluster 180)
-add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh "cluster;full" 300)
+add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh cluster 300)
+add_cluster_test(rocketmq_crashes ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py cluster 300)
+add_cluster_test(rocketmq_crashes_long ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py "cluster;slow" 1200
+                 HOLDFAST_LONG=1)
+add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh "cluster;full" 600)
 # Push delivery, to endpoints on loopback.
 add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_responses.py cluster 300)
 add_cluster_test(push_guards ${CMAKE_SOURCE_DIR}/tests/push/guards.py cluster 300)

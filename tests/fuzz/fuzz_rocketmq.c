@@ -5,8 +5,10 @@
  * message. What the door stands on is played here: the gRPC port and the calls to the
  * cluster. Each input runs again with too little memory, and must then end with that
  * error. */
+#include "broker/gateway/doors/rocketmq/checks.h"
 #include "broker/gateway/doors/rocketmq/dispatch.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/check.h"
 #include "proto/crc32c.h"
@@ -78,6 +80,18 @@ uint8_t *grpc_add(struct grpc_call *call, size_t len)
     return room;
 }
 
+uint8_t *grpc_push(struct grpc_call *call, size_t len)
+{
+    CHECK(call->kept != NULL);
+    return grpc_add(call, len);
+}
+
+size_t grpc_unsent_bytes(const struct grpc_call *call)
+{
+    (void)call;
+    return scene.answer_count > 8 ? SIZE_MAX : 0;
+}
+
 void grpc_watch(struct grpc_call *call, const uint8_t note[GRPC_NOTE_BYTES])
 {
     (void)call;
@@ -121,6 +135,7 @@ static void fill_world(const struct op_buffer *map, const struct op_request *req
     world.subscriptions[0].queue = slice_text("orders:readers");
     world.subscriptions[1].queue = slice_text("orders:.held");
     world.topic = (struct op_topic_info){.subscriptions = world.subscriptions,
+                                         .undecided = 1,
                                          .subscription_count = scene.says % 3};
     world.queue = (struct op_queue_info){.attributes = pairs, .labels = pairs};
     for (int i = 0; i < 2; i++) {
@@ -161,6 +176,7 @@ static void fill(struct op_reply *reply)
         break;
     case OP_RECEIVE:
     case OP_GET:
+    case OP_TOPIC_CHECK:
         /* A receive passes over unmatched messages for as long as they come. */
         reply->receive = (struct op_receive_reply){
             .messages = world.messages, .count = scene.asked < 40 ? scene.says % 3 : 0};
@@ -181,9 +197,12 @@ static void fill(struct op_reply *reply)
 
 static void fake_cluster(const struct op_request *request, call_done_fn done, void *ctx)
 {
-    static const int refusals[] = {HF_E_QUEUE_NOT_FOUND, HF_E_QUEUE_EXISTS,
-                                   HF_E_NOT_FOUND, HF_E_NO_LEADER};
-    struct op_error error = {.status = refusals[scene.says & 3]};
+    static const int refusals[] = {HF_E_QUEUE_NOT_FOUND,   HF_E_QUEUE_EXISTS,
+                                   HF_E_NOT_FOUND,         HF_E_NO_LEADER,
+                                   HF_E_UNSUPPORTED,       HF_E_ALREADY_DECIDED,
+                                   HF_E_MESSAGE_NOT_FOUND, HF_E_ACCESS_DENIED};
+    struct op_error error = {.status =
+                                 refusals[(scene.says & 3) | (scene.says & 16) >> 2]};
     struct op_reply reply = {.op = request->op};
     struct op_buffer map = {0}, wire = {0};
     const struct world outer =
@@ -192,7 +211,7 @@ static void fake_cluster(const struct op_request *request, call_done_fn done, vo
     CHECK(scene.ended == 0);
     CHECK(op_encode_request(request, &wire) != HF_E_PROTOCOL);
     op_buffer_done(&wire);
-    CHECK(++scene.asked < 2000);
+    CHECK(++scene.asked < 4000);
     /* Sometimes, so that what comes after a refusal is seen, too. */
     if ((scene.says & 4) != 0 && scene.asked % 2 == 0) {
         done(ctx, &error, NULL);
@@ -275,6 +294,11 @@ static size_t run(const uint8_t *data, size_t size, size_t arena_bytes)
     rocketmq_dispatch(&config, &call);
     rocketmq_send_gathered();
     CHECK(scene.ended == 1);
+    if (call.kept != NULL) { /* a producer's stream stays open for checks */
+        scene.ended = 0;
+        rocketmq_checks_turn(&config);
+        rocketmq_producers_closed(call.kept);
+    }
     check_answers();
     used_bytes = call.arena.used_bytes;
     arena_done(&call.arena);

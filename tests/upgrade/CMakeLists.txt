@@ -70,6 +70,9 @@ foreach(release ${releases})
     set_tests_properties(upgrade_replay_long_${version} PROPERTIES LABELS "upgrade;slow")
     upgrade_nemesis(upgrade_nemesis ${CMAKE_BINARY_DIR}/nemesis 20)
     upgrade_nemesis(upgrade_released_clients ${CMAKE_BINARY_DIR}/released/${version}/nemesis 21)
+    if(level EQUAL 3) # the releases that have a gateway, but no timers of topics
+        upgrade_test(upgrade_rocketmq_${version} 180 1 ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/upgrade.py)
+    endif()
 endforeach()
 
 # These two are about raising the level, so they need a release that lacks one.

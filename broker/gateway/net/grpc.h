@@ -60,12 +60,16 @@ struct grpc_call {
     bool gone;                     /* nobody is there any more to read an answer */
     const bool *stopping;          /* the gateway is stopping */
     struct visitor_socket *socket; /* borrowed until it is `gone` */
+    /* Set by a handler that wants to use grpc_push: the call is then valid until `closed`
+     * gets this value. */
+    void *kept;
 };
 
 struct grpc_config {
     struct listener *listener;
     void (*handle)(void *ctx, struct grpc_call *call);
     void (*lost)(struct slice note); /* see grpc_watch */
+    void (*closed)(void *kept);      /* the call has ended, or its client has left */
     void *ctx;
 };
 
@@ -85,6 +89,10 @@ bool grpc_wait(struct grpc_call *call);
 /* Append one message of the answer: the caller writes `len` bytes to where this points.
  * NULL: nobody reads it, or there is no memory, and then the call ends as unavailable. */
 uint8_t *grpc_add(struct grpc_call *call, size_t len);
+/* Like grpc_add, for a call that is `kept`, at any time. On NULL, `closed` may have run. */
+uint8_t *grpc_push(struct grpc_call *call, size_t len);
+/* Bytes of its answers that wait for the client to read. */
+size_t grpc_unsent_bytes(const struct grpc_call *call);
 void grpc_next(struct grpc_call *call);
 /* `why` is for people, or NULL. */
 void grpc_end(struct grpc_call *call, enum grpc_status status, const char *why);

@@ -118,6 +118,16 @@ static struct h2_call *call_new(struct h2_connection *c, int32_t id)
     return x;
 }
 
+static void stop_keeping(struct h2_call *x)
+{
+    void *kept = x->call.kept;
+
+    if (kept != NULL) {
+        x->call.kept = NULL;
+        x->port->config.closed(kept);
+    }
+}
+
 /* Its stream is closed. */
 void h2_call_leave(struct h2_connection *c, struct h2_call *x)
 {
@@ -125,6 +135,7 @@ void h2_call_leave(struct h2_connection *c, struct h2_call *x)
     c->waiting -= x->waits;
     x->connection = NULL;
     x->call.gone = true;
+    stop_keeping(x);
     if (!x->owed) {
         call_free(x);
     }
@@ -214,6 +225,7 @@ void h2_call_end(struct h2_call *x, enum grpc_status status, const char *why)
         return;
     }
     x->ended = true;
+    stop_keeping(x);
     x->status = status;
     x->why = why != NULL ? strdup(why) : NULL; /* without memory the status must do */
     answer(x);
@@ -533,15 +545,13 @@ bool grpc_wait(struct grpc_call *call)
     return true;
 }
 
-uint8_t *grpc_add(struct grpc_call *call, size_t len)
+static uint8_t *add_message(struct h2_call *x, size_t len)
 {
-    struct h2_call *x = call_of(call);
     const uint8_t prefix[PREFIX_BYTES] = {0, (uint8_t)(len >> 24), (uint8_t)(len >> 16),
                                           (uint8_t)(len >> 8), (uint8_t)len};
     uint8_t *room;
 
-    CHECK(x->owed);
-    if (call->gone || x->ended) {
+    if (x->call.gone || x->ended) {
         return NULL;
     }
     room = op_buffer_reserve(&x->out, PREFIX_BYTES + len);
@@ -555,6 +565,34 @@ uint8_t *grpc_add(struct grpc_call *call, size_t len)
     x->out.len += PREFIX_BYTES + len;
     count_held(x);
     return room + PREFIX_BYTES;
+}
+
+uint8_t *grpc_add(struct grpc_call *call, size_t len)
+{
+    CHECK(call_of(call)->owed);
+    return add_message(call_of(call), len);
+}
+
+uint8_t *grpc_push(struct grpc_call *call, size_t len)
+{
+    struct h2_call *x = call_of(call);
+    uint8_t *room;
+
+    CHECK(call->kept != NULL);
+    /* The stream may never be empty, so drop what was sent. */
+    if (x->out_sent > x->out.len / 2) {
+        x->out.len -= x->out_sent;
+        memmove(x->out.data, x->out.data + x->out_sent, x->out.len);
+        x->out_sent = 0;
+    }
+    room = add_message(x, len);
+    answer(x); /* the bytes are read at the next flush */
+    return room;
+}
+
+size_t grpc_unsent_bytes(const struct grpc_call *call)
+{
+    return call_of(call)->out.len - call_of(call)->out_sent;
 }
 
 /* What was handed over is done with. False: the call is freed. */

@@ -181,8 +181,10 @@ def drain(gateway, producers):
         producer.join(deadline - time.monotonic())
     while True:
         with contextlib.closing(Http(gateway)) as api, contextlib.suppress(OSError):
+            # The topics first: a timer that they route meanwhile is then counted in its queues.
+            timers = any(api.call("topic-show", topic=topic)["topics"][0].get("scheduled") for topic in TOPICS)
             stats = {queue: api.call("stats", queue=queue)["queue_infos"][0] for queue in QUEUES}
-            if all(counts.get("sent", 0) == counts.get("acked_total", 0) for counts in stats.values()):
+            if not timers and all(counts.get("sent", 0) == counts.get("acked_total", 0) for counts in stats.values()):
                 return {queue: counts.get("sent", 0) for queue, counts in stats.items()}
             assert time.monotonic() < deadline, f"the queues were not drained: {stats} {crashes}"
         assert time.monotonic() < deadline + 10, "the gateway does not answer"

@@ -243,6 +243,11 @@ def schedule(f):
     ]
 
 
+def begin_transaction(f):
+    assert f.group
+    f.transaction = root("TOPIC_PREPARE", topic=f.topic, send={"body": "x"})["id"]
+
+
 def settling(f, **more):
     return {"group": GROUP, **of_topic(f), **more}
 
@@ -283,7 +288,13 @@ ROCKETMQ = [
     rocketmq_row("Telemetry", ("Command", "Command"), {"topic": ANY, "group": ANY}, settings),
     rocketmq_row("Heartbeat", HEARTBEAT, {}, lambda f: {"group": GROUP}),
     rocketmq_row("NotifyClientTermination", HEARTBEAT, {}, lambda f: {"group": GROUP}),
-    rocketmq_row("EndTransaction", ("Answer", "Answer"), {}, lambda f: {}, codes={50100: DONE}),
+    rocketmq_row(
+        "EndTransaction",
+        ("EndRequest", "Answer"),
+        {"topic": SEND},
+        lambda f: {**of_topic(f), "transaction": f.transaction, "resolution": 1},
+        prepare=begin_transaction,
+    ),
 ]
 
 

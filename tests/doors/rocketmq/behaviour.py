@@ -71,6 +71,10 @@ def shown(queue):
     return json.loads(holdfast("queue", "show", queue, "--json"))
 
 
+def shown_topic(topic):
+    return json.loads(holdfast("topic", "show", topic, "--json"))
+
+
 def until_waiting(count):
     """Until the leader holds that many receives. A node's HTTP port is two above its clients'."""
     end = now() + 30
@@ -187,7 +191,7 @@ def clients_are_sent_back_to_where_they_came_from():
     assert answer["status"]["code"] == OK
     [queue] = answer["queues"]
     assert queue["broker"]["endpoints"] == here and queue["broker"]["id"] == 0, queue
-    assert queue["permission"] == 4 and queue["accepts"] == [1, 2, 3], queue
+    assert queue["permission"] == 4 and queue["accepts"] == [1, 2, 3, 4], queue
     answer = ask("QueryAssignment", "AssignmentRequest", "AssignmentAnswer", topic=t.name, group=t.group)
     own = answer["assignments"][0]["queue"]["broker"]["endpoints"]["addresses"]
     assert f"{own[0]['host']}:{own[0]['port']}" == address, own
@@ -257,7 +261,7 @@ def settings_have_all_that_clients_need():
 def the_commands_of_the_page_work():
     lines = re.findall(r"```sh\n(.*?)```", open("docs/rocketmq.md").read(), re.S)
     lines = [text for text in lines if "user grant" not in text]  # keys.py types those
-    assert len(lines) == 4, lines
+    assert len(lines) == 5, lines
     typed = {
         "shell": True,
         "check": True,
@@ -281,7 +285,7 @@ def the_commands_of_the_page_work():
         ]
     assert settings["retry"]["attempts"] == 5 and settings["retry"]["exponential"]["initial"]["seconds"] == 10, settings
     assert settings["subscription"]["fifo"] == 1, settings
-    subprocess.run("set -e\n" + lines[3], stdout=subprocess.DEVNULL, **typed)
+    subprocess.run("set -e\n" + lines[3] + lines[4], stdout=subprocess.DEVNULL, **typed)
 
 
 # ---- messages ----
@@ -317,6 +321,8 @@ def several_messages_are_sent_at_once():
     t.settings()
     assert len({sent["message_id"] for sent in t.send("a", "b", "c")}) == 3
     assert t.bodies() == ["a", "b", "c"]
+    t.send(*map(str, range(40)))
+    assert [len(t.receive(count=50)) for _ in range(2)] == [32, 8]
 
 
 @rule
@@ -343,7 +349,7 @@ def wrong_messages_are_refused():
     t.refused(TOO_MANY_PROPERTIES, user={str(i): "" for i in range(129)})
     t.refused(TOO_MANY_PROPERTIES, keys=["k" * 16385])
     t.refused(TIME, deliver_at={"seconds": -1})
-    t.refused(NOT_THERE, type=4)
+    t.refused(NOT_THERE, type=5)
     t.send("at the edge", tag="x" * 64, user={str(i): "" for i in range(128)}, keys=["k"] * 20)
     assert t.bodies() == ["at the edge"]
 
@@ -385,6 +391,7 @@ def a_scheduled_message_is_recalled():
     [never] = t.send("never", deliver_at=stamp(now() + 3600))
     t.send("kept", deliver_at=stamp(now() + 3600))
     t.send("never", deliver_at=stamp(now() + 3600))  # as a client repeats it after a timeout
+    assert shown_topic("recalled")["scheduled"] == 2
     assert never["recall"] and not t.send("now")[0]["recall"]
     assert t.recall(never["recall"]) == OK
     assert t.recall(never["recall"]) == NO_MESSAGE
@@ -392,8 +399,55 @@ def a_scheduled_message_is_recalled():
     [soon] = t.send("soon", deliver_at=stamp(now() + 0.2))
     assert t.bodies(wait=20) == ["soon"]
     assert t.recall(soon["recall"]) == NO_MESSAGE
-    scheduled = holdfast("peek", "recalled:readers", "--state", "scheduled", "--json")
+    scheduled = holdfast("schedule", "list", "recalled", "--topic", "--json")
     assert [json.loads(line)["body"] for line in scheduled.splitlines()] == ["kept"], scheduled
+
+
+@rule
+def a_scheduled_message_goes_to_the_groups_of_its_due_time():
+    """Also if a mistyped group comes first. The tool brings the time forward, so that no step can be too slow."""
+    t = Topic("when-due")
+    [sent] = t.send("timer", deliver_at=stamp(now() + 3600), type=3, tag="a", keys=["k"], user={"x": "y"})
+    groups = [{"name": name} for name in ("typo", "first", "second")]
+    for group in groups:
+        assert t.bodies(group=group) == [] and shown("when-due:" + group["name"])["scheduled"] == 0
+    due = now() + 1
+    holdfast("schedule", "reschedule", "when-due", "--topic", "--key", sent["recall"], "--delay", "1s")
+    for group in groups:
+        [message] = t.receive(group=group, wait=20)
+        p = message["properties"]
+        assert (p["message_id"], p["tag"], p["keys"], p["type"]) == (sent["message_id"], "a", ["k"], 3), p
+        assert now() >= due and message["user"] == {"x": "y"} and t.bodies(group=group) == [], message
+
+
+@rule
+def a_scheduled_message_is_held_if_it_is_due_before_any_group():
+    t = Topic("due-alone")
+    t.settings()
+    t.send("for a group that goes")
+    holdfast("queue", "delete", "due-alone:readers", "--force")
+    time.sleep(1)  # for this long the gateway trusts what it has seen
+    t.send("timer", deliver_at=stamp(now() + 3600), keys=["k"])
+    holdfast("schedule", "fire", "due-alone", "--topic", "--key", "k")
+    assert t.bodies(wait=20) == ["timer"]
+
+
+@rule
+def one_send_may_have_scheduled_and_other_messages():
+    t = Topic("mixed-times")
+    t.settings()
+    later, century = {"deliver_at": stamp(now() + 3600)}, {"deliver_at": stamp(now() + 100 * 365 * 86400)}
+    messages = [t.message("a"), t.message("b", **later), t.message("c", **later), t.message("d", **century)]
+    messages.append(t.message("e", message_id=messages[1]["properties"]["message_id"], **later))  # no repeat
+    answer = ask("SendMessage", "SendRequest", "SendAnswer", messages=messages)
+    assert answer["status"]["code"] == OK, answer
+    assert [e["message_id"] for e in answer["entries"]] == [m["properties"]["message_id"] for m in messages]
+    assert t.bodies() == ["a", "d"] and shown_topic("mixed-times")["scheduled"] == 3
+    c = Connection(address)  # sends of one turn
+    sends = [{"messages": [t.message(str(n), **(later if n % 3 else {}))]} for n in range(30)]
+    for stream in [c.begin("SendMessage", framed("SendRequest", send)) for send in sends]:
+        assert c.answer(stream, "SendAnswer")[0]["status"]["code"] == OK
+    assert shown("mixed-times:readers")["ready"] == 10 and shown_topic("mixed-times")["scheduled"] == 23
 
 
 @rule
@@ -1062,7 +1116,6 @@ def tls_and_plain_text_are_one_port():
 def unknown_calls_are_unimplemented():
     call = begin("PullMessage", "Answer", "Answer", {})
     assert call.wait() == [] and call.status == 12
-    assert ask("EndTransaction", "Answer", "Answer")["status"]["code"] == NOT_THERE
     assert ask("NotifyClientTermination", "Answer", "Answer")["status"]["code"] == OK
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Ask the RocketMQ door of a gateway for every rule in README.md, on three nodes.
 #
-# usage: HOLDFAST_BUILD=build tests/doors/rocketmq/behaviour.sh [NAME...]
+# usage: HOLDFAST_BUILD=build tests/doors/rocketmq/behaviour.sh [behaviour|transactions [NAME...]]
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/lib/harness.sh
@@ -21,5 +21,7 @@ export GATEWAY_LOG=$work/cluster/gateway/log OTHER_GATEWAY=127.0.0.1:$((${url##*
     --beanstalk-listen off --reject-unknown-groups 2>"$work/other" &
 other=$!
 wait_started $other "the second gateway" listening "${OTHER_GATEWAY##*:}"
-python3 tests/doors/rocketmq/behaviour.py "127.0.0.1:$((${url##*:} + 1))" "$build/holdfast" "$@"
+for rules in ${1:-behaviour transactions}; do
+    python3 "tests/doors/rocketmq/$rules.py" "127.0.0.1:$((${url##*:} + 1))" "$build/holdfast" "${@:2}"
+done
 [ $# -gt 0 ] || tests/doors/console/visited.sh "$url" rocketmq

@@ -21,8 +21,10 @@ for topic in days tage; do
     done
 done
 
-"$build/holdfast" topic create sql-java >/dev/null
-"$build/holdfast" topic create sql-python >/dev/null
+for topic in sql-java sql-python timers-java payments-java payments-python; do
+    "$build/holdfast" topic create $topic >/dev/null
+done
+"$build/holdfast" topic set payments-python --check-after 1s >/dev/null
 
 if [[ $(curl --version) == *HTTP2* ]]; then
     PATH=$build:$PATH python3 tests/doors/rocketmq/keys.py "$endpoints" "$key_id" "$key_secret" "$work/keys"
@@ -36,10 +38,16 @@ if can_use javac && can_use_tool rocketmq-java; then
         tests/doors/rocketmq/Day.java "$endpoints" "$key_id" "$key_secret"
     java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$tools/rocketmq-java/jars/*" \
         tests/doors/rocketmq/Filters.java "$endpoints" "$key_id" "$key_secret"
+    javac -d "$work/classes" -cp "$tools/rocketmq-java/jars/*" tests/doors/rocketmq/Afterwards.java
+    afterwards=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work"
+        -cp "$work/classes:$tools/rocketmq-java/jars/*" Afterwards "$endpoints" "$key_id" "$key_secret")
+    "${afterwards[@]}" produce
+    day 'Java, after its producer has exited' "${afterwards[@]}" consume
 fi
 if can_use_tool rocketmq-python; then
     day Python env HOME="$work" "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/day.py \
         "$endpoints" "$key_id" "$key_secret"
     HOME=$work "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/filters.py "$endpoints" "$key_id" "$key_secret"
+    HOME=$work "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/payments.py "$endpoints" "$key_id" "$key_secret"
 fi
 finish

@@ -4,7 +4,7 @@ and calls without the start of a process. Headers of answers are not read."""
 import socket
 import struct
 
-from wire import SERVICE, decode, encode
+from wire import SERVICE, decode, encode, varint
 
 DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW = 0, 1, 3, 4, 6, 7, 8
 END_STREAM = ACK = 1
@@ -17,6 +17,12 @@ def framed(kind, values):
     """A message as gRPC sends it."""
     body = encode(kind, values)
     return b"\0" + struct.pack(">I", len(body)) + body
+
+
+def literal(text):
+    """A string as HPACK writes it."""
+    length = bytes([len(text)]) if len(text) < 127 else b"\x7f" + varint(len(text) - 127)
+    return length + text.encode("ascii")
 
 
 class Connection:
@@ -55,8 +61,8 @@ class Connection:
         self.data[stream] = b""
         fields = {":method": "POST", ":scheme": "http", ":path": SERVICE + name, ":authority": self.address}
         fields |= {"content-type": "application/grpc", "te": "trailers", "x-mq-client-id": "frames", **(headers or {})}
-        block = "".join(f"\0{chr(len(field))}{field}{chr(len(value))}{value}" for field, value in fields.items())
-        self.write(HEADERS, END_HEADERS, stream, block.encode("ascii"))
+        block = b"".join(b"\0" + literal(field) + literal(value) for field, value in fields.items())
+        self.write(HEADERS, END_HEADERS, stream, block)
         self.write(DATA, END_STREAM if end else 0, stream, data)
         return stream
 
@@ -64,12 +70,25 @@ class Connection:
         """Wait for the end of a call; its messages."""
         while stream not in self.ended:
             self.read()
+        return self.take(stream, kind)
+
+    def take(self, stream, kind):
+        """The whole messages that have come on an open stream since the last time."""
         messages, data = [], self.data[stream]
-        while data:
-            end = 5 + int.from_bytes(data[1:5], "big")
+        while len(data) >= (end := 5 + int.from_bytes(data[1:5], "big")):
             messages.append(decode(kind, data[5:end]))
             data = data[end:]
+        self.data[stream] = data
         return messages
+
+    def telemetry(self, topics, headers):
+        """Open a producer's stream, and wait for the response to its settings. Checks follow on this stream."""
+        settings = {"client": 1, "publishing": {"topics": topics}}
+        stream = self.begin("Telemetry", framed("Command", {"settings": settings}), False, headers)
+        self.write(WINDOW, 0, stream, struct.pack(">I", 1 << 30))
+        while not self.data[stream]:
+            self.read()
+        return stream
 
     def call(self, verb, values):
         """Send, Receive or Ack."""

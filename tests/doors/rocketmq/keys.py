@@ -11,9 +11,10 @@ import subprocess
 import sys
 from time import gmtime, strftime
 
+from frames import Connection
 from wire import Call, encode
 
-OK, NO_TOPIC, UNAUTHORIZED = 20000, 40402, 40100
+OK, NO_TOPIC, UNAUTHORIZED, FORBIDDEN = 20000, 40402, 40100, 40300
 
 
 def code(address, headers):
@@ -32,6 +33,38 @@ def signed(key, secret, time=None, text=str):
 
 def shell(commands):
     return subprocess.run(["sh", "-ec", commands], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def send_is_enough_for_transactions(address, keys):
+    """`shop` has only `send` on the topic. `mailer` has not, names it all the same, and is shown no message."""
+    topic = {"name": "orders"}
+    shell("holdfast topic set orders --check-after 0 --check-interval 1s")
+    streams = {}
+    for user in ("mailer", "shop"):
+        connection = Connection(address)
+        streams[user] = connection, connection.telemetry([topic], {**signed(*keys[user]), "x-mq-client-id": user})
+
+    def checks(user):
+        connection, stream = streams[user]
+        connection.ping()
+        return [command["check"] for command in connection.take(stream, "Command") if command["check"]]
+
+    def call(user, name, kinds, **values):  # in the name of the other one, which gains nothing by it
+        headers = {**signed(*keys[user]), "x-mq-client-id": "mailer"}
+        return Call(address, name, encode(kinds[0], values), kinds[1], headers).wait()[0]
+
+    message = {"topic": topic, "body": b"secret", "properties": {"type": 4}}
+    [sent] = call("shop", "SendMessage", ("SendRequest", "SendAnswer"), messages=[message])["entries"]
+    seen = []
+    while len(seen) < 2:
+        seen += checks("shop")
+        if len(seen) < 2:
+            streams["shop"][0].read()
+    assert seen[0]["transaction"] == sent["transaction"] and checks("mailer") == []
+    for user, wanted in (("mailer", FORBIDDEN), ("shop", OK)):
+        end = {"topic": topic, "transaction": sent["transaction"], "resolution": 1}
+        assert call(user, "EndTransaction", ("EndRequest", "Answer"), **end)["status"]["code"] == wanted
+    assert "secret" in shell("holdfast peek orders:mail")
 
 
 def the_rights_of_the_page_are_enough(address, key_secret_file):
@@ -67,11 +100,17 @@ def the_rights_of_the_page_are_enough(address, key_secret_file):
     assert answer["status"]["code"] == OK, answer
     call("shop", "Send", messages=[{"topic": topic, "body": b"second", "properties": {"encoding": 1}}])
     assert call("mailer", "Receive", group=group, queue={"topic": topic}, **times)[1]["message"]["body"] == b"second"
+    send_is_enough_for_transactions(address, keys)
     # A producer that only feeds other queues need not be able to hold messages for a group.
     shell("holdfast topic create feed; holdfast queue create fed; holdfast topic subscribe feed fed")
     shell("holdfast user grant shop feed send")
     call("shop", "Send", messages=[{"topic": {"name": "feed"}, "body": b"third"}])
     assert "third" in shell("holdfast peek fed")
+    half = {"topic": {"name": "feed"}, "body": b"fourth", "properties": {"type": 4}}
+    [sent] = call("shop", "Send", messages=[half])[0]["entries"]
+    end = encode("EndRequest", {"topic": half["topic"], "transaction": sent["transaction"], "resolution": 1})
+    assert Call(address, "EndTransaction", end, "Answer", signed(*keys["shop"])).wait()[0]["status"]["code"] == OK
+    assert "fourth" in shell("holdfast peek fed")
 
 
 def main(address, key, secret, key_secret_file):

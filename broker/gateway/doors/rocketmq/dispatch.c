@@ -9,13 +9,6 @@
 
 #define SERVICE "/apache.rocketmq.v2.MessagingService/"
 
-static void end_transaction(struct rocketmq_call *c)
-{
-    rocketmq_refuse(c, CODE_NOT_IMPLEMENTED,
-                    "transactional messages are not "
-                    "supported");
-}
-
 static const struct {
     const char *name;
     const ProtobufCMessageDescriptor *input;
@@ -38,7 +31,7 @@ static const struct {
     {"Telemetry", &rmq__command__descriptor, rocketmq_telemetry, true},
     {"NotifyClientTermination", &rmq__heartbeat_request__descriptor,
      rocketmq_client_termination, false},
-    {"EndTransaction", &rmq__answer__descriptor, end_transaction, false},
+    {"EndTransaction", &rmq__end_request__descriptor, rocketmq_end_transaction, false},
 };
 
 #define OPERATIONS (sizeof operations / sizeof operations[0])

@@ -6,15 +6,18 @@
 
 #include "broker/gateway/doors/rocketmq/group.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
+#include "proto/clock.h"
 #include "proto/limits.h"
 
-#define SETTLED 1024u
+#define SETTLED  1024u
+#define FRESH_MS 1000
 
 struct holding {
     const struct names *names;
     void (*done)(struct rocketmq_call *c);
     bool subscribed; /* by this call */
     bool others;     /* queues that are not groups subscribe */
+    bool denied;     /* it goes on without holding */
     bool fallback;   /* one of them gets only what no ordinary subscription takes */
 };
 
@@ -23,6 +26,8 @@ struct holding {
 static struct settled {
     uint8_t topic[LIMIT_QUEUE_NAME];
     uint32_t len;
+    bool denied; /* the queue could not be created, and other queues subscribe */
+    int64_t seen_ms;
 } settled[SETTLED];
 
 static struct settled *slot_of(const struct names *names)
@@ -37,12 +42,20 @@ bool rocketmq_hold_is_settled(const struct names *names)
     return slice_equal(slice_of(s->topic, s->len), names->topic);
 }
 
-static void settle(const struct names *names)
+bool rocketmq_hold_is_fresh(const struct names *names)
+{
+    return rocketmq_hold_is_settled(names) &&
+           clock_mono_ms() - slot_of(names)->seen_ms < FRESH_MS;
+}
+
+static void settle(const struct names *names, bool denied)
 {
     struct settled *s = slot_of(names);
 
     memcpy(s->topic, names->topic.data, names->topic.len);
     s->len = names->topic.len;
+    s->denied = denied;
+    s->seen_ms = clock_mono_ms();
 }
 
 struct subscribers {
@@ -69,7 +82,7 @@ void rocketmq_hold_note(const struct names *names, const struct op_topic_info *t
     struct subscribers found = subscribers_of(names, topic);
 
     if (found.group || found.held) {
-        settle(names);
+        settle(names, false);
     } else if (rocketmq_hold_is_settled(names)) {
         slot_of(names)->len = 0;
     }
@@ -85,7 +98,7 @@ static void finish(void *ctx, const struct op_reply *reply)
     const struct holding *h = c->group;
 
     (void)reply;
-    settle(h->names);
+    settle(h->names, h->denied);
     h->done(c);
 }
 
@@ -93,12 +106,13 @@ static void finish(void *ctx, const struct op_reply *reply)
  * of the cluster that has labels. */
 static void on_error(struct rocketmq_call *c, const struct op_error *error)
 {
-    const struct holding *h = c->group;
+    struct holding *h = c->group;
 
     if (h->others && error_is_client(error_kind_of(error->status))) {
         rocketmq_warn("messages are not held for the first consumer group",
                       rocketmq_text(c, error_message(error)), h->names->topic,
                       (struct slice){0});
+        h->denied = true;
         finish(c, NULL);
     } else {
         call_refuse(&c->call, error);
@@ -148,7 +162,10 @@ static void on_topic(void *ctx, const struct op_reply *reply)
         .topic_unsubscribe = {h->names->topic, h->names->held}};
     struct pairs attributes = {0}, labels = {0};
 
-    if (!found.group && !found.held && !h->subscribed) {
+    /* Each commit looks at the topic, and must not repeat a rejected request. */
+    h->denied = topic->subscription_count > 0 && rocketmq_hold_is_settled(h->names) &&
+                slot_of(h->names)->denied;
+    if (!found.group && !found.held && !h->subscribed && !h->denied) {
         h->others = topic->subscription_count > 0;
         h->fallback = found.fallback;
         pairs_text(&labels, "rocketmq.topic", h->names->topic);
@@ -182,6 +199,9 @@ void rocketmq_hold(struct rocketmq_call *c, const struct names *names,
     if (h != NULL) {
         *h = (struct holding){.names = names, .done = done};
         c->group = h;
+        if (rocketmq_hold_is_settled(names)) { /* other sends need not look as well */
+            slot_of(names)->seen_ms = clock_mono_ms();
+        }
         look(c);
     }
 }

@@ -3,10 +3,13 @@
 
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/codec/pairs.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/doors/rocketmq/strings.h"
 #include "broker/message/view.h"
+#include "proto/crc32c.h"
 #include "proto/encoding.h"
 #include "proto/limits.h"
+#include "proto/receipt.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -17,7 +20,6 @@
 
 enum { IDENTITY = 1, GZIP = 2 }; /* encodings of the body */
 enum { MD5 = 2 };
-enum { NORMAL = 1, FIFO = 2, DELAY = 3 };
 
 static bool refuse(struct message_refusal *refusal, enum code code, const char *why)
 {
@@ -161,10 +163,10 @@ static bool check(const Rmq__Message *m, const Rmq__Properties *p,
         return refuse(refusal, CODE_ILLEGAL_DELIVERY_TIME,
                       "the delivery timestamp is before 1970");
     }
-    if (p->type > DELAY) {
+    if (p->type > MESSAGE_TYPE_TRANSACTION) {
         return refuse(refusal, CODE_NOT_IMPLEMENTED,
-                      "unsupported message type: transactions, lite topics and "
-                      "priorities are not supported");
+                      "unsupported message type: lite topics and priorities are not "
+                      "supported");
     }
     return true;
 }
@@ -237,6 +239,8 @@ static struct slice pack_note(struct rocketmq_call *c, Rmq__Properties note)
     note.store_host = NULL;
     note.invisible = NULL;
     note.dead_letter = NULL;
+    note.check_after = NULL;
+    note.sender = note.type == MESSAGE_TYPE_TRANSACTION ? rocketmq_producer_id(c) : 0;
     room = arena_get(c->call.arena, protobuf_c_message_get_packed_size(&note.base) + 1);
     return slice_of(room, room != NULL ? protobuf_c_message_pack(&note.base, room) : 0);
 }
@@ -319,7 +323,47 @@ bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
            check_properties_size(m, p, refusal);
 }
 
+static uint32_t add_to_sum(uint32_t sum, const char *text)
+{
+    return crc32c(sum, text, strlen(text) + 1);
+}
+
+/* Clients derive ids from the MAC address, the process id and the second, which containers on
+ * different hosts can share. So a message with other content is no repeat. */
+struct slice rocketmq_message_dedup_id(struct rocketmq_call *c, const Rmq__Message *m)
+{
+    const Rmq__Properties *p = m->properties;
+    uint32_t sum = crc32c(0, m->body.data, m->body.len);
+    uint64_t number[2];
+
+    if (p->message_id[0] == '\0') {
+        unique_number(number);
+        return slice_text(arena_print(c->call.arena, "%016" PRIx64 "%016" PRIx64,
+                                      number[0], number[1]));
+    }
+    sum = add_to_sum(add_to_sum(sum, p->message_id), p->tag);
+    for (size_t i = 0; i < p->n_keys; i++) {
+        sum = add_to_sum(sum, p->keys[i]);
+    }
+    for (size_t i = 0; i < m->n_user; i++) { /* in any order */
+        sum += add_to_sum(add_to_sum(0, m->user[i]->key), m->user[i]->value);
+    }
+    return slice_text(
+        strlen(p->message_id) <= LIMIT_DEDUP_ID - 9
+            ? arena_print(c->call.arena, "%s/%08" PRIx32, p->message_id, sum)
+            : arena_print(c->call.arena, "%08" PRIx32 "/%08" PRIx32,
+                          add_to_sum(0, p->message_id), sum));
+}
+
 /* ---- to a client ---- */
+
+char *rocketmq_transaction_id(struct rocketmq_call *c, struct message_id id)
+{
+    char text[MESSAGE_ID_TEXT];
+
+    message_id_format(id, text);
+    return rocketmq_text(c, slice_text(text));
+}
 
 char *rocketmq_message_id_text(struct rocketmq_call *c, struct message_id id)
 {
@@ -342,6 +386,20 @@ static bool add_property(struct rocketmq_call *c, Rmq__Message *out, struct slic
     entry->value = rocketmq_text(c, value);
     out->user[out->n_user++] = entry;
     return entry->key[0] != '\0' && (value.len == 0 || entry->value[0] != '\0');
+}
+
+bool rocketmq_message_add_property(struct rocketmq_call *c, Rmq__Message *out,
+                                   const char *name, const char *value)
+{
+    Rmq__Message__UserEntry **user =
+        arena_get(c->call.arena, (out->n_user + 1) * sizeof *user);
+
+    if (user == NULL) {
+        return false;
+    }
+    memcpy(user, out->user, out->n_user * sizeof *user);
+    out->user = user;
+    return add_property(c, out, slice_text(name), slice_text(value));
 }
 
 static bool show_properties(struct rocketmq_call *c, const struct message_view *view,
@@ -380,7 +438,7 @@ static Rmq__Properties *make_up(struct rocketmq_call *c,
     for (p->keys = keys; p->n_keys < view->key_count; p->n_keys++) {
         keys[p->n_keys] = rocketmq_text(c, view->keys[p->n_keys]);
     }
-    p->type = view->group.len > 0 ? FIFO : NORMAL;
+    p->type = view->group.len > 0 ? MESSAGE_TYPE_FIFO : MESSAGE_TYPE_NORMAL;
     p->encoding = view->gzip ? GZIP : IDENTITY;
     return p;
 }
@@ -420,10 +478,18 @@ static Rmq__Properties *read_note(struct rocketmq_call *c, const struct op_messa
         p->base.n_unknown_fields = 0;
         p->n_more = 0;
         p->invisible = NULL;
+        p->check_after = NULL;
         p->born = is_timestamp(p->born) ? p->born : NULL;
         p->deliver_at = is_timestamp(p->deliver_at) ? p->deliver_at : NULL;
     }
     return p;
+}
+
+uint32_t rocketmq_message_sender(struct rocketmq_call *c, const struct op_message *m)
+{
+    const Rmq__Properties *p = read_note(c, m);
+
+    return p != NULL ? (uint32_t)p->sender : 0;
 }
 
 static Rmq__Digest *digest_of(struct rocketmq_call *c, struct slice body)
@@ -488,6 +554,7 @@ Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_mes
         p->message_id = rocketmq_message_id_text(
             c, m->topic_message_id.high != 0 ? m->topic_message_id : m->id);
     }
+    p->sender = 0;
     p->encoding = p->encoding != 0 ? p->encoding : IDENTITY;
     p->tag = rocketmq_text(c, view.tag);
     p->group = rocketmq_text(c, view.group);

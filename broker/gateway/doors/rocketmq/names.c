@@ -30,18 +30,34 @@ static struct slice join(struct rocketmq_call *c, const char *space, const char 
     return slice_text(rocketmq_text(c, slice_of(text, len)));
 }
 
+/* The client for Node names it in some calls only by the header. */
+static const char *space_of(const struct rocketmq_call *c, const Rmq__Resource *topic)
+{
+    const char *header = c->grpc->headers[GRPC_NAMESPACE];
+
+    if (topic != NULL && topic->space[0] != '\0') {
+        return topic->space;
+    }
+    return header != NULL ? header : "";
+}
+
+struct slice rocketmq_names_topic(struct rocketmq_call *c, const Rmq__Resource *topic)
+{
+    const char *space = space_of(c, topic);
+
+    return is_name(topic->name) && (space[0] == '\0' || is_name(space))
+               ? join(c, space, topic->name, "", "")
+               : (struct slice){0};
+}
+
 bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
                          const Rmq__Resource *group, struct names *out)
 {
     const char *name = topic != NULL ? topic->name : "";
-    const char *space = topic != NULL ? topic->space : "";
+    const char *space = space_of(c, topic);
     bool dead = strncmp(name, NAMES_DEAD_TOPIC, strlen(NAMES_DEAD_TOPIC)) == 0;
 
     *out = (struct names){0};
-    /* The client for Node names it in some calls only by the header. */
-    if (space[0] == '\0' && c->grpc->headers[GRPC_NAMESPACE] != NULL) {
-        space = c->grpc->headers[GRPC_NAMESPACE];
-    }
     if (dead) {
         name += strlen(NAMES_DEAD_TOPIC);
     }

@@ -25,6 +25,9 @@ struct names {
 bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
                          const Rmq__Resource *group, struct names *out);
 
+/* The name of the topic, until the answer; empty if it is not valid or is one of dead letters. */
+struct slice rocketmq_names_topic(struct rocketmq_call *c, const Rmq__Resource *topic);
+
 /* Does the name of this queue make it a consumer group of the topic? */
 bool rocketmq_names_is_group(const struct names *names, struct slice queue);
 /* For tables of names. */

@@ -2,7 +2,7 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_OPERATIONS_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_OPERATIONS_H
 
-#include "broker/gateway/doors/rocketmq/call.h"
+#include "broker/gateway/doors/rocketmq/names.h"
 
 /* ---- route.c ---- */
 
@@ -18,6 +18,13 @@ void rocketmq_telemetry(struct rocketmq_call *c);
 void rocketmq_send_message(struct rocketmq_call *c);
 /* At the end of each turn: sends wait until then, to go together. */
 void rocketmq_send_gathered(void);
+
+/* ---- transaction.c ---- */
+
+/* Go on with a SendMessage whose one message is transactional. Borrows `entry`. */
+void rocketmq_prepare(struct rocketmq_call *c, const struct names *names,
+                      struct op_send_entry *entry);
+void rocketmq_end_transaction(struct rocketmq_call *c);
 
 /* ---- recall.c ---- */
 

@@ -1,11 +1,12 @@
-/* recall.c: RecallMessage: take a scheduled message back, in every queue that has it.
+/* recall.c: RecallMessage: take a scheduled message back.
  *
  * Its handle is its id, which is one of its keys. Only who has not been seen by anybody is
  * taken back: a message that waits for a retry was delivered.
  *
- * TOPIC_RECALL does this with a permission on the topic alone. If it finds nothing, or the
- * node is older than that operation, the queues are searched one by one, as far as the caller
- * may. That also finds a held message whose queue has left the topic. */
+ * TOPIC_RECALL cancels the topic's timer, or the copies of a message that was scheduled below
+ * level 4, with a permission on the topic alone. If it finds nothing, or the node is older
+ * than that operation, the queues are searched one by one, as far as the caller may.
+ * That also finds a held message whose queue has left the topic. */
 #include "broker/gateway/doors/rocketmq/names.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "proto/limits.h"

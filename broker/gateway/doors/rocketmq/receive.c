@@ -22,7 +22,8 @@
 
 #include <stdlib.h>
 
-#define WAIT_MS 20000 /* of a request that does not say */
+#define RECEIVE_MAX 32    /* messages in one response, as in RocketMQ */
+#define WAIT_MS     20000 /* of a request that does not say */
 /* An answer has to be there before the client gives up. */
 #define ANSWER_MS 500
 /* The same for a request that names no wait, if the client's request timeout is unknown. */
@@ -407,9 +408,9 @@ static bool read_request(struct rocketmq_call *c, const struct names *names,
     if (!rocketmq_filter_read(c, in->filter, &r->filter)) {
         return false;
     }
-    out->max = in->max < 1                  ? 1
-               : in->max < (int)LIMIT_BATCH ? (uint32_t)in->max
-                                            : LIMIT_BATCH;
+    out->max = in->max < 1             ? 1
+               : in->max < RECEIVE_MAX ? (uint32_t)in->max
+                                       : RECEIVE_MAX;
     out->lease = (struct optional_ms){true, lease_ms};
     out->wait_ms = read_wait(c, names, in->wait);
     r->max = out->max;

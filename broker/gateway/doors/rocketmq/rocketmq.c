@@ -1,10 +1,12 @@
 /* rocketmq.c: see rocketmq.h. */
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 
+#include "broker/gateway/doors/rocketmq/checks.h"
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/dispatch.h"
 #include "broker/gateway/doors/rocketmq/filter.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/doors/rocketmq/session.h"
 #include "broker/gateway/net/grpc.h"
 
@@ -27,6 +29,7 @@ struct rocketmq *rocketmq_open(const struct rocketmq_config *config)
     r->grpc = grpc_open(&(struct grpc_config){.listener = config->listener,
                                               .handle = rocketmq_dispatch,
                                               .lost = rocketmq_session_abandon,
+                                              .closed = rocketmq_producers_closed,
                                               .ctx = &r->config});
     if (r->grpc == NULL) {
         free(r);
@@ -37,9 +40,16 @@ struct rocketmq *rocketmq_open(const struct rocketmq_config *config)
 
 int64_t rocketmq_turn(void *server)
 {
-    (void)server;
+    const struct rocketmq *r = server;
+
     rocketmq_send_gathered();
+    rocketmq_checks_turn(&r->config);
     return 0;
+}
+
+int64_t rocketmq_wake_ms(void)
+{
+    return rocketmq_teams_wake_ms();
 }
 
 bool rocketmq_is_busy(const void *server)

@@ -27,6 +27,9 @@ struct rocketmq_config {
 /* Borrows what the configuration points to. NULL: out of memory. */
 struct rocketmq *rocketmq_open(const struct rocketmq_config *config);
 
+/* The monotonic time by which rocketmq_turn is due; INT64_MAX: never. */
+int64_t rocketmq_wake_ms(void);
+
 /* The door's row in the table of ports; `server` is the struct rocketmq. */
 int64_t rocketmq_turn(void *server);
 bool rocketmq_is_busy(const void *server);

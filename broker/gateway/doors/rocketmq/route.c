@@ -2,7 +2,7 @@
  * where they came from; and one queue is enough, since sharing, order and waiting are done
  * by the cluster. */
 #include "broker/gateway/doors/rocketmq/hold.h"
-#include "broker/gateway/doors/rocketmq/names.h"
+#include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/host_port.h"
@@ -19,7 +19,7 @@ struct route {
     Rmq__Address address, *addresses[1];
     Rmq__Broker broker;
     Rmq__Queue queue, *queues[1];
-    int32_t accepts[3]; /* normal, in order, scheduled */
+    int32_t accepts[MESSAGE_TYPE_TRANSACTION]; /* the types from 1 to this one */
     Rmq__Assignment assignment, *assignments[1];
     char host[LIMIT_ADDRESS + 1];
 };
@@ -62,10 +62,10 @@ static struct route *make_route(struct rocketmq_call *c, Rmq__Resource *topic,
     r->queue.topic = topic;
     r->queue.permission = READ_WRITE;
     r->queue.broker = &r->broker;
-    for (int32_t i = 0; i < 3; i++) {
+    for (int32_t i = 0; i < MESSAGE_TYPE_TRANSACTION; i++) {
         r->accepts[i] = i + 1;
     }
-    r->queue.n_accepts = 3;
+    r->queue.n_accepts = MESSAGE_TYPE_TRANSACTION;
     r->queue.accepts = r->accepts;
     r->queues[0] = &r->queue;
     rmq__assignment__init(&r->assignment);

@@ -1,8 +1,13 @@
-/* send.c: SendMessage: one message, or several of one topic. */
+/* send.c: SendMessage: one message, or several of one topic.
+ *
+ * A message with a delivery time in the future is published as a timer, which the topic routes
+ * when it is due. A cluster below level 4 rejects that, and gets an ordinary publish. */
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/net/warm.h"
+#include "proto/clock.h"
 #include "proto/limits.h"
 
 #include <stdio.h>
@@ -10,10 +15,63 @@
 struct sending {
     struct names names;
     struct op_send_entry *entries;
-    bool again; /* no queue had taken them */
+    Rmq__Sent **sent;
+    uint32_t count;
+    uint32_t done; /* entries that have a result */
+    uint32_t run;  /* entries of the request in progress, from `done` on */
+    bool again;    /* no queue had taken them */
 };
 
 static void publish(struct rocketmq_call *c);
+
+/* ---- timers ---- */
+
+/* Only a timer has a dedup id, and each timer has one. */
+static bool is_timer(const struct op_send_entry *e)
+{
+    return e->dedup_id.data != NULL;
+}
+
+/* Beyond the longest delay of a timer, `max_delay` of each queue decides. */
+static bool should_be_timer(const struct op_send_entry *e)
+{
+    int64_t delay_ms = e->deliver_at.set ? e->deliver_at.value - clock_wall_ms() : 0;
+
+    return delay_ms > 0 && delay_ms < LIMIT_DELAY_HARD_MS;
+}
+
+/* Nodes of 0.2.0 ignore `route_when_due`, but reject the dedup id of each entry. */
+static bool lacks_timers(const struct op_error *error, const struct op_reply *reply)
+{
+    const struct slice field = slice_text("dedup_id");
+
+    if (reply != NULL) {
+        error = &reply->publish.results[0].error;
+    }
+    return error->status == HF_E_UNSUPPORTED ||
+           (error->status == HF_E_INVALID_ARGUMENT && error->element.len >= field.len &&
+            memcmp(error->element.data + error->element.len - field.len, field.data,
+                   field.len) == 0);
+}
+
+static void use_no_timers(struct op_send_entry *entries, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        entries[i].dedup_id = (struct slice){0};
+    }
+}
+
+static struct op_request request_of(struct slice topic, struct op_send_entry *entries,
+                                    uint32_t count)
+{
+    return (struct op_request){.op = OP_PUBLISH,
+                               .publish = {.topic = topic,
+                                           .entries = entries,
+                                           .count = count,
+                                           .route_when_due = is_timer(entries)}};
+}
+
+/* ---- one call ---- */
 
 /* Each answer has the id that the client gave. */
 static Rmq__Sent *show(struct rocketmq_call *c, const Rmq__Message *m,
@@ -38,56 +96,100 @@ static Rmq__Sent *show(struct rocketmq_call *c, const Rmq__Message *m,
     return sent;
 }
 
-/* What became of the messages of this call. */
-static void answer(struct rocketmq_call *c, const struct op_publish_result *results)
+static void answer(struct rocketmq_call *c)
+{
+    const struct sending *s = c->state;
+    Rmq__SendAnswer out = RMQ__SEND_ANSWER__INIT;
+
+    out.status = s->sent[0]->status;
+    c->code = (enum code)out.status->code;
+    for (uint32_t i = 1; i < s->count; i++) {
+        if (s->sent[i]->status->code != s->sent[0]->status->code) {
+            out.status = rocketmq_status(c, CODE_MULTIPLE_RESULTS, slice_text(""));
+        }
+    }
+    if (c->code == CODE_OK) {
+        rocketmq_producers_sent(c, s->names.topic, false);
+    }
+    out.entries = s->sent;
+    out.n_entries = s->count;
+    rocketmq_answer(c, &out.base);
+}
+
+/* Record the result of the next entry. False: the call was refused. */
+static bool note(struct rocketmq_call *c, const struct op_publish_result *result)
 {
     const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
     struct sending *s = c->state;
-    Rmq__SendAnswer out = RMQ__SEND_ANSWER__INIT;
-    const struct op_publish_result *first = &results[0];
 
-    if (first->error.status == HF_OK && first->queues == 0 && !s->again) {
+    s->sent[s->done] = show(c, in->messages[s->done], result);
+    if (s->sent[s->done++] == NULL) {
+        call_refuse_memory(&c->call);
+        return false;
+    }
+    return true;
+}
+
+/* What became of the entries of the request in progress. */
+static void take_results(struct rocketmq_call *c,
+                         const struct op_publish_result *results)
+{
+    struct sending *s = c->state;
+
+    if (results[0].error.status == HF_OK && results[0].queues == 0 && !s->again &&
+        !is_timer(&s->entries[s->done])) {
         s->again = true;
         rocketmq_hold(c, &s->names, publish);
         return;
     }
-    out.entries = call_alloc(&c->call, in->n_messages * sizeof *out.entries);
-    if (out.entries == NULL) {
-        return;
-    }
-    out.status = rocketmq_status_of(c, &first->error);
-    for (size_t i = 0; i < in->n_messages; i++) {
-        const struct op_publish_result *r = &results[i];
-
-        out.entries[i] = show(c, in->messages[i], r);
-        if (out.entries[i] == NULL) {
-            call_refuse_memory(&c->call);
+    for (uint32_t i = 0; i < s->run; i++) {
+        if (!note(c, &results[i])) {
             return;
         }
-        if (r->error.status != first->error.status) {
-            out.status = rocketmq_status(c, CODE_MULTIPLE_RESULTS, slice_text(""));
-        }
     }
-    out.n_entries = in->n_messages;
-    c->code = rocketmq_code_of(&first->error);
-    rocketmq_answer(c, &out.base);
+    if (s->done < s->count) {
+        publish(c);
+    } else {
+        answer(c);
+    }
 }
 
-static void on_published(void *ctx, const struct op_reply *reply)
+static void on_published(void *ctx, const struct op_error *error,
+                         const struct op_reply *reply)
 {
-    answer(ctx, reply->publish.results);
+    struct rocketmq_call *c = ctx;
+    struct sending *s = c->state;
+
+    if (is_timer(&s->entries[s->done]) && lacks_timers(error, reply)) {
+        use_no_timers(s->entries, s->count);
+        publish(c);
+    } else if (reply != NULL) {
+        take_results(c, reply->publish.results);
+    } else if (s->done == 0) {
+        call_refuse(&c->call, error);
+    } else {
+        while (s->done < s->count) {
+            if (!note(c, &(struct op_publish_result){.error = *error})) {
+                return;
+            }
+        }
+        answer(c);
+    }
 }
 
+/* A request has only timers or none, so a mixed send takes several. */
 static void publish(struct rocketmq_call *c)
 {
-    const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
-    const struct sending *s = c->state;
-    const struct op_request request = {.op = OP_PUBLISH,
-                                       .publish = {.topic = s->names.topic,
-                                                   .entries = s->entries,
-                                                   .count = (uint32_t)in->n_messages}};
+    struct sending *s = c->state;
+    struct op_send_entry *next = &s->entries[s->done];
+    struct op_request request;
 
-    call_send(&c->call, &request, on_published);
+    s->run = 1;
+    while (s->done + s->run < s->count && is_timer(&next[s->run]) == is_timer(next)) {
+        s->run++;
+    }
+    request = request_of(s->names.topic, next, s->run);
+    call_try(&c->call, &request, on_published, c);
 }
 
 /* ---- together ----
@@ -99,6 +201,7 @@ static void publish(struct rocketmq_call *c)
 
 /* It is in the memory of its first call. */
 struct together {
+    struct op_send_entry *entries;
     uint32_t count;
     struct rocketmq_call *calls[];
 };
@@ -114,7 +217,7 @@ static struct slice topic_of(const struct rocketmq_call *c)
     return ((const struct sending *)c->state)->names.topic;
 }
 
-static const struct op_send_entry *entry_of(const struct rocketmq_call *c)
+static struct op_send_entry *entry_of(const struct rocketmq_call *c)
 {
     return ((const struct sending *)c->state)->entries;
 }
@@ -145,7 +248,7 @@ static void end_together(struct rocketmq_call *const *of, uint32_t count,
         }
         if (reply != NULL) {
             count_visit(calls[i]);
-            answer(calls[i], &reply->publish.results[i]);
+            take_results(calls[i], &reply->publish.results[i]);
         } else if (apart) {
             publish(calls[i]);
         } else {
@@ -157,8 +260,19 @@ static void end_together(struct rocketmq_call *const *of, uint32_t count,
 static void on_together(void *ctx, const struct op_error *error,
                         const struct op_reply *reply)
 {
-    const struct together *t = ctx;
+    struct together *t = ctx;
 
+    if (is_timer(t->entries) && lacks_timers(error, reply)) {
+        struct op_request request;
+
+        use_no_timers(t->entries, t->count);
+        for (uint32_t i = 0; i < t->count; i++) {
+            use_no_timers(entry_of(t->calls[i]), 1);
+        }
+        request = request_of(topic_of(t->calls[0]), t->entries, t->count);
+        call_try(&t->calls[0]->call, &request, on_together, t);
+        return;
+    }
     t->calls[0]->call.visitor = &t->calls[0]->visitor;
     end_together(t->calls, t->count, error, reply);
 }
@@ -183,14 +297,13 @@ void rocketmq_send_gathered(void)
         end_together(gathering.calls, count, &no_memory, NULL);
         return;
     }
+    t->entries = entries;
     t->count = count;
     for (uint32_t i = 0; i < count; i++) {
         t->calls[i] = gathering.calls[i];
         entries[i] = *entry_of(t->calls[i]);
     }
-    request = (struct op_request){
-        .op = OP_PUBLISH,
-        .publish = {.topic = topic_of(first), .entries = entries, .count = count}};
+    request = request_of(topic_of(first), entries, count);
     first->call.visitor = NULL; /* end_together counts each send for its own client */
     call_try(&first->call, &request, on_together, t);
 }
@@ -202,6 +315,7 @@ static void gather(struct rocketmq_call *c)
     if (gathering.count > 0 &&
         (gathering.count == LIMIT_BATCH || gathering.bytes + bytes > TOGETHER_BYTES ||
          gathering.calls[0]->call.cluster != c->call.cluster ||
+         is_timer(entry_of(gathering.calls[0])) != is_timer(entry_of(c)) ||
          !slice_equal(topic_of(gathering.calls[0]), topic_of(c)))) {
         rocketmq_send_gathered();
     }
@@ -214,6 +328,44 @@ static bool same_topic(const Rmq__Message *a, const Rmq__Message *b)
     return a->topic != NULL && b->topic != NULL &&
            strcmp(a->topic->name, b->topic->name) == 0 &&
            strcmp(a->topic->space, b->topic->space) == 0;
+}
+
+static bool is_transactional(const Rmq__Message *m)
+{
+    return m->properties != NULL && m->properties->type == MESSAGE_TYPE_TRANSACTION;
+}
+
+/* Returns whether any entry is a timer. */
+static bool choose_timers(struct rocketmq_call *c, struct sending *s)
+{
+    const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
+    bool any = false;
+
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (should_be_timer(&s->entries[i])) {
+            s->entries[i].dedup_id = rocketmq_message_dedup_id(c, in->messages[i]);
+            any = true;
+        }
+    }
+    return any;
+}
+
+static void begin(struct rocketmq_call *c, struct sending *s)
+{
+    bool timers = choose_timers(c, s);
+
+    if (c->call.arena->failed) { /* it must not spoil the sends that go with it */
+        call_refuse_memory(&c->call);
+    } else if (timers ? !rocketmq_hold_is_fresh(&s->names)
+                      : !rocketmq_hold_is_settled(&s->names)) {
+        rocketmq_hold(c, &s->names, publish);
+    } else if (s->count == 1) {
+        s->run = 1;
+        gather(c);
+    } else {
+        rocketmq_send_gathered(); /* they came before */
+        publish(c);
+    }
 }
 
 void rocketmq_send_message(struct rocketmq_call *c)
@@ -236,8 +388,11 @@ void rocketmq_send_message(struct rocketmq_call *c)
                         "dead-letter topic");
         return;
     }
-    s->entries = call_alloc(&c->call, in->n_messages * sizeof *s->entries);
-    if (s->entries == NULL) {
+    s->count = (uint32_t)in->n_messages;
+    s->entries = call_alloc(&c->call, s->count * sizeof *s->entries);
+    s->sent =
+        s->entries != NULL ? call_alloc(&c->call, s->count * sizeof *s->sent) : NULL;
+    if (s->sent == NULL) {
         return;
     }
     c->state = s;
@@ -250,17 +405,19 @@ void rocketmq_send_message(struct rocketmq_call *c)
                             "the same topic");
             return;
         }
+        if (is_transactional(in->messages[i]) && in->n_messages > 1) {
+            rocketmq_refuse(c, CODE_BAD_REQUEST,
+                            "a transactional message must be sent alone");
+            return;
+        }
         if (!rocketmq_message_read(c, in->messages[i], &s->entries[i], &refusal)) {
             rocketmq_refuse(c, refusal.code, "%s", refusal.why);
             return;
         }
     }
-    if (!rocketmq_hold_is_settled(&s->names)) {
-        rocketmq_hold(c, &s->names, publish);
-    } else if (in->n_messages == 1) {
-        gather(c);
+    if (is_transactional(in->messages[0])) {
+        rocketmq_prepare(c, &s->names, s->entries);
     } else {
-        rocketmq_send_gathered(); /* they came before */
-        publish(c);
+        begin(c, s);
     }
 }

@@ -4,6 +4,7 @@
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
 #include "proto/bytes.h"
 #include "proto/secret.h"
 
@@ -115,5 +116,6 @@ void rocketmq_client_termination(struct rocketmq_call *c)
     if (in->group != NULL) {
         rocketmq_consumers_forget(c, slice_text(in->group->name));
     }
+    rocketmq_producers_forget(c);
     answer_ok(c);
 }

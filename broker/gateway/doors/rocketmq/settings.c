@@ -5,6 +5,7 @@
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/group.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/base/units.h"
 #include "proto/limits.h"
 
@@ -24,6 +25,7 @@ static void answer(struct rocketmq_call *c)
     Rmq__Command *command = (Rmq__Command *)c->input;
 
     command->status = rocketmq_status(c, CODE_OK, slice_text("OK"));
+    command->check = NULL;
     rocketmq_answer(c, &command->base);
 }
 
@@ -219,6 +221,7 @@ void rocketmq_telemetry(struct rocketmq_call *c)
             settings->publishing->check_type = true;
             settings->retry =
                 exponential(c, SEND_ATTEMPTS, SEND_FIRST_MS, SEND_LAST_MS, 2);
+            rocketmq_producers_add(c, settings->publishing);
         }
         answer(c);
     }

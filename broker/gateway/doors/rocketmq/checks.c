@@ -1,0 +1,165 @@
+/* checks.c: see checks.h. */
+#include "broker/gateway/doors/rocketmq/checks.h"
+
+#include "broker/gateway/doors/rocketmq/message.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
+#include "broker/gateway/doors/rocketmq/rocketmq.h"
+#include "proto/secret.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define CHECKS_MAX 32u /* of one poll */
+/* A poll cannot be cancelled: one that outlasts the last producer may use up a check. */
+#define WAIT_MS 250
+/* Between the polls of a team without senders: from this to five times as much. */
+#define PAUSE_MS 250
+/* After a rejection, such as a missing permission, topic or cluster level. */
+#define REJECTED_MS 30000
+#define ARENA_BYTES (64u << 20)
+
+#define CHECK_TIMES    "TRANSACTION_CHECK_TIMES"
+#define TRANSACTION_ID "__transactionId__"
+
+struct poll {
+    struct rocketmq_call c; /* first; it has no gRPC call */
+    struct arena arena;
+    struct team *team;
+};
+
+static int64_t random_pause_ms(void)
+{
+    uint8_t byte = 0;
+
+    (void)secret_random(&byte, 1); /* if that fails, the shortest pause will do */
+    return PAUSE_MS + 4 * PAUSE_MS * byte / UINT8_MAX;
+}
+
+static void end(struct poll *p, int64_t pause_ms)
+{
+    call_close(&p->c.call);
+    rocketmq_team_rest(p->team, pause_ms);
+    arena_done(&p->arena);
+    free(p);
+}
+
+static void on_error(void *ctx, const struct op_error *error)
+{
+    bool rejected = error_is_client(error_kind_of(error->status)) ||
+                    error->status == HF_E_UNSUPPORTED;
+
+    end(ctx, rejected ? REJECTED_MS : random_pause_ms());
+}
+
+/* Without memory the check is left out, and the cluster offers the message again. */
+static void ask(struct poll *p, const struct op_message *m, Rmq__Resource *topic)
+{
+    struct rocketmq_call *c = &p->c;
+    Rmq__Command command = RMQ__COMMAND__INIT;
+    Rmq__Check check = RMQ__CHECK__INIT;
+    struct grpc_call *stream;
+    uint8_t *room;
+
+    check.message = rocketmq_message_show(c, m, topic);
+    check.transaction = rocketmq_transaction_id(c, m->id);
+    if (check.message == NULL ||
+        !rocketmq_message_add_property(
+            c, check.message, CHECK_TIMES,
+            arena_print(&p->arena, "%" PRIu32, m->deliveries)) ||
+        !rocketmq_message_add_property(c, check.message, TRANSACTION_ID,
+                                       check.transaction)) {
+        return;
+    }
+    stream = rocketmq_team_choose(p->team, rocketmq_message_sender(c, m),
+                                  m->id.low + m->deliveries);
+    if (stream == NULL || p->arena.failed) {
+        return;
+    }
+    command.status = rocketmq_status_of(c, &(struct op_error){.status = HF_OK});
+    command.check = &check;
+    room = grpc_push(stream, protobuf_c_message_get_packed_size(&command.base));
+    if (room != NULL) {
+        (void)protobuf_c_message_pack(&command.base, room); /* exactly these bytes */
+    }
+}
+
+static void on_checks(void *ctx, const struct op_reply *reply)
+{
+    struct poll *p = ctx;
+    Rmq__Resource topic = RMQ__RESOURCE__INIT;
+    char *slash;
+
+    topic.name = rocketmq_text(&p->c, slice_text(p->team->key.topic));
+    slash = strchr(topic.name, '/');
+    if (slash != NULL) {
+        *slash = '\0';
+        topic.space = topic.name;
+        topic.name = slash + 1;
+    }
+    for (uint32_t i = 0; i < reply->receive.count; i++) {
+        ask(p, &reply->receive.messages[i], &topic);
+    }
+    end(p, p->team->senders > 0 || reply->receive.count > 0 ? 0 : random_pause_ms());
+}
+
+static bool has_listener(const struct team *team)
+{
+    return !*team->stopping && rocketmq_team_choose(team, 0, 0) != NULL;
+}
+
+static void take_checks(struct poll *p)
+{
+    const struct op_request request = {
+        .op = OP_TOPIC_CHECK,
+        .topic_check = {.topic = slice_text(p->team->key.topic),
+                        .max = CHECKS_MAX,
+                        .wait_ms = p->team->senders > 0 ? WAIT_MS : 0}};
+
+    call_send(&p->c.call, &request, on_checks);
+}
+
+/* Most topics have no transactions, and a first TOPIC_CHECK would make the cluster set them up. */
+static void on_topic(void *ctx, const struct op_reply *reply)
+{
+    struct poll *p = ctx;
+    const struct op_topic_info *topic = &reply->topic_list.topics[0];
+
+    if (topic->undecided > topic->parked && has_listener(p->team)) {
+        take_checks(p);
+    } else {
+        end(p, p->team->senders > 0 ? 0 : random_pause_ms());
+    }
+}
+
+static void begin(const void *ctx, struct team *team)
+{
+    static const bool never = false;
+    const struct rocketmq_config *door = ctx;
+    const struct op_request show = {.op = OP_TOPIC_SHOW,
+                                    .topic_show.topic = slice_text(team->key.topic)};
+    struct poll *p = has_listener(team) ? calloc(1, sizeof *p) : NULL;
+
+    if (p == NULL) {
+        rocketmq_team_rest(team, PAUSE_MS);
+        return;
+    }
+    arena_init(&p->arena, ARENA_BYTES);
+    p->team = team;
+    p->c.call = (struct call){.refuse = on_error,
+                              .arena = &p->arena,
+                              .gone = &never,
+                              .stopping = team->stopping};
+    if (!call_sign_in(&p->c.call, door->logins, team->key.token, NULL)) {
+        return;
+    }
+    if (team->senders > 0) {
+        take_checks(p);
+    } else {
+        call_send(&p->c.call, &show, on_topic);
+    }
+}
+
+void rocketmq_checks_turn(const struct rocketmq_config *door)
+{
+    rocketmq_teams_poll(begin, door);
+}

@@ -1,0 +1,58 @@
+/* producers.h: the producers that have a Telemetry stream open to this gateway, by topic.
+ *
+ * A producer belongs to a topic if its settings name the topic or it has sent to it. The
+ * producers of one topic that use one login are a team. The gateway takes checks for a team
+ * with that login (checks.h), so the cluster decides who may see an undecided message.
+ *
+ * None of this has to survive: clients open their stream again and repeat their settings. */
+#ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_PRODUCERS_H
+#define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_PRODUCERS_H
+
+#include "broker/gateway/doors/rocketmq/call.h"
+#include "proto/access_key.h"
+#include "proto/limits.h"
+
+#define HASH_NONFATAL_OOM 1
+#include <uthash.h>
+
+struct team_member;
+
+struct team {
+    struct {
+        char topic[LIMIT_QUEUE_NAME + 1];
+        char token[ACCESS_KEY_SECRET_BYTES]; /* "": the gateway's own login */
+    } key;
+    struct team_member *members; /* the newest first */
+    uint32_t senders;            /* members that have sent a transactional message */
+    const bool *stopping;        /* the gateway is stopping */
+    bool polling;                /* it is kept until rocketmq_team_rest */
+    int64_t poll_at_ms;          /* monotonic; without meaning while it is polling */
+    UT_hash_handle hh;
+};
+
+/* Identifies the client of this call in a stored message; 0: it has no id. */
+uint32_t rocketmq_producer_id(const struct rocketmq_call *c);
+
+/* This Telemetry call has the settings of a producer. */
+void rocketmq_producers_add(struct rocketmq_call *c, const Rmq__Publishing *publishing);
+/* The client of this call has sent to the topic. */
+void rocketmq_producers_sent(const struct rocketmq_call *c, struct slice topic,
+                             bool transactional);
+/* The client of this call terminates. */
+void rocketmq_producers_forget(const struct rocketmq_call *c);
+/* For grpc_config.closed. */
+void rocketmq_producers_closed(void *producer);
+
+/* The stream of `sender` if it is a member, else that of the member whose `turn` it is.
+ * Members that do not read their stream are left out. NULL: there is nobody to ask. */
+struct grpc_call *rocketmq_team_choose(const struct team *team, uint32_t sender,
+                                       uint64_t turn);
+/* Call `start` for each team whose time has come, with `polling` set. */
+void rocketmq_teams_poll(void (*start)(const void *ctx, struct team *team),
+                         const void *ctx);
+/* Its poll has ended. Frees the team if it has no members. */
+void rocketmq_team_rest(struct team *team, int64_t pause_ms);
+/* The monotonic time of the next poll; INT64_MAX: none. */
+int64_t rocketmq_teams_wake_ms(void);
+
+#endif
