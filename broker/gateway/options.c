@@ -36,8 +36,8 @@ static const char *const usages[] = {
 static const struct option_item signals[] = {
     {"SIGTERM", "drain if there is a load balancer, finish pending requests, and exit"},
     {"SIGINT", "finish pending requests, and exit"},
-    {"SIGHUP", "read tls-cert, tls-key and push-allow again"},
-    {"SIGUSR1", "answer beanstalkd's put with DRAINING until a restart"},
+    {"SIGHUP", "reload tls-cert, tls-key and push-allow"},
+    {"SIGUSR1", "reject beanstalkd's put with DRAINING until a restart"},
     {0},
 };
 

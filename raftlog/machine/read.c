@@ -728,7 +728,7 @@ static void refuse_key(struct machine *m, const struct queue *q, struct slice ke
     refuse_printable(key, shown);
     if (to == NULL) {
         (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "key",
-                     "no message of this %s carries the key %s", queue_noun(q), shown);
+                     "no message in this %s has the key %s", queue_noun(q), shown);
         return;
     }
     error->gone = GONE_DEAD_LETTERED;

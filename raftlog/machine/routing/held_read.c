@@ -33,7 +33,7 @@ static void list_prepared(struct machine *m, const struct queue *q,
 
     if (at >= STATES) {
         (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
-                     "this cursor is not from an answer to such a request");
+                     "the cursor is not valid for this request");
         return;
     }
     if (op->cursor.len > 1) {

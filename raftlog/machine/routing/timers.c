@@ -64,7 +64,7 @@ int check_topic_modify(struct machine *m, const struct op_topic_modify *op,
     }
     if (op->cursor.data != NULL && op->cursor.len != 8) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
-                      "this cursor is not from an answer to such a request");
+                      "the cursor is not valid for this request");
     }
     if (queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS) == NULL) {
         return refuse(&m->arena, error, HF_E_MESSAGE_NOT_FOUND,
