@@ -17,7 +17,7 @@ type Result struct {
 	ID ID
 	// Due is when a sent message becomes or became ready.
 	Due time.Time
-	// Copies is the number of queues that received a published message.
+	// Copies is the number of queues that have the message.
 	Copies int
 	// Duplicate reports that an earlier attempt, or a message with the same dedup id, was stored.
 	Duplicate bool
@@ -157,7 +157,11 @@ func (p *producer) request(ctx context.Context, g *gate, to destination, entries
 	}
 	results := make([]Result, 0, len(entries))
 	for _, r := range sent.Results {
-		results = append(results, Result{ID: r.ID, Due: r.Due, Duplicate: r.Duplicate, Err: entryError(r.Status, r.ErrorDetail)})
+		result := Result{ID: r.ID, Due: r.Due, Duplicate: r.Duplicate, Err: entryError(r.Status, r.ErrorDetail)}
+		if result.Err == nil {
+			result.Copies = 1
+		}
+		results = append(results, result)
 	}
 	for _, r := range published.Results {
 		err := entryError(r.Status, r.ErrorDetail)

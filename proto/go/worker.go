@@ -196,7 +196,9 @@ func (w *worker) handle(j *job) {
 		if value := recover(); value != nil {
 			stack := string(debug.Stack())
 			err = fmt.Errorf("panic: %v\n\n%s", value, stack)
-			w.log.Error("holdfast: the handler panicked", "panic", value, "stack", stack)
+			if ctx.Err() != nil { // otherwise judge logs it
+				w.log.Error("holdfast: the handler panicked", "panic", value, "stack", stack)
+			}
 		}
 		o := w.judge(j, err, context.Cause(ctx))
 		cancel(nil)

@@ -120,7 +120,7 @@ follow()
 receipt=""
 follow README.md 5
 deploy/local-cluster start --dir build/quickstart >/dev/null
-PATH=$PWD/build:$PATH HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir build/quickstart) follow docs/recipes.md 7
+PATH=$PWD/build:$PATH HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir build/quickstart) follow docs/recipes.md 8
 follow docs/tutorial.md 20
 [ ! -e build/quickstart ] || die "build/quickstart is still there"
 rm out

@@ -148,9 +148,8 @@ class Failed(unittest.TestCase):
         self.assertEqual(len(self.q.call("FAILED_LIST", by_error=True)["errors"]), 2)
 
     def test_the_commands_of_the_manual(self):
-        page = pathlib.Path("docs/troubleshooting.md").read_text()
+        page = pathlib.Path("docs/troubleshooting.md").read_text().replace(":7403/", f":{PORT}/")
         prelude = 'curl() { command curl --fail -H "Authorization: Bearer $HOLDFAST_TOKEN" "$@"; }\n'
-        environment = {**os.environ, "URL": f"http://127.0.0.1:{PORT}"}
 
         def general(text):
             return re.sub(r"[0-9a-f]{32}|\d{4}-[-\d]+[ T][\d:.]+|\d+ m?s ago", "", text).split()
@@ -158,8 +157,6 @@ class Failed(unittest.TestCase):
         steps = re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", page, re.MULTILINE)
         self.assertGreater(len(steps), 5)
         for command, expected in steps:
-            done = subprocess.run(
-                ["bash", "-c", prelude + command], env=environment, capture_output=True, text=True, check=True
-            )
+            done = subprocess.run(["bash", "-c", prelude + command], capture_output=True, text=True, check=True)
             if expected:
                 self.assertEqual(general(done.stdout), general(expected), command)
