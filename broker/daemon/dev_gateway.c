@@ -86,7 +86,9 @@ pid_t dev_gateway_start(struct config *config)
     char path[PATH_MAX];
     char allow[FILE_BYTES];
     char secret[FILE_BYTES];
-    char *argv[14] = {path, "--cluster", config->advertise, "--http-listen",
+    char mns_cert[FILE_BYTES];
+    char mns_key[FILE_BYTES];
+    char *argv[19] = {path, "--cluster", config->advertise, "--http-listen",
                       config->gateway_listen};
     char **more = argv + 5;
     pid_t parent = getpid();
@@ -116,6 +118,13 @@ pid_t dev_gateway_start(struct config *config)
         *more++ = allow;
         *more++ = "--push-secret-file";
         *more++ = secret;
+        (void)snprintf(mns_cert, sizeof mns_cert, "%s/mns-cert.pem", config->data);
+        (void)snprintf(mns_key, sizeof mns_key, "%s/mns-key.pem", config->data);
+        *more++ = "--mns-signing-cert";
+        *more++ = mns_cert;
+        *more++ = "--mns-signing-key";
+        *more++ = mns_key;
+        *more++ = "--mns-signing-create";
     }
     gateway = fork();
     if (gateway == 0) {

@@ -23,6 +23,7 @@ struct gateway {
     struct port ports[PORTS];
     struct logins *logins;
     struct pusher *pusher;
+    struct mns_key *mns_key; /* NULL: none */
     struct console *console;
     struct visitors visitors;
     struct gateway_metrics metrics;

@@ -15,6 +15,7 @@
 #include "broker/gateway/net/http.h"
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/ports.h"
+#include "broker/gateway/push/mns_key.h"
 #include "broker/gateway/push/pusher.h"
 #include "proto/host_port.h"
 
@@ -79,6 +80,34 @@ static bool is_cluster_on_loopback(const char *cluster)
     return true;
 }
 
+/* Endpoints fetch the certificate from the public URL, or else from the HTTP port. */
+static bool open_mns_key(struct gateway *g, struct config_error *error)
+{
+    const struct gateway_options *o = &g->options;
+    const struct mns_key_config config = {.cert_path = o->mns_signing_cert,
+                                          .key_path = o->mns_signing_key,
+                                          .create = o->mns_signing_create};
+    const bool proxied = o->proxy.host[0] != '\0';
+    char url[3 * PROXY_NAME_BYTES];
+
+    if (config.key_path == NULL) {
+        return true;
+    }
+    if (!proxied && (strncmp(o->http_listen, "0.0.0.0:", 8) == 0 ||
+                     strncmp(o->http_listen, "[::]:", 5) == 0)) {
+        *error = (struct config_error){
+            .what = "option mns-signing-cert",
+            .why = "endpoints cannot fetch it from the wildcard address of http-listen",
+            .remedy = "set public-url"};
+        return false;
+    }
+    (void)snprintf(url, sizeof url, "http%s://%.255s%s",
+                   (proxied ? o->proxy.secure : o->tls_cert != NULL) ? "s" : "",
+                   proxied ? o->proxy.host : o->http_listen, o->proxy.path);
+    g->mns_key = mns_key_open(&config, url, error);
+    return g->mns_key != NULL;
+}
+
 /* Push takes its share of the file descriptors from the ports. */
 static struct pusher *open_pusher(struct gateway *g, struct config_error *error)
 {
@@ -89,6 +118,7 @@ static struct pusher *open_pusher(struct gateway *g, struct config_error *error)
         .logins = g->logins,
         .allow_path = o->push_allow,
         .key_secret = o->push_secret_file != NULL ? o->push_secret : o->key_secret,
+        .mns_key = g->mns_key,
         .has_no_login = o->auth && o->token[0] == '\0',
         .listen = {o->http_listen, o->grpc_listen, o->beanstalk_listen},
         .requests_max = share < PUSH_REQUESTS_MAX ? share : PUSH_REQUESTS_MAX};
@@ -128,7 +158,7 @@ static int start(struct gateway *g, struct hf_options *login)
         log_fatal(unusable.what, unusable.why, unusable.remedy);
         return EXIT_WRONG_OPTIONS;
     }
-    g->pusher = open_pusher(g, &unusable);
+    g->pusher = open_mns_key(g, &unusable) ? open_pusher(g, &unusable) : NULL;
     if (g->pusher == NULL) {
         log_fatal(unusable.what, unusable.why, unusable.remedy);
         return EXIT_WRONG_OPTIONS;
@@ -166,6 +196,7 @@ static void shut_down(struct gateway *g)
     pusher_abort(g->pusher);
     logins_close(g->logins);
     pusher_close(g->pusher);
+    mns_key_close(g->mns_key);
     ports_close(g);
     net_done(&g->net);
     server_tls_unload();

@@ -237,6 +237,12 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
                   "set the certificate and its key together");
         return OPTIONS_WRONG;
     }
+    if ((o->mns_signing_cert == NULL) != (o->mns_signing_key == NULL) ||
+        (o->mns_signing_create && o->mns_signing_key == NULL)) {
+        log_fatal("options mns-signing-cert and mns-signing-key",
+                  "one of them is missing", "set both");
+        return OPTIONS_WRONG;
+    }
     return read_secret("token-file", o->token_file, o->token) &&
                    read_secret("key-secret-file", o->key_secret_file, o->key_secret) &&
                    read_secret("push-secret-file", o->push_secret_file,

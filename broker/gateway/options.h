@@ -74,13 +74,23 @@
       "used instead of key-secret-file to sign pushes; it does not turn on access "    \
       "keys",                                                                          \
       .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
+    X(const char *, mns_signing_cert, "mns-signing-cert", PATH,                        \
+      "the certificate that MNS endpoints check signatures with, in PEM; the same on " \
+      "all gateways",                                                                  \
+      .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
+    X(const char *, mns_signing_key, "mns-signing-key", PATH,                          \
+      "the RSA key of mns-signing-cert; not readable by others",                       \
+      .placeholder = "FILE", .low = 1, .high = OPTION_STRING_MAX)                      \
+    X(bool, mns_signing_create, "mns-signing-create", FLAG,                            \
+      "create these two files if they are missing when first needed; for development", \
+      .initial = "no")                                                                 \
     X(const char *, allow_origin, "allow-origin", TEXT,                                \
       "let web pages of these origins call the HTTP API, SQS and MNS (CORS); * "       \
       "allows all, and needs auth",                                                    \
       .placeholder = "ORIGIN,...", .low = 1, .high = OPTION_STRING_MAX)                \
     X(const char *, public_url, "public-url", TEXT,                                    \
       "the URL under which a proxy publishes http-listen, with or without a path; "    \
-      "used in queue URLs and to check signatures",                                    \
+      "used in queue and certificate URLs, and to check signatures",                   \
       .placeholder = "URL", .low = 1, .high = OPTION_STRING_MAX)                       \
     X(const char *, trusted_proxies, "trusted-proxies", TEXT,                          \
       "addresses or networks of the HTTP proxies whose X-Forwarded-For, "              \

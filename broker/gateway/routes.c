@@ -9,6 +9,8 @@
 #include "broker/gateway/doors/sqs/sqs.h"
 #include "broker/gateway/health.h"
 #include "broker/gateway/net/http_cors.h"
+#include "broker/gateway/push/mns_key.h"
+#include "broker/gateway/push/pusher.h"
 
 #include <string.h>
 #include <strings.h>
@@ -43,10 +45,44 @@ static bool reject_forged(const struct gateway *g, struct http_request *request)
     return true;
 }
 
+static bool permits_endpoint(void *pusher, struct slice queue, const char *url,
+                             char *why, size_t size)
+{
+    return pusher_permits_mns(pusher, queue, url, why, size);
+}
+
 static void handle_mns(struct gateway *g, struct http_request *request)
 {
+    const struct mns_endpoints endpoints = {permits_endpoint, g->pusher};
+
     if (!reject_forged(g, request)) {
-        mns_handle(g->logins, g->options.key_secret, token_of(g, request), request);
+        mns_handle(g->logins, g->options.key_secret, token_of(g, request), &endpoints,
+                   request);
+    }
+}
+
+static bool claims_certificate(const struct http_request *request)
+{
+    return strncmp(request->path, MNS_KEY_PATH, strlen(MNS_KEY_PATH)) == 0;
+}
+
+/* It is public: the endpoints of MNS subscriptions have no login. */
+static void handle_certificate(struct gateway *g, struct http_request *request)
+{
+    const struct slice pem = mns_key_certificate(g->mns_key, request->path);
+    struct op_buffer body = {0};
+
+    if (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0) {
+        http_add_header(request, "Allow", "GET, HEAD");
+        http_answer_text(request, 405, "a certificate can only be read");
+    } else if (pem.len == 0) {
+        http_answer_text(
+            request, 404,
+            "this is not the gateway's mns-signing-cert, which must be the "
+            "same on all gateways");
+    } else {
+        op_buffer_append(&body, pem.data, pem.len);
+        http_answer(request, 200, "application/x-pem-file", &body);
     }
 }
 
@@ -107,6 +143,7 @@ static const struct route {
     /* Renders a rejection by the port itself. NULL: as the HTTP API does. */
     void (*reject)(struct http_request *request, const struct op_error *error);
 } routes[] = {{"health", DOOR_NONE, health_claims, health_handle, NULL},
+              {"certificate", DOOR_NONE, claims_certificate, handle_certificate, NULL},
               {"mns", DOOR_mns, mns_claims, handle_mns, mns_reject},
               {"console", DOOR_NONE, console_claims, handle_console, NULL},
               {"sqs", DOOR_sqs, sqs_claims, handle_sqs, sqs_reject},

@@ -95,6 +95,7 @@ struct hf_consumer {
     void (*on_ready)(void *ctx, struct hf_consumer *consumer);
     bool in_probe; /* on_message is called for one */
     bool in_last_try;
+    const struct op_message *in_message; /* only with a push target */
     bool closing;
     bool closed; /* by its owner: to be freed */
 };
@@ -509,6 +510,10 @@ static void begin(struct held *h)
     c->count[h->state]++;
     c->in_probe = h->probe;
     c->in_last_try = h->last_try;
+    if (c->subscription.push_version != 0) {
+        c->in_message = ((struct client_answer *)answer->messages)->reply.subscribe.messages +
+                        (h->message - answer->messages->items);
+    }
     outcome = call_on_message(c, h->message);
     if (outcome != HF_OUTCOME_LATER && is_held(c, h)) {
         settle(h, outcome, NULL);
@@ -1027,6 +1032,11 @@ bool client_consumer_is_busy(const struct hf_consumer *c)
 bool client_consumer_is_last_try(const struct hf_consumer *c)
 {
     return c->in_last_try;
+}
+
+const struct op_message *client_consumer_received(const struct hf_consumer *c)
+{
+    return c->in_message;
 }
 
 bool client_consumer_is_probe(const struct hf_consumer *c)

@@ -17,6 +17,10 @@ bool client_consumer_is_probe(const struct hf_consumer *consumer);
 /* Inside on_message: would a failure reach the queue's max_failures? */
 bool client_consumer_is_last_try(const struct hf_consumer *consumer);
 
+/* Inside on_message: the message as the cluster sent it, with the fields that hf_message lacks. */
+struct op_message;
+const struct op_message *client_consumer_received(const struct hf_consumer *consumer);
+
 /* hf_consumer_settle_entry with two more fields of SETTLE. */
 struct client_settlement {
     enum hf_outcome outcome;

@@ -118,6 +118,9 @@ add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/com
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh "cluster;full" 300)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh cluster 300)
 add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh "cluster;full" 300)
+set(endpoints ${CMAKE_SOURCE_DIR}/tests/doors/mns/endpoints.py)
+add_cluster_test(mns_endpoints "${endpoints};Subscriptions;Development" cluster 400)
+add_cluster_test(mns_endpoints_client "${endpoints};Client" "cluster;full" 300)
 # Filter expressions, and consumer groups when space is short.
 add_cluster_test(filters ${CMAKE_SOURCE_DIR}/tests/cluster/filters.py cluster 300)
 # The rules of RocketMQ, and a day of its clients.

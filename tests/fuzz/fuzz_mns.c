@@ -13,6 +13,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/fake_cluster.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define ARENA_BYTES (4u << 20)
@@ -37,7 +38,9 @@ static const struct {
               {"GET", "/topics/news/subscriptions/s"},
               {"DELETE", "/topics/news/subscriptions/s"},
               {"GET", "/topics/news/subscriptions"},
-              {"GET", "/"}};
+              {"GET", "/"},
+              {"PUT", "/topics/news/subscriptions/new"},
+              {"DELETE", "/topics/news/subscriptions/new"}};
 
 static struct scene {
     const char *parameter;
@@ -171,7 +174,8 @@ static void answer(const struct op_request *request, call_done_fn done, void *ct
     switch (request->op) {
     case OP_QUEUE_SHOW:
     case OP_QUEUE_LIST:
-        reply.queue_list = (struct op_queue_list_reply){&queue, 1, true};
+        reply.queue_list =
+            (struct op_queue_list_reply){&queue, scene.calls < 4, scene.calls < 4};
         break;
     case OP_TOPIC_SHOW:
     case OP_TOPIC_LIST:
@@ -214,6 +218,15 @@ static void fake_cluster(const struct op_request *request, call_done_fn done, vo
     }
 }
 
+static bool permits(void *ctx, struct slice queue, const char *url, char *why,
+                    size_t size)
+{
+    (void)ctx;
+    CHECK(queue.len <= LIMIT_QUEUE_NAME);
+    (void)snprintf(why, size, "%s", url);
+    return (scene.says & 128) == 0;
+}
+
 static void run(const uint8_t *data, size_t size, size_t arena_bytes)
 {
     struct http_request request = {.target = "/queues/mail?x=y"};
@@ -238,7 +251,8 @@ static void run(const uint8_t *data, size_t size, size_t arena_bytes)
     arena_init(&request.arena, arena_bytes);
     request.body = scene.body;
     mns_handle((struct logins *)(uintptr_t)&scene,
-               (scene.says & 64) != 0 ? "secret" : "", NULL, &request);
+               (scene.says & 64) != 0 ? "secret" : "", NULL,
+               &(struct mns_endpoints){permits, NULL}, &request);
     CHECK(scene.answers == 1);
     arena_done(&request.arena);
     free(parameter);

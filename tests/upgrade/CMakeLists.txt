@@ -64,6 +64,9 @@ foreach(release ${releases})
     upgrade_test(upgrade_clients_${version} 300 2
                  ${CMAKE_CURRENT_SOURCE_DIR}/clients.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER})
     upgrade_test(upgrade_gateway_${version} 180 1 ${CMAKE_CURRENT_SOURCE_DIR}/gateway.sh ${CMAKE_BINARY_DIR})
+    if(level LESS 4)
+        upgrade_test(upgrade_mns_${version} 180 1 ${CMAKE_SOURCE_DIR}/tests/doors/mns/endpoints.py OldNodes)
+    endif()
     upgrade_test(upgrade_replay_${version} 900 1 ${CMAKE_CURRENT_SOURCE_DIR}/replay.sh ${CMAKE_BINARY_DIR} 25 3000)
     upgrade_test(upgrade_replay_long_${version} 3600 1
                  ${CMAKE_CURRENT_SOURCE_DIR}/replay.sh ${CMAKE_BINARY_DIR} 1000 3000)

@@ -248,9 +248,11 @@ static int send_request(struct push_delivery *d, const struct hf_message *m)
     struct pusher *p = d->feed->target->pusher;
     const struct push_source source = {
         .message = m,
+        .received = client_consumer_received(d->feed->consumer),
         .settings = &route->settings,
         .url = &route->url,
         .keys = &route->keys,
+        .mns_key = route->mns_key,
         .more_headers = route->line->headers,
         .last_try = client_consumer_is_last_try(d->feed->consumer),
         .now_ms = cluster_ms(d->feed)};

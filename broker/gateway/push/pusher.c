@@ -39,6 +39,7 @@ struct pusher *pusher_open(const struct pusher_config *config,
     p->config = *config;
     p->permit.path = config->allow_path;
     p->permit.key_secret = config->key_secret;
+    p->permit.mns_key = config->mns_key;
     p->resolver.loop = config->loop;
     p->own.resolver = &p->resolver;
     choose_name(p);

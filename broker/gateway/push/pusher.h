@@ -7,6 +7,7 @@
 #include "broker/gateway/push/history.h"
 
 struct logins;
+struct mns_key;
 struct pusher;
 struct uv_loop_s;
 
@@ -14,10 +15,11 @@ struct uv_loop_s;
 struct pusher_config {
     struct uv_loop_s *loop;
     struct logins *logins;
-    const char *allow_path; /* NULL: push nothing, and tell the cluster why */
-    const char *key_secret; /* "": only unsigned targets are delivered */
-    bool shows_secrets;     /* tell the cluster the signing secrets, for development */
-    bool has_no_login;      /* the cluster would reject the gateway's own requests */
+    const char *allow_path;  /* NULL: push nothing, and tell the cluster why */
+    const char *key_secret;  /* "": only unsigned targets are delivered */
+    struct mns_key *mns_key; /* borrowed; NULL: only unsigned MNS formats */
+    bool shows_secrets;      /* tell the cluster the signing secrets, for development */
+    bool has_no_login;       /* the cluster would reject the gateway's own requests */
     const char
         *listen[3];      /* the gateway's addresses, the HTTP port's first; or "off" */
     size_t requests_max; /* open at once; each needs a file descriptor */
@@ -42,6 +44,12 @@ void pusher_abort(struct pusher *p);
 /* After a stop: is a request open or a message being settled? After an abort this is true for
  * at most a second. */
 bool pusher_is_busy(const struct pusher *p);
+
+/* Would this gateway deliver the queue to the URL in a format of MNS? If not, `why` gets a
+ * sentence that names the option to change. The addresses of a host name are checked only when
+ * the gateway connects. */
+bool pusher_permits_mns(struct pusher *p, struct slice queue, const char *url,
+                        char *why, size_t size);
 
 /* The name under which this gateway reports to the cluster. */
 const char *pusher_name(const struct pusher *p);

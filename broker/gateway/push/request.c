@@ -3,6 +3,7 @@
 
 #include "broker/gateway/call/http_sign.h"
 #include "broker/gateway/push/headers.h"
+#include "broker/gateway/push/mns_request.h"
 #include "broker/message/text.h"
 #include "proto/check.h"
 #include "proto/client/client.h"
@@ -195,6 +196,9 @@ static void write_cloudevent(const struct push_source *from, struct push_request
 static const push_format_fn formats[] = {
     [PUSH_FORMAT_RAW] = write_raw,
     [PUSH_FORMAT_CLOUDEVENTS] = write_cloudevent,
+    [PUSH_FORMAT_MNS_XML] = push_write_mns,
+    [PUSH_FORMAT_MNS_JSON] = push_write_mns,
+    [PUSH_FORMAT_MNS_SIMPLIFIED] = push_write_mns,
 };
 
 bool push_format_is_known(enum push_format format)
@@ -222,7 +226,10 @@ static void add_message_headers(const struct push_source *from,
     if (from->last_try) {
         push_header_add_number(headers, "Holdfast-Last-Try", 1);
     }
-    add_attributes(m, headers);
+    /* MNS takes messages whose properties would not fit into the headers. */
+    if (!push_format_is_mns(from->settings->format)) {
+        add_attributes(m, headers);
+    }
     add_trace(m, headers);
 }
 

@@ -9,6 +9,7 @@
 #include "broker/gateway/push/url.h"
 #include "proto/status.h" /* before holdfast.h, which then leaves its copy out */
 #include "proto/holdfast.h"
+#include "proto/op.h"
 #include "proto/push_settings.h"
 
 #define PUSH_HEADERS_BYTES_MAX 8192u
@@ -16,10 +17,12 @@
 /* What a request is built from. All of it is borrowed. */
 struct push_source {
     const struct hf_message *message;
+    const struct op_message *received; /* the same, as the cluster sent it */
     const struct push_settings *settings;
     const struct parsed_url *url;
     const struct push_keys *keys;
-    struct slice more_headers; /* of the allow-list's line */
+    const struct mns_key *mns_key; /* NULL: no signature of MNS */
+    struct slice more_headers;     /* of the allow-list's line */
     bool last_try;
     int64_t now_ms; /* cluster time */
 };

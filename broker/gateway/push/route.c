@@ -1,11 +1,27 @@
 /* route.c: see route.h. */
 #include "broker/gateway/push/route.h"
 
+#include "broker/gateway/push/mns_key.h"
+#include "broker/gateway/push/mns_request.h"
 #include "proto/push_secret.h"
 
 #include <stdlib.h>
 
 _Static_assert(PUSH_SECRET_BYTES == SECRET_HASH_BYTES, "a secret is a key of sign.h");
+
+const char *push_route_mns_problem(const struct push_permit *permit,
+                                   const struct allow_line *line)
+{
+    if (push_mns_clashes(line->headers)) {
+        return "the headers= file of its --push-allow line has Authorization or "
+               "another "
+               "header of MNS; use a line without that file";
+    }
+    return mns_key_prepare(permit->mns_key)
+               ? NULL
+               : "it has no key to sign MNS notifications; start it with "
+                 "--mns-signing-cert FILE and --mns-signing-key FILE";
+}
 
 /* Set r->line, or write why there is none. */
 static void choose_line(struct push_route *r, struct slice queue,
@@ -30,6 +46,12 @@ static void choose_line(struct push_route *r, struct slice queue,
             why, size, "no line of %.256s permits it; add: ", permit->path);
 
         allow_line_suggest(queue, &r->url, why + len, size - len);
+    } else if (!r->settings.is_unsigned && push_format_is_mns(r->settings.format)) {
+        problem = push_route_mns_problem(permit, line);
+        (void)snprintf(why, size, "%s", problem != NULL ? problem : "");
+        r->line = problem == NULL ? line : NULL;
+        r->mns_key = permit->mns_key;
+        r->keys.sign = permit->key_secret[0] != '\0'; /* the RSA signature is enough */
     } else if (r->keys.sign && permit->key_secret[0] == '\0') {
         (void)snprintf(
             why, size,

@@ -93,7 +93,8 @@ static const char *read_parts(struct parsed_url *u)
     } else {
         u->secure = strcmp(scheme, "https") == 0;
         u->port = (uint16_t)strtoul(port, NULL, 10);
-        u->has_query = has_part(u->handle, CURLUPART_QUERY);
+        u->has_query =
+            curl_url_get(u->handle, CURLUPART_QUERY, &u->query, 0) == CURLUE_OK;
         why = u->port == 0 ? "its port is 0" : copy_host(u, host);
     }
     curl_free(scheme);
@@ -133,6 +134,7 @@ const char *parsed_url_init(struct parsed_url *u, const char *text, bool with_us
 void parsed_url_done(struct parsed_url *u)
 {
     curl_free(u->path);
+    curl_free(u->query);
     curl_url_cleanup(u->handle);
     *u = (struct parsed_url){0};
 }

@@ -14,6 +14,7 @@ struct parsed_url {
     uint16_t port;
     char *path; /* as it is sent; begins with a slash */
     bool has_query;
+    char *query; /* without the question mark; NULL unless has_query */
 };
 
 /* Returns NULL, or what is wrong with the text: it is not http or https, or it has a user, a

@@ -2,6 +2,7 @@
  *
  * The canonical form has the queue and the settings that differ from the defaults. The secret
  * and the state of the circuit breaker are not definitions. */
+#include "broker/base/mns_queue.h"
 #include "broker/tool/definitions/tool_settings.h"
 #include "proto/push_settings.h"
 #include "proto/push_url.h"
@@ -152,7 +153,7 @@ static json_t *write_target(struct definitions *d, const char *id, json_t *value
 static bool covers_target(struct definitions *d, const char *id, json_t *value)
 {
     (void)value;
-    return definitions_in_prefix(d, id);
+    return definitions_in_prefix(d, id) && mns_queue_prefix_len(slice_text(id)) == 0;
 }
 
 const struct kind kind_push = {

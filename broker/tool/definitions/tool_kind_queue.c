@@ -3,6 +3,7 @@
  * The canonical form lists the attributes that differ from the defaults. An entry of the
  * file means what `queue create` would make of it: the defaults, then the ordinary
  * policies, then the entry, then the overriding policies. */
+#include "broker/base/mns_queue.h"
 #include "broker/tool/definitions/tool_labels.h"
 #include "broker/tool/definitions/tool_settings.h"
 #include "proto/push_settings.h"
@@ -103,12 +104,13 @@ static bool is_group_dead_letters(const char *name)
 }
 
 /* A group's `dead_letter` may have been changed, but the gateway has created its own. */
-bool queue_is_of_rocketmq(struct definitions *d, const char *name)
+bool queue_is_of_gateway(struct definitions *d, const char *name)
 {
     const char *group = strrchr(name, ':');
 
     return group != NULL &&
-           (queue_is_held(name) || is_group_dead_letters(name) ||
+           (queue_is_held(name) || mns_queue_prefix_len(slice_text(name)) > 0 ||
+            is_group_dead_letters(name) ||
             is_group_dead_letters(target_of(existing(d, name))) ||
             existing(d, arena_print(&d->arena, "%.*sdlq%s", namespace_length(name),
                                     name, group)) != NULL);
@@ -133,7 +135,7 @@ static bool is_tube(struct definitions *d, const json_t *queue)
 static bool covers_queue(struct definitions *d, const char *id, json_t *value)
 {
     return definitions_in_prefix(d, id) && !is_tube(d, value) &&
-           !queue_is_of_rocketmq(d, id);
+           !queue_is_of_gateway(d, id);
 }
 
 /* Does another object or a `dead_letter` name it? Then an export needs it. */

@@ -84,7 +84,7 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
 
         json_object_set_new(subscription, "labels", labels_of_reply(one));
         definitions_have(d, KIND_SUBSCRIPTION, name, subscription);
-        if (queue_is_of_rocketmq(d, definitions_text(one, "queue"))) {
+        if (queue_is_of_gateway(d, definitions_text(one, "queue"))) {
             json_object_set(d->gateway_topics, name, json_true());
         }
     }
@@ -331,7 +331,7 @@ static json_t *write_subscription(struct definitions *d, const char *id, json_t 
 static bool covers_subscription(struct definitions *d, const char *id, json_t *value)
 {
     (void)id;
-    return !queue_is_of_rocketmq(d, definitions_text(value, "queue"));
+    return !queue_is_of_gateway(d, definitions_text(value, "queue"));
 }
 
 const struct kind kind_subscription = {

@@ -59,7 +59,8 @@ bool queue_check_reference(struct definitions *d, const struct object *o,
                            const char *field, const char *name);
 /* Does it hold a topic's messages for the first RocketMQ group? It is not exported. */
 bool queue_is_held(const char *name);
-/* Is it that, or the queue or dead-letter queue of a RocketMQ group? These are not pruned. */
-bool queue_is_of_rocketmq(struct definitions *d, const char *name);
+/* Is it that, the queue or dead-letter queue of a RocketMQ group, or the queue of an MNS
+ * subscription with an HTTP endpoint? These are not pruned. */
+bool queue_is_of_gateway(struct definitions *d, const char *name);
 
 #endif

@@ -62,12 +62,13 @@ int notice_find(struct machine *m, struct slice topic, uint32_t queue,
 {
     struct slice labels = topic_subscription_labels(m, queue, topic);
     struct op_buffer map = {0};
-    struct found format, name;
+    struct found format, name, pushed;
 
     *out = (struct slice){0};
     if (!find_text(labels, "mns.format", &format) ||
         (!slice_equal(format.text, slice_text("XML")) &&
-         !slice_equal(format.text, slice_text("JSON")))) {
+         !slice_equal(format.text, slice_text("JSON")) &&
+         !find_text(labels, "mns.pushed", &pushed))) {
         return HF_OK;
     }
     if (!find_text(labels, "mns.name", &name)) {

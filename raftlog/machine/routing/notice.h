@@ -3,7 +3,8 @@
  * The gateway wraps the body in XML or JSON when it delivers the message. That must not
  * depend on who receives it or when, so from level 4 on a copy stores what its subscription
  * asked for at the publish: a msgpack map of the texts `format`, `topic` and `name`. They
- * come from the subscription's labels `mns.format` and `mns.name`.
+ * come from the subscription's labels `mns.format` and `mns.name`. With the label `mns.pushed`
+ * plain bodies have one too, because the request to an HTTP endpoint names both.
  *
  * The gateway also names the topic in the attribute `MNS.Topic`. For a copy from before
  * level 4, that attribute leads to the subscription as it is now. */

@@ -478,7 +478,7 @@ def subscriptions_are_kept_with_their_fields(mns):
     assert [one["SubscriptionName"] for one in page] == ["r", "s"]
     assert [mns("DELETE", "/topics/fields/subscriptions/s")[0] for _ in range(2)] == [204, 204]
     refused("SubscriptionNotExist", mns, "GET", "/topics/fields/subscriptions/s")
-    endpoint = {"Endpoint": "http://127.0.0.1/notify"}
+    endpoint = {"Endpoint": "mail:directmail:ann@example.org"}
     refused("EndpointInvalid", mns, "PUT", "/topics/fields/subscriptions/h", "Subscription", endpoint)
 
 

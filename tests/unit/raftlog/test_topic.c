@@ -471,6 +471,7 @@ static void labels_are_kept_with_topics_and_subscriptions(void **state)
 
 #define FROM_MNS slice_text("\x81\xa9MNS.Topic\xa1t")
 #define PLAIN    "\x81\xa6" "format\xaaSIMPLIFIED"
+#define PUSHED   "\x83\xa6" "format\xaaSIMPLIFIED\xa5topic\xa1t\xa4name\xa1s"
 #define AS_XML   "\x83\xa6" "format\xa3XML\xa5topic\xa1t\xa4name\xa1s"
 #define AS_JSON  "\x83\xa6" "format\xa4JSON\xa5topic\xa1t\xa4name\xa1s"
 
@@ -507,6 +508,22 @@ static void a_notice_is_fixed_at_the_publish(void **state)
     expect_notices(r, "plain", AS_XML, PLAIN);
     assert_int_equal(ask(r, OP_TOPIC_DELETE, "t", "force", NULL)->error.status, HF_OK);
     expect_notices(r, "a", PLAIN, AS_JSON);
+}
+
+static void a_pushed_copy_names_its_subscription_from_level_4(void **state)
+{
+    const struct op_send_entry entry = {.body = slice_text("x")};
+    struct rig *r = *state;
+
+    rig_level(r, 3);
+    topic_with(r, "t", "a", NULL, NULL);
+    assert_int_equal(label(r, "t", "a", "mns.name", "s"), HF_OK);
+    assert_int_equal(label(r, "t", "a", "mns.format", "SIMPLIFIED"), HF_OK);
+    assert_int_equal(label(r, "t", "a", "mns.pushed", "yes"), HF_OK);
+    assert_int_equal(publish_entry(r, "t", &entry)->queues, 1);
+    rig_level(r, 4);
+    assert_int_equal(publish_entry(r, "t", &entry)->queues, 1);
+    expect_notices(r, "a", "", PUSHED);
 }
 
 static void an_older_dead_letter_has_the_notice_of_its_first_queue(void **state)
@@ -766,6 +783,7 @@ int main(void)
         T(lists_are_in_the_order_of_names),
         T(labels_are_kept_with_topics_and_subscriptions),
         T(a_notice_is_fixed_at_the_publish),
+        T(a_pushed_copy_names_its_subscription_from_level_4),
         T(an_older_dead_letter_has_the_notice_of_its_first_queue),
         T(the_name_of_the_topic_makes_no_message_too_large),
         T(a_subscription_begins_with_its_labels),

@@ -11,10 +11,6 @@
 #include <string.h>
 #include <strings.h>
 
-/* No trailing slash: clients cannot parse an error that has one. */
-#define NAMESPACE "http://mns.aliyuncs.com/doc/v1"
-#define VERSION   "2015-06-06"
-
 /* ---- answers ---- */
 
 static void end(struct mns_call *c, unsigned code, const char *id,
@@ -22,16 +18,8 @@ static void end(struct mns_call *c, unsigned code, const char *id,
 {
     call_close(&c->call);
     http_add_header(c->call.http, "x-mns-request-id", id);
-    http_add_header(c->call.http, "x-mns-version", VERSION);
+    http_add_header(c->call.http, "x-mns-version", MNS_VERSION);
     http_answer(c->call.http, code, "text/xml", body);
-}
-
-static void request_id(char id[MNS_ID_BYTES])
-{
-    uint64_t number[2];
-
-    unique_number(number);
-    mns_id((struct message_id){.high = number[0], .low = number[1]}, id);
 }
 
 void mns_done(struct mns_call *c, unsigned code)
@@ -54,15 +42,8 @@ void mns_answer(struct mns_call *c, unsigned code, struct op_buffer *body)
         call_refuse_memory(&c->call);
         return;
     }
-    request_id(id);
+    mns_request_id(id);
     end(c, code, id, body);
-}
-
-void mns_open(struct op_buffer *body, const char *name)
-{
-    xml_raw(body, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<");
-    xml_raw(body, name);
-    xml_raw(body, " xmlns=\"" NAMESPACE "\">");
 }
 
 void mns_refuse(struct mns_call *c, const struct mns_refusal *r)
@@ -75,7 +56,7 @@ void mns_refuse(struct mns_call *c, const struct mns_refusal *r)
     if (c->call.arena->failed) { /* the request may only seem to be wrong */
         r = &no_memory;
     }
-    request_id(id);
+    mns_request_id(id);
     mns_open(&body, "Error");
     xml_text(&body, "Code", slice_text(mns_fault_code(r->fault)));
     xml_text(&body, "Message", slice_text(r->message));
@@ -169,19 +150,7 @@ bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
     return true;
 }
 
-/* ---- texts and names ---- */
-
-struct slice mns_text(struct mns_call *c, struct slice body)
-{
-    char *text;
-
-    if (xml_holds(body)) {
-        return body;
-    }
-    text = arena_get(c->call.arena, BASE64_BYTES(body.len));
-    return text != NULL ? slice_of(text, encoding_to_base64(body, text))
-                        : slice_text("");
-}
+/* ---- names ---- */
 
 const char *mns_url(struct mns_call *c, const char *kind, struct slice name)
 {
@@ -204,22 +173,4 @@ const char *mns_subscription_url(struct mns_call *c, struct slice name)
     return arena_print(c->call.arena, "%s/subscriptions/%.*s",
                        mns_url(c, "topics", c->name), (int)name.len,
                        (const char *)name.data);
-}
-
-static void raise_case(char *text)
-{
-    for (; *text != '\0'; text++) {
-        *text = (char)toupper((unsigned char)*text);
-    }
-}
-
-void mns_id(struct message_id id, char out[MNS_ID_BYTES])
-{
-    (void)snprintf(out, MNS_ID_BYTES, "%016" PRIX64 "%016" PRIX64, id.high, id.low);
-}
-
-void mns_md5(struct slice text, char out[MNS_ID_BYTES])
-{
-    md5_write(text, out);
-    raise_case(out);
 }

@@ -4,11 +4,14 @@
 
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/mns/fault.h"
+#include "broker/gateway/doors/mns/mns.h"
+#include "broker/gateway/codec/mns_document.h"
 #include "broker/gateway/codec/xml.h"
 #include "broker/gateway/net/http.h"
 
 struct mns_call {
     struct call call;
+    struct mns_endpoints endpoints;
     const struct xml *input;   /* the root of the body; NULL without a body */
     struct slice name;         /* queue or topic; absent in a listing */
     struct slice subscription; /* absent in a listing */
@@ -25,9 +28,6 @@ void mns_refuse_with(struct mns_call *c, enum mns_fault fault, const char *forma
 void mns_refuse_error(void *ctx, const struct op_error *error);
 void mns_answer_empty(void *ctx, const struct op_reply *reply);
 
-/* Begin a document: `name` is its root, with the namespace that clients look for. */
-void mns_open(struct op_buffer *body, const char *name);
-
 /* A query parameter, matched without regard to case; absent if it is missing.
  * When memory is short it is absent too, and the call will end with that error. */
 struct slice mns_parameter(struct mns_call *c, const char *name);
@@ -35,17 +35,9 @@ struct slice mns_parameter(struct mns_call *c, const char *name);
 bool mns_number(struct slice text, const char *name, int64_t low, int64_t high,
                 int64_t *out, struct mns_refusal *refusal);
 
-/* The bytes themselves, or their base64 if XML cannot carry them. */
-struct slice mns_text(struct mns_call *c, struct slice body);
-
 /* "http://HOST/queues/NAME", where `kind` is "queues" or "topics". In the arena. */
 const char *mns_url(struct mns_call *c, const char *kind, struct slice name);
 /* The URL of a subscription of this call's topic. */
 const char *mns_subscription_url(struct mns_call *c, struct slice name);
-
-/* The id of a message, and the MD5 of a text, as 32 upper-case digits. */
-#define MNS_ID_BYTES 33u
-void mns_id(struct message_id id, char out[MNS_ID_BYTES]);
-void mns_md5(struct slice text, char out[MNS_ID_BYTES]);
 
 #endif

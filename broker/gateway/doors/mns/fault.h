@@ -48,7 +48,7 @@ enum mns_fault {
 
 struct mns_refusal {
     enum mns_fault fault;
-    char message[256];
+    char message[512];
 };
 
 const char *mns_fault_code(enum mns_fault fault);

@@ -319,7 +319,7 @@ void mns_reject(struct http_request *http, const struct op_error *error)
 }
 
 void mns_handle(struct logins *logins, const char *key_secret, const char *token,
-                struct http_request *http)
+                const struct mns_endpoints *endpoints, struct http_request *http)
 {
     struct mns_call *c = call_open_http(http, sizeof *c, mns_refuse_error);
     char key[ACCESS_KEY_SECRET_BYTES] = "";
@@ -330,6 +330,7 @@ void mns_handle(struct logins *logins, const char *key_secret, const char *token
     if (c == NULL) {
         return;
     }
+    c->endpoints = *endpoints;
     route = read_request(c, &refusal);
     if (route == NULL || !mns_signature_check(c, key_secret, key, &refusal)) {
         mns_refuse(c, &refusal);

@@ -13,18 +13,9 @@
 #define NOTICE_NAME     "mns.name"
 #define NOTICE_FORMAT   "mns.format"
 #define NOTICE_STRATEGY "mns.strategy"
-#define NOTICE_SINCE    "mns.since" /* ms */
+#define NOTICE_SINCE    "mns.since"  /* ms */
+#define NOTICE_PUSHED   "mns.pushed" /* it has an HTTP endpoint */
 
-enum notice_format { NOTICE_SIMPLIFIED, NOTICE_XML, NOTICE_JSON };
-
-struct notice {
-    enum notice_format format;
-    struct slice topic;
-    struct slice subscription; /* its name */
-};
-
-/* What the cluster reports with a message. */
-void mns_notice_read(struct slice reported, struct notice *out);
 /* What the subscription of this queue says. */
 void mns_notice_find(const struct op_topic_info *topic, struct slice queue,
                      struct notice *out);

@@ -1,11 +1,13 @@
 /* queues.c: make, change, show, delete and list queues.
  *
  *     create --there, with other attributes--> show: equal in what was asked for? */
+#include "broker/base/mns_queue.h"
 #include "broker/gateway/doors/mns/listing.h"
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/codec/pairs.h"
 #include "proto/limits.h"
 
+#include <stdio.h>
 #include <string.h>
 
 struct setting {
@@ -177,40 +179,84 @@ void mns_queue_show(struct mns_call *c)
     call_send(&c->call, &request, shown);
 }
 
-static void listed(void *ctx, const struct op_reply *reply)
+/* The queues of HTTP subscriptions are hidden, so a page may take several requests. */
+struct page {
+    struct listing asked;
+    struct op_buffer body;
+    int64_t count;
+    char shown[LIMIT_QUEUE_NAME + 1]; /* the last queue in the body */
+    char seen[LIMIT_QUEUE_NAME + 1];  /* the last one in a reply */
+};
+
+/* False: the page is full. */
+static bool add_to_page(struct mns_call *c, struct page *p,
+                        const struct op_queue_info *queue)
+{
+    (void)snprintf(p->seen, sizeof p->seen, "%.*s", (int)queue->name.len,
+                   (const char *)queue->name.data);
+    if (mns_queue_prefix_len(queue->name) > 0) {
+        return true;
+    }
+    if (p->count++ == p->asked.limit) {
+        xml_text(&p->body, "NextMarker", slice_text(p->shown));
+        return false;
+    }
+    xml_open(&p->body, "Queue");
+    xml_text(&p->body, "QueueURL", slice_text(mns_url(c, "queues", queue->name)));
+    if (p->asked.whole) {
+        write_queue(queue, &p->body);
+    }
+    xml_close(&p->body, "Queue");
+    memcpy(p->shown, p->seen, sizeof p->shown);
+    return true;
+}
+
+static void ask_for_queues(struct mns_call *c, struct slice after, int64_t limit);
+
+static void listed(void *ctx, const struct op_error *error,
+                   const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
-    const struct op_queue_list_reply *list = &reply->queue_list;
-    const struct listing *l = c->state;
-    struct op_buffer body = {0};
+    struct page *p = c->state;
+    bool has_room = true;
 
-    mns_open(&body, "Queues");
-    for (uint32_t i = 0; i < list->count; i++) {
-        xml_open(&body, "Queue");
-        xml_text(&body, "QueueURL",
-                 slice_text(mns_url(c, "queues", list->queues[i].name)));
-        if (l->whole) {
-            write_queue(&list->queues[i], &body);
-        }
-        xml_close(&body, "Queue");
+    if (reply == NULL) {
+        op_buffer_done(&p->body);
+        call_refuse(&c->call, error);
+        return;
     }
-    if (list->more) {
-        xml_text(&body, "NextMarker", list->queues[list->count - 1].name);
+    for (uint32_t i = 0; i < reply->queue_list.count && has_room; i++) {
+        has_room = add_to_page(c, p, &reply->queue_list.queues[i]);
     }
-    xml_close(&body, "Queues");
-    mns_answer(c, 200, &body);
+    if (has_room && reply->queue_list.more) {
+        ask_for_queues(c, slice_text(p->seen), LIMIT_LIST);
+    } else {
+        struct op_buffer body = p->body; /* the response frees the page */
+
+        xml_close(&body, "Queues");
+        mns_answer(c, 200, &body);
+    }
+}
+
+static void ask_for_queues(struct mns_call *c, struct slice after, int64_t limit)
+{
+    const struct page *p = c->state;
+    const struct op_request request = {
+        .op = OP_QUEUE_LIST,
+        .queue_list = {.prefix = p->asked.prefix,
+                       .after = after,
+                       .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST}};
+
+    call_try(&c->call, &request, listed, c);
 }
 
 void mns_queue_list(struct mns_call *c)
 {
-    struct op_request request = {.op = OP_QUEUE_LIST};
-    struct listing *l = call_alloc(&c->call, sizeof *l);
+    struct page *p = call_alloc(&c->call, sizeof *p);
 
-    if (l == NULL || !mns_listing_read(c, l)) {
-        return;
+    if (p != NULL && mns_listing_read(c, &p->asked)) {
+        c->state = p;
+        mns_open(&p->body, "Queues");
+        ask_for_queues(c, p->asked.after, p->asked.limit + 1);
     }
-    c->state = l;
-    request.queue_list = (struct op_queue_list){
-        .prefix = l->prefix, .after = l->after, .limit = (uint32_t)l->limit};
-    call_send(&c->call, &request, listed);
 }

@@ -1,4 +1,4 @@
-/* subscriptions.c: subscribe queues to a topic, change, show, end and list that.
+/* subscriptions.c: subscribe queues and HTTP endpoints to a topic, change, show, end and list that.
  *
  * MNS knows a subscription by a name, Holdfast by its queue: the name is a label of it, as
  * the format of notices is (notice.h). One that was made without this door has the name of
@@ -8,7 +8,10 @@
  *                  `-- the name is there: with the same fields?
  *
  * From level 4 on the queue subscribes with its labels, so that no publish finds it without
- * its format. They are set again because nodes of 0.2.0 ignore that field. */
+ * its format. They are set again because nodes of 0.2.0 ignore that field.
+ *
+ * An HTTP endpoint first gets a queue of its own (endpoint.h). */
+#include "broker/gateway/doors/mns/endpoint.h"
 #include "broker/gateway/doors/mns/listing.h"
 #include "broker/gateway/doors/mns/notice.h"
 #include "broker/gateway/doors/mns/operations.h"
@@ -29,10 +32,11 @@ struct subscription {
     struct slice queue;
     struct slice filter;
     struct slice format;   /* XML, JSON or SIMPLIFIED */
-    struct slice strategy; /* kept, and told again */
-    struct slice endpoint; /* the same; empty: made without this door */
+    struct slice strategy; /* has no effect on a queue */
+    struct slice endpoint; /* empty: made without this door */
     int64_t since_ms;
     /* While it is stored: */
+    struct endpoint *http; /* NULL: the endpoint is a queue */
     struct slice labels;
     bool with_labels;
     call_reply_fn done;
@@ -61,6 +65,15 @@ static struct subscription read_stored(const struct op_subscription *s)
     (void)mns_number(label_of(s, NOTICE_SINCE, (struct slice){0}), "", 0, INT64_MAX,
                      &out.since_ms, &ignored);
     return out;
+}
+
+/* Was its queue created for an HTTP endpoint? Labels alone must not get a queue deleted. */
+static bool is_pushed(const struct mns_call *c, const struct op_subscription *s)
+{
+    char name[MNS_QUEUE_BYTES];
+
+    return label_of(s, NOTICE_PUSHED, (struct slice){0}).len > 0 &&
+           slice_equal(s->queue, mns_queue_name(c->name, c->subscription, name));
 }
 
 /* By its name; NULL: there is none. */
@@ -150,7 +163,8 @@ static bool read_fields(const struct mns_call *c, struct subscription *s,
 static bool is_same(const struct subscription *a, const struct subscription *b)
 {
     return slice_equal(a->queue, b->queue) && slice_equal(a->filter, b->filter) &&
-           slice_equal(a->format, b->format) && slice_equal(a->strategy, b->strategy);
+           slice_equal(a->format, b->format) && slice_equal(a->strategy, b->strategy) &&
+           (b->http == NULL || slice_equal(a->endpoint, b->endpoint));
 }
 
 /* ---- store ---- */
@@ -177,6 +191,8 @@ static void on_stored(void *ctx, const struct op_error *error,
 
     if (reply != NULL) {
         call_send(&c->call, &request, s->done);
+    } else if (s->http != NULL) {
+        endpoint_abandon(s->http, error);
     } else if (error->status == HF_E_UNSUPPORTED && s->with_labels) {
         s->with_labels = false; /* the cluster is below level 4 */
         subscribe(c);
@@ -207,22 +223,49 @@ static void store(struct mns_call *c, const struct subscription *s, call_reply_f
     if (kept == NULL) {
         return;
     }
-    *kept = (struct subscription){
-        .queue = s->queue, .filter = s->filter, .with_labels = true, .done = done};
+    *kept = (struct subscription){.queue = s->queue,
+                                  .filter = s->filter,
+                                  .http = s->http,
+                                  .with_labels = true,
+                                  .done = done};
     pairs_text(&labels, NOTICE_NAME, c->subscription);
     pairs_text(&labels, NOTICE_FORMAT, s->format);
     pairs_text(&labels, NOTICE_STRATEGY, s->strategy);
     pairs_text(&labels, ENDPOINT_LABEL, s->endpoint);
     pairs_text(&labels, NOTICE_SINCE,
                slice_text(arena_print(c->call.arena, "%" PRId64, s->since_ms)));
-    if (call_keep_pairs(&c->call, &labels, &kept->labels) &&
-        call_keep(&c->call, &kept->queue) && call_keep(&c->call, &kept->filter)) {
-        c->state = kept;
+    if (s->http != NULL) {
+        pairs_text(&labels, NOTICE_PUSHED, slice_text("yes"));
+    }
+    if (!call_keep_pairs(&c->call, &labels, &kept->labels) ||
+        !call_keep(&c->call, &kept->queue) || !call_keep(&c->call, &kept->filter)) {
+        return;
+    }
+    c->state = kept;
+    if (s->http != NULL && s->http->opened != NULL) {
+        endpoint_open(s->http);
+    } else {
         subscribe(c);
     }
 }
 
 /* ---- subscribe ---- */
+
+/* False: the call was refused. */
+static bool want_http(struct mns_call *c, struct subscription *wanted)
+{
+    struct endpoint *e = endpoint_new(c);
+
+    if (e == NULL || !endpoint_check(e, wanted->endpoint)) {
+        return false;
+    }
+    e->format = wanted->format;
+    e->strategy = wanted->strategy;
+    e->opened = subscribe;
+    wanted->queue = e->queue;
+    wanted->http = e;
+    return true;
+}
 
 static void topic_shown(void *ctx, const struct op_reply *reply)
 {
@@ -243,6 +286,9 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
         mns_refuse(c, &refusal);
         return;
     }
+    if (endpoint_is_http(wanted.endpoint) && !want_http(c, &wanted)) {
+        return;
+    }
     for (uint32_t i = 0; i < topic->subscription_count && there == NULL; i++) {
         const struct op_subscription *s = &topic->subscriptions[i];
 
@@ -255,7 +301,8 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
         }
     }
     stored = there != NULL ? read_stored(there) : wanted;
-    if (there == NULL || label_of(there, NOTICE_NAME, (struct slice){0}).len == 0) {
+    if (there == NULL || (wanted.http == NULL &&
+                          label_of(there, NOTICE_NAME, (struct slice){0}).len == 0)) {
         store(c, &wanted, subscribed);
     } else if (is_same(&stored, &wanted)) {
         http_add_header(c->call.http, "Location",
@@ -270,9 +317,11 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
 
 void mns_subscribe(struct mns_call *c)
 {
-    if (!op_queue_name_valid(queue_of(xml_find_text(c->input, "Endpoint")))) {
+    const struct slice endpoint = xml_find_text(c->input, "Endpoint");
+
+    if (!endpoint_is_http(endpoint) && !op_queue_name_valid(queue_of(endpoint))) {
         mns_refuse_with(c, MNS_FAULT_ENDPOINT,
-                        "the Endpoint must be a queue: "
+                        "the Endpoint must be an http:// or https:// URL, or a queue: "
                         "acs:mns:REGION:ACCOUNT:queues/NAME");
         return;
     }
@@ -283,6 +332,33 @@ void mns_subscribe(struct mns_call *c)
         return;
     }
     show_topic(c, topic_shown);
+}
+
+static void http_changed(void *ctx, const struct op_reply *reply)
+{
+    const struct mns_call *c = ctx;
+    const struct subscription *s = c->state;
+
+    (void)reply;
+    endpoint_change(s->http);
+}
+
+static void change_http(struct mns_call *c, struct subscription *wanted)
+{
+    const struct slice endpoint = xml_find_text(c->input, "Endpoint");
+
+    if (endpoint.len > 0 && !slice_equal(endpoint, wanted->endpoint)) {
+        mns_refuse_with(
+            c, MNS_FAULT_ARGUMENT,
+            "the Endpoint cannot be changed: unsubscribe, and subscribe again");
+        return;
+    }
+    wanted->http = endpoint_new(c);
+    if (wanted->http != NULL) {
+        wanted->http->format = xml_find_text(c->input, "NotifyContentFormat");
+        wanted->http->strategy = xml_find_text(c->input, "NotifyStrategy");
+        store(c, wanted, http_changed);
+    }
 }
 
 static void change_shown(void *ctx, const struct op_reply *reply)
@@ -300,6 +376,8 @@ static void change_shown(void *ctx, const struct op_reply *reply)
     wanted = read_stored(there);
     if (!read_fields(c, &wanted, &refusal)) {
         mns_refuse(c, &refusal);
+    } else if (is_pushed(c, there)) {
+        change_http(c, &wanted);
     } else {
         store(c, &wanted, mns_answer_empty);
     }
@@ -320,8 +398,8 @@ static void ending_shown(void *ctx, const struct op_reply *reply)
     struct op_request request = {.op = OP_TOPIC_UNSUBSCRIBE,
                                  .topic_unsubscribe.topic = c->name};
 
-    if (there == NULL) {
-        mns_done(c, 204);
+    if (there == NULL || is_pushed(c, there)) {
+        endpoint_delete(c, there != NULL);
         return;
     }
     request.topic_unsubscribe.queue = there->queue;
@@ -344,7 +422,7 @@ static void write_subscription(struct mns_call *c, const struct op_subscription 
 
     xml_text(body, "SubscriptionName", label_of(there, NOTICE_NAME, there->queue));
     xml_text(body, "TopicName", c->name);
-    xml_text(body, "TopicOwner", slice_text("holdfast"));
+    xml_text(body, "TopicOwner", slice_text(MNS_OWNER));
     if (s.endpoint.len == 0) {
         s.endpoint =
             slice_text(arena_print(c->call.arena, "acs:mns:0:0" QUEUES "%.*s",

@@ -2,6 +2,7 @@
  *
  * A topic has one setting of its own in MNS, the largest message; queues decide that here,
  * so it is kept as a label, and told again. */
+#include "broker/gateway/doors/mns/endpoint.h"
 #include "broker/gateway/doors/mns/listing.h"
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/codec/pairs.h"
@@ -144,12 +145,19 @@ void mns_topic_change(struct mns_call *c)
 
 /* ---- delete, show, list ---- */
 
+/* Also if it was gone already: the first attempt may have been interrupted. */
+static void deleted(void *ctx, const struct op_reply *reply)
+{
+    (void)reply;
+    endpoint_delete_all(ctx);
+}
+
 void mns_topic_delete(struct mns_call *c)
 {
     struct op_request request = {.op = OP_TOPIC_DELETE,
                                  .topic_delete = {.topic = c->name, .force = true}};
 
-    call_expect(&c->call, &request, HF_E_NOT_FOUND, mns_answer_empty);
+    call_expect(&c->call, &request, HF_E_NOT_FOUND, deleted);
 }
 
 static void write_topic(const struct op_topic_info *topic, struct op_buffer *body)
