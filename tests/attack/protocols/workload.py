@@ -156,8 +156,9 @@ class Worker(Actor):
     def settle(self, kind, delivery, receipt):
         result, fields = self.call(kind, self.queue, receipt)
         events.append(Event(kind, self.queue, delivery.name, lease=delivery.lease, **fields))
-        if self.protocol is Beanstalk and fields["outcome"] != UNKNOWN:
-            delivery.revocable = False  # its connection was still open
+        still_held = kind == "extend" and fields["outcome"] == OK
+        if self.protocol is Beanstalk and fields["outcome"] != UNKNOWN and not still_held:
+            delivery.revocable = False  # its connection was open until the lease ended
         return result, fields["outcome"]
 
 

@@ -53,6 +53,7 @@ static struct {
     bool serving;
     bool may_read;
     bool hands_over;
+    bool disk_critical;
     bool disk_low;
     int64_t now_ms;
     int64_t clock_ms;
@@ -226,6 +227,12 @@ bool raftlog_disk_low(const struct raftlog *r)
 {
     (void)r;
     return fake.disk_low;
+}
+
+bool raftlog_disk_critical(const struct raftlog *r)
+{
+    (void)r;
+    return fake.disk_critical;
 }
 
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
@@ -441,6 +448,108 @@ uint32_t machine_topic_subscriptions(struct machine *m, struct slice name)
     (void)m;
     (void)name;
     return fake.topic_subscriptions;
+}
+
+/* No topic holds messages here: see tests/cluster/held.py. */
+bool machine_find_checks(struct machine *m, struct slice topic, struct machine_queue *out)
+{
+    (void)m;
+    (void)topic;
+    (void)out;
+    return false;
+}
+
+bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key)
+{
+    (void)m;
+    (void)topic;
+    (void)key;
+    return false;
+}
+
+int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
+                           struct arena *arena, struct op_tx *tx, struct op_error *error)
+{
+    (void)m;
+    (void)op;
+    (void)arena;
+    (void)tx;
+    return error->status = HF_E_NOT_FOUND;
+}
+
+/* There are no push targets, redrives or expendable messages either. */
+bool machine_may_push(struct machine *m, uint32_t queue, uint64_t version)
+{
+    (void)m;
+    (void)queue;
+    (void)version;
+    return true;
+}
+
+uint64_t machine_push_version(const struct machine *m, uint32_t queue)
+{
+    (void)m;
+    (void)queue;
+    return 0;
+}
+
+bool machine_find_push_target(struct machine *m, struct slice queue,
+                              struct machine_push_target *out)
+{
+    (void)m;
+    (void)queue;
+    (void)out;
+    return false;
+}
+
+void machine_each_push_target(struct machine *m,
+                              void (*each)(void *ctx, struct slice queue,
+                                           const struct machine_push_target *target),
+                              void *ctx)
+{
+    (void)m;
+    (void)each;
+    (void)ctx;
+}
+
+void machine_push_list(struct machine *m, const struct op_push_list *op, int64_t now_ms,
+                       struct arena *arena, struct op_reply *reply)
+{
+    (void)m;
+    (void)op;
+    (void)now_ms;
+    (void)arena;
+    (void)reply;
+}
+
+void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
+                          struct arena *arena, struct op_reply *reply)
+{
+    (void)m;
+    (void)op;
+    (void)arena;
+    (void)reply;
+}
+
+bool machine_redrive_origins(struct machine *m, struct slice source, struct slice filter,
+                             bool (*allows)(const void *ctx, struct slice queue),
+                             const void *ctx)
+{
+    (void)m;
+    (void)source;
+    (void)filter;
+    (void)allows;
+    (void)ctx;
+    return true;
+}
+
+bool machine_find_expendable(struct machine *m, uint64_t bytes,
+                             struct machine_expendable *out)
+{
+    (void)m;
+    (void)bytes;
+    (void)out;
+    return false;
 }
 
 /* What depends on level 4 is tested with real nodes, in tests/clients/cases/heartbeats.py. */

@@ -55,7 +55,8 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
 {
     const char *name = topic != NULL ? topic->name : "";
     const char *space = space_of(c, topic);
-    bool dead = strncmp(name, NAMES_DEAD_TOPIC, strlen(NAMES_DEAD_TOPIC)) == 0;
+    bool dead =
+        topic != NULL && strncmp(name, NAMES_DEAD_TOPIC, strlen(NAMES_DEAD_TOPIC)) == 0;
 
     *out = (struct names){0};
     if (dead) {
