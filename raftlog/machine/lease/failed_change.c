@@ -34,7 +34,7 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
     if (pause_holds(m, q, PAUSE_SEND)) {
         return "the queue is paused for sending";
     }
-    if ((int64_t)f->slot.bytes > q->config.value[QUEUE_max_message_bytes]) {
+    if (f->slot.bytes > queue_size_limit(q)) {
         return "it is larger than the queue's max_message_bytes";
     }
     if (queue_is_full(q, f->slot.bytes)) {

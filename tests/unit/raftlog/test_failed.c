@@ -76,6 +76,30 @@ static void old_dead_letters_are_counted_after_a_restart(void **state)
     assert_int_equal(rig_stats(r, "dead")->dead_held, 10);
 }
 
+/* Such a message is larger than any max_message_bytes. */
+static void the_largest_message_can_be_retried(void **state)
+{
+    static char body[LIMIT_MESSAGE_BYTES];
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = slice_of(body, sizeof body),
+                                  .counted_bytes = sizeof body};
+    const struct op_request send = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
+    const struct op_request retry = {
+        .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
+
+    rig_level(r, 4);
+    create_queues(r);
+    entry.attributes = rig_attribute_text(r, "a", "uncounted");
+    assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES), HF_OK);
+    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+    reject(r, slice_text("too large to handle"));
+    assert_int_equal(rig_peek(r, "dead", MESSAGE_READY, 1)->messages[0].body.len,
+                     sizeof body);
+    assert_int_equal(rig_apply(r, &retry)->failed.count, 1);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
 
 int main(void)
@@ -83,6 +107,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(errors_are_long_from_level_4_on),
         T(old_dead_letters_are_counted_after_a_restart),
+        T(the_largest_message_can_be_retried),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
