@@ -256,11 +256,11 @@ static int hint_at_sources(struct selection *s)
     if (answer->reply.queue_list.count == 1 &&
         answer->reply.queue_list.queues[0].dead_held > 0) {
         (void)fflush(stdout); /* a failed write shows in ferror at the end */
-        format_print(
-            stderr,
-            "holdfast: failed list: %s holds dead letters of other queues (%" PRIu64
-            "): name the queue in which they failed\n",
-            s->t->words[0], answer->reply.queue_list.queues[0].dead_held);
+        format_print(stderr,
+                     "holdfast: %s: %s holds dead letters of other queues (%" PRIu64
+                     "): name the queue in which they failed\n",
+                     s->t->command->name, s->t->words[0],
+                     answer->reply.queue_list.queues[0].dead_held);
     }
     client_answer_free(answer);
     return TOOL_DONE;
@@ -388,6 +388,9 @@ static int change(struct tool *t, enum op_code op, const char *done)
                              (json_int_t)sum.skipped));
     } else {
         printf("%" PRIu64 " %s\n", sum.count, done);
+    }
+    if (sum.count == 0 && !t->json) {
+        rc = hint_at_sources(&s);
     }
     if (sum.skipped > 0) {
         (void)fflush(stdout); /* a failed write shows in ferror at the end */

@@ -82,6 +82,7 @@ bool tool_near_queue(const struct tool *t, const char *sentence, char out[NEAR_N
     struct hf_options options;
     struct hf_error ignored;
     char name[NEAR_NAME];
+    const char *end;
     size_t len;
     bool found;
 
@@ -89,7 +90,8 @@ bool tool_near_queue(const struct tool *t, const char *sentence, char out[NEAR_N
         return false;
     }
     sentence += sizeof none - 1;
-    len = strcspn(sentence, ":");
+    end = strstr(sentence, ": "); /* a name may have colons, but no spaces */
+    len = end != NULL ? (size_t)(end - sentence) : strlen(sentence);
     if (len == 0 || len >= sizeof name) {
         return false;
     }

@@ -73,7 +73,8 @@ static void print_published(const struct tool *t, const struct hf_publish_result
         return;
     }
     if (when_due(t)) {
-        printf("%s held until it is due%s\n", id, r->duplicate ? " (was published before)" : "");
+        /* The first one may have been routed or cancelled since. */
+        printf("%s %s\n", id, r->duplicate ? "was published before" : "held until it is due");
         return;
     }
     printf("%s to %u queue%s%s\n", id, r->queues, r->queues == 1 ? "" : "s",

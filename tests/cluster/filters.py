@@ -128,6 +128,7 @@ class Space(unittest.TestCase):
             self.wait_until_kept_is_below(QUOTA_MIB * 3 // 4 + 3)
         self.assertEqual(consume("orders:idle"), ["unconsumed"])
         self.assertEqual(api("replay", queue="audit", **{"from": 0})["count"], 1)
+        self.assertIn("did you mean orders:mail?", tool("group reset orders mial --to 0", code=1))
         kept = json.loads(tool("group reset orders mail --to 0 --json"))["replayed"]
         self.assertGreater(kept, QUOTA_MIB // 4)
         self.assertEqual(consume("orders:mail")[0][:3], f"{MESSAGES - kept:03}")

@@ -42,6 +42,7 @@ class Failed(unittest.TestCase):
         self.assertEqual(self.counts(), (6, 1, 6))
         self.assertEqual(lines("stats", q.name)[0]["dead"], 6)
         self.assertIn("dead letters of other queues (6)", holdfast("failed", "list", self.dead.name).stderr)
+        self.assertIn("name the queue in which", holdfast("failed", "retry", self.dead.name, "--all").stderr)
         self.assertEqual(errors(q), {"timeout": 4, "bad": 1, "": 1})
         error_id = q.call("FAILED_LIST", by_error=True)["errors"][0]["error_id"]
         for error in "timeout", error_id:
