@@ -145,6 +145,14 @@ static bool is_there(struct machine *m, struct queue *q, struct once *once)
     }
 }
 
+/* A producer that tries its transaction again must get a message that it can commit. */
+static bool is_rolled_back(struct machine *m, const struct queue *q, uint64_t id)
+{
+    uint32_t mark;
+
+    return (q->flags & QUEUE_PREPARED) != 0 && gone_find(m, id, &mark) == GONE_ROLLED_BACK;
+}
+
 static enum once_kind decide(struct machine *m, struct queue *q, struct once *once)
 {
     switch (q->config.value[QUEUE_dedup_mode]) {
@@ -159,7 +167,8 @@ static enum once_kind decide(struct machine *m, struct queue *q, struct once *on
         if (m->level >= 2 && once->id < q->floor_id) {
             return ONCE_NEW; /* it was sent before a purge */
         }
-        return once->sent_ms + q->config.value[QUEUE_dedup_window] > m->now_ms
+        return once->sent_ms + q->config.value[QUEUE_dedup_window] > m->now_ms &&
+                       !is_rolled_back(m, q, once->id)
                    ? ONCE_DUPLICATE
                    : ONCE_NEW;
     }

@@ -2,7 +2,7 @@
  *
  * What an id does is decided by the queue's attributes as they are now:
  *   window      a repeat within dedup_window of the first send is a duplicate, whatever
- *               became of that message
+ *               became of that message; only the rollback of a prepared message frees its id
  *   until_done  a repeat is a duplicate as long as the message stands in the queue
  *   replace     a repeat becomes the content of the message, as long as that is READY
  *               or SCHEDULED

@@ -157,6 +157,9 @@ bool model_hold_timer(struct model *m, struct model_topic *t,
 static void leave(struct model *m, struct model_held *h, enum gone_reason why)
 {
     h->state = MESSAGE_DELETED;
+    if (why == GONE_ROLLED_BACK) {
+        h->entry.dedup_id = (struct slice){0};
+    }
     model_remember(m, h->id, why, 0);
 }
 
