@@ -144,6 +144,10 @@ bool raftlog_hands_over(const struct raftlog *r);
 /* Free space is below disk_refuse_bytes, here or on so many voters that the others are no
  * majority, or the store is above its quota: refuse sends with DiskLow. */
 bool raftlog_disk_low(const struct raftlog *r);
+/* Half of the space that was left at that point is used too. Topics must not route held messages,
+ * whose copies would use the rest and stop the node. They may until then, because nothing could be
+ * consumed from a store that is full of timers. */
+bool raftlog_disk_critical(const struct raftlog *r);
 /* How much of the state should be removed to stay well clear of that; usually 0. */
 uint64_t raftlog_excess_bytes(const struct raftlog *r);
 /* Something was removed for that reason. Its pages are free only after a checkpoint, so one

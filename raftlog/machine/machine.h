@@ -97,6 +97,7 @@ struct machine_queue {
     int64_t next_due_ms;
     bool deleted; /* nothing to wait for; fire it while it has a deadline, then it is gone */
     bool prompt; /* a plain message that is sent now can be received at once */
+    bool routes; /* it holds a topic's timers, so firing it takes space */
     bool ends_unused; /* it may be deleted when unused: see machine_queue_use */
     /* With single_active_consumer: who may receive while messages are leased (`held`), and
      * did so last. */

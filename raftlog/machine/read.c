@@ -42,6 +42,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->rate = rate_rule(q);
     out->bucket = q->rate.bucket;
     out->wait_ms = q->config.value[QUEUE_wait];
+    out->routes = (q->flags & (QUEUE_TIMERS | QUEUE_DELETED)) == QUEUE_TIMERS;
     out->ends_unused = unused_is_watched(q);
     out->next_due_ms = due_next_ms(m, q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;

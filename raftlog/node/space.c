@@ -3,6 +3,7 @@
  *   scarce                   the log is cut early, and the data file shrinks sooner
  *   below twice the next     the leader removes expendable acked messages
  *   below disk_refuse_bytes  sends are refused, and leadership goes to a node with room
+ *   halfway to the next      topics stop routing held messages
  *   below disk_stop_bytes    the node stops, while there is still room to do so in order
  *
  * The space between the last two is the reserve. Free pages of the data file take new messages,
@@ -144,6 +145,23 @@ void space_judge(struct raftlog *r)
                   "%.300s",
                   r->disk_free >> 20, r->config.dir);
     }
+}
+
+bool raftlog_disk_critical(const struct raftlog *r)
+{
+    uint64_t unused = r->file_bytes > r->live_bytes ? r->file_bytes - r->live_bytes : 0;
+    uint64_t counted = unused < reserve_bytes(r) / 4 ? unused : reserve_bytes(r) / 4;
+    uint64_t map_room;
+
+    if (!raftlog_disk_low(r)) {
+        return false;
+    }
+    if (!r->disk_low || r->machine == NULL) {
+        return true; /* other nodes are full, and they do not report how full */
+    }
+    map_room = store_room_bytes(machine_store(r->machine));
+    return map_room < (map_room + machine_store_bytes(r->machine)) / 8 ||
+           r->disk_free + counted < r->config.disk_stop_bytes + reserve_bytes(r) / 2;
 }
 
 void raftlog_note_removal(struct raftlog *r)

@@ -12,6 +12,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+import unittest.mock
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -149,6 +150,21 @@ class Held(unittest.TestCase):
             tool(f"topic delete {t}")
             self.assertEqual(waiting.result()["status"], "NotFound")
 
+    def test_a_rollback_frees_the_dedup_id(self):
+        t = self.name
+        self.subscribe()
+        tool(f"topic rollback {t} {rows(f'publish {t} first --prepare --dedup-id d')[0]['id']}")
+        again = rows(f"publish {t} second --prepare --dedup-id d")[0]["id"]
+        tool(f"topic commit {t} {again}")
+        self.assertEqual(rows(f"publish {t} third --prepare --dedup-id d")[0]["id"], again)
+        self.assertEqual(self.bodies(), ["second"])
+
+    def test_the_repeat_of_a_cancelled_timer_is_not_called_held(self):
+        line = f"publish {self.name} x --delay 1h --route-when-due --key k --dedup-id d"
+        self.assertIn("held", tool(line).stdout)
+        tool(f"schedule cancel {self.name} --topic --key k")
+        self.assertNotIn("held", tool(line).stdout)
+
     def test_parked(self):
         t = self.name
         self.subscribe()
@@ -183,6 +199,42 @@ class Held(unittest.TestCase):
             self.assertIn("--prepare", tool(f"publish {self.name} x {flags}", code=2).stderr)
         tool(f"send {self.name} x --prepare", code=2)
         self.assertIn("topic", tool("publish nowhere x --prepare", code=1).stderr)
+
+
+class Space(unittest.TestCase):
+    """One node of its own, whose map cannot hold all the copies at once."""
+
+    TIMERS, QUEUES = 6000, 40
+
+    def setUp(self):
+        folder, line = os.getcwd() + "/small", [ROOT / "deploy/local-cluster"]
+        self.addCleanup(subprocess.check_output, [*line, "stop", "--dir", folder])
+        start = ["start", "--dir", folder, "--nodes", "1", "--build", BUILD, "--", "--map-bytes", "16MiB"]
+        subprocess.check_output([*line, *start])
+        address = subprocess.check_output([*line, "addresses", "--dir", folder], text=True).strip()
+        self.enterContext(unittest.mock.patch.dict(os.environ, HOLDFAST_CLUSTER=address))
+        self.log = Path(folder, "n1/log")
+
+    def fire(self):
+        """Returns the status of a rejection."""
+        done = subprocess.run("holdfast schedule fire t --topic --key k".split(), capture_output=True, text=True)
+        return "".join(re.findall("DiskLow|MessageNotFound", done.stderr))
+
+    def test_timers_wait_for_space(self):
+        queues = [f"q{i}" for i in range(self.QUEUES)]
+        tool("topic create t")
+        prepared = rows("publish t x --prepare")[0]["id"]
+        tool("publish t --lines --delay 1h --route-when-due --key k", stdin="x\n" * self.TIMERS)
+        topic = {"name": "t", "subscriptions": [{"queue": name} for name in queues]}
+        tool("apply -", stdin=json.dumps({"queues": [{"name": name} for name in queues], "topics": [topic]}))
+        self.fire()
+        eventually(lambda: "due timers wait" in self.log.read_text())
+        self.assertGreater(rows("topic show t")[0]["scheduled"], 0)
+        for name in queues[1:]:
+            tool(f"queue delete {name} --force")
+        eventually(lambda: self.fire() == "MessageNotFound")
+        tool(f"topic commit t {prepared}")
+        self.assertEqual(rows("queue show q0")[0]["ready"], self.TIMERS + 1)
 
 
 if __name__ == "__main__":

@@ -160,6 +160,12 @@ bool raftlog_disk_low(const struct raftlog *r)
     return false;
 }
 
+bool raftlog_disk_critical(const struct raftlog *r)
+{
+    (void)r;
+    return false;
+}
+
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
 {
     (void)r;

@@ -238,6 +238,7 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->next_due_ms = seen->next_due_ms;
     q->rate = seen->rate;
     q->bucket = seen->bucket;
+    q->routes = seen->routes;
     q->single = seen->single;
     q->held = seen->held;
     q->stalled = seen->stalled;

@@ -11,11 +11,14 @@
  * A release that lasts longer than a second takes half steps while other queues are in use.
  * It ends about a quarter later, and their clients wait a third less all that time. */
 #include "broker/daemon/leader/leader_inside.h"
+#include "broker/base/log.h"
 #include "proto/check.h"
 
 #define LEADER_FIRE_PER_MS 50  /* messages of a full FIRE, for a round of 1 ms */
 #define LEADER_FIRE_MIN    256 /* but this many at least, and LIMIT_FIRE at most */
 #define LEADER_LONG_MS     1000
+#define LEADER_NO_SPACE_MS 200   /* between two looks at timers that wait for space */
+#define LEADER_WARN_MS     60000 /* between two warnings about them */
 
 struct leader_fire *leader_idle_fire(struct leader *l)
 {
@@ -100,6 +103,22 @@ static void leader_give_way(const struct leader *l, struct leader_fire *fire,
     }
 }
 
+static bool leader_defer_timers(struct leader *l, struct leader_queue *q,
+                                int64_t now_ms)
+{
+    if (!q->routes || !raftlog_disk_critical(l->log)) {
+        return false;
+    }
+    if (now_ms >= l->timers_warn_ms) {
+        l->timers_warn_ms = now_ms + LEADER_WARN_MS;
+        log_line(LOG_WARN, "topic",
+                 "due timers wait because there is no space for their copies: consume "
+                 "messages or add space");
+    }
+    wheel_arm(&l->due, &q->due, now_ms + LEADER_NO_SPACE_MS);
+    return true;
+}
+
 void leader_fire_due(struct leader *l, int64_t now_ms)
 {
     struct leader_fire *fire;
@@ -113,6 +132,9 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
                (item = wheel_pop(&l->due, now_ms)) != NULL) {
             struct leader_queue *q = OWNER(item, struct leader_queue, due);
 
+            if (leader_defer_timers(l, q, now_ms)) {
+                continue;
+            }
             if (fire->count == 0) {
                 fire->limit = leader_fire_limit(now_ms - q->fired_ms);
             }

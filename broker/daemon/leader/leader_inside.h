@@ -16,6 +16,7 @@ struct leader_queue {
     bool deleted;
     bool firing;  /* in a FIRE that is not applied yet */
     bool pending; /* in the list of queues to look at after the next apply */
+    bool routes;  /* see machine_queue */
     bool single;  /* single, held, stalled and active: see machine_queue */
     bool held;
     bool stalled;
@@ -70,6 +71,7 @@ struct leader {
                                       offered something */
     int64_t timer_ms;              /* cluster time for which the timer is set */
     int64_t timer_wake_ms;         /* when it runs, by the monotonic clock */
+    int64_t timers_warn_ms;        /* the next warning that timers wait for space */
     int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
     int64_t wake_ms;     /* cluster time at which paused answers may leave */
     int64_t used_ms;     /* when a queue that is not deleted was touched last */

@@ -717,6 +717,16 @@ static void request_note_settled(struct request *r, const struct op_tx *op)
     }
 }
 
+static bool lacks_space(const struct dispatch *d, const struct op_request *request)
+{
+    bool routes =
+        (request->op == OP_TOPIC_DECIDE && request->topic_decide.kind == DECISION_COMMIT) ||
+        (request->op == OP_TOPIC_MODIFY && request->topic_modify.kind != MODIFY_CANCEL);
+
+    return routes ? raftlog_disk_critical(d->log)
+                  : command_needs_room(request) && raftlog_disk_low(d->log);
+}
+
 static void propose(struct dispatch *d, struct dispatch_session *s,
                     const struct op_request *request, struct slice fields,
                     uint64_t start_ns)
@@ -726,7 +736,7 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
     struct request *r;
     int rc;
 
-    if (command_needs_room(request) && raftlog_disk_low(d->log)) {
+    if (lacks_space(d, request)) {
         struct raftlog_status status;
 
         raftlog_status(d->log, &status);

@@ -308,6 +308,27 @@ static void full_disk_refuses_sends_but_not_acks(void **state)
     assert_int_equal(clients[0].status, HF_OK);
 }
 
+static int decide(enum decision kind, uint64_t id)
+{
+    struct op_request request = {
+        .op = OP_TOPIC_DECIDE,
+        .topic_decide = {.topic = slice_text("t"), .has_id = true, .id = {1, 1}, .kind = kind}};
+
+    ask(&clients[0], &request, id);
+    settle();
+    return clients[0].status;
+}
+
+static void commits_are_rejected_later_than_sends(void **state)
+{
+    (void)state;
+    fake.disk_low = true;
+    assert_int_not_equal(decide(DECISION_COMMIT, 5), HF_E_DISK_LOW);
+    fake.disk_critical = true;
+    assert_int_equal(decide(DECISION_COMMIT, 6), HF_E_DISK_LOW);
+    assert_int_not_equal(decide(DECISION_ROLLBACK, 7), HF_E_DISK_LOW);
+}
+
 static void refused_proposal_is_answered_at_once(void **state)
 {
     (void)state;
@@ -1166,6 +1187,7 @@ int main(void)
         TEST(send_is_answered_when_applied),
         TEST(what_the_machine_refuses_is_not_proposed),
         TEST(full_disk_refuses_sends_but_not_acks),
+        TEST(commits_are_rejected_later_than_sends),
         TEST(refused_proposal_is_answered_at_once),
         TEST(unknown_outcome_is_told_as_such),
         TEST(membership_conflict_carries_its_reason),
