@@ -461,9 +461,9 @@ func (o Ops) PushReport(ctx context.Context, request wire.PushReportRequest) (*w
 
 // TopicPrepare: Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never
 // dropped. A repeat with the same sequence, or within five minutes with the same dedup_id, stores nothing and
-// returns the first id. The request fails as a publish would if a matching subscriber is full or paused, or the
-// message is too large for it. It fails with QueueFull if the topic is at max_held, and with NotFound if the
-// topic does not exist.
+// returns the first id. A rollback frees the dedup_id. The request fails as a publish would if a matching
+// subscriber is full or paused, or the message is too large for it. It fails with QueueFull if the topic is at
+// max_held, and with NotFound if the topic does not exist.
 func (o Ops) TopicPrepare(ctx context.Context, request wire.TopicPrepareRequest) (*wire.TopicPrepareReply, error) {
 	return ask[wire.TopicPrepareReply](ctx, o.client, &request)
 }

@@ -724,9 +724,10 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Held",
         "Prepare a message for a topic",
         "No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat with\n"
-        "the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id. The\n"
-        "request fails as a publish would if a matching subscriber is full or paused, or the message is too large for it. It\n"
-        "fails with QueueFull if the topic is at `max_held`, and with NotFound if the topic does not exist.\n"
+        "the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id. A\n"
+        "rollback frees the `dedup_id`. The request fails as a publish would if a matching subscriber is full or paused, or\n"
+        "the message is too large for it. It fails with QueueFull if the topic is at `max_held`, and with NotFound if the\n"
+        "topic does not exist.\n"
         "\n"
         "Permission: `send` on `topic`.\n",
     },

@@ -571,9 +571,9 @@ public final class Ops {
     /**
      * Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped.
      * A repeat with the same sequence, or within five minutes with the same dedup_id, stores nothing and
-     * returns the first id. The request fails as a publish would if a matching subscriber is full or paused,
-     * or the message is too large for it. It fails with QueueFull if the topic is at max_held, and with
-     * NotFound if the topic does not exist.
+     * returns the first id. A rollback frees the dedup_id. The request fails as a publish would if a matching
+     * subscriber is full or paused, or the message is too large for it. It fails with QueueFull if the topic
+     * is at max_held, and with NotFound if the topic does not exist.
      */
     public Wire.TopicPrepareReply topicPrepare(Wire.TopicPrepareRequest request) {
         return caller.call(request);
