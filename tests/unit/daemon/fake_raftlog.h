@@ -53,7 +53,6 @@ static struct {
     bool serving;
     bool may_read;
     bool hands_over;
-    bool disk_critical;
     bool disk_low;
     int64_t now_ms;
     int64_t clock_ms;
@@ -227,12 +226,6 @@ bool raftlog_disk_low(const struct raftlog *r)
 {
     (void)r;
     return fake.disk_low;
-}
-
-bool raftlog_disk_critical(const struct raftlog *r)
-{
-    (void)r;
-    return fake.disk_critical;
 }
 
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
