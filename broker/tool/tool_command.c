@@ -95,21 +95,22 @@ static const struct tool_flag send_flags[] = {
 static const struct tool_flag publish_flags[] = {
     SEND_FLAGS,
     {"route-when-due", NULL, false,
-     "the topic holds it until --delay or --at; the subscribers of that moment get it"},
-    {"prepare", NULL, false, "the topic holds it until 'topic commit' or 'topic rollback'"},
-    {"check-after", "D", false, "with --prepare: its first check is due after D"},
+     "hold the message in the topic until --delay or --at, and deliver it to the queues "
+     "that are subscribed then"},
+    {"prepare", NULL, false, "hold the message until 'topic commit' or 'topic rollback'"},
+    {"check-after", "DURATION", false, "with --prepare, the time until the first check"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag topic_check_flags[] = {
-    {"max", "N", false, "at most N messages, 1 to 256 (1)"},
-    {"wait", "D", false, "wait up to D for the first (0)"},
+    {"max", "N", false, "return up to N messages, 1 to 256 (default: 1)"},
+    {"wait", "DURATION", false, "how long to wait for the first message (default: 0)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag topic_undecided_flags[] = {
-    {"key", "K", false, "only messages with the key K"},
-    {"limit", "N", false, "at most N messages (100)"},
+    {"key", "KEY", false, "only messages that have this key"},
+    {"limit", "N", false, "show up to N messages (default: 100)"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -208,7 +209,7 @@ static const struct tool_flag peek_flags[] = {
                                   "by 'schedule list' and 'schedule get'"   \
     }
 
-#define TOPIC_FLAG {"topic", NULL, false, "Q is a topic: its messages published with --route-when-due"}
+#define TOPIC_FLAG {"topic", NULL, false, "QUEUE is a topic; select messages published with --route-when-due"}
 
 static const struct tool_flag schedule_list_flags[] = {
     KEY_FLAG,
@@ -545,7 +546,7 @@ const struct tool_command tool_commands[] = {
      "it got.",
      send_flags, tool_send},
     {"receive", "QUEUE", 1, 1, "receive and lease messages",
-     "Prints nothing if no message is ready. A message that you do not ack is "
+     "Prints nothing to stdout if no message is ready. A message that you do not ack is "
      "delivered again when its lease expires. You may receive several messages of "
      "one group at once. Process them in order: start on a message marked "
      "\"follows\" only after you ack the one before it.",
@@ -563,7 +564,9 @@ const struct tool_command tool_commands[] = {
     {"park", "QUEUE RECEIPT", 2, 2, "set a message aside until it is kicked", NULL, reason_flags,
      tool_park},
     {"kick", "QUEUE [ID]", 1, 2, "make parked messages ready again",
-     "Give a message ID or --count. The messages' counters are reset to 0.", kick_flags, tool_kick},
+     "Give a message ID or --count. The messages' counters are reset to 0. 'failed retry' "
+     "is the usual choice, because it also covers the dead-letter queue. Use 'kick' to "
+     "retry only parked messages, oldest first.", kick_flags, tool_kick},
     {"reclaim", "QUEUE [ID]", 1, 2, "take messages back from a stuck consumer",
      "The messages become ready immediately, and no failure is counted. The "
      "consumer's receipts become invalid. Use 'peek --state leased' to find message "
@@ -577,7 +580,10 @@ const struct tool_command tool_commands[] = {
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
      "queue that came from it. Without --error and --all, they are counted by error.",
      failed_list_flags, tool_failed_list},
-    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters of a queue",
+    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters (the usual way)",
+     "Use this command to retry a queue's failed messages, whether they are parked or in "
+     "its dead-letter queue. Use 'redrive start' to move a whole dead-letter queue in the "
+     "background or at a limited rate, and 'kick' to retry a number of parked messages.\n"
      "Give message IDs, --error or --all. The messages become ready in QUEUE, with their "
      "counters at 0. Exits with 1 if a message was skipped, for example because the queue "
      "is full.",
@@ -642,11 +648,13 @@ const struct tool_command tool_commands[] = {
     GENERATED_RECUR_COMMANDS
     {"stats", "[QUEUE]", 0, 1, "show counters for one queue or all queues", NULL, look_flags,
      tool_stats},
-    {"redrive start", "DLQ", 1, 1, "move dead letters back to their queues",
+    {"redrive start", "DLQ", 1, 1, "move a whole dead-letter queue back",
      "Moves the messages that are currently ready in the dead-letter queue DLQ, and "
      "resets their counters. The redrive runs in the cluster, so it continues after "
      "this command exits and after a failover. If a target queue is full or was "
-     "deleted, the message stays in DLQ and is counted as failed.",
+     "deleted, the message stays in DLQ and is counted as failed.\n"
+     "'failed retry' is the usual way to retry the dead letters of one queue. Use a "
+     "redrive for a large backlog, to limit the rate, or to move messages to another queue.",
      redrive_flags, tool_redrive_start},
     {"redrive status", "ID", 1, 1, "show the progress of a redrive", NULL, look_flags,
      tool_redrive_status},
@@ -702,17 +710,19 @@ const struct tool_command tool_commands[] = {
      "The queue gets a copy of every matching message that is published to the "
      "topic. Subscribing again replaces both filters.", topic_subscribe_flags,
      tool_topic_subscribe},
-    {"topic commit", "T ID", 2, 2, "give a prepared message to the topic's subscribers",
-     "ID is what 'publish --prepare' printed. A repeat within five minutes succeeds.", NULL,
+    {"topic commit", "TOPIC ID", 2, 2, "deliver a prepared message to the subscribers",
+     "ID is what 'publish --prepare' printed. Repeating the command within five minutes "
+     "also succeeds.", NULL,
      tool_topic_commit},
-    {"topic rollback", "T ID", 2, 2, "discard a prepared message",
-     "A repeat within five minutes succeeds.", NULL, tool_topic_rollback},
-    {"topic undecided", "T", 1, 1, "list prepared messages that are not decided yet",
-     "Parked ones come first: they have had their last check and wait for you.",
+    {"topic rollback", "TOPIC ID", 2, 2, "discard a prepared message",
+     "Repeating the command within five minutes also succeeds.", NULL, tool_topic_rollback},
+    {"topic undecided", "TOPIC", 1, 1, "list undecided prepared messages",
+     "Parked messages are listed first. They have had their last check, so you must "
+     "commit them or roll them back.",
      topic_undecided_flags, tool_topic_undecided},
-    {"topic check", "T", 1, 1, "take prepared messages whose check is due",
-     "Commit or roll back each one whose outcome you know. The others come again after the "
-     "topic's check interval. Each time counts as a check.",
+    {"topic check", "TOPIC", 1, 1, "get prepared messages that are due a check",
+     "Commit or roll back each message whose outcome you know. The others are returned "
+     "again after the topic's check interval. Each time counts as one check.",
      topic_check_flags, tool_topic_check},
     GENERATED_TOPIC_COMMANDS
     {"group create", "TOPIC GROUP [NAME=VALUE...]", 2, TOOL_WORDS_ANY,
@@ -853,7 +863,9 @@ const struct tool_command tool_commands[] = {
      NULL, tool_cluster_add},
     {"cluster promote", "ID", 1, 1, "wait until a new node becomes a voter", NULL,
      NULL, tool_cluster_promote},
-    {"cluster remove", "ID", 1, 1, "remove a node from the cluster", NULL, NULL, tool_cluster_remove},
+    {"cluster remove", "ID", 1, 1, "remove a node from the cluster",
+     "Use this command to shrink the cluster. To replace a machine, do not remove its node: "
+     "start the new machine with the same node-id and an empty data directory.", NULL, tool_cluster_remove},
     {"cluster transfer", "[ID]", 0, 1, "transfer leadership to another node", NULL, NULL,
      tool_cluster_transfer},
     {"cluster upgrade", "", 0, 0, "enable the features of a new version",

@@ -341,6 +341,10 @@ const char *format_filter_warning(const char *filter)
 {
     const char *comma = strchr(filter, ',');
 
+    if (strpbrk(filter, "=<>") != NULL) {
+        return "the filter is read as one tag; to filter by attributes, use 'topic "
+               "subscribe' with --where \"region = 'eu'\"";
+    }
     if (format_filter_slips(filter) || has_operator_word(filter) ||
         (comma != NULL && (comma[1] < '0' || comma[1] > '9'))) {
         return "the filter is read as one tag; separate tags with ||";

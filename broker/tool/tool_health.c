@@ -283,9 +283,11 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
     } else if (h->leader != NULL) {
         say(h, true,
             "node %" PRIu64 " does not respond to the leader: start it, or check the "
-            "network between the nodes; if it is permanently lost, run 'holdfast "
-            "cluster remove %" PRIu64 "'",
-            m->node, m->node);
+            "network between the nodes; if it is permanently lost, start a new "
+            "machine with node-id %" PRIu64
+            " and an empty data directory (use 'holdfast "
+            "cluster remove %" PRIu64 "' only to shrink the cluster)",
+            m->node, m->node, m->node);
     }
 }
 

@@ -25,7 +25,7 @@ static int check_routes_when_due(struct tool *t)
     hf_topics_free(topics);
     return held.check_max != 0
                ? TOOL_DONE
-               : tool_failed(t, "this cluster does not know --route-when-due",
+               : tool_failed(t, "this cluster does not support --route-when-due",
                              "upgrade its nodes");
 }
 
@@ -89,7 +89,7 @@ static int decide(struct tool *t, bool commit)
         return TOOL_USAGE;
     }
     if (!format_read_id(t->words[1], &id)) {
-        return tool_usage(t, "'%s' is not a message id", t->words[1]);
+        return tool_usage(t, "'%s' is not a message ID", t->words[1]);
     }
     if ((commit
              ? hf_topic_commit(client, t->words[0], id, &queues, &already, &error)

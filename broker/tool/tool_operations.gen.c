@@ -27,8 +27,10 @@ int tool_topic_unsubscribe(struct tool *t)
 }
 
 const struct tool_flag tool_topic_set_flags[] = {
-    {"check-after", "D", false, "time from a prepare to its first check; 6 s at first"},
-    {"check-interval", "D", false, "time from one check to the next; 30 s at first"},
+    {"check-after", "DURATION", false,
+     "time from a prepare to its first check; 6 s at first"},
+    {"check-interval", "DURATION", false,
+     "time from one check to the next; 30 s at first"},
     {"check-max", "N", false,
      "checks before a prepared message is parked; 15 at first"},
     {"max-held", "N", false,

@@ -18,7 +18,7 @@ extern const struct tool_flag tool_topic_set_flags[];
 #define GENERATED_TOPIC_COMMANDS \
     {"topic unsubscribe", "TOPIC QUEUE", 2, 2, "unsubscribe a queue from a topic", NULL, \
      NULL, tool_topic_unsubscribe}, \
-    {"topic set", "T", 1, 1, \
+    {"topic set", "TOPIC", 1, 1, \
      "set how a topic checks prepared messages, and how many it holds", NULL, \
      tool_topic_set_flags, tool_topic_set},
 #define GENERATED_USER_COMMANDS

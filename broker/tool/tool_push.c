@@ -190,7 +190,7 @@ static void print_outcome(const struct tool *t, const struct outcome *o, bool ch
         char until[FORMAT_TIME];
 
         format_time(target->previous_until_ms, until);
-        printf("the previous secret signs too until %s\n", until);
+        printf("the previous secret stays in use until %s\n", until);
     }
     if (target->state == HF_PUSH_STOPPED) {
         puts("the target is stopped: continue with 'holdfast push resume'");
@@ -309,6 +309,26 @@ int tool_push_show(struct tool *t)
     return TOOL_DONE;
 }
 
+/* A target whose endpoint cannot be reached stays active, so its state does not show that. */
+static bool warn_of_error(const struct tool *t, const struct hf_push_target *target)
+{
+    struct hf_stamp stamp;
+    char at[FORMAT_TIME];
+
+    hf_last_stamp(t->client, &stamp);
+    if (target->state == HF_PUSH_STOPPED ||
+        !push_error_is_recent(target->last_error_ms, target->changed_ms,
+                              stamp.cluster_ms)) {
+        return false;
+    }
+    format_time(target->last_error_ms, at);
+    (void)fflush(stdout);
+    format_print(stderr, "warning: %.*s: an attempt failed at %s: %.*s\n",
+                 (int)target->queue.len, (const char *)target->queue.data, at,
+                 (int)target->last_error.len, (const char *)target->last_error.data);
+    return true;
+}
+
 static void print_page(const struct tool *t, const struct hf_push_targets *page,
                        bool first, int *width)
 {
@@ -324,6 +344,7 @@ static void print_page(const struct tool *t, const struct hf_push_targets *page,
             tool_print(push_view_json(&page->items[i]));
         } else {
             push_view_row(&page->items[i], *width);
+            (void)warn_of_error(t, &page->items[i]);
         }
     }
 }
@@ -393,6 +414,22 @@ int tool_push_stop(struct tool *t)
                : tool_refused(t, t->words[0], &error);
 }
 
+/* The wait after a failed connection is each gateway's own, and the cluster cannot end it. */
+static void tell_gateway_wait(const struct tool *t)
+{
+    struct hf_push_targets *shown;
+    struct hf_error ignored;
+
+    if (hf_push_show(t->client, t->words[0], &shown, &ignored) != HF_OK) {
+        return;
+    }
+    if (warn_of_error(t, shown->items)) {
+        (void)fputs("a gateway that could not connect tries again within a minute\n",
+                    stderr);
+    }
+    hf_push_targets_free(shown);
+}
+
 int tool_push_resume(struct tool *t)
 {
     struct hf_error error;
@@ -400,7 +437,9 @@ int tool_push_resume(struct tool *t)
     if (tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    return hf_push_resume(tool_client(t), t->words[0], &error) == HF_OK
-               ? print_done(t, "resumed", "push resumed")
-               : tool_refused(t, t->words[0], &error);
+    if (hf_push_resume(tool_client(t), t->words[0], &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    tell_gateway_wait(t);
+    return print_done(t, "resumed", "push resumed");
 }

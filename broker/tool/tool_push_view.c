@@ -178,7 +178,7 @@ static void print_state(const struct hf_push_target *target)
     print_time(target->state == HF_PUSH_STOPPED ? " since" : ", failing since",
                target->since_ms);
     if (target->window != 0) {
-        printf(", for now at most %" PRIu64 " at once", target->window);
+        printf(", temporarily limited to %" PRIu64 " open requests", target->window);
     }
     puts(target->state == HF_PUSH_STOPPED ? "; continue with 'holdfast push resume'"
                                           : "");
@@ -221,7 +221,7 @@ void push_view_details(const struct hf_push_target *target)
     }
     printf("max_inflight of the queue: %" PRIu64 "\n", target->max_inflight);
     if (target->previous_until_ms != 0) {
-        print_time("the previous secret signs too until", target->previous_until_ms);
+        print_time("the previous secret stays in use until", target->previous_until_ms);
         putchar('\n');
     }
     push_view_gateways(target);

@@ -1,6 +1,7 @@
 /* tool_queue.c: queue create, set, show, list, delete, purge; stats. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_ineffective.h"
 #include "broker/tool/tool_retention.h"
 #include "proto/clock.h"
 
@@ -54,6 +55,7 @@ int tool_queue_create(struct tool *t)
         HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
+    ineffective_warn(stderr, client, t->words[0], attributes, count);
     if (t->json) {
         tool_print(json_pack("{s:s, s:b}", "queue", t->words[0], "existed", existed));
     } else {
@@ -92,6 +94,9 @@ int tool_queue_set(struct tool *t)
         retention_warn(stderr, &before->items[0], attributes, count);
     }
     hf_queues_free(before);
+    if (!dry_run) {
+        ineffective_warn(stderr, client, t->words[0], attributes, count);
+    }
     if (t->json) {
         tool_print(json_pack("{s:s, s:o*}", "queue", t->words[0], "dry_run",
                              dry_run ? json_true() : NULL));

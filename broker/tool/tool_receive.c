@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PREVIEW 60u
 
@@ -148,6 +149,10 @@ int tool_receive(struct tool *t)
             print_received(&messages->items[i]);
         }
     }
+    if (messages->count == 0 && isatty(STDERR_FILENO)) {
+        format_print(stderr, "no message is available: use --wait to wait for one, or see "
+                             "'holdfast explain %s'\n", t->words[0]);
+    }
     if (tool_flag(t, "ack") != NULL) {
         rc = ack_all(t, client, messages);
     }
@@ -169,17 +174,19 @@ static void print_names(const struct hf_message *m)
     }
 }
 
-static void print_peeked(const struct hf_message *m)
+static void print_peeked(const struct hf_message *m, bool prepared)
 {
+    bool awaits_check = prepared && m->state == HF_MESSAGE_SCHEDULED;
     char id[HF_ID_TEXT];
 
     hf_id_format(m->id, id);
-    printf("%s  %s%s", id, format_state(m->state), m->retry ? " (comes back)" : "");
+    printf("%s  %s%s", id, awaits_check ? "prepared" : format_state(m->state),
+           m->retry && !prepared ? " (comes back)" : "");
     if (m->next_visible_at != 0) {
         char text[FORMAT_TIME];
 
         format_time(m->next_visible_at, text);
-        printf(" until %s", text);
+        printf("%s %s", awaits_check ? ", next check" : " until", text);
     }
     if (m->consumer.data != NULL && m->state == HF_MESSAGE_LEASED) {
         print_field(" by ", m->consumer, "");
@@ -218,11 +225,13 @@ static void print_peeked(const struct hf_message *m)
 
 void tool_show_peeked(const struct tool *t, const struct hf_messages *messages)
 {
+    bool prepared = t->command->run == tool_topic_undecided || t->command->run == tool_topic_check;
+
     for (size_t i = 0; i < messages->count; i++) {
         if (t->json) {
             tool_print(format_json_message(&messages->items[i]));
         } else {
-            print_peeked(&messages->items[i]);
+            print_peeked(&messages->items[i], prepared);
         }
     }
 }

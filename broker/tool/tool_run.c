@@ -376,8 +376,11 @@ static int split_arguments(struct tool *t, int argc, char **argv)
             continue;
         }
         if (!any_with_flag(name, len, &flag)) {
+            char hint[NEAR_HINT];
+
             (void)find_command(t); /* whose help is of use */
-            return tool_usage(t, "unknown flag %s", arg);
+            tool_near_flag(t->command, name, hint);
+            return tool_usage(t, "unknown flag %s%s", arg, hint);
         }
         if (flag->value == NULL && name[len] == '=') {
             return tool_usage(t, "--%s does not take a value", flag->name);
@@ -407,7 +410,10 @@ static int check_flags(struct tool *t)
             flag = find_flag(t->command->flags, name, strlen(name));
         }
         if (flag == NULL) {
-            return tool_usage(t, "this command has no flag --%s", name);
+            char hint[NEAR_HINT];
+
+            tool_near_flag(t->command, name, hint);
+            return tool_usage(t, "this command has no flag --%s%s", name, hint);
         }
         t->given[i].flag = flag;
         if (!flag->many && tool_flag_at(t, name, 1) != NULL) {
@@ -494,6 +500,7 @@ static bool is_group(const char *word)
 static int no_command(struct tool *t, bool help)
 {
     const struct tool_command *c;
+    char hint[NEAR_HINT];
 
     if (t->word_count == 0) {
         tool_help_all(help ? stdout : stderr);
@@ -513,9 +520,10 @@ static int no_command(struct tool *t, bool help)
                 t->words[0], t->words[0]);
         return TOOL_USAGE;
     }
-    return tool_usage(t, "%s%s%s: unknown command", t->words[0],
+    tool_near_command(t->words[0], t->word_count > 1 ? t->words[1] : NULL, hint);
+    return tool_usage(t, "%s%s%s: unknown command%s", t->words[0],
                       t->word_count > 1 && is_group(t->words[0]) ? " " : "",
-                      t->word_count > 1 && is_group(t->words[0]) ? t->words[1] : "");
+                      t->word_count > 1 && is_group(t->words[0]) ? t->words[1] : "", hint);
 }
 
 /* help, help COMMAND, help man, help markdown. */

@@ -221,7 +221,7 @@ static int read_target(struct tool *t, struct hf_id *id, const char **key)
                                  : "specify a message ID or --key KEY");
     }
     if (*key == NULL && !format_read_id(t->words[1], id)) {
-        return tool_usage(t, "'%s' is not a message ID", t->words[1]);
+        return tool_usage(t, "'%s' is not a message ID; for a key, use --key", t->words[1]);
     }
     return TOOL_DONE;
 }

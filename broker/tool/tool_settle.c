@@ -60,7 +60,13 @@ static int settle(struct tool *t, enum hf_settle_kind kind, const char *word,
     }
     for (size_t i = 0; i < count; i++) {
         if (!format_read_receipt(receipts[i], bytes[0])) {
+            struct hf_id id;
+
             free(results);
+            if (format_read_id(receipts[i], &id)) {
+                return tool_usage(t, "'%s' is a message ID, not a receipt: use the receipt "
+                                     "that 'holdfast receive' printed", receipts[i]);
+            }
             return tool_usage(t, "'%s' is not a receipt of 62 hex digits", receipts[i]);
         }
     }

@@ -12,7 +12,8 @@
 #include <string.h>
 #include <time.h>
 
-#define PAGE 1000
+#define PAGE     1000
+#define PROBE_MS 2000
 
 static const struct {
     const char *name;
@@ -32,6 +33,41 @@ static int done(const struct tool *t, const char *what)
         printf("%s %s\n", t->words[0], what);
     }
     return TOOL_DONE;
+}
+
+/* Call it after a request has succeeded. The library ignores credentials that no node asks for,
+ * so if there are any, it takes a connection without them to find out. */
+static bool lacks_authentication(const struct tool *t)
+{
+    struct tool anonymous = {.cluster = t->cluster, .timeout_ms = PROBE_MS,
+                             .given = t->given, .given_count = t->given_count};
+    struct hf_client *client;
+    struct hf_options options;
+    struct hf_users *users;
+    struct hf_error ignored;
+    bool lacks;
+
+    if (t->user == NULL && t->token[0] == '\0') {
+        return true;
+    }
+    hf_options_init(&options);
+    if (tool_open_client(&anonymous, &options, &client, &ignored) != HF_OK) {
+        return false;
+    }
+    lacks = hf_user_list(client, "", 1, &users, &ignored) == HF_OK;
+    if (lacks) {
+        hf_users_free(users);
+    }
+    hf_client_close(client);
+    return lacks;
+}
+
+static void warn_if_not_enforced(const struct tool *t)
+{
+    if (lacks_authentication(t)) {
+        fputs("warning: this cluster has no authentication, so logins and permissions are "
+              "not enforced: set auth on all nodes\n", stderr);
+    }
 }
 
 /* A page's last name, for the next one. */
@@ -126,6 +162,7 @@ int tool_user_create(struct tool *t)
         HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
+    warn_if_not_enforced(t);
     return done(t, without ? "created, without a password: create a token with "
                              "'holdfast user token'"
                            : "created; add permissions with 'holdfast user grant'");
@@ -188,6 +225,7 @@ static int set_disabled(struct tool *t, bool disable)
     if (hf_user_set(client, t->words[0], NULL, disable, NULL, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
+    warn_if_not_enforced(t);
     return done(t, disable ? "disabled, and its connections are closed" : "enabled");
 }
 
@@ -425,6 +463,7 @@ static int set_grant(struct tool *t, unsigned sum, const char *what)
     if (hf_grant_set(client, t->words[0], t->words[1], sum, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
+    warn_if_not_enforced(t);
     return looks ? tool_dependents(t, what) : done(t, what);
 }
 
@@ -500,6 +539,7 @@ int tool_token_create(struct tool *t)
         HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
+    warn_if_not_enforced(t);
     if (t->json) {
         tool_print(json_pack("{s:s, s:s, s:s, s:I}", "user", t->words[0], "name",
                              t->words[1], "token", token, "expires_at",
@@ -542,6 +582,7 @@ int tool_key_create(struct tool *t)
                            &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
+    warn_if_not_enforced(t);
     if (t->json) {
         tool_print(json_pack("{s:s, s:s, s:s, s:s, s:I}", "user", t->words[0], "name",
                              t->words[1], "id", key.id, "secret", key.secret,

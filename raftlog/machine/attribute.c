@@ -132,9 +132,31 @@ static const char *foreign_name(struct slice name)
     return NULL;
 }
 
+/* The attribute that a plausible guess stands for, or NULL. */
+static const char *guessed_name(struct slice name)
+{
+    static const char *const guesses[][2] = {
+        {"max_retries", "max_failures"}, {"retries", "max_failures"},
+        {"max_attempts", "max_failures"}, {"attempts", "max_failures"},
+        {"max_tries", "max_failures"}, {"max_deliveries", "max_failures"},
+        {"dlq", "dead_letter"}, {"dead_letter_queue", "dead_letter"},
+        {"timeout", "lease"}, {"visibility", "lease"},
+        {"retry_delay", "retry_initial"}, {"concurrency", "max_inflight"},
+        {"max_length", "max_messages"}, {"max_age", "retention"},
+    };
+
+    for (size_t i = 0; i < sizeof guesses / sizeof guesses[0]; i++) {
+        if (same_word(name, guesses[i][0])) {
+            return guesses[i][1];
+        }
+    }
+    return NULL;
+}
+
 static int refuse_name(struct slice name, struct arena *arena, struct op_error *error)
 {
     const char *foreign = foreign_name(name);
+    const char *guessed = guessed_name(name);
     char shown[65];
     char near[256] = "";
     size_t used = 0;
@@ -152,7 +174,8 @@ static int refuse_name(struct slice name, struct arena *arena, struct op_error *
         bool contains =
             name.len >= 4 && memmem(known, strlen(known), name.data, name.len) != NULL;
 
-        if (contains || edit_distance(name, known, 3) <= 3) {
+        if (guessed != NULL ? strcmp(guessed, known) == 0
+ : contains || edit_distance(name, known, 3) <= 3) {
             int n = snprintf(near + used, sizeof near - used, "%s%s",
                              used != 0 ? ", " : "", known);
 
@@ -485,6 +508,21 @@ enum queue_attribute queue_config_differs(const struct queue_config *a,
     return (enum queue_attribute)i;
 }
 
+/* In the largest unit in which it is a whole number. */
+static void format_duration(int64_t ms, char *out, size_t size)
+{
+    static const struct {
+        const char *name;
+        int64_t ms;
+    } units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
+    size_t i = 0;
+
+    while (ms % units[i].ms != 0) {
+        i++;
+    }
+    (void)snprintf(out, size, "%lld%s", (long long)(ms / units[i].ms), ms != 0 ? units[i].name : "");
+}
+
 const char *queue_attribute_format(const struct queue_config *c, enum queue_attribute a,
                                    struct arena *arena)
 {
@@ -509,6 +547,9 @@ const char *queue_attribute_format(const struct queue_config *c, enum queue_attr
         choice = queue_config_text(c, a);
         (void)snprintf(text, sizeof text, "%.*s", (int)choice.len,
                        (const char *)choice.data);
+        break;
+    case ATTRIBUTE_MS:
+        format_duration(value, text, sizeof text);
         break;
     default:
         (void)snprintf(text, sizeof text, "%lld", (long long)value);

@@ -319,7 +319,7 @@ static bool explain_live(struct explaining *x, struct message_id id)
 
 /* ---- a message that has left ---- */
 
-/* It lives in another queue. If it was never in this one, nothing is told. */
+/* It lives in another queue. If it was never in this one, nothing is reported. */
 static void explain_elsewhere(struct explaining *x, const struct queue *holder,
                               uint64_t id, const struct message *message)
 {

@@ -63,6 +63,8 @@ class Examples(unittest.TestCase):
             env["RECEIPT"] = json.loads(tool("receive mail --json").stdout)["receipt"]
         if "$REDRIVE_ID" in line:
             env["REDRIVE_ID"] = tool("redrive list mail-dead").stdout.split()[0]
+        if "$MESSAGE_ID" in line:
+            env["MESSAGE_ID"] = tool("publish orders hello --prepare").stdout.split()[0]
         if command != "send" and "--key order-17" in line:
             tool("send mail hello --delay 10m --key order-17")
         if command == "replay":
@@ -147,6 +149,61 @@ class Retention(unittest.TestCase):
         self.assertIn("moved to the dead-letter queue", tool("queue set tried retention=1h --dry-run").stderr)
         self.assertEqual(json.loads(tool("queue show tried --json").stdout)["attributes"], before)
         tool("queue set absent retention=1h --dry-run", code=1)
+
+
+class Hints(unittest.TestCase):
+    def test_users_without_authentication(self):
+        Path("secret").write_text("0123456789abcdef" * 4 + "\n")
+        for line in (
+            "user create bob --no-password",
+            "user grant bob * send",
+            "user token bob ci",
+            "user token bob ci --token-file secret",
+            "user key bob sqs --key-secret-file secret",
+        ):
+            done = tool(line)
+            self.assertIn("permissions are not enforced", done.stderr)
+            self.assertEqual(done.stdout.count("\n"), 1)
+
+    def test_attributes_without_effect(self):
+        done = tool("queue create idle retry_steps=1s rate_burst=5 on_full=refuse")
+        self.assertEqual(done.stdout, "idle created\n")
+        self.assertEqual(
+            done.stderr,
+            "warning: retry_steps has no effect without retry=steps\n"
+            "warning: rate_burst has no effect without rate or group_rate\n",
+        )
+        self.assertEqual(tool("queue set idle retry=steps group_rate=3").stderr, "")
+        self.assertEqual(tool("queue set idle retry_steps=2s rate_burst=6 max_push_back=").stderr, "")
+        self.assertIn("without retain_acked\n", tool("queue set idle retain_acked_bytes=1MiB").stderr)
+
+    def test_filters(self):
+        fill("picky", 0)
+        tool("topic create picky")
+        subscribe = "topic subscribe picky picky"
+        for where in ("region = eu", "a > 1 AND [re-gion] <> eu"):
+            self.assertIn("write 'eu' for a string", tool(subscribe, "--where", where).stderr)
+        for where in ("region = 'a = eu'", "region = [eu]", "paid = TRUE", "spent > budget"):
+            self.assertEqual(tool(subscribe, "--where", where).stderr, "")
+        self.assertIn("--where", tool(subscribe, "--filter", "region=eu").stderr)
+
+    def test_a_prepared_message_shows_its_next_check(self):
+        tool("topic create pending")
+        tool("publish pending hello --prepare")
+        self.assertRegex(tool("topic undecided pending").stdout, r"  prepared, next check \d{4}-")
+
+    def test_rejections_say_what_to_write(self):
+        fill("strict", 0, "lease=5m")
+        self.assertIn("lease = 5m, not 1500ms", tool("queue create strict lease=1500ms", code=1).stderr)
+        self.assertIn("did you mean max_failures?", tool("queue set strict max_retries=3", code=1).stderr)
+        for cron in ("30 8 * * monday", "30 8 * * mon-Friday", "0 0 1 sept *"):
+            self.assertIn("three letters", tool("recur set strict r x --cron", cron, code=1).stderr)
+
+    def test_only_a_terminal_is_told_of_an_empty_queue(self):
+        fill("empty", 0)
+        done = tool("receive empty")
+        self.assertEqual(done.stdout + done.stderr, "")
+        self.assertIn("no message is available", Screen("receive empty").finish())
 
 
 class Redrive(unittest.TestCase):

@@ -303,7 +303,7 @@ static void the_cli_reads_settings_and_names_mistakes(void **state)
     assert_has(tool(c, 0, "push secret jobs --key-secret-file -"), secret);
     assert_null(
         strstr(tool(c, 0, "push rotate jobs --key-secret-file - --wait 0"), secret));
-    assert_has(tool(c, 0, "push show jobs"), "the previous secret signs too until");
+    assert_has(tool(c, 0, "push show jobs"), "the previous secret stays in use until");
     tool(c, 0, "push set jobs unsigned --wait 0");
     assert_has(tool(c, 1, "push secret jobs --key-secret-file -"), "unsigned");
     assert_has(tool(c, 0, "push remove jobs"), "removed");

@@ -218,9 +218,41 @@ static void disk_fills_up(struct cluster *c)
     restart_with(c, gone[0], flags);
 }
 
+/* How often the other nodes have logged that `node` works again. The wording depends on
+ * whether the leader noticed that it was down. */
+static int recoveries(struct cluster *c, int node)
+{
+    char healthy[64];
+    char room[64];
+    int count = 0;
+
+    snprintf(healthy, sizeof healthy, "node %d is healthy again", node);
+    snprintf(room, sizeof room, "node %d has room on its disk again", node);
+    for (int i = 1; i <= c->total; i++) {
+        FILE *log = i != node ? fopen(c->node[i].log, "r") : NULL;
+        char line[4096];
+
+        while (log != NULL && fgets(line, sizeof line, log) != NULL) {
+            count += strstr(line, healthy) != NULL || strstr(line, room) != NULL;
+        }
+        if (log != NULL) {
+            fclose(log);
+        }
+    }
+    return count;
+}
+
 static void disk_has_room(struct cluster *c)
 {
+    int before = recoveries(c, gone[0]);
+    int64_t end;
+
     restart_with(c, gone[0], NULL);
+    end = probe_mono_ms() + WITHIN_MS;
+    while (recoveries(c, gone[0]) == before) {
+        assert_true(probe_mono_ms() < end);
+        probe_pause(20);
+    }
 }
 
 static void fourth_dies(struct cluster *c)
@@ -297,13 +329,12 @@ static void three_nodes(void **state)
         {"both are back", both_are_back, .may_fail = 1},
         {"the disk of a follower is nearly full", disk_fills_up, 1, "DISK LOW: node ",
          .log = "has no room on its disk", .may_fail = 1, .unnoticed = true},
-        {"there is room again", disk_has_room, .log = "has room on its disk again",
-         .may_fail = 1},
+        {"there is room again", disk_has_room, .may_fail = 1},
         {"a follower came back with an empty disk", follower_is_emptied, .may_fail = 1},
         {"a fourth node learns slowly", fourth_learns_slowly, .says = " spare ",
          .may_fail = 1},
         {"it died before it votes", fourth_dies, 1,
-         "node 4 does not respond to the leader", .silent = 1, .may_fail = 1},
+         "start a new machine with node-id 4", .silent = 1, .may_fail = 1},
         {"it is back and has learned", fourth_is_back, .unsaid = " spare ",
          .may_fail = 1},
         {"one of four died", fourth_dies, 1,

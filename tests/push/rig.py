@@ -87,10 +87,10 @@ class Gateway(gateways.Gateway):
         super().__init__("--push-allow", self.allow, *(("--key-secret-file", "key-secret") if secret else ()), *options)
 
     def reload(self, allow):
-        before = self.log().count("push: allow-list read") + self.log().count("allow-list in use stays")
+        before = self.log().count("allow-list reloaded") + self.log().count("previous allow-list")
         self.allow.write_text(allow)
         self.process.send_signal(signal.SIGHUP)
-        until(lambda: self.log().count("push: allow-list read") + self.log().count("allow-list in use stays") > before)
+        until(lambda: self.log().count("allow-list reloaded") + self.log().count("previous allow-list") > before)
 
     def kill(self):
         self.process.kill()

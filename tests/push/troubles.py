@@ -66,6 +66,19 @@ class Breaker(unittest.TestCase):
         self.assertEqual([queue.show()["failed"] for queue in queues[::2]], [0, 0])
         self.assertEqual({request.delivery for request in endpoints[2].requests}, {1})
 
+    def test_the_cli_shows_that_an_endpoint_refuses_connections(self):
+        def said(*words):
+            return subprocess.run(["holdfast", *words, queue.name], check=True, capture_output=True, text=True)
+
+        queue = Queue(self).push(Endpoint(self, listen=False).url)
+        self.assertEqual(said("push", "list").stderr, "")
+        queue.send("x")
+        until(lambda: "attempt failed" in (text := said("explain").stdout) and "connect" in text)
+        self.assertRegex(said("push", "list").stderr, f"warning: {queue.name}: an attempt failed at .*connect")
+        self.assertIn("within a minute", said("push", "resume").stderr)
+        queue.push(Endpoint(self).url).wait(acked_total=1)
+        self.assertEqual(said("push", "list").stderr, "")
+
     def test_bad_messages_do_not_stop_good_ones(self):
         for status in (503, 500):
             endpoint = Endpoint(self, lambda request, s=status: s if request.text == "bad" else 204)

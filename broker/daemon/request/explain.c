@@ -6,6 +6,7 @@
  * only while it has work in hand, or for a moment after one that the next may follow. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "broker/daemon/request/explain_words.h"
+#include "proto/push_settings.h"
 #include "proto/tag_filter.h"
 
 #define GATEWAY_POLL_MS 2000
@@ -151,7 +152,7 @@ static int find_push_target(struct dispatch *d, struct survey *v)
     return push_reports_add(d, &op, &reply.push_list);
 }
 
-/* The state has nothing against the message, or against the first of its group. */
+/* Nothing in the state blocks the message, or the first message of its group. */
 static void blame_consumers(struct explanation *e,
                             const struct explain_consumers *found)
 {
@@ -198,7 +199,10 @@ static void fill_reply(const struct explanation *e, const struct survey *v,
     if (cause->retry || cause->state == MESSAGE_PARKED ||
         e->reason == EXPLAIN_DEAD_LETTERED) {
         out->last_error = cause->error;
-    } else if (v->found.push != NULL && v->found.push->state != PUSH_ACTIVE) {
+    } else if (v->found.push != NULL &&
+               (v->found.push->state != PUSH_ACTIVE ||
+                push_error_is_recent(v->found.push->last_error_at,
+                                     v->found.push->changed_at, v->now_ms))) {
         out->last_error = v->found.push->last_error;
     }
 }

@@ -5,6 +5,7 @@
 #include "broker/base/invisible.h"
 #include "broker/base/units.h"
 #include "proto/error_text.h"
+#include "proto/push_settings.h"
 #include "proto/receipt.h"
 
 #include <inttypes.h>
@@ -265,6 +266,18 @@ static void say_filter_mismatch(struct words *w, const struct explain_message *m
 
 /* ---- one function for each kind of reason ---- */
 
+static void say_active_push(struct words *w, const struct op_push_target *push)
+{
+    say(w, ". A gateway delivers this queue to its push target");
+    if (!push_error_is_recent(push->last_error_at, push->changed_at, w->now_ms)) {
+        say(w, ".");
+        return;
+    }
+    say_time(w, ", but an attempt failed at ", push->last_error_at);
+    say_error(w, " with ", push->last_error);
+    say(w, ". Check the endpoint; the gateway tries again within a minute.");
+}
+
 static void say_ready(struct words *w)
 {
     const struct explain_consumers *c = w->consumers;
@@ -284,7 +297,7 @@ static void say_ready(struct words *w)
         say_filter_mismatch(w, &w->e->message);
         say(w, ". Change a filter, or start a consumer without one.");
     } else if (c->push != NULL) {
-        say(w, ". A gateway delivers this queue to its push target.");
+        say_active_push(w, c->push);
     } else if (c->waiting > 0) {
         say(w, ". A consumer is waiting, so delivery is under way.");
     } else {
@@ -325,7 +338,7 @@ static void say_push(struct words *w)
     if (push->state == PUSH_TRYING) {
         say(w, ".");
     } else {
-        say_command(w, ". When the receiver works, run ", "push resume", none);
+        say_command(w, ". When the endpoint works, run ", "push resume", none);
     }
 }
 
@@ -544,7 +557,7 @@ static void say_all(struct words *w)
                  " by a redrive.");
         break;
     case EXPLAIN_ACKED:
-        say_gone(w, "was delivered, and acked", "");
+        say_gone(w, "was delivered and acked", "");
         break;
     case EXPLAIN_CANCELLED:
         say_gone(w, "was cancelled or deleted", "");

@@ -34,7 +34,7 @@ static int64_t retry_after_ms(const char *text, int64_t now_ms)
     return 1000 * (seconds > RETRY_AFTER_MAX_S ? RETRY_AFTER_MAX_S : seconds);
 }
 
-/* The status and the first line of the text, which a stranger wrote. */
+/* The status and the first line of the text, which is untrusted. */
 static void write_reason(const struct push_answer *a, char out[PUSH_REASON_BYTES])
 {
     const char *line = a->text + strspn(a->text, " \t\r\n");

@@ -93,7 +93,8 @@ static void hold(const struct push_delivery *d, const struct push_ruling *ruling
         len = snprintf(reason, sizeof reason, "%u times ", t->breaker.same);
     }
     (void)snprintf(reason + len, sizeof reason - (size_t)len, "%s", ruling->reason);
-    log_line(LOG_WARN, "push", "the endpoint fails queue=%s: %s", t->queue, reason);
+    log_line(LOG_WARN, "push", "the endpoint is failing queue=%s: %s", t->queue,
+             reason);
     send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_HOLD,
                                              .http_status = t->breaker.status,
                                              .count = t->breaker.same,

@@ -83,14 +83,14 @@ void pusher_reload(struct pusher *p)
     }
     list = allow_list_load(p->permit.path, &error);
     if (list == NULL) {
-        log_line(LOG_ERROR, "push", "the allow-list in use stays: %s: %s: %s",
+        log_line(LOG_ERROR, "push", "keeping the previous allow-list: %s: %s: %s",
                  error.what, error.why, error.remedy);
         return;
     }
     allow_list_release(p->permit.list);
     p->permit.list = list;
     push_targets_rejudge(p);
-    log_line(LOG_INFO, "push", "allow-list read again");
+    log_line(LOG_INFO, "push", "allow-list reloaded");
 }
 
 int64_t pusher_turn(struct pusher *p)

@@ -233,7 +233,7 @@ static bool has_proxy(const struct transfer *t)
     return t->plan.line->proxy.handle != NULL;
 }
 
-/* The operator chose the proxy, and the addresses behind it are its business. */
+/* The operator chose the proxy, and the proxy is responsible for the addresses behind it. */
 static enum push_verdict judge(const struct transfer *t, const struct push_address *a)
 {
     return has_proxy(t) ? PUSH_ADDRESS_OK

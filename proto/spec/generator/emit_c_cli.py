@@ -7,7 +7,7 @@ from .output import Output
 
 # The command table has a slot after the commands of each of these groups, and one for all other commands.
 GROUPS = ("queue", "schedule", "recur", "redrive", "policy", "topic", "user", "connection", "cluster")
-PLACEHOLDERS = {"TEXT": "TEXT", "ID": "ID", "NUMBER": "N", "TIME": "T", "DURATION": "D", "WORD": "WORD"}
+PLACEHOLDERS = {"TEXT": "TEXT", "ID": "ID", "NUMBER": "N", "TIME": "TIME", "DURATION": "DURATION", "WORD": "WORD"}
 RESULT_TYPES = {"BOOL": "int", "U32": "unsigned", "U64": "uint64_t"}
 
 

@@ -137,8 +137,8 @@ static void publish_one(struct machine *m, struct slice topic,
 
     if (e->dedup_id.data != NULL) {
         (void)refuse(&m->arena, &result->error, HF_E_INVALID_ARGUMENT, "dedup_id",
-                     "a dedup id needs route_when_due: number other publishes with a "
-                     "producer session");
+                     "a dedup id requires route_when_due: use a producer session to "
+                     "make other publishes idempotent");
         return;
     }
     if (e->body.data == NULL) {

@@ -131,6 +131,19 @@ static const char *read_item(struct item *i, uint64_t *mask)
     return NULL;
 }
 
+/* Such as "monday" or "sept". */
+static bool has_long_name(struct slice text)
+{
+    unsigned letters = 0;
+
+    for (uint32_t i = 0; i < text.len && letters <= 3; i++) {
+        int lower = text.data[i] | 0x20;
+
+        letters = lower >= 'a' && lower <= 'z' ? letters + 1 : 0;
+    }
+    return letters > 3;
+}
+
 static const char *read_field(struct slice text, const struct field_rule *rule,
                               unsigned reading, uint64_t *mask)
 {
@@ -143,6 +156,10 @@ static const char *read_field(struct slice text, const struct field_rule *rule,
         struct item item = {at, comma != NULL ? comma : end, rule, reading};
         const char *wrong = read_item(&item, mask);
 
+        if (wrong != NULL && rule->names != NULL && has_long_name(text)) {
+            return rule == &field_rules[MONTH] ? "has a long name: names have three letters, such as jan"
+                                               : "has a long name: names have three letters, such as mon";
+        }
         if (wrong != NULL) {
             return wrong;
         }

@@ -1,6 +1,7 @@
 /* test_tool_command.c: the command line: usage errors, help, and that docs/cli.md is
  * what the table says. No cluster is needed: nothing here gets as far as one. */
 #include "broker/tool/tool_command.h"
+#include "broker/tool/tool_example.h"
 #include "broker/tool/tool_near.h"
 #include "tests/lib/page.h"
 
@@ -99,7 +100,7 @@ static void wrong_usage_is_told(void **state)
     expect("send q body --attr novalue", TOOL_USAGE, "is not NAME=VALUE");
     expect("send q body --force", TOOL_USAGE, "has no flag --force");
     expect("send q body --dely 5s", TOOL_USAGE,
-           "unknown flag --dely: see 'holdfast send --help'");
+           "unknown flag --dely (did you mean --delay?): see 'holdfast send --help'");
     expect("send q body --at 1797577200", TOOL_USAGE,
            "looks like Unix seconds: write 1797577200000");
     expect("queue create q --set retention=345600", TOOL_USAGE,
@@ -160,6 +161,72 @@ static void every_command_has_help(void **state)
     expect("--version", TOOL_DONE, "holdfast " HOLDFAST_VERSION);
     expect("completion tcsh", TOOL_USAGE, "unknown shell 'tcsh'");
     expect("queue --help", TOOL_DONE, "holdfast queue purge QUEUE");
+}
+
+static void mistakes_get_a_suggestion(void **state)
+{
+    static const char *const cases[][2] = {
+        {"recieve q", "(did you mean 'receive'?)"},
+        {"queue ls", "(did you mean 'queue list'?)"},
+        {"queues", "(did you mean 'queue list'?)"},
+        {"topic subscibe t q", "(did you mean 'topic subscribe'?)"},
+        {"push rm q", "(did you mean 'push remove'?)"},
+        {"create queue q", "(did you mean 'queue create'?)"},
+        {"list topics", "(did you mean 'topic list'?)"},
+        {"queue send q", "(did you mean 'send'?)"},
+        {"cancel q", "(did you mean 'schedule cancel' or 'redrive cancel'?)"},
+        {"send q x --dealy=5s", "(did you mean --delay?)"},
+        {"--clutser x stats", "(did you mean --cluster?)"},
+        {"send q x --line", "(did you mean --lines?)"},
+        {"ack q 00000000000000010000000000000002", "is a message ID, not a receipt"},
+        {"schedule cancel q order-17", "for a key, use --key"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        expect(cases[i][0], TOOL_USAGE, cases[i][1]);
+    }
+}
+
+/* N is the only placeholder of one letter. */
+static void expect_spelled_out(const struct tool_command *c, const char *text)
+{
+    while (text != NULL && *text != '\0') {
+        size_t len = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+
+        if (len == 1 && text[0] != 'N') {
+            fail_msg("%s: spell out the placeholder %c", c->name, text[0]);
+        }
+        text += len > 0 ? len : 1;
+    }
+}
+
+static void every_command_has_a_heading_placeholders_and_an_example(void **state)
+{
+    const char *others;
+    char *help;
+
+    (void)state;
+    assert_int_equal(run("--help", &help), TOOL_DONE);
+    others = strstr(help, "Other commands:");
+    assert_non_null(others);
+    for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
+        char line[100];
+
+        snprintf(line, sizeof line, "\n  %s ", c->name);
+        if (strstr(others, line) != NULL && strcmp(c->name, "bench") != 0 &&
+            strcmp(c->name, "completion") != 0) {
+            fail_msg("%s: give it a heading in tool_help.c", c->name);
+        }
+        if (tool_example(c, 0) == NULL) {
+            fail_msg("%s: add an example to tool_example.c", c->name);
+        }
+        expect_spelled_out(c, c->words);
+        for (const struct tool_flag *f = c->flags; f != NULL && f->name != NULL; f++) {
+            expect_spelled_out(c, f->value);
+        }
+    }
+    free(help);
 }
 
 /* The table is sound: names are unique, a flag takes a value in one command as in
@@ -290,6 +357,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(wrong_usage_is_told),
         cmocka_unit_test(every_command_has_help),
+        cmocka_unit_test(mistakes_get_a_suggestion),
+        cmocka_unit_test(every_command_has_a_heading_placeholders_and_an_example),
         cmocka_unit_test(table_is_sound),
         cmocka_unit_test(bounds_are_told_once),
         cmocka_unit_test(no_leader_ends_with_three),
