@@ -338,7 +338,7 @@ class UsersText(unittest.TestCase):
         self.check("peek odd --json", times=0)
         receipt = self.check("receive odd", times=5).split()[3]
         tool(f"fail odd {receipt} --delay 1h --reason", odd)
-        self.check("schedule list odd", times=4)
+        self.assertIn("\n    | a.[31m\n    | forged....é\n", self.check("schedule list odd", times=3))
         self.check("schedule cancel odd --key", odd + "?", times=0, code=1)
         self.check("schedule reschedule odd --delay 2h --key", odd)
 
