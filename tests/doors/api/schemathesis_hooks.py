@@ -27,7 +27,7 @@ UNSTATED_RULES = [
     r"max_delay|deliver_at must be from 0|ReceiptMalformed|retain_acked|another token has this hash",
     r"^(timeout|push_version)$",
     # An error of one entry, which need not fail the request.
-    r"topics do not support dedup ids",
+    r"dedup id requires route_when_due",
 ]
 QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice"
 BOUND = r"must be \d+ to \d+|is longer than the maximum|must be from|must be an integer from"
