@@ -63,6 +63,10 @@ async function startGateway() {
     "holdfast-gateway",
     ...flags.split(" "),
     ...published,
+    "--token-file",
+    `${WORK}/root`,
+    "--push-allow",
+    `${WORK}/push-allow`,
     "--key-secret-file",
     `${WORK}/key-secret`,
   );
@@ -72,6 +76,7 @@ async function startGateway() {
 async function start() {
   fs.writeFileSync(`${WORK}/root`, `${ROOT_TOKEN}\n`, { mode: 0o600 });
   fs.writeFileSync(`${WORK}/key-secret`, "the-secret-that-keys-of-this-test-are-made-with\n", { mode: 0o600 });
+  fs.writeFileSync(`${WORK}/push-allow`, "* http://127.0.0.1:*/jobs addresses=127.0.0.1\n", { mode: 0o600 });
   process.env.HOLDFAST_TOKEN = ROOT_TOKEN;
   const ports = BASE_PORT ? ["--base-port", BASE_PORT] : [];
   await local("start", ...ports, "--build", BUILD, "--", "--auth", "yes", "--root-token-file", `${WORK}/root`);
@@ -103,6 +108,20 @@ async function consume(queue, max, kind, reason) {
   return messages && call("settle", { queue, kind, entries: messages.map(({ receipt }) => ({ receipt, reason })) });
 }
 
+/** A push endpoint on loopback. `respond()` returns [status, body, headers]. */
+async function endpoint(respond) {
+  const server = http.createServer((request, response) => {
+    const [status, body, headers] = respond();
+    request.resume().on("end", () => response.writeHead(status, headers).end(body));
+  });
+  await once(server.listen(BASE_PORT ? Number(BASE_PORT) + 81 : 0, "127.0.0.1"), "listening");
+  return { url: `http://127.0.0.1:${server.address().port}/jobs`, server };
+}
+
+/** An error as Python prints it. */
+const traceback = (exception) =>
+  `Traceback (most recent call last):\n  File "mailer.py", line 41, in deliver\n    smtp.send(message)\n${exception}`;
+
 module.exports = {
   LONG,
   PATIENCE_MS,
@@ -110,6 +129,7 @@ module.exports = {
   WORK,
   call,
   consume,
+  endpoint,
   fill,
   gateway,
   launch,
@@ -120,5 +140,6 @@ module.exports = {
   startGateway,
   stats,
   tool,
+  traceback,
   until,
 };

@@ -1,5 +1,5 @@
 // Runs the walks through the console: see console.sh. A walk is a function of the reader, and its name is its claim.
-// WALKS=PATTERN runs only those whose names match.
+// WALKS=PATTERN runs only those whose names match, also long ones.
 const assert = require("node:assert/strict");
 const { LONG, ROOT_TOKEN, call, fill, many, start } = require("./cluster.js");
 const { Reader } = require("./reader.js");
@@ -8,15 +8,14 @@ const QUEUES = LONG ? 10000 : 120;
 const BATCHES = LONG ? 4000 : 1; // of 250 messages
 // The leader dies in first.js, and its node stays away until the last file.
 const FILES = [
-  "definitions",
   "first",
-  ...(LONG ? ["queues", "messages", "topics", "users", "people", "figures", "nodes"] : []),
+  ...(LONG || process.env.WALKS
+    ? ["queues", "messages", "failed", "push", "topics", "users", "people", "figures", "nodes"]
+    : []),
 ];
 
-async function walkAll(reader) {
-  await reader.signIn({ token: ROOT_TOKEN });
-  await reader.sees("root", "#who");
-  for (const [name, walk] of FILES.flatMap((file) => Object.entries(require(`./walks/${file}.js`)))) {
+async function walkAll(reader, files) {
+  for (const [name, walk] of files.flatMap((file) => Object.entries(require(`./walks/${file}.js`)))) {
     if (name.match(process.env.WALKS)) {
       const began = Date.now();
       await walk(reader);
@@ -29,11 +28,15 @@ async function walkAll(reader) {
 async function main() {
   const reader = new Reader();
   await start();
-  await many(QUEUES, (i) => call("queue-create", { queue: `many/${String(i).padStart(4, "0")}` }));
-  await many(BATCHES, () => fill("many/0077", 250));
   await reader.start();
   try {
-    await walkAll(reader);
+    await reader.signIn({ token: ROOT_TOKEN });
+    await reader.sees("root", "#who");
+    await walkAll(reader, ["definitions"]); // these export and import every queue
+    await reader.open("topics"); // the first page would count the queues while they are being created
+    await many(QUEUES, (i) => call("queue-create", { queue: `many/${String(i).padStart(4, "0")}` }));
+    await many(BATCHES, () => fill("many/0077", 250));
+    await walkAll(reader, FILES);
   } catch (error) {
     const screen = await reader.page.$$eval("#connection, main, #outcome, dialog[open]", (all) =>
       all.map((one) => one.innerText.slice(0, 1200)),

@@ -1,10 +1,16 @@
 // Takes the pictures of docs/console/: a small shop whose mailer stops for a while. Its plots need four minutes.
 const { setTimeout: pause } = require("node:timers/promises");
-const { ROOT_TOKEN, call, consume, fill, start } = require("./cluster.js");
+const { ROOT_TOKEN, call, consume, endpoint, fill, start, traceback } = require("./cluster.js");
 const { Reader } = require("./reader.js");
 
 const SECONDS = 240;
-const PAGES = { cluster: "cluster", queues: "queues", queue: "queue/mail" };
+const PAGES = { cluster: "cluster", queues: "queues", queue: "queue/mail", "dead-letters": "queue/mail?tab=dead" };
+const ERRORS = [
+  "smtplib.SMTPRecipientsRefused: 550 mailbox unavailable",
+  "TimeoutError: timed out",
+  "smtplib.SMTPRecipientsRefused: 550 mailbox unavailable",
+  "KeyError: 'template'",
+].map(traceback);
 const mail = (i) => ({
   body: `{"order": ${48100 + i}, "template": "shipped", "to": "ann@example.org"}`,
   keys: [`order-${48100 + i}`],
@@ -18,6 +24,7 @@ async function openShop() {
     "mail-dead",
     "search/index",
     "thumbnails",
+    "sms",
     "webhooks",
   ]) {
     await call("queue-create", { queue });
@@ -26,6 +33,14 @@ async function openShop() {
   await fill("billing/reminders", 214, { delay: "3d" });
   await fill("webhooks", 40);
   await consume("webhooks", 3, "park", "410 Gone");
+  let requests = 0;
+  const { url } = await endpoint(() => (++requests % 7 ? [200, "ok"] : [500, "upstream timed out"]));
+  await call("push-set", { queue: "sms", attributes: { url } });
+  await call("topic-create", { topic: "orders" });
+  await call("topic-subscribe", { topic: "orders", queue: "billing/invoices", where: "amount > 100" });
+  for (const i of [1, 2, 3]) {
+    await call("topic-prepare", { topic: "orders", send: mail(i) });
+  }
   await call("pause", { queue: "webhooks", mode: "receive", reason: "the partner is down" });
 }
 
@@ -34,9 +49,10 @@ async function trade(from, to) {
     const orders = Math.round(30 + 10 * Math.sin(second / 17));
     await call("send", { queue: "mail", entries: Array.from({ length: orders }, (_, i) => mail(second * 40 + i)) });
     if (second < 90 || second > 160) {
-      await consume("mail", 1, ...(second % 9 ? ["ack"] : ["fail", "550 mailbox unavailable"]));
+      await consume("mail", 1, ...(second % 9 ? ["ack"] : ["fail", ERRORS[second % ERRORS.length]]));
       await consume("mail", 42, "ack");
     }
+    await fill("sms", 1);
     await fill("thumbnails", 12);
     await consume("thumbnails", 12, "ack");
     await pause(1000);
@@ -48,6 +64,7 @@ async function main(folder) {
   const take = async (name, size, scheme) => {
     await reader.screen(size, scheme);
     await reader.page.mouse.move(0, 0);
+    await reader.page.evaluate(() => new Promise(requestAnimationFrame));
     await reader.page.screenshot({ path: `${folder}/${name}-${size}-${scheme}.png`, fullPage: name === "node" });
   };
   await start();
@@ -71,8 +88,17 @@ async function main(folder) {
   await reader.press("test");
   await reader.wait(() => document.querySelector("path.line0")?.getAttribute("d").split("L").length > 6);
   await take("connection", "desktop", "light");
-  await reader.open("queue/mail-dead");
+  await reader.open("queue/mail?tab=history");
+  await take("history", "desktop", "light");
+  await reader.open("topic/orders?tab=undecided");
+  await reader.sees("…", ".cards", false);
+  await take("topic", "desktop", "light");
+  await reader.open("queue/sms?tab=push");
+  await take("push", "phone", "dark");
+  await take("push", "desktop", "light");
+  await reader.open("queue/mail?tab=dead");
   await reader.page.click("button.text");
+  await reader.sees("Why", "dialog .why");
   await take("message", "desktop", "light");
   await take("message", "phone", "dark");
   await reader.browser.close();

@@ -152,6 +152,11 @@ class Reader {
     return path;
   }
 
+  /** Is the top of this element on the first screen of the page? */
+  isOnFirstScreen(selector) {
+    return this.page.$eval(selector, (one) => one.getBoundingClientRect().top + scrollY + 40 < innerHeight);
+  }
+
   async screen(size, scheme) {
     await this.page.setViewport(SCREENS[size]);
     await this.page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
@@ -163,7 +168,7 @@ class Reader {
     if (!(await this.page.evaluate(() => "axe" in window))) {
       await this.page.evaluate(fs.readFileSync(require.resolve("axe-core/axe.min.js"), "utf8"));
     }
-    for (const screen of [...(LONG ? [["phone", "dark"]] : []), ["desktop", "light"]]) {
+    for (const screen of [...(LONG || process.env.WALKS ? [["phone", "dark"]] : []), ["desktop", "light"]]) {
       await this.screen(...screen);
       const found = await this.page.evaluate(async () => {
         const { violations } = await window.axe.run({ resultTypes: ["violations"] });

@@ -56,12 +56,49 @@ exports.the_console_and_the_cli_read_each_others_files = async (reader) => {
   for (const content of [exported, `\ufeff${EXAMPLE.replaceAll("\n", "\r\n")}`]) {
     await removeExample();
     await reader.press("Import");
-    await imports(reader, content, "Made 2 queues, 1 topic and 1 user");
+    await imports(reader, content, "Created 2 queues, 1 topic and 1 user");
     assert.equal(await tool("export"), exported);
   }
   await reader.does("Export", { prefix: "shop/" }, "2 queues, 1 topic and 1 user");
   const file = await reader.downloaded("holdfast-definitions.json");
   assert.equal(await tool("apply", file, "--prune"), "No changes.");
   fs.rmSync(file);
+  await removeExample();
+};
+
+exports.filters_push_targets_and_topic_settings_survive_both_exports = async (reader) => {
+  const file = JSON.parse(EXAMPLE);
+  const settings = { check_after: 0, check_interval: "2m", check_max: 3, max_held: 1000 };
+  const where = "region = 'eu' AND amount > 100";
+  file.recurring = [];
+  Object.assign(file.topics[0], settings).subscriptions[0].where = where;
+  file.queues[1].attributes = { max_inflight: 0 };
+  file.push = [
+    { queue: "shop/dead", url: "http://127.0.0.1:1/not-allowed", unsigned: true },
+    { queue: "shop/mail", url: "http://127.0.0.1:1/not-allowed?key=1", timeout: "5s", reject_on: "400,422" },
+  ];
+  await tool("apply", saved(JSON.stringify(file)));
+  const exported = await tool("export");
+  const [{ check_after = 0, check_interval, check_max, max_held, subscriptions }] = (
+    await call("topic-show", { topic: "shop/orders" })
+  ).topics;
+  assert.deepEqual(
+    [check_after, check_interval, check_max, max_held, subscriptions[0].where],
+    [0, 120000, 3, 1000, where],
+  );
+  assert.match(exported, /"check_interval": "2m"/);
+  await reader.open("cluster");
+  await reader.does("Export", { prefix: "shop/" }, "2 queues");
+  const download = await reader.downloaded("holdfast-definitions.json");
+  assert.equal(await tool("apply", download, "--prune"), "No changes.");
+  for (const content of [exported, fs.readFileSync(download)]) {
+    await removeExample();
+    await reader.press("Import");
+    await imports(reader, content, "Created 2 queues");
+    assert.equal(await tool("export"), exported);
+  }
+  fs.rmSync(download);
+  await tool("apply", saved(EXAMPLE));
+  assert.doesNotMatch(await tool("export"), /check_|max_held/); // what a file leaves out is reset
   await removeExample();
 };

@@ -36,32 +36,32 @@ exports.a_queue_tells_its_contents_and_redeliveries = async (reader) => {
   await reader.inspect();
   await reader.open("queue/many/0077?tab=contents&range=1m");
   await reader.sees("1,000,000", "#tab");
-  await reader.open("queue/many/6001", "Kept up 100 %");
+  await reader.open("queue/many/6001?tab=history", "100% of the time");
   await until(async () => (await call("queue-history", { queue })).samples.at(-1).redelivered === 1);
-  await reader.open(`queue/${queue}`);
+  await reader.open(`queue/${queue}?tab=history`);
   await until(async () => /redelivered: now \S+ at most 0\.1/.test(await reader.page.content()));
   assert.match(await reader.page.content(), /empty receives: now \S+ at most 0\.1/);
-  await reader.sees("Kept up 100 %", "main", false);
+  await reader.sees("100% of the time", "main", false);
 };
 
 exports.the_active_consumer_is_marked = async (reader) => {
   const queue = "many/6002";
   const worker = () => launch("holdfast", "worker", queue, "--", "true");
-  const turns = (expected) => until(async () => (await reader.texts("[data-head=Turn] .badge")).join() === expected);
+  const turns = (expected) => until(async () => (await reader.texts("[data-head=Status] .badge")).join() === expected);
   await call("queue-set", { queue, attributes: { single_active_consumer: true } });
   const first = worker();
   await fill(queue, 1);
   await until(async () => (await stats(queue)).acked_total);
   const second = worker();
   await reader.open(`queue/${queue}?tab=clients`);
-  await turns("active,stands by");
+  await turns("active,standby");
   await reader.inspect();
   first.kill();
-  await turns("stands by");
+  await turns("standby");
   await fill(queue, 1);
   await turns("active");
   await reader.open("connections", "by token");
-  await until(async () => /B\/s/.test(await reader.texts("[data-head='To it']")));
+  await until(async () => /B\/s/.test(await reader.texts("[data-head='Bytes out']")));
   second.kill();
 };
 
@@ -80,7 +80,7 @@ exports.programs_behind_the_gateway_are_named = async (reader) => {
     await until(async () => String(await reader.texts("#tab td b")) !== rows);
   }
   await reader.sees(MARKUP, "tbody tr:last-child");
-  assert.deepEqual(await reader.texts("tr:last-child :is([data-head=User], [data-head=Holds])"), ["poller", "3"]);
+  assert.deepEqual(await reader.texts("tr:last-child :is([data-head=User], [data-head=Leased])"), ["poller", "3"]);
   await reader.open("connections?find=poller", MARKUP);
   assert.equal(String(await reader.texts("[data-head=Uses]")).match(/3 held/g).length, 1); // not the gateway as well
   const { connections } = await call("connection-list");
@@ -92,7 +92,7 @@ exports.programs_behind_the_gateway_are_named = async (reader) => {
   await reader.press(MARKUP);
   await reader.sees("held 3");
   await call("receive", { queues: [queue], max: 200 }, token, MARKUP);
-  await until(async () => /to it: now [^,]+, at most [\d.]+&nbsp;KiB/.test(await reader.page.content()));
+  await until(async () => /to client: now [^,]+, at most [\d.]+&nbsp;KiB/.test(await reader.page.content()));
   await reader.inspect();
   const cut = assert.rejects(call("receive", { queues: [queue], wait: "20s" }, token, MARKUP), /hang up|ECONNRESET/);
   await reader.does("Disconnect", {}, "Disconnected");
@@ -120,16 +120,16 @@ exports.a_node_shows_its_process = async (reader) => {
   await reader.press(`Node ${await local("leader")}`);
   await reader.sees("Open files");
   await reader.sees("MiB", ".legend");
-  for (const line of ["log cache", "connections", "take back", "to other nodes", "by no queue"]) {
+  for (const line of ["log cache", "connections", "reclaimable memory", "to other nodes", "no subscription"]) {
     assert.ok(new RegExp(`${line}: now [^:]+, at most (0\\.)?[1-9]`).test(await reader.page.content()), line);
   }
   await reader.inspect();
-  await reader.open("node/9", "does not answer");
+  await reader.open("node/9", "is not responding");
 };
 
 /** No test waits for a day: older samples are put into the answer on its way. */
 exports.the_plots_reach_a_day_back = async (reader) => {
-  await reader.open("queue/many/6003", "Lateness");
+  await reader.open("queue/many/6003?tab=history", "Wait time");
   await reader.page.evaluate(() => {
     const real = fetch;
     const older = Array.from({ length: 360 }, (_, i) => ({

@@ -7,7 +7,7 @@ const { MARKUP } = require("../reader.js");
 exports.a_scheduled_message_is_moved_fired_and_cancelled = async (reader) => {
   const queue = "many/0010";
   const day = new Date(Date.now() + 5 * 86400000).toISOString().slice(0, 10);
-  await reader.open(`queue/${queue}?tab=scheduled`, "No message is scheduled");
+  await reader.open(`queue/${queue}?tab=scheduled`, "No messages are scheduled");
   await reader.does("Send", { body: MARKUP, delay: "1h", keys: MARKUP, pairs: `note=${MARKUP}\nn=7` }, "Sent as");
   await reader.does("Reschedule", { deliver_at: `${day}T19:00` }, "Rescheduled 1 message");
   await reader.sees("7:00:00", `time[title="${day}T10:00:00.000Z"]`); // the reader is in Tokyo
@@ -16,22 +16,22 @@ exports.a_scheduled_message_is_moved_fired_and_cancelled = async (reader) => {
   assert.deepEqual([priority, attributes], [2, { note: MARKUP, n: 7 }]);
   await reader.does("Find", { what: MARKUP }, `note = ${MARKUP}`, "dialog");
   await reader.inspect();
-  await reader.does("Fire now", {}, "Fired 1 message");
+  await reader.does("Deliver now", {}, "Delivering 1 message");
   await reader.open(`queue/${queue}`, MARKUP);
-  await reader.does("Cancel message", {}, "Cancelled 1 message");
+  await reader.does("Delete", {}, "Deleted 1 message");
   await reader.does("Find", { what: id }, "was cancelled", "dialog");
   await fill(queue, 3, { delay: "1h", keys: ["17"] });
   await reader.answer({ what: "17" }, "3 messages", "dialog");
-  await reader.open(`queue/${queue}?tab=scheduled&from=${day}T00:00`, "No further message");
+  await reader.open(`queue/${queue}?tab=scheduled&from=${day}T00:00`, "No more messages");
   await reader.does("Find", { what: "17" }, "3 messages", "dialog");
-  await reader.does("Cancel messages", {}, "Cancelled 3 messages");
+  await reader.does("Delete all", {}, "Deleted 3 messages");
 };
 
 exports.bytes_are_sent_and_saved_unchanged = async (reader) => {
   await reader.open("queue/many/0011");
   await reader.does("Send", { body: "AP+A", base64: true }, "Sent as");
   await reader.press("base64: AP+A");
-  await reader.press("Save the body");
+  await reader.press("Download body");
   const [{ id }] = await peek("many/0011");
   assert.deepEqual([...fs.readFileSync(await reader.downloaded(id))], [0, 255, 128]);
   await reader.press("Close");
@@ -45,23 +45,23 @@ exports.a_hung_consumer_is_seen_and_loses_its_messages = async (reader) => {
   await reader.sees("worker-1", "[data-head='Held by']");
   await reader.sees(":", "[data-head=Since] time");
   await reader.inspect();
-  await reader.does("Cancel message", {}, "Cancelled 1 message");
+  await reader.does("Delete", {}, "Deleted 1 message");
   await reader.does("Release", {}, "Released 1 message");
   await reader.does("Release", { all: true }, "Released 2 messages");
   assert.equal((await stats(queue)).ready, 3);
 };
 
 exports.a_consumer_is_listed_and_disconnected = async (reader) => {
-  await reader.open("queue/many/0013?tab=clients", "No connected program");
+  await reader.open("queue/many/0013?tab=clients", "No connected client");
   const worker = launch("holdfast", "worker", "many/0013", "--concurrency", "3", "--", "true");
-  await reader.sees("3", "[data-head='Has room for']");
+  await reader.sees("3", "[data-head='Free capacity']");
   await reader.inspect();
   await reader.open("queues?find=many%2F0013");
   await reader.sees("1", "[data-head=Clients]");
   worker.kill("SIGSTOP");
   await reader.open("connections?find=many%2F0013", `:${worker.pid}`);
   await reader.does("Disconnect", {}, "Disconnected");
-  await reader.sees("No connection matches");
+  await reader.sees("No connections match");
   worker.kill("SIGKILL");
 };
 
@@ -72,10 +72,10 @@ exports.messages_are_kicked_received_and_replayed = async (reader) => {
   await consume(queue, 4, "park", MARKUP);
   await reader.open(`queue/${queue}?tab=parked`, MARKUP);
   await reader.inspect();
-  await reader.does("Cancel message", {}, "Cancelled 1 message");
-  await reader.press("Kick");
+  await reader.does("Delete", {}, "Deleted 1 message");
+  await reader.press("Retry");
   await reader.sees("1 message ready again", "#outcome");
-  await reader.does("Kick many", {}, "2 messages ready again");
+  await reader.does("Retry many", {}, "2 messages ready again");
   await reader.press("Ready");
   for (const kind of ["release", "ack"]) {
     await reader.does("Receive", { max: 5, kind }, "Received 3 messages", "dialog");
@@ -93,15 +93,16 @@ exports.dead_letters_tell_why_and_go_back = async (reader) => {
   await call("queue-set", { queue, attributes: { dead_letter: dead } });
   const { results } = await fill(queue, 250);
   await consume(queue, 250, "reject", MARKUP);
-  await reader.open(`queue/${queue}`, "250 messages given up");
+  await reader.open(`queue/${queue}`);
+  await reader.sees("250", ".cards .bad");
   await reader.does(
     "Find",
     { what: results[0].id },
-    `Given up in ${queue} after 1 attempt, the last by worker-1 (rejected: ${MARKUP})`,
+    `Dead-lettered in ${queue} after 1 attempt, the last by worker-1 (rejected)`,
     "dialog",
   );
   await reader.press(dead);
-  await reader.sees(`From ${queue}, rejected: ${MARKUP}`);
+  await reader.sees(`From ${queue}: ${MARKUP}`);
   await reader.does("Redrive dead letters", { dry_run: true }, "Started");
   await reader.sees("250 would be moved");
   await reader.does("Redrive dead letters", { rate: 1 }, "Started");
@@ -113,9 +114,9 @@ exports.dead_letters_tell_why_and_go_back = async (reader) => {
   await reader.press("Stop", "running");
   await reader.sees("cancelled");
   await reader.does("Redrive dead letters", {}, "Started");
-  await reader.sees("No message is ready");
+  await reader.sees("No messages are ready");
   await reader.open(`queue/${queue}`);
   await reader.does("Move to another queue", { target: "many/0017" }, "Started");
-  await reader.sees("No message is ready");
+  await reader.sees("No messages are ready");
   assert.equal((await stats("many/0017")).ready, 250);
 };

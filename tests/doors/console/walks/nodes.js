@@ -9,14 +9,16 @@ exports.without_a_majority_one_can_sign_in_and_see_why = async (reader) => {
   for (const { node } of members.filter((one) => one !== left && one.reachable)) {
     await local("kill", node);
   }
-  await reader.sees("No node leads");
-  await reader.signOut();
+  await reader.sees("The cluster has no leader");
+  await reader.press("Sign out");
+  await reader.sees("could not end the session", "dialog");
+  await reader.press("Close");
   await reader.signIn({ token: ROOT_TOKEN });
-  await reader.sees(`Node ${leader_id} is silent`);
+  await reader.sees(`Node ${leader_id} is down`);
   await reader.inspect();
   await local("start");
-  await reader.sees("leads", "tbody");
-  await reader.sees("silent", "main", false);
+  await reader.sees("All nodes are healthy");
+  await reader.sees("down", "main", false);
 };
 
 exports.a_node_is_made_leader_and_another_is_replaced = async (reader) => {
@@ -25,8 +27,8 @@ exports.a_node_is_made_leader_and_another_is_replaced = async (reader) => {
   const votes = async () =>
     (await call("node-status")).members.some(({ node, role }) => node === Number(old) && role === 3);
   await reader.open("cluster");
-  await reader.does(["Let it lead", `Node ${next}`], {}, "Leadership went");
-  await reader.sees(`Node ${next} leads`, "tbody");
+  await reader.does(["Make leader", `Node ${next}`], {}, "Leadership moved");
+  await reader.sees(`Node ${next} leader`, "[data-key=Nodes] tbody");
   await reader.does("Compare states", {}, "at entry", "dialog");
   assert.equal((await reader.texts("dialog dd")).length, 3);
   await reader.press("Close");
@@ -58,7 +60,7 @@ exports.a_full_or_lagging_node_and_an_old_level_are_named = async (reader) => {
       return path === "./console/nodes" && answer.ok ? Response.json((await answer.json()).map(altered)) : answer;
     };
   });
-  await reader.sees("Node 2 is nearly full: 512");
+  await reader.sees("Node 2 is low on disk space: 512");
   await reader.sees("entries behind", "#findings");
   await reader.does("Raise the level", {}, "is raised");
   await reader.page.reload();

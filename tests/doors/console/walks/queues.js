@@ -9,7 +9,7 @@ exports.one_of_10000_queues_is_found = async (reader) => {
   for (const [step, first] of [
     ["Next page", "0050"],
     ["Next page", "0100"],
-    ["Page before", "0050"],
+    ["Previous page", "0050"],
     ["First page", "0000"],
   ]) {
     await reader.press(step);
@@ -29,6 +29,8 @@ exports.a_million_messages_come_a_page_at_a_time = async (reader) => {
   await reader.press("Next page");
   await reader.page.waitForSelector(`tr:first-child[data-key="${messages[50].id}"]`);
   assert.equal((await reader.texts("tbody tr")).length, 50);
+  await reader.press("History");
+  await reader.sees("Wait time");
   await reader.page.select("[name=range]", "1m");
   await reader.page.hover("figure svg");
   await reader.page.waitForSelector("figcaption time");
@@ -38,11 +40,11 @@ exports.a_million_messages_come_a_page_at_a_time = async (reader) => {
 
 exports.a_queue_is_made_paused_purged_and_deleted = async (reader) => {
   const queue = "javascript:alert/../img_src:x-onerror:alert.1".padEnd(128, "W"); // as near to markup as names go
-  await reader.open(`queue/${encodeURIComponent(MARKUP)}`, "This cannot be shown");
+  await reader.open(`queue/${encodeURIComponent(MARKUP)}`, "This page is unavailable");
   await reader.open("queues");
-  await reader.does("Make a queue", { queue: MARKUP }, "letters", "dialog [role=alert]");
+  await reader.does("Create queue", { queue: MARKUP }, "letters", "dialog [role=alert]");
   await reader.inspect();
-  await reader.answer({ queue, settings: "lease=1h" }, "Made");
+  await reader.answer({ queue, settings: "lease=1h" }, "Created");
   await reader.sees(queue, "h1");
   await fill(queue, 3);
   await fill(queue, 2, { delay: "1h" });
@@ -54,13 +56,13 @@ exports.a_queue_is_made_paused_purged_and_deleted = async (reader) => {
   await reader.press("Resume");
   await reader.sees("Paused:", "main", false);
 
-  await reader.does("Purge", { confirmed: "another" }, "This is not", "dialog");
+  await reader.does("Purge", { confirmed: "another" }, "does not match", "dialog");
   await reader.sees("all: 5 messages, 1 of them leased", "dialog");
   await reader.answer({ states: "scheduled", confirmed: queue }, "Deleted 2 messages");
   await reader.does("Purge", { confirmed: queue }, "Deleted 3 messages");
   await fill(queue, 4);
-  await reader.press("Delete");
-  await reader.sees("with 4 messages", "dialog");
+  await reader.press("Delete queue");
+  await reader.sees("its 4 messages", "dialog");
   await reader.answer({ confirmed: queue }, "Deleted");
   await assert.rejects(stats(queue), /QueueNotFound/);
 };
@@ -75,7 +77,7 @@ exports.settings_and_labels_are_changed = async (reader) => {
   await reader.press("Change", "retention");
   await reader.sees("up to 7 messages", "dialog");
   await reader.answer({ value: "2h", confirmed: queue }, "Changed");
-  await reader.sees("Retention deletes");
+  await reader.sees("Retention will delete");
   await reader.does("Add a label", { label: MARKUP, text: MARKUP }, "is set");
   const { attributes, labels } = await stats(queue);
   assert.deepEqual([attributes.lease, attributes.strict_receipts, labels[MARKUP]], [90000, true, MARKUP]);
@@ -107,7 +109,7 @@ exports.a_policy_reaches_new_queues_and_on_request_old_ones = async (reader) => 
   assert.deepEqual([await lease("many/0201"), await lease("many/0209")], [120000, 30000]);
   await reader.does(["Remove", "many/020*"], {}, "removed");
   await reader.does(["Remove", "many/0209*"], {}, "removed");
-  await reader.sees("There is no policy");
+  await reader.sees("There are no policies");
 };
 
 exports.an_overriding_policy_holds_for_existing_queues = async (reader) => {
@@ -129,7 +131,7 @@ exports.an_overriding_policy_holds_for_existing_queues = async (reader) => {
   await reader.inspect();
   await reader.open("policies");
   await reader.does(["Remove", pattern], {}, "removed");
-  await reader.sees("There is no policy");
+  await reader.sees("There are no policies");
 };
 
 exports.recurring_rules_show_their_next_time = async (reader) => {
@@ -174,8 +176,8 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   await call("user-remove", { user: "shop" });
   await call("policy-set", { pattern: "shop/*", attributes: {} });
   for (const [path, ...said] of [
-    [file, "Made 2 queues, 1 topic and 1 user"],
-    [file, "Made 0 queues, 0 topics and 0 users"],
+    [file, "Created 2 queues, 1 topic and 1 user"],
+    [file, "Created 0 queues, 0 topics and 0 users"],
     [`${WORK}/root`, "Line 1: the file must be JSON", "dialog"],
   ]) {
     await reader.press("Import");

@@ -14,10 +14,10 @@ async function secret(reader, button, label) {
 exports.tokens_and_keys_work_until_they_are_taken_away = async (reader) => {
   const look = (token) => call("peek", { queue: "many/0030" }, token);
   await reader.open("users");
-  await reader.does("Make a user", { user: "bob" }, "Made bob");
-  await reader.does("Give rights", { scope: "many/*", receive: true }, "are set");
-  const token = await secret(reader, "Make a token", "mailer");
-  const key = await secret(reader, "Make an access key", "celery");
+  await reader.does("Create user", { user: "bob" }, "Created bob");
+  await reader.does("Grant permissions", { scope: "many/*", receive: true }, "are set");
+  const token = await secret(reader, "Create token", "mailer");
+  const key = await secret(reader, "Create access key", "celery");
   await Promise.all([look(token), look(key)]);
   await reader.inspect();
   await reader.does("Limit connections", { limit: 9 }, "is set");
@@ -37,25 +37,25 @@ exports.tokens_and_keys_work_until_they_are_taken_away = async (reader) => {
 
 exports.a_user_sees_and_does_only_what_it_may = async (reader) => {
   await reader.open("users");
-  await reader.does("Make a user", { user: "ann", password: "a", again: "b" }, "differ", "dialog");
-  await reader.answer(passwords("correct hörse"), "Made ann");
-  await reader.does("Give rights", { scope: "many/004*", receive: true }, "are set");
-  await reader.does("Give rights", { scope: "many/0077", send: true }, "are set");
+  await reader.does("Create user", { user: "ann", password: "a", again: "b" }, "do not match", "dialog");
+  await reader.answer(passwords("correct hörse"), "Created ann");
+  await reader.does("Grant permissions", { scope: "many/004*", receive: true }, "are set");
+  await reader.does("Grant permissions", { scope: "many/0077", send: true }, "are set");
   await reader.open("users");
-  await reader.does("Make a user", { user: "ann" }, "already", "dialog");
+  await reader.does("Create user", { user: "ann" }, "already", "dialog");
   await reader.press("Close");
   await reader.signOut();
   await reader.signIn({ user: "ann", password: "wrong" });
   await reader.page.waitForSelector("form [role=alert]:not(:empty)");
   await reader.inspect();
   await reader.signIn({ user: "ann", password: "correct hörse" });
-  await reader.sees("No right to see this");
+  await reader.sees("Permission denied");
   await reader.open("queues", "many/0077");
   assert.equal((await reader.texts("tbody tr")).length, 11);
-  await reader.open("queue/many/0077", "Lateness");
+  await reader.open("queue/many/0077", "Wait time");
   assert.deepEqual(await reader.texts("main button"), ["Send"]);
-  await reader.open("queue/many/0001", "No right to see this");
-  await reader.open("cluster", "leads");
+  await reader.open("queue/many/0001", "Permission denied");
+  await reader.open("cluster", "leader");
   assert.deepEqual(await reader.texts("main button, figure"), []);
   const foreignKey = await reader.page.evaluate(async () => {
     const { request } = await import("./console/call.js");

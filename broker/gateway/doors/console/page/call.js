@@ -51,7 +51,7 @@ export async function request(method, path, body) {
       return parse(await answer.text());
     }
   } catch {
-    throw Object.assign(new Error("The gateway does not answer"), { http: 0 });
+    throw Object.assign(new Error("The gateway is not responding"), { http: 0 });
   }
   const refusal = await answer.json().catch(() => ({}));
   throw Object.assign(new Error(refusal.status ?? `HTTP ${answer.status}`), refusal, { http: answer.status });
@@ -88,7 +88,7 @@ export const when = (statuses, value) => (error) => {
 export async function everything(operation, fields, list, key, cursor = "after") {
   const items = [];
   for (let more = true; more; ) {
-    const page = await call(operation, { ...fields, limit: 500, [cursor]: items.at(-1)?.[key] });
+    const page = await call(operation, { limit: 500, ...fields, [cursor]: items.at(-1)?.[key] });
     items.push(...(page[list] ?? []));
     more = page.more;
   }

@@ -1,23 +1,25 @@
-// The first page: is the cluster well, what do all queues do, and the nodes with what can be done to them.
+// The first page: the health of the cluster, dead letters, the totals of all queues, and the nodes.
 import { call, may, request, seesAll, when } from "./call.js";
 import { exportDefinitions, importDefinitions } from "./definitions.js";
 import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, some, time } from "./format.js";
-import { judge, VOTER } from "./health.js";
+import { nodeHealth, VOTER } from "./health.js";
 import { historyOf, plots, withRates } from "./history.js";
-import { badge, button, card, cards, facts, notice, section, soft, table } from "./parts.js";
-import { queueTable } from "./queues.js";
+import { badge, button, card, cards, facts, link, notice, section, soft, table } from "./parts.js";
+import { deadLink, queueTable } from "./queues.js";
 import { address } from "./route.js";
+import { backlogOf, current, deadOf, ranked, survey, surveyedAt } from "./survey.js";
 
+const TOP_ROWS = 5;
 const ROLES = ["none", "spare", "standby", "voter"];
 
 function transfer(member) {
   ask({
-    title: `Let node ${member.node} lead?`,
-    text: "Requests wait for a moment, then go to the new leader. No message is lost.",
-    action: "Hand over",
-    act: () => call("transfer", { node: member.node }).then(() => `Leadership went to node ${member.node}.`),
+    title: `Make node ${member.node} the leader?`,
+    text: "Requests pause briefly and then go to the new leader. No message is lost.",
+    action: "Transfer leadership",
+    act: () => call("transfer", { node: member.node }).then(() => `Leadership moved to node ${member.node}.`),
   });
 }
 
@@ -26,7 +28,7 @@ function remove(member, members) {
   const working = left.filter(({ works }) => works).length;
   ask({
     title: `Remove node ${member.node}?`,
-    text: `That leaves ${some(left.length, "voting node")}, ${working} working; the service needs ${Math.floor(left.length / 2) + 1}. The node does not come back by itself.`,
+    text: `This leaves ${some(left.length, "voting node")}, with ${working} up. The cluster needs ${Math.floor(left.length / 2) + 1} to stay available. The node will not rejoin automatically.`,
     confirm: String(member.node),
     action: "Remove the node",
     act: () => call("member-remove", { node: member.node }).then(() => `Node ${member.node} is removed.`),
@@ -36,8 +38,8 @@ function remove(member, members) {
 function add(number) {
   ask({
     title: "Add a node",
-    text: "Start it first, with an empty data directory and the other nodes as its peers. It gets the state, and votes when it has caught up.",
-    fields: [{ name: "node", label: "Its number (node-id)", type: "number", value: number, required: true }],
+    text: "First start the node with an empty data directory and the other nodes as peers. It copies the data and becomes a voter once it has caught up.",
+    fields: [{ name: "node", label: "Node id", type: "number", value: number, required: true }],
     action: "Add the node",
     act: (given) => call("member-add", given).then(() => `Node ${given.node} is added.`),
   });
@@ -46,7 +48,7 @@ function add(number) {
 function upgrade({ level_highest }) {
   ask({
     title: `Raise the cluster to level ${level_highest}?`,
-    text: "All nodes use what the new version brought. Older versions cannot take part any more, and there is no way back.",
+    text: "This enables the features of the new version on all nodes. Older versions can no longer join. You cannot undo this.",
     action: "Raise the level",
     danger: true,
     act: () => call("cluster-upgrade").then(() => "The level is raised."),
@@ -56,19 +58,22 @@ function upgrade({ level_highest }) {
 function compare() {
   ask({
     title: "Compare the states of the nodes?",
-    text: "Each node reads all of its state and hashes it. That may take some seconds; the service goes on.",
+    text: "Each node computes a hash of its data. This can take several seconds, and the cluster stays available.",
     action: "Compare",
     act: async () => {
       const answers = await request("POST", "/console/nodes?digest=1", {});
       const equal = (field) => answers.every((one) => one[field] === answers[0][field]);
       const verdict = equal("digest")
-        ? notice("good", "The nodes below hold the same state.")
+        ? notice("good", "These nodes have identical state.")
         : notice("bad", "The states differ. Run holdfast cluster status.");
       show(
-        "States of the nodes",
+        "Node states",
         equal("digest_index")
           ? verdict
-          : notice("warn", "The state changed meanwhile. Only hashes at the same entry can be compared."),
+          : notice(
+              "warn",
+              "The state changed during the comparison. Hashes are comparable only at the same log entry.",
+            ),
         facts(
           Object.fromEntries(
             answers.map((one) => [`Node ${one.node}`, `${one.digest} at entry ${count(one.digest_index)}`]).sort(),
@@ -86,7 +91,7 @@ function nodes({ leader, members }) {
   const acts = leader && may("cluster");
   const actions = (member) =>
     member.node !== leader.node && [
-      member.role === VOTER && member.works && button("Let it lead", () => transfer(member)),
+      member.role === VOTER && member.works && button("Make leader", () => transfer(member)),
       member.role ? button("Remove", () => remove(member, members), "danger") : button("Add", () => add(member.node)),
     ];
   return section(
@@ -100,7 +105,7 @@ function nodes({ leader, members }) {
       label: "Nodes",
       items: members,
       key: "node",
-      none: "This node knows of no members yet.",
+      none: "The cluster has no members yet.",
       columns: [
         ["Node", (member) => [node("b", {}, nameOf(member)), " ", badge(...member.state)]],
         ["Role", ({ role }) => ROLES[role]],
@@ -109,45 +114,73 @@ function nodes({ leader, members }) {
         ["Memory", ({ own }) => (own?.memory ? bytes(own.memory) : "–")],
         ["Clients", ({ own }) => (own?.count ? count(own.count) : "–")],
         ["Up since", ({ own }) => time(own?.started_at) || "–"],
-        ["For clients", (member) => member.client_address, "half"],
-        ["For nodes", (member) => member.peer_address, "half"],
+        ["Client address", (member) => member.client_address, "half"],
+        ["Peer address", (member) => member.peer_address, "half"],
         acts && ["Actions", actions],
       ],
     }),
   );
 }
 
-async function allQueues() {
-  const [history, { queue_infos = [] }] = await Promise.all([
-    historyOf(),
-    call("queue-search", { order: "oldest_ready", limit: 5 }).catch(when(["Unsupported"], {})),
-  ]);
-  const last = history.points.at(-1);
-  const waiting = withRates(
-    "queue",
-    queue_infos.filter(({ ready }) => ready),
+function deadLetters(failing) {
+  return section(
+    "Dead letters",
+    failing.length > TOP_ROWS &&
+      node("a", { href: address("queues", "", { order: "dead" }) }, `All ${some(failing.length, "queue")}`),
+    table({
+      label: "Queues with dead letters",
+      items: failing.slice(0, TOP_ROWS),
+      key: "name",
+      columns: [
+        ["Queue", (queue) => deadLink(queue, queue.name, ""), "long"],
+        ["Dead letters", (queue) => node("b", { class: "bad" }, count(deadOf(queue))), "number half"],
+        [
+          "Stored in",
+          ({ attributes: { dead_letter } }) => (dead_letter ? link("queue", dead_letter) : "the queue itself (parked)"),
+          "half",
+        ],
+      ],
+    }),
   );
+}
+
+async function allQueues() {
+  const [history, queues] = await Promise.all([seesAll() && historyOf(), survey()]);
+  const sum = (figure) => queues?.reduce((total, queue) => total + (figure(queue) ?? 0), 0);
+  const tile = (label, figure, kind) => card(label, queues ? count(sum(figure)) : "…", sum(figure) && kind);
+  const failing = ranked(queues ?? [], deadOf);
+  const waiting = await current(
+    ranked(queues ?? [], (queue) => backlogOf(queue) && queue.oldest_ready).slice(0, TOP_ROWS),
+  );
+  const deadCount = node("a", { href: address("queues", "", { order: "dead" }) }, count(sum(deadOf)));
   return {
-    totals:
-      last &&
+    totals: [
       cards(
-        card("Queues", count(history.total)),
-        card("Ready", count(last.ready)),
-        card("Leased", count(last.leased)),
-        card("Scheduled", count(last.scheduled)),
-        card("Parked", count(last.parked), last.parked && "warn"),
-        card("Overdue", count(last.overdue), last.overdue && "warn"),
+        tile("Queues", () => 1),
+        tile("Ready", backlogOf),
+        tile("Leased", ({ leased }) => leased),
+        tile("Scheduled", ({ scheduled }) => scheduled),
+        tile("Overdue", ({ overdue }) => overdue, "warn"),
+        failing.length > 0 ? card("Dead letters", deadCount, "bad") : tile("Dead letters", deadOf),
       ),
-    history: plots(history),
-    waiting: waiting.length > 0 && section("Longest waits", [], queueTable(waiting)),
+      surveyedAt() && soft("There are many queues, so they are counted less often. Last count: ", time(surveyedAt())),
+    ],
+    failing: failing.length > 0 && deadLetters(failing),
+    history:
+      history &&
+      plots(
+        history,
+        sum(({ dead_held }) => dead_held),
+      ),
+    waiting: waiting.length > 0 && section("Longest waits", [], queueTable(withRates("queue", waiting))),
   };
 }
 
 export async function cluster() {
-  const health = judge(await request("POST", "/console/nodes", {}));
+  const health = await nodeHealth();
   const { leader, view, spare, findings } = health;
-  const { totals, history, waiting } =
-    leader && spare >= 0 && seesAll() ? await allQueues().catch(when(["AccessDenied"], {})) : {};
+  const { totals, failing, history, waiting } =
+    leader && spare >= 0 ? await allQueues().catch(when(["AccessDenied"], {})) : {};
   return {
     title: `Cluster ${view.cluster}`,
     content: [
@@ -158,11 +191,12 @@ export async function cluster() {
           ? findings.map((finding) => notice(...finding))
           : notice(
               "good",
-              "All nodes work.",
-              spare > 0 && ` The service would survive the loss of ${some(spare, "node")}.`,
+              "All nodes are healthy.",
+              spare > 0 && ` The cluster can tolerate the loss of ${some(spare, "node")}.`,
             ),
       ),
       totals,
+      failing,
       nodes(health),
       history,
       waiting,
@@ -171,7 +205,7 @@ export async function cluster() {
         section(
           "Definitions",
           [button("Export", exportDefinitions), button("Import", importDefinitions)],
-          soft("Queues, topics and users as a file, to set up another cluster alike."),
+          soft("Export queues, topics, policies and users to a file, or import them from one."),
         ),
     ],
   };

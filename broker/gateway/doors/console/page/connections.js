@@ -27,13 +27,13 @@ function close(one) {
   const held = total(one.uses, "held");
   ask({
     title: `Disconnect ${actor || client_address}?`,
-    text: `${held ? `It holds ${some(held, "message")}. ` : ""}Messages that it holds come back when their leases end, or sooner. Most programs connect again at once: to keep one out, disable its user.`,
+    text: `${held ? `It holds ${some(held, "message")}. ` : ""}Its messages return to the queue when their leases expire, or sooner. Most clients reconnect immediately. To block one, disable its user.`,
     action: "Disconnect",
     danger: true,
     act: async () => {
       const now = await lookAgain(one);
       if (!now || now.actor !== actor) {
-        return "That connection has ended already.";
+        return "That connection is already closed.";
       }
       await (door
         ? request("POST", `/console/clients?close=${connection}`, {})
@@ -92,7 +92,7 @@ const connectionTable = (items, none, columns) =>
     none,
     columns: [
       [
-        "Program",
+        "Client",
         ({ actor, client_address, door, connection }) => [
           node(
             "b",
@@ -100,7 +100,7 @@ const connectionTable = (items, none, columns) =>
             node(
               "a",
               { href: address("connection", cursor({ door, connection }), { from: client_address }) },
-              actor || "no name",
+              actor || "unnamed",
             ),
           ),
           node("div", { class: "soft" }, client_address, door && `, ${door} through this gateway`),
@@ -141,7 +141,7 @@ export async function clients({ name, attributes }, { after }) {
   const useOf = ({ uses }) => uses?.find(({ queue }) => queue === name);
   const { items, next } = await pageOf(after, useOf);
   const turn = ({ active, credit, received, door }) =>
-    active ? badge("active", "good") : !door && (credit || received) ? badge("stands by") : "–";
+    active ? badge("active", "good") : !door && (credit || received) ? badge("standby") : "–";
   return [
     connectionTable(
       withRates(
@@ -150,15 +150,15 @@ export async function clients({ name, attributes }, { after }) {
         "use",
       ),
       [
-        "No connected program uses this queue. Start a consumer, such as ",
+        "No connected client uses this queue. To start a consumer, run ",
         node("code", {}, `holdfast worker ${name} -- COMMAND`),
       ],
       [
-        attributes.single_active_consumer && ["Turn", turn],
+        attributes.single_active_consumer && ["Status", turn],
         ["Sent", traffic("sent"), "number"],
         ["Received", traffic("received"), "number"],
-        ["Holds", ({ held }) => (held === null ? "–" : count(held)), "number"],
-        ["Has room for", ({ credit }) => (credit ? count(credit) : "–"), "number"],
+        ["Leased", ({ held }) => (held === null ? "–" : count(held)), "number"],
+        ["Free capacity", ({ credit }) => (credit ? count(credit) : "–"), "number"],
       ],
     ),
     pager(next),
@@ -187,16 +187,16 @@ export async function connections(_, { find, after }) {
   return {
     title: "Connections",
     content: [
-      node("div", { class: "row filters", id: "filters" }, filter("Program, user, address or queue", "find")),
-      connectionTable(withRates("connection", items, "key"), "No connection matches.", [
+      node("div", { class: "row filters", id: "filters" }, filter("Client, user, address or queue", "find")),
+      connectionTable(withRates("connection", items, "key"), "No connections match.", [
         ["TLS", ({ tls }) => tls ?? "none", "long"],
-        ["From it", traffic("bytes_in", bytes), "number"],
-        ["To it", traffic("bytes_out", bytes), "number"],
+        ["Bytes in", traffic("bytes_in", bytes), "number"],
+        ["Bytes out", traffic("bytes_out", bytes), "number"],
         ["Uses", ({ uses }) => uses?.map(use), "long"],
       ]),
       pager(next),
       soft(
-        "First the leader's connections, then the programs that last came through this gateway. These also count in the gateway's own rows.",
+        "The leader's connections are listed first, followed by recent clients of this gateway. Their traffic is also included in the gateway's own rows.",
       ),
     ],
   };
@@ -214,12 +214,12 @@ function watch(key, one) {
   watched = { key, points };
   const rates = ratesOf(points);
   return rates.length === 0
-    ? empty("Plots begin with the next refresh.")
+    ? empty("Charts appear after the next refresh.")
     : node(
         "div",
         { class: "plots" },
-        plot("Traffic a second", rates, { bytes_in: "from it", bytes_out: "to it" }, AS_BYTES),
-        plot("Messages a second", rates, { sent: "sent", received: "received" }),
+        plot("Traffic per second", rates, { bytes_in: "from client", bytes_out: "to client" }, AS_BYTES),
+        plot("Messages per second", rates, { sent: "sent", received: "received" }),
         plot("Messages", points, { held: "held" }),
       );
 }
@@ -231,7 +231,7 @@ export async function connectionPage(name, { from }) {
     client_address: from,
   });
   if (!one) {
-    return { title: "Connection", content: notice("warn", "This connection has ended, or another node leads now.") };
+    return { title: "Connection", content: notice("warn", "This connection is closed, or the leader has changed.") };
   }
   return {
     title: `Connection of ${one.actor || from}`,
@@ -247,7 +247,7 @@ export async function connectionPage(name, { from }) {
           TLS: one.tls ?? "none",
           Since: time(one.created_at),
           "Last request": time(one.used_at),
-          Traffic: `${bytes(one.bytes_in)} from it, ${bytes(one.bytes_out)} to it`,
+          Traffic: `${bytes(one.bytes_in)} in, ${bytes(one.bytes_out)} out`,
         }),
       ),
       section("Since you opened this page", [], watch(`${name} ${from}`, one)),

@@ -39,7 +39,7 @@ export async function contents({ name }) {
       label: "Contents",
       items: states.flatMap(({ rows }) => rows),
       key: "key",
-      none: "The queue is empty. Send a message, and count again.",
+      none: "The queue is empty.",
       columns: [
         ["State", ({ state }) => sentence(state)],
         ["Priority", ({ priority }) => String(priority), "number"],
@@ -48,7 +48,7 @@ export async function contents({ name }) {
         ["Delivered at least once", ({ received }) => count(received), "number"],
       ],
     }),
-    soft("Priority 1 goes first. Messages that move during the count may be missed or counted twice."),
+    soft("Priority 1 is delivered first. Messages that move during the count may be missed or counted twice."),
     row(button("Count again", refresh)),
   ];
 }

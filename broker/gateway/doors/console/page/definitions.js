@@ -4,23 +4,46 @@ import { FORMAT, problem, readDefinitions } from "./definitions_file.js";
 import { ask } from "./dialog.js";
 import { download } from "./dom.js";
 import { some } from "./format.js";
+import { TOPIC_SETTINGS } from "./held.js";
 import { allPolicies, policyKey, setPolicy } from "./policies.js";
+import { PUSH_DEFAULTS } from "./push.js";
 import { settingsTable } from "./settings.js";
 
 const summary = ({ queues, topics, users }) =>
   `${some(queues.length, "queue")}, ${some(topics.length, "topic")} and ${some(users.length, "user")}`;
 const allUsers = () => everything("user-list", {}, "users", "user");
 
+async function pushTargets(prefix) {
+  const targets = await everything("push-list", { prefix, limit: 256 }, "targets", "queue").catch(
+    when(["Unsupported", "UnknownOp"], []),
+  );
+  return targets.map(({ queue, attributes }) => ({
+    queue,
+    ...Object.fromEntries(Object.entries(attributes).filter(([name, value]) => value !== PUSH_DEFAULTS[name])),
+  }));
+}
+
+/** The settings of a topic that differ from the defaults. Nodes of release 0.2.0 report none. */
+const changedSettings = (topic) =>
+  Object.entries(topic.check_max ? TOPIC_SETTINGS : {})
+    .map(([name]) => [name, topic[name] ?? 0])
+    .filter(([name, value]) => value !== TOPIC_SETTINGS[name].usual);
+
 async function collect(prefix, withUsers, progress) {
   const usual = new Map((await settingsTable()).map((setting) => [setting.name, setting.usual]));
+  const push = await pushTargets(prefix);
+  const pushed = new Set(push.map(({ queue }) => queue));
+  // A push target changes the default of max_inflight.
+  const differs = (queue, key, value) => value !== usual.get(key) || (key === "max_inflight" && pushed.has(queue));
   const queueOf = ({ name, attributes, labels }) => ({
     name,
-    attributes: Object.fromEntries(Object.entries(attributes).filter(([key, value]) => value !== usual.get(key))),
+    attributes: Object.fromEntries(Object.entries(attributes).filter(([key, value]) => differs(name, key, value))),
     labels,
   });
   const topicOf = async ({ name }) => {
-    const [{ subscriptions, labels }] = (await call("topic-show", { topic: name })).topics;
-    return { name, subscriptions, labels };
+    const [topic] = (await call("topic-show", { topic: name })).topics;
+    const { subscriptions, labels } = topic;
+    return { name, ...Object.fromEntries(changedSettings(topic)), subscriptions, labels };
   };
   const userOf = async ({ user, disabled, limit }) => ({
     user,
@@ -36,6 +59,7 @@ async function collect(prefix, withUsers, progress) {
     prefix: prefix || undefined,
     queues: (await everything("queue-list", { prefix }, "queue_infos", "name")).map(queueOf),
     topics: await gradually(await everything("topic-list", { prefix }, "topics", "name"), topicOf, progress),
+    push,
     users: withUsers ? await gradually(await allUsers(), userOf, progress) : [],
     policies: may("cluster") ? (await allPolicies()).filter((one) => one.pattern.startsWith(prefix ?? "")) : [],
   };
@@ -44,10 +68,10 @@ async function collect(prefix, withUsers, progress) {
 export function exportDefinitions() {
   ask({
     title: "Export definitions",
-    text: "A file of queues with their settings, policies, and topics with their subscriptions. It has no messages, passwords or tokens. For recurring rules and push targets too, use holdfast export.",
+    text: "Downloads a file with queues, topics, subscriptions, policies and push targets, including their full URLs. It has no messages, passwords or tokens. To include recurring rules, use holdfast export.",
     fields: [
-      { name: "prefix", label: "Only names that begin with", hint: "Empty: all." },
-      may("cluster") && { name: "users", label: "Users and their rights too", type: "checkbox", value: true },
+      { name: "prefix", label: "Name prefix", hint: "Leave empty to export everything." },
+      may("cluster") && { name: "users", label: "Include users and their permissions", type: "checkbox", value: true },
     ],
     action: "Export",
     act: async ({ prefix, users }, progress) => {
@@ -108,9 +132,12 @@ async function inherit({ name: queue, attributes: own }) {
   await call("queue-set", { queue, attributes });
 }
 
-async function makeTopic({ name: topic, labels, subscriptions }) {
+async function makeTopic({ name: topic, labels, subscriptions, ...settings }) {
   if ((await call("topic-create", { topic })).existed) {
     return false;
+  }
+  if (Object.values(settings).some((value) => value !== null)) {
+    await call("topic-set", { topic, ...settings });
   }
   await forEntries(subscriptions, ({ queue, filter, where, fallback }) =>
     call("topic-subscribe", { topic, queue, filter, where, fallback }),
@@ -134,11 +161,14 @@ async function makeRules(rules, progress) {
   );
 }
 
-function makePushTargets(targets, progress) {
+function makePushTargets(targets, queues, progress) {
   const make = async ({ queue, ...attributes }) => {
     const { targets: there = [] } = await call("push-list", { queue });
     if (there.length === 0) {
       await call("push-set", { queue, attributes });
+      if (queues.find(({ name }) => name === queue)?.attributes?.max_inflight === 0) {
+        await call("queue-set", { queue, attributes: { max_inflight: 0 } }); // push-set has made it 16
+      }
     }
   };
   return forEntries(targets, make, progress);
@@ -207,22 +237,22 @@ async function makeAll(given, progress) {
   }
   const topics = (await forEntries(given.topics, makeTopic, progress)).filter(Boolean);
   const rules = await makeRules(given.recurring, progress);
-  await makePushTargets(given.push, progress);
+  await makePushTargets(given.push, queues, progress);
   const made = summary({ queues, topics, users: await makeUsers(given.users, progress) });
-  return `Made ${made}${rules.length > 0 ? `, with ${some(rules.length, "recurring rule")}` : ""}.`;
+  return `Created ${made}${rules.length > 0 ? `, with ${some(rules.length, "recurring rule")}` : ""}.`;
 }
 
 export function importDefinitions() {
   ask({
     title: "Import definitions",
-    text: "Creates the queues, policies, topics, recurring rules, push targets and users of a file. Those that exist stay as they are, unless the file has a policy that overrides their settings. To update them too, use holdfast apply.",
+    text: "Creates the queues, policies, topics, recurring rules, push targets and users of a file. Existing ones are not changed, unless the file has a policy that overrides their settings. To update them too, use holdfast apply.",
     fields: [{ name: "file", label: "File", type: "file", required: true }],
     action: "Import",
     act: async ({ file }, progress) => {
       const given = readDefinitions(new Uint8Array(await file.arrayBuffer()), await settingsTable());
       await checkWithCluster(given);
       return makeAll(given, progress).catch((error) => {
-        error.message += ". The import stopped here, and what it created stays";
+        error.message += ". The import stopped here. Objects that it already created are kept";
         throw error;
       });
     },

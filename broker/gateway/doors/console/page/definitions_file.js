@@ -18,8 +18,8 @@ const SLIPS = [
 const KINDS = {
   policies: ["policy", ["pattern"], ["attributes", "limit", "priority", "override"]],
   queues: ["queue", ["name"], ["attributes", "labels"]],
-  topics: ["topic", ["name"], ["labels"], ["subscriptions"]],
-  subscriptions: ["subscription", ["queue"], ["filter", "fallback", "labels"]],
+  topics: ["topic", ["name"], ["labels", "check_after", "check_interval", "check_max", "max_held"], ["subscriptions"]],
+  subscriptions: ["subscription", ["queue"], ["filter", "where", "fallback", "labels"]],
   recurring: ["rule", ["queue", "key"], ["every", "cron", "zone", "catch_up", "overlap", "until", "count", "template"]],
   push: ["push target", ["queue"], ["url", "timeout", "format", "content_type", "reject_on", "breaker", "unsigned"]],
   users: ["user", ["user"], ["disabled", "limit"], ["grants"]],
@@ -152,7 +152,7 @@ function checkValues(entry, settings, fail) {
       fail(entry, field, `${field} must be true or false`);
     }
   }
-  for (const field of ["limit", "priority", "count"]) {
+  for (const field of ["limit", "priority", "count", "check_max", "max_held"]) {
     if (!Number.isInteger(entry[field] ?? 0) || entry[field] < 0) {
       fail(entry, field, `${field} must be a whole number`);
     }

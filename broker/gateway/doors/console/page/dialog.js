@@ -20,13 +20,16 @@ export function done(text) {
 
 export function explain(error) {
   const doubt = error.http === 0 || error.http === 504;
-  return sentence(error.message) + (doubt ? ". It may or may not have been done: look before you try again." : "");
+  return sentence(error.message) + (doubt ? ". The action may have succeeded. Check before you try again." : "");
 }
 
 function open(title, ...content) {
   dialog.close();
   dialog.replaceChildren(node("div", {}, node("h2", { id: "dialog-title" }, title), content));
   dialog.showModal();
+  if (!dialog.querySelector("form")) {
+    dialog.focus(); // a second Enter must not press the first button, which may be Retry
+  }
 }
 
 export function field({ name, label, hint, type = "text", value, choices, required, autocomplete = "off" }) {
@@ -77,7 +80,7 @@ export function ask({ title, text, fields = [], more, confirm, action, danger = 
     event.preventDefault();
     const inputs = [...event.target.querySelectorAll("[name]")];
     const { confirmed, ...given } = Object.fromEntries(inputs.map((input) => [input.name, read(input)]));
-    error.textContent = confirmed === confirm ? "" : `This is not ${confirm}.`;
+    error.textContent = confirmed === confirm ? "" : `The text does not match. Type ${confirm} exactly.`;
     if (error.textContent || submit.ariaDisabled) {
       return;
     }
@@ -105,7 +108,7 @@ export function ask({ title, text, fields = [], more, confirm, action, danger = 
       { onsubmit },
       text && node("p", {}, text),
       fields.filter(Boolean).map(field),
-      more && node("details", {}, node("summary", {}, "More"), node("div", {}, more.map(field))),
+      more && node("details", {}, node("summary", {}, "More options"), node("div", {}, more.map(field))),
       confirm && field({ name: "confirmed", label: `Type ${confirm} to confirm`, required: true }),
       error,
       node("div", { class: "row end" }, leave, submit),
@@ -134,7 +137,7 @@ export function readPairs(text = "", convert = (value) => value) {
     .map((line) => {
       const at = line.indexOf("=");
       if (at < 1) {
-        throw new Error(`“${line}” is not name=value.`);
+        throw new Error(`“${line}” must have the form name=value.`);
       }
       return [line.slice(0, at).trim(), convert(line.slice(at + 1).trim())];
     });

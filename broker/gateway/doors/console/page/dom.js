@@ -40,7 +40,7 @@ function update(old, fresh) {
   }
   const value = fresh.value;
   patch(old, [...fresh.childNodes]);
-  if (old.matches("input, select") && old !== document.activeElement) {
+  if (old.matches("input:not([type=checkbox]), select") && old !== document.activeElement) {
     old.value = value;
   }
 }

@@ -34,3 +34,40 @@ export function time(ms) {
   const today = at.toDateString() === new Date().toDateString();
   return node("time", { datetime: at.toISOString(), title: at.toISOString() }, (today ? clocks : dates).format(at));
 }
+
+/** Indents a JSON object or array without parsing its values, so numbers keep every digit. Other text is unchanged. */
+export function indented(text) {
+  try {
+    if (typeof JSON.parse(text) !== "object") {
+      return text;
+    }
+  } catch {
+    return text;
+  }
+  let [depth, inString] = [0, false];
+  const newLine = (step) => {
+    depth += step;
+    return `\n${"  ".repeat(Math.min(depth, 20))}`;
+  };
+  return text.replace(/\\.|[{[]\s*[}\]]|["{}[\],:]|\s+/g, (token) => {
+    inString = token === '"' ? !inString : inString;
+    if (inString || token === '"') {
+      return token;
+    }
+    if ("{[,".includes(token)) {
+      return token + newLine(token === "," ? 0 : 1);
+    }
+    if ("}]".includes(token)) {
+      return newLine(-1) + token;
+    }
+    return token === ":" ? ": " : token.replace(/\s/g, "");
+  });
+}
+
+/** The line of an error that names the exception: the one before a stack trace, or else the last unindented one. */
+export function errorLine(error = "") {
+  const lines = error.split(/\r?\n/);
+  const trace = lines.findIndex((line) => /^(\s+at |goroutine \d)/.test(line));
+  const line = lines.slice(0, trace > 0 ? trace : undefined).findLast((one) => /^\S/.test(one)) ?? error.trim();
+  return line.length > 200 ? `${line.slice(0, 200)}…` : line;
+}

@@ -1,17 +1,21 @@
-// Judges what the nodes say of themselves: who leads, and who is silent, behind or nearly full.
+// Judges what the nodes say of themselves: which is the leader, and which are down, behind or low on disk space.
+import { request } from "./call.js";
+import { node as element, patch } from "./dom.js";
 import { bytes, count } from "./format.js";
+import { address } from "./route.js";
 
 export const VOTER = 3;
+const WATCH_MS = 5000;
 const BEHIND_ENTRIES = 10000; // both as in deploy/monitoring/alerts.yml
 const LOW_DISK_BYTES = 2 ** 30;
 
 function stateOf(member, leader) {
   const behind = leader ? leader.last_index - member.match : 0;
   if (member.node === leader?.node) {
-    return ["leads", "good"];
+    return ["leader", "good"];
   }
   if (!member.works) {
-    return ["silent", "bad"];
+    return ["down", "bad"];
   }
   if (!member.role) {
     return ["not a member", "warn"];
@@ -19,26 +23,26 @@ function stateOf(member, leader) {
   if (!leader) {
     return ["has no leader", "warn"];
   }
-  return behind > BEHIND_ENTRIES ? [`${count(behind)} entries behind`, "warn"] : ["follows"];
+  return behind > BEHIND_ENTRIES ? [`${count(behind)} entries behind`, "warn"] : ["follower"];
 }
 
 function findingsOf({ node, role, works, own, full, state }) {
   return [
-    !role && works && ["warn", `Node ${node} runs but is not a member. Add it, or stop it.`],
-    role && !works && ["bad", `Node ${node} is silent. Start it again, or look at its network and its log.`],
+    !role && works && ["warn", `Node ${node} is running but is not a member. Add it or stop it.`],
+    role && !works && ["bad", `Node ${node} is down. Restart it, or check its network connection and log.`],
     state[0].endsWith("behind") && [
       "warn",
-      `Node ${node} is ${state[0]}. If that grows, look at its disk and network.`,
+      `Node ${node} is ${state[0]}. If the lag grows, check its disk and network.`,
     ],
     full && [
       "bad",
-      `Node ${node} is nearly full: ${own.disk_low || `${bytes(own.disk_free)} are left`}. Free some space, or purge a queue.`,
+      `Node ${node} is low on disk space: ${own.disk_low || `${bytes(own.disk_free)} left`}. Free up space or purge a queue.`,
     ],
   ];
 }
 
 /** `answers`: of /console/nodes, at least one. A finding is [kind, sentence]. */
-export function judge(answers) {
+function judge(answers) {
   const newest = [...answers].sort((a, b) => b.term - a.term || b.last_index - a.last_index);
   const leader = newest.find((one) => one.node_state === "leader");
   const view = leader ?? newest[0];
@@ -60,11 +64,36 @@ export function judge(answers) {
   const findings = [
     !leader && [
       "bad",
-      `No node leads, so programs are not served. ${majority} of the ${voters.length} voting nodes must run and reach each other.`,
+      `The cluster has no leader and cannot serve requests. ${majority} of the ${voters.length} voting nodes must be running and able to reach each other.`,
     ],
-    differ && ["bad", "The states of the nodes differ. Run holdfast cluster status: it says which node to replace."],
+    differ && ["bad", "The states of the nodes differ. Run holdfast cluster status to see which node to replace."],
     ...members.flatMap(findingsOf),
-    leader && spare === 0 && voters.length > 1 && ["warn", "The next node that fails stops the service."],
+    leader && spare === 0 && voters.length > 1 && ["warn", "If one more node fails, the cluster becomes unavailable."],
   ].filter(Boolean);
   return { leader, view, members, spare, findings };
+}
+
+/** Asks the nodes, and updates the warning that every page has below its header. */
+export async function nodeHealth() {
+  const health = judge(await request("POST", "/console/nodes", {}));
+  const troubles = [
+    !health.leader && "The cluster has no leader.",
+    ...health.members.filter(({ role, works }) => role && !works).map(({ node }) => `Node ${node} is down.`),
+  ].filter(Boolean);
+  patch(
+    document.getElementById("nodes"),
+    troubles.length > 0 && [`${troubles.join(" ")} `, element("a", { href: address("cluster") }, "Cluster status")],
+  );
+  return health;
+}
+
+let nextWatch = 0;
+
+/** The same in the background, because a node that is down delays the response by seconds. */
+export async function watchNodes() {
+  if (Date.now() >= nextWatch) {
+    nextWatch = Infinity;
+    await nodeHealth().catch(() => {}); // the page's own calls report errors
+    nextWatch = Date.now() + WATCH_MS;
+  }
 }

@@ -84,16 +84,16 @@ function promptShare(points) {
   return prompt.reduce((a, b) => a + b, 0) / (points.at(-1).at - points[0].at);
 }
 
-/** Only a single queue keeps up: among all, some dead letter always waits. */
-export function plots({ points, rates, old, total }) {
+/** The samples count dead letters as ready. With `withDeadLetters`, the wait would only show their age. */
+export function plots({ points, rates, old, total }, withDeadLetters) {
   if (rates.length === 0) {
     return section(
       "History",
       [],
       empty(
         old
-          ? "The leader's version keeps no history. Upgrade the nodes to see plots."
-          : "Plots begin with the second sample, within 20 seconds.",
+          ? "The leader's version does not record history. Upgrade the nodes to see charts."
+          : "Collecting data. Charts appear within 20 seconds.",
       ),
     );
   }
@@ -101,23 +101,28 @@ export function plots({ points, rates, old, total }) {
     "History",
     [
       total === 1 &&
+        !withDeadLetters &&
         points.length > 1 &&
-        node("span", { class: "soft" }, `Kept up ${Math.round(promptShare(points) * 100)} %`),
+        node("span", { class: "soft" }, `Wait below 1 s: ${Math.round(promptShare(points) * 100)}% of the time`),
       rangeChoice(),
     ],
     node(
       "div",
       { class: "plots" },
-      plot("Depth", points, DEPTHS),
-      plot("Messages a second", rates, COUNTERS),
-      plot(
-        "Lateness",
-        points,
-        { oldest_ready: "wait of the oldest ready message" },
-        { text: span, units: [86400000, 3600000, 60000, 1000] },
-      ),
+      plot("Depth", points, withDeadLetters ? { ...DEPTHS, ready: "ready or dead-lettered" } : DEPTHS),
+      plot("Messages per second", rates, COUNTERS),
+      !withDeadLetters &&
+        plot(
+          "Wait time",
+          points,
+          { oldest_ready: "oldest ready message" },
+          { text: span, units: [86400000, 3600000, 60000, 1000] },
+        ),
       rates.some((one) => one.empty_receives || one.displaced) &&
-        plot("Empty or full, a second", rates, { empty_receives: "empty receives", displaced: "displaced" }),
+        plot("Empty receives and displaced messages per second", rates, {
+          empty_receives: "empty receives",
+          displaced: "displaced",
+        }),
     ),
   );
 }

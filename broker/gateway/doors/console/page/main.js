@@ -5,6 +5,7 @@ import { connectionPage, connections } from "./connections.js";
 import { explain, show } from "./dialog.js";
 import { node, patch } from "./dom.js";
 import { sentence, time } from "./format.js";
+import { watchNodes } from "./health.js";
 import { button, link, notice, row, soft } from "./parts.js";
 import { policies } from "./policies.js";
 import { nodeProcess } from "./process.js";
@@ -41,8 +42,17 @@ let turn = 0; // grows with each request for a page, so that late answers are dr
 let shown = {}; // {place, at} of the figures on the screen
 let timer;
 
+const currentTab = () => main.querySelector(".tabs [aria-current]");
+
+/** On a phone the tabs scroll sideways. */
+function centerTab() {
+  const tab = currentTab();
+  tab?.parentNode.scrollTo(tab.offsetLeft - (innerWidth - tab.offsetWidth) / 2, 0);
+}
+
 function present({ title, actions, content }, place) {
   const moved = place !== shown.place;
+  const tab = currentTab();
   shown = { place };
   document.title = `${title} – Holdfast`;
   patch(
@@ -53,13 +63,32 @@ function present({ title, actions, content }, place) {
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
   }
+  if (moved || currentTab() !== tab) {
+    centerTab();
+  }
 }
 
 function warn(text) {
   patch(
     part("connection"),
-    text && [`${sentence(text)}. `, shown.at && ["What you see is of ", time(shown.at), ". "], "Trying again."],
+    text && [`${sentence(text)}. `, shown.at && ["Showing data from ", time(shown.at), ". "], "Retrying."],
   );
+}
+
+/** Without a leader the gateway responds with an error, but it has removed the cookie. */
+async function signOut() {
+  try {
+    await session("DELETE");
+    location.reload();
+  } catch (error) {
+    if (error.status) {
+      turn++;
+      clearTimeout(timer);
+      main.removeAttribute("aria-busy");
+      askForLogin();
+    }
+    throw error;
+  }
 }
 
 function navigation() {
@@ -67,7 +96,6 @@ function navigation() {
   const names = ["cluster", "queues", "topics", ...(may("cluster") ? ["connections", "users"] : [])];
   const entry = (name) =>
     node("a", { href: address(name), "aria-current": name.startsWith(page) && "page" }, sentence(name));
-  const signOut = () => session("DELETE").then(() => location.reload());
   patch(part("pages"), admitted && names.map(entry));
   patch(
     part("who"),
@@ -78,16 +106,23 @@ function navigation() {
 
 function askForLogin() {
   admitted = false;
+  part("nodes").hidden = true;
   warn("");
   navigation();
   present({ title: "Sign in", content: signInForm(draw) }, "sign-in");
 }
 
 /** Nothing is asked for a page that nobody sees: in a hidden tab, or behind a dialog. */
-function later(ms) {
+function later(ms, step = draw) {
   if (ms > 0) {
-    timer = setTimeout(() => (document.hidden || part("dialog").open ? later(ms) : draw()), ms);
+    timer = setTimeout(() => (document.hidden || part("dialog").open ? later(ms, step) : step()), ms);
   }
+}
+
+/** For a page that is not refreshed. */
+function watchOnly() {
+  watchNodes();
+  later(Number(part("pace").value), watchOnly);
 }
 
 async function load({ page, name, view }) {
@@ -100,7 +135,12 @@ async function load({ page, name, view }) {
     admitted = true;
   }
   navigation();
-  return (PAGES.get(page) ?? cluster)(name, view);
+  const shownPage = PAGES.get(page) ?? cluster;
+  part("nodes").hidden = shownPage === cluster; // it has the details
+  if (shownPage !== cluster) {
+    watchNodes();
+  }
+  return shownPage(name, view);
 }
 
 function failed(error, place) {
@@ -110,12 +150,12 @@ function failed(error, place) {
   }
   const passing = error.http === 0 || error.http === 429 || error.http >= 500;
   if (!passing || place !== shown.place) {
-    const title = { 403: "No right to see this", 404: "Not found" }[error.http] ?? "This cannot be shown now";
+    const title = { 403: "Permission denied", 404: "Not found" }[error.http] ?? "This page is unavailable";
     const onward = soft(
-      "See ",
-      node("a", { href: address("cluster") }, "how the cluster is"),
-      " or ",
-      node("a", { href: address("queues") }, "its queues"),
+      "Go to the ",
+      node("a", { href: address("cluster") }, "cluster status"),
+      " or the ",
+      node("a", { href: address("queues") }, "list of queues"),
       ".",
     );
     present({ title, content: [!passing && notice("bad", sentence(error.message)), onward] }, place);
@@ -130,7 +170,7 @@ async function draw() {
   const route = here();
   const place = `${route.page}/${route.name}`;
   clearTimeout(timer);
-  timer = setTimeout(() => warn("no answer yet"), SLOW_MS);
+  timer = setTimeout(() => warn("no response yet"), SLOW_MS);
   const page = await load(route).catch((error) => ({ error }));
   if (mine !== turn) {
     return;
@@ -145,7 +185,7 @@ async function draw() {
   shown.at = Date.now();
   patch(part("as-of"), "as of ", time(shown.at));
   warn("");
-  later(page.still ? 0 : Number(part("pace").value));
+  later(Number(part("pace").value), page.still ? watchOnly : draw);
 }
 
 /** The reader has changed something: what is on the screen is known to be out of date. */
@@ -157,12 +197,13 @@ function redraw() {
 // A button without a dialog of its own was refused.
 addEventListener("unhandledrejection", (event) => {
   event.preventDefault();
-  show("That did not work", notice("bad", explain(event.reason)));
+  show("The action failed", notice("bad", explain(event.reason)));
 });
 addEventListener("hashchange", () => {
   part("dialog").close();
   redraw();
 });
+matchMedia("(orientation: portrait)").onchange = centerTab;
 addEventListener("refresh", redraw);
 part("pace").onchange = redraw;
 part("skip").onclick = (event) => {

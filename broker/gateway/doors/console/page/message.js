@@ -1,23 +1,15 @@
-// One message: how it is found, its life, and what can be done with it.
-import { call, exactText, inSteps, may, queueNow } from "./call.js";
+// One message: its content, its history, and what can be done with it.
+import { call, exactText, inSteps, may, when } from "./call.js";
 import { DELAY, DELIVER_AT, PRIORITY } from "./compose.js";
 import { ask, done, show } from "./dialog.js";
 import { download, node } from "./dom.js";
-import { bytes, count, some, time } from "./format.js";
-import { badge, button, facts, link, notice, PAGE_ROWS, row, soft } from "./parts.js";
+import { bytes, count, indented, some, time } from "./format.js";
+import { badge, button, facts, link, notice, row } from "./parts.js";
+import { deleteFailed, retryFailed } from "./retry.js";
 
 export const STATES = ["ready", "leased", "scheduled", "parked", "acked"]; // the protocol counts them from 1
-const GONE = [
-  "",
-  "was acked",
-  "expired",
-  "became a dead letter",
-  "was cancelled",
-  "was purged or displaced",
-  "went with its queue",
-];
-const DEAD_LETTERED = 3;
-const REASONS = { max_failures: "failed too often" };
+export const WHY = "Why is it not delivered?";
+const REASONS = { max_failures: "reached max_failures" };
 const SHOWN_CHARACTERS = 50000;
 
 export function excerpt(message, limit) {
@@ -25,14 +17,54 @@ export function excerpt(message, limit) {
   return text.length > limit ? `${text.slice(0, limit)}…` : text;
 }
 
-export const whyDead = ({ reason, last_error }) => `${REASONS[reason] ?? reason}${last_error ? `: ${last_error}` : ""}`;
+const groupOf = ({ group, group_base64 }) => (group_base64 ? `base64: ${group_base64}` : group);
+
+/** The columns Key and Group of a table, if any of its messages has one. */
+export const keyColumns = (messages) => [
+  messages.some(({ keys }) => keys?.length) && ["Key", ({ keys }) => keys?.join(", "), "name half"],
+  messages.some(groupOf) && ["Group", groupOf, "name half"],
+];
+
+/** The move that brought a dead letter into `queue`; nothing if the message has been redriven since. */
+export function lastMove({ dead_letters, redriven_at = 0 }, queue) {
+  const move = dead_letters?.at(-1);
+  return move && move.queue !== queue && redriven_at < move.dead_lettered_at ? move : undefined;
+}
+
+export function errorOf(message) {
+  const move = lastMove(message, message.queue);
+  return message.last_error || move?.last_error || (move && (REASONS[move.reason] ?? move.reason));
+}
+
+/** The cluster's explanation. Nodes of release 0.2.0 have none. */
+export const whyNotDelivered = async (queue, by) =>
+  (await call("explain", { queue, ...by }).catch(when(["Unsupported"], {}))).explanation;
+
+/** Opens the message. The explanation arrives later, below the buttons, so that they do not move. */
+export const bodyButton = (message, queue) =>
+  button(
+    excerpt(message, 100),
+    async () => {
+      const source = lastMove(message, queue)?.queue;
+      const why = notice("why");
+      show("Message", describe(message, queue, why));
+      const asked = source && may("receive", source) ? source : queue;
+      const explanation = await whyNotDelivered(asked, { id: message.id }).catch(({ message: cause }) => cause);
+      why.append(...(explanation ? [node("b", {}, `${WHY} `), explanation] : []));
+    },
+    "text",
+  );
 
 function reclaim(queue, { id, consumer }) {
   ask({
     title: `Release from ${consumer || "its consumer"}?`,
-    text: "The message is ready for others at once, and no failure is counted. If the consumer still works on it, the work may be done twice.",
+    text: "The message becomes available to other consumers immediately, and no failure is counted. If this consumer is still working on it, it may be processed twice.",
     fields: [
-      consumer && { name: "all", label: "Also all others that this consumer holds in the queue", type: "checkbox" },
+      consumer && {
+        name: "all",
+        label: "Release all messages that this consumer holds in this queue",
+        type: "checkbox",
+      },
     ],
     action: "Release",
     danger: true,
@@ -41,10 +73,10 @@ function reclaim(queue, { id, consumer }) {
   });
 }
 
-/** Buttons that change `which`: {queue, id} or {queue, key}. `what` names it for people. */
-function changes(which, what) {
+/** Buttons that change `which`: {queue, id}, {queue, key} or {topic, id}. `what` names it for people. */
+export function changes(which, what) {
   const modify = async (said, fields) =>
-    `${said} ${some(await inSteps("modify", { ...which, ...fields }), "message")}.`;
+    `${said} ${some(await inSteps(which.topic ? "topic-modify" : "modify", { ...which, ...fields }), "message")}.`;
   const offer = (name, said, fixed, question) =>
     button(
       name,
@@ -53,71 +85,96 @@ function changes(which, what) {
     );
   return {
     fire: offer(
-      "Fire now",
-      "Fired",
+      "Deliver now",
+      "Delivering",
       { kind: "fire" },
-      { title: "Deliver now?", text: `Consumers can receive ${what} at once.` },
+      { title: "Deliver now?", text: `Consumers can receive ${what} immediately.` },
     ),
     move: offer(
       "Reschedule",
       "Rescheduled",
       { kind: "reschedule" },
-      { title: "Deliver at another time", text: `For ${what}.`, fields: [DELAY, DELIVER_AT] },
+      { title: "Reschedule", text: `Set a new delivery time for ${what}.`, fields: [DELAY, DELIVER_AT] },
     ),
     priority: offer(
       "Priority",
       "Changed",
       { kind: 4 },
-      { title: "Set the priority", text: `For ${what}.`, fields: [{ ...PRIORITY, required: true }], action: "Set" },
+      {
+        title: "Set the priority",
+        text: `This applies to ${what}.`,
+        fields: [{ ...PRIORITY, required: true }],
+        action: "Set",
+      },
     ),
     cancel: (more) =>
       offer(
-        which.key ? "Cancel messages" : "Cancel message",
-        "Cancelled",
+        which.key ? "Delete all" : "Delete",
+        "Deleted",
         { kind: "cancel", ...more },
-        { title: "Cancel for good?", text: `This deletes ${what}.`, action: "Delete", danger: true },
+        { title: "Delete permanently?", text: `This deletes ${what}.`, action: "Delete", danger: true },
       ),
   };
 }
 
+/** For a message in a dead-letter queue. `source` is the queue in which it failed. */
+export function deadLetterActions(source, message) {
+  const which = { entries: [{ id: message.id }] };
+  const remove = () =>
+    ask({
+      title: "Delete permanently?",
+      text: `This deletes the message “${excerpt(message, 60)}”.`,
+      action: "Delete",
+      danger: true,
+      act: () => deleteFailed(source, which),
+    });
+  return {
+    retry: button("Retry", () => retryFailed(source, which).then(done)),
+    remove: button("Delete", remove, "danger"),
+  };
+}
+
 export function actions(queue, message) {
+  const source = lastMove(message, queue)?.queue;
+  const dead = source && may("manage", source) && deadLetterActions(source, message);
   const which = { queue, id: message.id };
   const { fire, move, priority, cancel } = changes(which, `the message “${excerpt(message, 60)}”`);
   const again = (name, operation) =>
     button(name, async () => done(`${some((await call(operation, which)).count, "message")} ready again.`));
   const byState = {
-    ready: [priority, !message.deliveries && cancel({ include_ready: true })],
+    ready: [dead ? dead.retry : priority, message.deliveries ? dead?.remove : cancel({ include_ready: true })],
     leased: [button("Release", () => reclaim(queue, message)), cancel({ revoke: true })],
     scheduled: [fire, move, priority, cancel()],
-    parked: [again("Kick", "kick"), cancel({ include_ready: true })],
+    parked: [again("Retry", "kick"), cancel({ include_ready: true })],
     acked: [again("Replay", "replay")],
   };
   return may("manage", queue) && byState[STATES[message.state - 1]];
 }
 
-function life(message) {
-  const due = message.retry ? "Next try" : "Due";
+function life(message, error) {
+  const due = message.retry ? "Next attempt" : "Due";
   const events = [
     [message.sent_at, message.topic_message_id ? "Published to a topic" : "Sent"],
     [message.first_received_at, "First delivered"],
     ...(message.dead_letters ?? []).map((move) => [
       move.dead_lettered_at,
       [
-        "Given up in ",
+        "Dead-lettered in ",
         link("queue", move.queue),
         ` after ${some(move.deliveries, "attempt")}`,
         move.consumer && `, the last by ${move.consumer}`,
-        ` (${whyDead(move)})`,
+        ` (${REASONS[move.reason] ?? move.reason})`,
+        move.last_error && move.last_error !== error && node("pre", { tabindex: "0" }, move.last_error),
       ],
     ]),
-    [message.leased_since, `Leased by ${message.consumer || "a consumer without a name"}`],
-    [message.next_visible_at, message.leased_since ? "The lease ends" : due],
+    [message.leased_since, `Leased by ${message.consumer || "an unnamed consumer"}`],
+    [message.next_visible_at, message.leased_since ? "Lease expires" : due],
     [message.acked_at, "Acked"],
     [message.expires_at, "Expires"],
   ];
   return node(
     "ol",
-    { class: "life", "aria-label": "Its life" },
+    { class: "life", "aria-label": "Message history" },
     events
       .filter(([at]) => at)
       .sort(([a], [b]) => a - b)
@@ -126,81 +183,41 @@ function life(message) {
 }
 
 /** All that is known of a message. Without `queue` it is one that has moved on: no state and no actions. */
-export function describe(message, queue) {
+export function describe(message, queue, explanation) {
   const content = message.body_base64
     ? Uint8Array.from(atob(message.body_base64), (letter) => letter.charCodeAt(0))
     : new TextEncoder().encode(message.body);
   const attribute = (name) => node("div", {}, `${name} = ${exactText(message.attributes, name)}`);
+  const error = message.last_error || message.dead_letters?.at(-1).last_error;
+  const block = (title, text, kind) =>
+    node("div", {}, node("h3", {}, title), node("pre", { tabindex: "0", class: kind }, text));
   return node(
     "article",
     {},
-    node("pre", { tabindex: "0" }, excerpt(message, SHOWN_CHARACTERS)),
+    row(
+      queue && actions(queue, message),
+      button("Download body", () => download(message.id, content)),
+    ),
+    explanation,
+    error && block("Last error", error, "error"),
+    block("Body", indented(excerpt(message, SHOWN_CHARACTERS)), "body"),
     facts({
-      State: queue && [badge(STATES[message.state - 1]), " in ", link("queue", queue)],
+      State: queue && [
+        badge(STATES[message.state - 1]),
+        lastMove(message, queue) ? " in the dead-letter queue " : " in ",
+        link("queue", queue),
+      ],
       Id: node("code", {}, message.id),
       Size: bytes(content.length),
       Priority: count(message.priority),
       Keys: message.keys?.join(", "),
       Tag: message.tag_base64 ? `base64: ${message.tag_base64}` : message.tag,
-      Group: message.group_base64 ? `base64: ${message.group_base64}` : message.group,
+      Group: groupOf(message),
       Attributes: message.attributes && Object.keys(message.attributes).map(attribute),
       Encoded: message.encoded && JSON.stringify(message.encoded),
       Deliveries: [count(message.deliveries), message.failures && ` (${count(message.failures)} failed)`],
       "Last held by": message.consumer,
-      "Last error": message.last_error,
     }),
-    queue && life(message),
-    row(
-      button("Save the body", () => download(message.id, content)),
-      queue && actions(queue, message),
-    ),
+    queue && life(message, error),
   );
-}
-
-/** A dead letter is followed into its queue, as far as a message remembers its moves. */
-async function lookUp(queue, by, hops = 8) {
-  try {
-    return { ...(await call("get", { queue, ...by, limit: PAGE_ROWS })), queue };
-  } catch (error) {
-    if (error.status !== "MessageNotFound") {
-      throw error;
-    }
-    const next = error.gone === DEAD_LETTERED && (error.moved_to ?? (await queueNow(queue)).attributes.dead_letter);
-    return next && hops > 0 && may("receive", next) ? lookUp(next, by, hops - 1) : { gone: GONE[error.gone] };
-  }
-}
-
-function allOfKey({ queue, messages, cursor }, key) {
-  const scheduled = messages.filter(({ state }) => STATES[state - 1] === "scheduled").length;
-  const { fire, move, cancel } = changes(
-    { queue, key },
-    `${cursor ? "at least " : ""}${some(scheduled, "scheduled message")} with the key ${key}`,
-  );
-  return scheduled > 1 && may("manage", queue) && row("All that are scheduled:", fire, move, cancel());
-}
-
-export function find(queue) {
-  ask({
-    title: `Find a message in ${queue}`,
-    fields: [{ name: "what", label: "Its id, or one of its keys", required: true }],
-    action: "Find",
-    act: async ({ what }) => {
-      const key = what.trim();
-      const id = /^\d{1,19}$/.test(key) ? BigInt(key).toString(16).padStart(32, "0") : key;
-      const byKey = await lookUp(queue, { key });
-      const found = !byKey.messages && /^[0-9a-f]{32}$/i.test(id) ? await lookUp(queue, { id }) : byKey;
-      if (!found.messages) {
-        throw new Error(
-          found.gone ? `The message ${found.gone}.` : "There is no such message in this queue, or it left long ago.",
-        );
-      }
-      show(
-        some(found.messages.length, "message"),
-        found.queue !== queue && notice("warn", `It has left ${queue} as a dead letter.`),
-        found.cursor && soft("More messages have this key. These were sent first."),
-        allOfKey(found, key),
-        found.messages.map((message) => describe(message, found.queue)),
-      );
-    },
-  });
 }

@@ -2,19 +2,19 @@
 import { call, inSteps, may, queueNow } from "./call.js";
 import { ask, explain, show } from "./dialog.js";
 import { node } from "./dom.js";
-import { count, some, time } from "./format.js";
-import { actions, describe, excerpt, whyDead } from "./message.js";
+import { count, errorLine, some, time } from "./format.js";
+import { actions, bodyButton, describe, errorOf, keyColumns, lastMove } from "./message.js";
 import { button, filter, link, notice, PAGE_ROWS, pager, table } from "./parts.js";
 import { move, redrive } from "./redrives.js";
 import { refresh } from "./route.js";
 
 const KICK_MAX = 1024;
 const NONE = {
-  ready: "No message is ready. “Send” puts one here.",
-  leased: "No message is leased. If messages wait, see under Clients whether a consumer is connected.",
-  scheduled: "No message is scheduled. Messages with a delay and retries wait here.",
-  parked: "No message is parked. Messages that fail too often stay here, unless the queue has a dead_letter queue.",
-  acked: "No message is acked and kept. Set retain_acked under Settings to keep them for a replay.",
+  ready: "No messages are ready. Click Send to add one.",
+  leased: "No messages are leased. A message appears here while a consumer processes it.",
+  scheduled: "No messages are scheduled. Delayed messages and retries wait here.",
+  parked: "No messages are parked. If the queue has no dead-letter queue, its dead letters are parked here.",
+  acked: "No acked messages are retained. To keep them for replay, set retain_acked under Settings.",
 };
 const TIMES = {
   ready: { Sent: "sent_at" },
@@ -24,9 +24,9 @@ const TIMES = {
   acked: { Acked: "acked_at" },
 };
 const SETTLING = {
-  release: "give them back",
-  ack: "ack them: they are gone for consumers",
-  fail: "fail them: they are tried again",
+  release: "release them back to the queue",
+  ack: "ack them: consumers will not get them",
+  fail: "fail them: they will be retried",
   reject: "reject them: they become dead letters",
   park: "park them",
 };
@@ -34,9 +34,9 @@ const SETTLING = {
 function receive(queue) {
   ask({
     title: `Receive from ${queue}`,
-    text: "Takes the first messages as a consumer does, and shows them. To only look at one, click it in the list.",
+    text: "Receives the next messages like a consumer and shows them. To view a message without receiving it, click it in the list.",
     fields: [
-      { name: "max", label: "How many", type: "number", value: 1, required: true },
+      { name: "max", label: "Number of messages", type: "number", value: 1, required: true },
       { name: "kind", label: "Then", choices: SETTLING },
     ],
     action: "Receive",
@@ -44,9 +44,9 @@ function receive(queue) {
     act: async ({ max, kind }) => {
       const { messages: taken } = await call("receive", { queues: [queue], max, wait: 0 });
       if (!taken) {
-        throw new Error("The queue hands out no message now.");
+        throw new Error("No message can be received right now.");
       }
-      const reason = kind === "release" || kind === "ack" ? undefined : "by hand, in the console";
+      const reason = kind === "release" || kind === "ack" ? undefined : "settled manually in the console";
       const trouble = await call("settle", {
         queue,
         kind,
@@ -55,7 +55,7 @@ function receive(queue) {
       refresh();
       show(
         `Received ${some(taken.length, "message")}`,
-        trouble && notice("bad", `Not all were settled. ${trouble}`),
+        trouble && notice("bad", `Some messages could not be settled. ${trouble}`),
         taken.map((message) => describe(message)),
       );
     },
@@ -65,10 +65,10 @@ function receive(queue) {
 async function kick(queue) {
   const { parked = 0 } = await queueNow(queue);
   ask({
-    title: `Kick parked messages of ${queue}`,
-    text: `The queue has ${some(parked, "parked message")}. The oldest become ready again, with their failures forgotten.`,
-    fields: [{ name: "wanted", label: "How many", type: "number", value: parked, required: true }],
-    action: "Kick",
+    title: `Retry parked messages in ${queue}`,
+    text: `The queue has ${some(parked, "parked message")}. The oldest are retried first, and their failure counts are reset.`,
+    fields: [{ name: "wanted", label: "Number of messages", type: "number", value: parked, required: true }],
+    action: "Retry",
     act: async ({ wanted }, progress) => {
       let kicked = 0;
       for (let step = 1; step > 0 && kicked < wanted; kicked += step) {
@@ -83,8 +83,10 @@ async function kick(queue) {
 function replay({ name, acked }) {
   ask({
     title: `Replay acked messages of ${name}?`,
-    text: `Consumers get up to ${some(acked, "message")} again, and do their work a second time.`,
-    fields: [{ name: "from", label: "Only those acked since", type: "datetime-local", hint: "Empty: all." }],
+    text: `Up to ${some(acked, "message")} will be delivered and processed again.`,
+    fields: [
+      { name: "from", label: "Only messages acked since", type: "datetime-local", hint: "Leave empty to replay all." },
+    ],
     action: "Replay",
     danger: true,
     act: async ({ from = 0 }) => {
@@ -94,19 +96,21 @@ function replay({ name, acked }) {
   });
 }
 
-function trouble({ failures, last_error, dead_letters }) {
-  const last = dead_letters?.at(-1);
-  return last && !failures ? ["From ", link("queue", last.queue), `, ${whyDead(last)}`] : last_error;
+function trouble(message) {
+  const source = lastMove(message, message.queue)?.queue;
+  const line = errorLine(errorOf(message));
+  return source && !message.failures ? ["From ", link("queue", source, { tab: "dead" }), `: ${line}`] : line;
 }
 
-function tools(queue, state) {
+function tools(queue, state, items) {
   const { name } = queue;
   const manages = may("manage", name);
   return {
     ready: [
       button("Receive", () => receive(name)),
       manages && [
-        button("Redrive dead letters", () => redrive(name)),
+        (queue.dead_held || items.some((message) => lastMove(message, name))) &&
+          button("Redrive dead letters", () => redrive(name)),
         button("Move to another queue", () => move(name)),
       ],
     ],
@@ -114,7 +118,7 @@ function tools(queue, state) {
       filter("Due from", "from", "datetime-local"),
       manages && button("Move to another queue", () => move(name)),
     ],
-    parked: manages && button("Kick many", () => kick(name)),
+    parked: manages && button("Retry many", () => kick(name)),
     acked: manages && button("Replay many", () => replay(queue)),
   }[state];
 }
@@ -125,22 +129,19 @@ export async function messages(queue, { tab: state, after, from }) {
     ? await call("peek", { queue: queue.name, state, cursor: after, from: due, limit: PAGE_ROWS })
     : {};
   return [
-    queue[state] && node("div", { class: "row filters", id: "tools" }, tools(queue, state)),
+    queue[state] && node("div", { class: "row filters", id: "tools" }, tools(queue, state, items)),
     table({
       label: `Messages that are ${state}`,
       items,
       key: "id",
-      none: after || due ? "No further message." : NONE[state],
+      none: after || due ? "No more messages." : NONE[state],
       columns: [
-        [
-          "Body",
-          (message) => button(excerpt(message, 100), () => show("Message", describe(message, queue.name)), "text"),
-          "long",
-        ],
-        state === "leased" && ["Held by", ({ consumer }) => consumer || "no name", "long"],
+        ["Body", (message) => bodyButton(message, queue.name), "long"],
+        ...keyColumns(items),
+        state === "leased" && ["Held by", ({ consumer }) => consumer || "unnamed", "long"],
         ...Object.entries(TIMES[state]).map(([head, field]) => [head, (message) => time(message[field]), "half"]),
         ["Deliveries", ({ deliveries }) => count(deliveries), "number"],
-        items.some(trouble) && ["Last failure", trouble, "long"],
+        items.some(trouble) && ["Last error", trouble, "long"],
         ["Actions", (message) => actions(queue.name, message)],
       ],
     }),

@@ -15,6 +15,16 @@ export const empty = (...content) => node("p", { class: "empty" }, content);
 export const cards = (...content) => node("div", { class: "cards" }, content);
 export const card = (label, value, kind) => node("div", {}, node("span", {}, label), node("b", { class: kind }, value));
 
+/** `labels` is {tab: content}. */
+export const tabBar = (name, labels, current) =>
+  node(
+    "nav",
+    { class: "tabs", "aria-label": name },
+    Object.entries(labels).map(([tab, label]) =>
+      node("a", { href: varied({ tab, error: "" }), "aria-current": tab === current && "true" }, label),
+    ),
+  );
+
 export const section = (title, actions, ...content) =>
   node("section", { "data-key": title }, node("div", { class: "head" }, node("h2", {}, title), row(actions)), content);
 
@@ -63,7 +73,7 @@ export function pager(next) {
     "div",
     { class: "row pager" },
     after && step("First page", varied({})),
-    before && step("Page before", before),
+    before && step("Previous page", before),
     next && step("Next page", onward, () => pagesBefore.set(onward, varied({ after }))),
   );
 }

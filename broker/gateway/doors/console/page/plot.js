@@ -15,9 +15,10 @@ function ceiling(most, units) {
 
 /**
  * `points`: [{at, gap, FIELD: number}], oldest first, at least one. `lines`: {FIELD: label}.
+ * `sorted` orders the legend by field instead of by line.
  * No line leads to a point that comes `gap` ms later or more: nobody knows what was between.
  */
-export function plot(title, points, lines, { text = count, units = [2] } = {}) {
+export function plot(title, points, lines, { text = count, units = [2], sorted } = {}) {
   const fields = Object.keys(lines);
   const [first, last] = [points[0], points.at(-1)];
   const most = (field) => Math.max(...points.map((point) => point[field] ?? 0));
@@ -65,8 +66,13 @@ export function plot(title, points, lines, { text = count, units = [2] } = {}) {
       node(
         "div",
         { class: "legend" },
-        fields.map((field, i) =>
-          node("span", { class: `line${i}` }, `${lines[field]} `, node("b", {}, text((chosen || last)[field]))),
+        (sorted ? fields.toSorted() : fields).map((field) =>
+          node(
+            "span",
+            { class: `line${fields.indexOf(field)}` },
+            `${lines[field]} `,
+            node("b", {}, text((chosen || last)[field])),
+          ),
         ),
       ),
     ];

@@ -26,31 +26,42 @@ export const policyKey = ({ pattern, override = false }) => `${pattern} ${overri
 
 function apply(policy) {
   ask({
-    title: `Change every queue that fits ${policy.pattern}?`,
+    title: `Change every queue that matches ${policy.pattern}?`,
     text: [
-      `They get ${settingLines(policy.attributes).join(", ")}, unless a stronger policy says otherwise. `,
+      `This sets ${settingLines(policy.attributes).join(", ")}, unless another policy takes precedence. `,
       node("b", {}, losses(policy.attributes)),
     ],
     confirm: policy.pattern,
-    action: "Change them",
+    action: "Change the queues",
     act: () => setPolicy({ ...policy, existing: true }),
   });
 }
 
 function edit(old) {
   ask({
-    title: old ? `The policy for ${old.pattern}` : "Add a policy",
-    text: "It is for queues that are made from now on, unless it overrides. It replaces one of the same kind and pattern.",
+    title: old ? `Edit the policy for ${old.pattern}` : "Add a policy",
+    text: "A policy applies to new queues. An overriding policy also applies to existing ones. It replaces any policy of the same kind and pattern.",
     fields: [
-      !old && { name: "pattern", label: "Queues", hint: "As mail/* or job-[0-9],sms/* or *,!*-dead", required: true },
+      !old && {
+        name: "pattern",
+        label: "Queues",
+        hint: "For example, mail/* or job-[0-9],sms/* or *,!*-dead",
+        required: true,
+      },
       {
         name: "settings",
         label: "Settings",
         type: "area",
-        hint: "One a line, as lease=2m or max_failures=5.",
+        hint: "One per line, such as lease=2m or max_failures=5.",
         value: old && settingLines(old.attributes).join("\n"),
       },
-      { name: "limit", label: "At most so many queues", type: "number", hint: "Empty: no limit.", value: old?.limit },
+      {
+        name: "limit",
+        label: "Maximum number of queues",
+        type: "number",
+        hint: "Leave empty for no limit.",
+        value: old?.limit,
+      },
       {
         name: "priority",
         label: "Priority",
@@ -58,14 +69,18 @@ function edit(old) {
         hint: "0 to 255. The higher one wins.",
         value: old?.priority,
       },
-      !old && { name: "override", label: "Override programs, in existing queues too", type: "checkbox" },
+      !old && {
+        name: "override",
+        label: "Override the settings of all matching queues, including existing ones",
+        type: "checkbox",
+      },
     ],
     action: "Set the policy",
     act: async ({ settings, ...given }) => {
       const policy = { ...old, ...given, attributes: await readSettings(settings) };
       const sets = Object.keys(policy.attributes).length > 0;
       if (!policy.limit && !sets) {
-        throw new Error("Give a setting or a limit.");
+        throw new Error("Enter a setting or a limit.");
       }
       return policy.override && sets ? apply(policy) : setPolicy(policy).then(() => "The policy is set.");
     },
@@ -75,7 +90,7 @@ function edit(old) {
 function remove({ pattern, override }) {
   ask({
     title: `Remove the policy for ${pattern}?`,
-    text: "Queues that exist keep their settings.",
+    text: "Existing queues keep their settings.",
     action: "Remove",
     danger: true,
     act: () => setPolicy({ pattern, override, attributes: {} }).then(() => "The policy is removed."),
@@ -92,7 +107,7 @@ export async function policies() {
         label: "Policies",
         items: items.map((one) => ({ ...one, key: policyKey(one) })),
         key: "key",
-        none: "There is no policy. Add one to give settings to queues that programs make by themselves.",
+        none: "There are no policies. Add one to configure the queues that applications create.",
         columns: [
           [
             "Queues",
@@ -101,7 +116,7 @@ export async function policies() {
           ],
           ["Settings", ({ attributes }) => settingLines(attributes).join(", ") || "–", "long"],
           ["Priority", ({ priority }) => count(priority), "number"],
-          ["Queues at most", ({ limit }) => (limit ? count(limit) : "–"), "number"],
+          ["Queue limit", ({ limit }) => (limit ? count(limit) : "–"), "number"],
           [
             "Actions",
             (one) => [
@@ -112,7 +127,9 @@ export async function policies() {
           ],
         ],
       }),
-      soft("A later row wins. Settings that the maker of a queue names win over all policies that do not override."),
+      soft(
+        "Later rows take precedence. Settings given when a queue is created take precedence over all policies except overriding ones.",
+      ),
     ],
   };
 }

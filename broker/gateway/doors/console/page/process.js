@@ -25,23 +25,23 @@ const processPlots = ({ points, rates }) =>
     "div",
     { class: "plots" },
     plot("Memory", points.map(withOther), MEMORY, AS_BYTES),
-    plot("Mapped files", points, { memory_mapped: "in memory that the system can take back" }, AS_BYTES),
-    plot("Processor", rates, { cpu_ms: "of one core" }, { text: (ms) => `${count(ms / 10)} %` }),
+    plot("Mapped files", points, { memory_mapped: "reclaimable memory" }, AS_BYTES),
+    plot("CPU", rates, { cpu_ms: "of one core" }, { text: (ms) => `${count(ms / 10)} %` }),
     plot("Disk space", points, { disk_free: "free" }, AS_BYTES),
-    plot("Disk traffic a second", rates, { disk_written: "written", disk_read: "read" }, AS_BYTES),
-    plot("Syncs a second", rates, { syncs: "of the log" }),
+    plot("Disk traffic per second", rates, { disk_written: "written", disk_read: "read" }, AS_BYTES),
+    plot("Syncs per second", rates, { syncs: "log syncs" }),
     plot(
       "Disk latency",
       rates.map(withSyncTime),
       { mean: "mean write and sync" },
       { text: (us = 0) => `${count(us / 1000)} ms`, units: [1000] },
     ),
-    plot("Node traffic a second", rates, { peer_in: "from other nodes", peer_out: "to other nodes" }, AS_BYTES),
-    plot("Client traffic a second", rates, { bytes_in: "from clients", bytes_out: "to clients" }, AS_BYTES),
+    plot("Node traffic per second", rates, { peer_in: "from other nodes", peer_out: "to other nodes" }, AS_BYTES),
+    plot("Client traffic per second", rates, { bytes_in: "from clients", bytes_out: "to clients" }, AS_BYTES),
     plot("Connections", points, { count: "open" }),
-    plot("Connections a second", rates, { total: "opened", closed: "closed" }),
-    plot("Queues a second", rates, { queues_made: "made", queues_deleted: "deleted" }),
-    plot("Unrouted a second", rates, { unrouted: "published, and taken by no queue" }),
+    plot("Connections per second", rates, { total: "opened", closed: "closed" }),
+    plot("Queues per second", rates, { queues_made: "created", queues_deleted: "deleted" }),
+    plot("Unrouted per second", rates, { unrouted: "matched no subscription" }),
   );
 
 export async function nodeProcess(name) {
@@ -60,7 +60,7 @@ export async function nodeProcess(name) {
             card("Free disk", bytes(own.disk_free)),
             card("Clients", count(own.count)),
             own.limit > 0 &&
-              card(`Open files, of ${count(own.limit)}`, count(own.files), own.files > own.limit * 0.9 && "warn"),
+              card(`Open files (limit ${count(own.limit)})`, count(own.files), own.files > own.limit * 0.9 && "warn"),
           ),
           section(
             "History",
@@ -68,13 +68,11 @@ export async function nodeProcess(name) {
             own.rates.length > 0
               ? processPlots(own)
               : empty(
-                  own.limit
-                    ? "Plots begin with the second sample, within 20 seconds."
-                    : "Upgrade this node to see plots.",
+                  own.limit ? "Collecting data. Charts appear within 20 seconds." : "Upgrade this node to see charts.",
                 ),
           ),
           soft(`Version ${own.program}`, own.started_at && [", up since ", time(own.started_at)], "."),
         ]
-      : notice("bad", "This node does not answer. The page Cluster tells what the others know of it."),
+      : notice("bad", "This node is not responding. See the Cluster page for its status."),
   };
 }

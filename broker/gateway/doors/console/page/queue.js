@@ -1,22 +1,27 @@
-// One queue: its figures, its history, its tabs; pause, purge and delete.
-import { call, inSteps, may, queueNow } from "./call.js";
+// One queue: its figures and its tabs; pause, purge and delete.
+import { call, inSteps, may, queueNow, when } from "./call.js";
 import { send } from "./compose.js";
 import { clients } from "./connections.js";
 import { contents } from "./contents.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
+import { failed } from "./failed.js";
+import { explainQueue, find } from "./find.js";
 import { bytes, count, sentence, some, span, time } from "./format.js";
 import { historyOf, plots, withRates } from "./history.js";
-import { find, STATES } from "./message.js";
+import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
-import { button, card, cards, facts, link, notice } from "./parts.js";
+import { button, card, cards, facts, notice, tabBar } from "./parts.js";
+import { push, pushTrouble, rateNotice, targetOf } from "./push.js";
 import { redrives } from "./redrives.js";
-import { go, varied } from "./route.js";
+import { go, here, varied } from "./route.js";
 import { rules } from "./rules.js";
 import { settings } from "./settings.js";
+import { backlogOf, deadOf } from "./survey.js";
 import { topicsOf } from "./topics.js";
 
-const PAUSES = { 1: "hands out no messages", 2: "refuses sends", 3: "refuses sends and hands out no messages" };
+const PAUSES = { 1: "stops deliveries", 2: "rejects sends", 3: "rejects sends and stops deliveries" };
+const COUNTED = [...STATES, "dead"];
 const total = (queue) => STATES.reduce((sum, state) => sum + (queue[state] ?? 0), 0);
 
 function pause(name) {
@@ -24,9 +29,9 @@ function pause(name) {
     title: `Pause ${name}`,
     text: "No message is lost. Consumers can finish the messages that they hold.",
     fields: [
-      { name: "mode", label: "Meanwhile the queue", choices: PAUSES },
-      { name: "reason", label: "Reason", hint: "Shown to everybody who looks at the queue." },
-      { name: "until", label: "Until", type: "datetime-local", hint: "Empty: until somebody resumes it." },
+      { name: "mode", label: "While paused, the queue", choices: PAUSES },
+      { name: "reason", label: "Reason", hint: "Shown on the queue's page." },
+      { name: "until", label: "Until", type: "datetime-local", hint: "Leave empty to pause until you resume it." },
     ],
     action: "Pause",
     act: (given) => call("pause", { ...given, queue: name, mode: Number(given.mode) }).then(() => `Paused ${name}.`),
@@ -41,7 +46,7 @@ async function purge(name) {
   ]);
   ask({
     title: `Purge ${name}?`,
-    text: "The messages are deleted for good, with any that arrive before you confirm. The queue and its settings stay.",
+    text: "This permanently deletes the messages, including any that arrive before you confirm. The queue and its settings are kept.",
     fields: [
       {
         name: "states",
@@ -55,9 +60,9 @@ async function purge(name) {
     more: [
       {
         name: "before",
-        label: "Only those ready, due or acked before",
+        label: "Only messages that were ready, due or acked before",
         type: "datetime-local",
-        hint: "Leased messages stay then.",
+        hint: "If you set this, leased messages are kept.",
       },
     ],
     confirm: name,
@@ -70,7 +75,7 @@ async function remove(name) {
   const held = total(await queueNow(name));
   ask({
     title: `Delete ${name}?`,
-    text: `The queue is deleted for good, with ${some(held, "message")} and its recurring rules. Programs that use it are refused, and queues that send their dead letters here park them instead.`,
+    text: `This permanently deletes the queue, its ${some(held, "message")} and its recurring rules. Clients that use it will get errors. Queues that send dead letters here will park them instead.`,
     confirm: name,
     action: "Delete the queue",
     act: async () => {
@@ -86,14 +91,14 @@ const totals = (one) =>
     "div",
     { class: "panel" },
     facts({
-      Made: time(one.created_at),
+      Created: time(one.created_at),
       "Last changed": time(one.changed_at),
-      "Messages now": `${count(total(one))}, ${bytes((one.bytes ?? 0) + (one.acked_bytes ?? 0))}`,
+      "Current messages": `${count(total(one))}, ${bytes((one.bytes ?? 0) + (one.acked_bytes ?? 0))}`,
       Sent: count(one.sent),
       Delivered: count(one.received),
       Acked: count(one.acked_total),
       Failed: count(one.failed),
-      "Given up": count(one.dead_lettered),
+      "Dead-lettered": count(one.dead_lettered),
       Expired: count(one.expired),
       Purged: count(one.purged),
       Displaced: count(one.displaced),
@@ -101,7 +106,7 @@ const totals = (one) =>
   );
 
 function notices(one) {
-  const { dead_letter, on_full, delete_unused_after, delete_unused } = one.attributes;
+  const { on_full, delete_unused_after, delete_unused } = one.attributes;
   return [
     one.paused &&
       notice(
@@ -116,27 +121,27 @@ function notices(one) {
     delete_unused_after > 0 &&
       notice(
         "warn",
-        `This queue is deleted when no consumer has asked for ${span(delete_unused_after)}, `,
+        `This queue is deleted after it has had no consumer for ${span(delete_unused_after)}, `,
         delete_unused === "if_empty" ? "if it is empty." : "with its messages.",
       ),
     one.first_deletion - Date.now() < 86400000 &&
-      notice("warn", "Retention deletes the first message that nobody took at ", time(one.first_deletion), "."),
-    dead_letter &&
-      one.dead_lettered &&
-      notice(
-        "",
-        `${some(one.dead_lettered, "message")} given up so far. Dead letters go to `,
-        link("queue", dead_letter),
-        ".",
-      ),
+      notice("warn", "Retention will delete the oldest unprocessed message at ", time(one.first_deletion), "."),
+    one.dead_held && notice("", `This is a dead-letter queue. It holds ${some(one.dead_held, "dead letter")}.`),
   ];
 }
 
 /** The tabs that the user may see: name -> function of (queue, view). */
-function tabsOf(name) {
+function tabsOf({ name, parked, dead_held }, chosen) {
   const reads = may("receive", name);
   const all = {
-    ...Object.fromEntries(STATES.map((state) => [state, reads && messages])),
+    ready: reads && messages,
+    leased: reads && messages,
+    scheduled: reads && messages,
+    dead: reads && failed,
+    parked: reads && (parked || chosen === "parked") && messages,
+    acked: reads && messages,
+    history: ({ history }) => plots(history, dead_held),
+    push: reads && push,
     clients: may("cluster") && clients,
     recurring: (reads || may("manage", name)) && rules,
     totals,
@@ -147,51 +152,69 @@ function tabsOf(name) {
   return new Map(Object.entries(all).filter(([, content]) => content));
 }
 
-export async function queue(name, view) {
-  const [one] = withRates("queue", [await queueNow(name)]);
-  const tabs = tabsOf(name);
-  const tab = tabs.has(view.tab) ? view.tab : [...tabs.keys()][0];
-  const [history, moving, content] = await Promise.all([
-    historyOf(name),
-    tabs.has("recurring") && redrives(one),
-    tabs.get(tab)(one, { ...view, tab }),
-  ]);
-  const rates = one.rates ?? history.rates.at(-1);
+/** The first tab that has messages. It is written into the address, so that a refresh does not switch tabs. */
+function openingTab(one, tabs) {
+  const names = [...tabs.keys()];
+  const tab = names.find((name) => COUNTED.includes(name) && one[name]) ?? names[0];
+  const { page, name, view } = here();
+  if (page === "queue" && name === one.name && !tabs.has(view.tab)) {
+    window.history.replaceState(null, "", varied({ tab, after: view.after }));
+  }
+  return tab;
+}
+
+function figures(one, rates) {
   const rate = (label, field) => card(label, rates ? count(rates[field]) : "…");
-  const tabLink = (to) =>
-    node(
-      "a",
-      { href: varied({ tab: to }), "aria-current": to === tab && "true" },
-      sentence(to),
-      STATES.includes(to) && node("small", {}, count(one[to])),
-    );
+  const dead = deadOf(one) + (one.dead_held ?? 0);
+  return cards(
+    card("Ready", count(backlogOf(one))),
+    card("Leased", count(one.leased)),
+    card("Scheduled", count(one.scheduled)),
+    card("Dead letters", count(dead), dead && "bad"),
+    card("Oldest wait", one.oldest_ready && backlogOf(one) ? span(one.oldest_ready) : "–"),
+    rate("Sent/s", "sent"),
+    rate("Acked/s", "acked_total"),
+    rate("Failed/s", "failed"),
+  );
+}
+
+export async function queue(name, view) {
+  const [[one], history, target] = await Promise.all([
+    queueNow(name).then((info) => withRates("queue", [info])),
+    historyOf(name).catch(when(["QueueNotFound"], { rates: [] })), // queueNow reports it
+    may("receive", name) && targetOf(name),
+  ]);
+  const tabs = tabsOf(one, view.tab);
+  const tab = tabs.has(view.tab) ? view.tab : openingTab(one, tabs);
+  const [moving, content] = await Promise.all([
+    tabs.has("recurring") && redrives(one),
+    tabs.get(tab)({ ...one, history, target }, { ...view, tab }),
+  ]);
+  const label = (to) => [
+    to,
+    [to === "dead" ? "Dead letters" : sentence(to), COUNTED.includes(to) && node("small", {}, count(one[to]))],
+  ];
   const resume = () => call("pause", { queue: name, mode: 0 }).then(() => done(`Resumed ${name}.`));
   return {
     title: name,
     still: tab === "topics" || tab === "contents", // they look at every topic, every message
     actions: [
       may("send", name) && button("Send", () => send({ queue: name }), "primary"),
-      may("receive", name) && button("Find", () => find(name)),
+      may("receive", name) && [button("Find", () => find(name)), button(WHY, () => explainQueue(name))],
       may("manage", name) && [
         one.paused ? button("Resume", resume) : button("Pause", () => pause(name)),
         button("Purge", () => purge(name), "danger"),
-        button("Delete", () => remove(name), "danger"),
+        button("Delete queue", () => remove(name), "danger"),
       ],
     ],
     content: [
       notices(one),
-      cards(
-        card("Ready", count(one.ready)),
-        card("Leased", count(one.leased)),
-        card("Oldest waits", one.oldest_ready ? span(one.oldest_ready) : "–"),
-        rate("Sent/s", "sent"),
-        rate("Acked/s", "acked_total"),
-        rate("Failed/s", "failed"),
-      ),
-      moving,
-      plots(history),
-      node("nav", { class: "tabs", "aria-label": "Parts of the queue" }, [...tabs.keys()].map(tabLink)),
+      !(target && tab === "push") && ((target && pushTrouble(target)) || rateNotice(one)),
+      figures(one, one.rates ?? history.rates.at(-1)),
+      moving.running,
+      tabBar("Queue sections", Object.fromEntries([...tabs.keys()].map(label)), tab),
       node("div", { id: "tab", "data-key": tab }, content),
+      moving.ended,
     ],
   };
 }

@@ -3,51 +3,69 @@ import { call, may, seesAll } from "./call.js";
 import { clientCounts } from "./connections.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
-import { bytes, count, span } from "./format.js";
+import { bytes, count, some, span } from "./format.js";
 import { withRates } from "./history.js";
 import { badge, button, choice, filter, link, pager, soft, table } from "./parts.js";
 import { address, go } from "./route.js";
 import { findQueues } from "./search.js";
 import { changeMany, readSettings } from "./settings.js";
+import { backlogOf, deadOf } from "./survey.js";
 
 const ORDERS = {
   "": "name",
+  dead: "most dead letters",
   oldest_ready: "longest wait",
   ready: "most ready",
   leased: "most leased",
   scheduled: "most scheduled",
-  parked: "most parked",
   bytes: "largest",
-  sent: "most sends a second",
-  acked: "most acks a second",
-  failed: "most failures a second",
+  sent: "most sends per second",
+  acked: "most acks per second",
+  failed: "most failures per second",
 };
 const RATE_OF_ORDER = { sent: "sent", acked: "acked_total", failed: "failed" };
 
+/** The figures by which a row is sorted, as the row shows them. */
+const shown = (queue) => ({
+  ...queue,
+  dead: deadOf(queue),
+  ready: backlogOf(queue),
+  oldest_ready: backlogOf(queue) && queue.oldest_ready,
+});
+
 function create() {
   ask({
-    title: "Make a queue",
+    title: "Create queue",
     fields: [{ name: "queue", label: "Name", hint: "Letters, digits and . _ - : /", required: true }],
     more: [
       {
         name: "settings",
         label: "Settings",
         type: "area",
-        hint: "One a line, as lease=2m or max_failures=5. All can be changed later.",
+        hint: "One per line, such as lease=2m or max_failures=5. You can change them later.",
       },
     ],
-    action: "Make the queue",
+    action: "Create queue",
     act: async ({ queue, settings }) => {
       const { existed } = await call("queue-create", { queue, attributes: await readSettings(settings) });
       go("queue", queue);
-      return existed ? `${queue} was there already.` : `Made ${queue}.`;
+      return existed ? `${queue} already exists.` : `Created ${queue}.`;
     },
   });
 }
 
+const nameOf = ({ name, paused, dead_held }) => [
+  link("queue", name),
+  paused && [" ", badge("paused", "warn")],
+  dead_held && [" ", badge(`holds ${some(dead_held, "dead letter")}`)],
+];
+
+/** Nodes of release 0.2.0 have no `dead`, and list only parked messages. */
+export const deadLink = ({ name, dead }, text, kind = "bad") =>
+  node("a", { href: address("queue", name, { tab: dead ? "dead" : "parked" }), class: kind }, text);
+
 export function queueTable(items, none, clients) {
-  const figure = (value, text = count, kind = "") =>
-    node("span", { class: value ? kind : "zero" }, value ? text(value) : "0");
+  const figure = (value, text = count) => node("span", { class: !value && "zero" }, value ? text(value) : "0");
   const rate =
     (field) =>
     ({ rates }) =>
@@ -58,12 +76,12 @@ export function queueTable(items, none, clients) {
     key: "name",
     none,
     columns: [
-      ["Queue", ({ name, paused }) => [link("queue", name), paused && [" ", badge("paused", "warn")]], "long"],
-      ["Ready", ({ ready }) => count(ready), "number"],
+      ["Queue", nameOf, "long"],
+      ["Ready", (queue) => count(backlogOf(queue)), "number"],
       ["Leased", ({ leased }) => figure(leased), "number"],
       ["Scheduled", ({ scheduled }) => figure(scheduled), "number"],
-      ["Parked", ({ parked }) => figure(parked, count, "warn"), "number"],
-      ["Oldest waits", ({ oldest_ready }) => figure(oldest_ready, span), "number"],
+      ["Dead letters", (queue) => (deadOf(queue) ? deadLink(queue, count(deadOf(queue))) : figure(0)), "number"],
+      ["Oldest wait", (queue) => figure(backlogOf(queue) && queue.oldest_ready, span), "number"],
       ["Size", (queue) => figure(queue.bytes, bytes), "number"],
       clients && ["Clients", ({ name }) => figure(clients.get(name)), "number"],
       ["Sent/s", rate("sent"), "number"],
@@ -76,34 +94,34 @@ export function queueTable(items, none, clients) {
 export async function queues(_, view) {
   const { find, order, after } = view;
   const { page, next, fault } = await findQueues(view);
-  const score = (queue) => (RATE_OF_ORDER[order] ? queue.rates?.[RATE_OF_ORDER[order]] : queue[order]) ?? 0;
+  const score = (queue) => (RATE_OF_ORDER[order] ? queue.rates?.[RATE_OF_ORDER[order]] : shown(queue)[order]) ?? 0;
   const found = withRates("queue", page).sort((a, b) => score(b) - score(a));
   const none = seesAll()
-    ? "There is no queue yet. Begin with “Make a queue”."
-    : "You have rights on no queue that exists. Ask an administrator for some.";
+    ? "There are no queues yet. Click Create queue to add one."
+    : "You do not have permission to see any queue. Ask an administrator for access.";
   return {
     title: "Queues",
     actions: [
       may("cluster") && node("a", { class: "button", href: address("policies") }, "Policies"),
-      may("manage") && [button("Change many", changeMany), button("Make a queue", create, "primary")],
+      may("manage") && [button("Change many", changeMany), button("Create queue", create, "primary")],
     ],
     content: [
       node(
         "div",
         { class: "row filters", id: "filters" },
         filter("Name or regex", "find"),
-        choice("Order", "order", ORDERS),
+        choice("Sort by", "order", ORDERS),
       ),
       queueTable(
         found,
         fault ??
           (find || order || after
-            ? "No queue matches. Upper and lower case differ, and a new queue may take 10 seconds to be found."
+            ? "No queues match. The search is case-sensitive, and a new queue can take 10 seconds to appear."
             : none),
         await clientCounts(),
       ),
       pager(next),
-      order && next && soft("The queues are ranked anew every 10 seconds."),
+      order && next && soft("The ranking is updated every 10 seconds."),
     ],
   };
 }

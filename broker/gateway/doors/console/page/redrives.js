@@ -7,23 +7,30 @@ import { badge, button, link, section, table } from "./parts.js";
 
 const STATES = [[], ["running", "good"], ["paused", "warn"], ["done"], ["cancelled"], ["failed", "bad"]];
 const [RUNNING, PAUSED] = [1, 2];
-const CONTROLS = { Pause: [1, "paused"], Resume: [2, "running"], Stop: [3, "stopped; moved messages stay moved"] };
+const CONTROLS = {
+  Pause: [1, "paused"],
+  Resume: [2, "running"],
+  Stop: [3, "stopped. Messages that were already moved stay in the target queue"],
+};
 const ENDED_SHOWN = 2;
-const RATE = { name: "rate", label: "Messages a second", type: "number", hint: "Empty: as fast as it goes." };
+const RATE = { name: "rate", label: "Messages per second", type: "number", hint: "Leave empty for no limit." };
 const MORE = [
-  { name: "filter", label: "Only these tags", hint: "As a, or a || b." },
-  { name: "limit", label: "At most so many messages", type: "number" },
-  { name: "dry_run", label: "Only count, move nothing", type: "checkbox" },
+  { name: "filter", label: "Tag filter", hint: "For example, paid or paid || refunded." },
+  { name: "limit", label: "Maximum number of messages", type: "number" },
+  { name: "dry_run", label: "Dry run: count the messages without moving them", type: "checkbox" },
 ];
 
-const start = (fields) => call("redrive-start", fields).then(() => "Started. It goes on when you leave this page.");
+const start = (fields) => call("redrive-start", fields).then(() => "Started. It continues if you leave this page.");
 
 export async function redrive(queue) {
   const { ready } = await queueNow(queue);
   ask({
     title: `Redrive the dead letters in ${queue}?`,
-    text: `Sends back up to ${some(ready, "ready message")}, in order and with failures forgotten.`,
-    fields: [{ name: "target", label: "To the queue", hint: "Empty: each to the queue that it came from." }, RATE],
+    text: `Moves up to ${some(ready, "ready message")} in order, whichever queue they came from, and resets their failure counts.`,
+    fields: [
+      { name: "target", label: "Target queue", hint: "Leave empty to return each message to its source queue." },
+      RATE,
+    ],
     more: MORE,
     action: "Redrive",
     act: (given) => start({ ...given, queue }),
@@ -35,7 +42,7 @@ export async function move(queue) {
   ask({
     title: `Move the messages of ${queue}?`,
     text: `Moves ${count(ready)} ready and ${some(scheduled, "scheduled message")}, and the recurring rules. Leased and parked messages stay.`,
-    fields: [{ name: "target", label: "To the queue", required: true }, RATE],
+    fields: [{ name: "target", label: "Target queue", required: true }, RATE],
     more: MORE,
     action: "Move",
     danger: true,
@@ -56,7 +63,7 @@ function progress(queue, { state, moved = 0, failed, matched, limit = Infinity, 
           `${count(moved)} of at most ${count(most)} moved`,
         ]
       : `${count(moved)} moved`,
-    failed && `, ${count(failed)} stayed`,
+    failed && `, ${count(failed)} not moved`,
     last_error && `: ${last_error}`,
   ];
 }
@@ -70,10 +77,11 @@ function controls(task) {
   });
 }
 
+/** {running} or {ended}: the section goes above the messages only while it needs attention. */
 export async function redrives(queue) {
   const { redrives: all = [] } = await call("redrive-list", { queue: queue.name });
   const items = all.reverse().filter(({ state }, i) => state <= PAUSED || i < ENDED_SHOWN);
-  return (
+  const content =
     items.length > 0 &&
     section(
       "Redrives",
@@ -83,13 +91,13 @@ export async function redrives(queue) {
         items,
         key: "redrive",
         columns: [
-          ["Redrive", (task) => [`No. ${task.redrive} `, badge(...STATES[task.state])]],
-          ["To", ({ target }) => (target ? link("queue", target) : "where each came from"), "half"],
+          ["Redrive", (task) => [`#${task.redrive} `, badge(...STATES[task.state])]],
+          ["To", ({ target }) => (target ? link("queue", target) : "source queues"), "half"],
           ["Started", ({ started_at }) => time(started_at), "half"],
           ["Progress", (task) => progress(queue, task), "long"],
           ["Actions", (task) => task.state <= PAUSED && may("manage", queue.name) && controls(task)],
         ],
       }),
-    )
-  );
+    );
+  return items.some(({ state }) => state <= PAUSED) ? { running: content } : { ended: content };
 }

@@ -9,27 +9,35 @@ import { button, PAGE_ROWS, pager, table } from "./parts.js";
 
 function add(queue) {
   ask({
-    title: `A recurring message for ${queue}`,
+    title: `Add a recurring message to ${queue}`,
     fields: [
-      { name: "key", label: "Name of the rule", hint: "A rule of this name is replaced.", required: true },
+      { name: "key", label: "Rule name", hint: "Replaces an existing rule with the same name.", required: true },
       BODY,
-      { name: "every", label: "Every", hint: "As 10m or 1d." },
-      { name: "cron", label: "Or by the calendar", hint: "Second minute hour day month weekday, as 0 30 8 * * mon." },
-      { name: "zone", label: "Time zone of the calendar", value: Intl.DateTimeFormat().resolvedOptions().timeZone },
+      { name: "every", label: "Every", hint: "For example, 10m or 1d." },
+      {
+        name: "cron",
+        label: "Or a cron expression",
+        hint: "Second, minute, hour, day, month and weekday, such as 0 30 8 * * mon.",
+      },
+      {
+        name: "zone",
+        label: "Time zone of the cron expression",
+        value: Intl.DateTimeFormat().resolvedOptions().timeZone,
+      },
     ],
     more: [
       { name: "deliver_at", label: "Not before", type: "datetime-local" },
       { name: "until", label: "Not after", type: "datetime-local" },
-      { name: "times", label: "At most so many times", type: "number" },
+      { name: "times", label: "Maximum number of runs", type: "number" },
       {
         name: "catch_up",
-        label: "Times missed without a leader",
-        choices: { skip: "are skipped", one: "give one message", all: "give a message each" },
+        label: "Runs that are missed during an outage",
+        choices: { skip: "skip them", one: "send one message", all: "send a message for each" },
       },
       {
         name: "overlap",
-        label: "While the last message is still there",
-        choices: { allow: "send another", skip: "send none" },
+        label: "If the previous message is still in the queue",
+        choices: { allow: "send another", skip: "skip this run" },
       },
       ...DETAILS,
     ],
@@ -55,7 +63,7 @@ function add(queue) {
 function remove(queue, key) {
   ask({
     title: `Remove the rule ${key}?`,
-    text: "It sends no more messages. Those that it has sent stay.",
+    text: "The rule stops sending messages. Messages that it already sent are kept.",
     action: "Remove the rule",
     danger: true,
     act: () => call("recur-remove", { queue, key }).then(() => "The rule is removed."),
@@ -76,7 +84,7 @@ export async function rules({ name: queue }, { after }) {
       label: "Recurring messages",
       items: recurs,
       key: "key",
-      none: "No rule. Add one to send a message every hour, or each Monday at eight.",
+      none: "No rules. Add one to send a message at an interval or on a cron schedule.",
       columns: [
         ["Rule", ({ key }) => key, "long"],
         ["Body", ({ template = {} }) => excerpt(template, 60), "long"],

@@ -1,6 +1,7 @@
 // Finds one page of queues: by a part of the name or a regular expression, in any order.
 import { byName, call, gradually, visible, when } from "./call.js";
 import { PAGE_ROWS } from "./parts.js";
+import { deadOf, survey } from "./survey.js";
 
 const SAMPLE_MS = 10000; // so long the answer to a search stays the same
 const scans = new Map(); // question -> its hits, for SAMPLE_MS
@@ -48,9 +49,18 @@ function containing(question, text) {
     : list(prefix);
 }
 
+/** The nodes cannot order by dead letters. */
+async function withDeadLetters() {
+  const queues = await survey();
+  return {
+    items: (queues ?? []).filter(deadOf).map((queue) => ({ ...queue, score: deadOf(queue) })),
+    fault: queues ? "No matching queue has dead letters." : "Counting dead letters…",
+  };
+}
+
 const byRank = (a, b) => (b.score ?? 0) - (a.score ?? 0) || byName(a, b);
 
-/** Gives {page, next}, or {page, fault} for a wrong expression. A cursor is "NAME" or "NAME SCORE". */
+/** Gives {page, next}, and `fault` to show if the page is empty. A cursor is "NAME" or "NAME SCORE". */
 export async function findQueues({ find = "", order, after = "" }) {
   let pattern;
   try {
@@ -60,16 +70,19 @@ export async function findQueues({ find = "", order, after = "" }) {
   }
   const [name, digits] = after.split(" ");
   const score = Number(digits) || 0;
-  const { items, more } = await visible(
-    "queue_infos",
-    (prefix) => (pattern ? matching : containing)({ prefix, order, after: name, score }, pattern || find),
-    (queue) => call("queue-show", { queue }),
-  );
+  const { items, more, fault } =
+    order === "dead"
+      ? await withDeadLetters()
+      : await visible(
+          "queue_infos",
+          (prefix) => (pattern ? matching : containing)({ prefix, order, after: name, score }, pattern || find),
+          (queue) => call("queue-show", { queue }),
+        );
   const found = items
     .filter((one) => (pattern ? pattern.test(one.name) : one.name.includes(find)))
     .filter((one) => !name || byRank({ name, score }, one) < 0)
     .sort(byRank);
   const page = found.slice(0, PAGE_ROWS);
   const last = (more || found.length > PAGE_ROWS) && page.at(-1);
-  return { page, next: last && `${last.name} ${last.score ?? ""}`.trim() };
+  return { page, fault, next: last && `${last.name} ${last.score ?? ""}`.trim() };
 }

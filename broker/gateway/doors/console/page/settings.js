@@ -7,15 +7,18 @@ import { badge, button, section, table } from "./parts.js";
 
 /** Settings that delete: what they delete, and which messages of a queue are at stake. */
 const DELETING = {
-  retention: ["Messages older than this are removed at once", ["ready", "scheduled", "parked"]],
-  retain_acked: ["Acked messages older than this are removed at once", ["acked"]],
-  retain_acked_bytes: ["Acked messages beyond this size are removed at once", ["acked"]],
+  retention: ["Messages older than this are deleted immediately", ["ready", "scheduled", "parked"]],
+  retain_acked: ["Acked messages older than this are deleted immediately", ["acked"]],
+  retain_acked_bytes: ["Acked messages beyond this size are deleted immediately", ["acked"]],
   on_full: ["With delete_oldest, sends to a full queue delete its oldest messages", ["ready"]],
   delete_unused_after: [
     "An unused queue is deleted, and with delete_unused=with_messages its messages too",
     ["ready", "scheduled", "parked"],
   ],
-  delete_unused: ["With with_messages, the messages of an unused queue are deleted", ["ready", "scheduled", "parked"]],
+  delete_unused: [
+    "The value with_messages deletes an unused queue together with its messages",
+    ["ready", "scheduled", "parked"],
+  ],
 };
 let known;
 
@@ -40,7 +43,7 @@ function typed(name, text) {
     return null;
   }
   if (type === "MS" && /^0*[1-9]\d*$/.test(text)) {
-    throw new Error(`Give ${name} a unit: ${text}s, ${text}m, ${text}h or ${text}d.`);
+    throw new Error(`${name} needs a unit: ${text}s, ${text}m, ${text}h or ${text}d.`);
   }
   return type !== "TEXT" && /^(0|[1-9]\d*|true|false)$/.test(text) ? JSON.parse(text) : text;
 }
@@ -94,12 +97,12 @@ function change(queue, setting) {
 async function changeAll(prefix, attributes) {
   const queues = await everything("queue-list", { prefix }, "queue_infos", "name");
   if (queues.length === 0) {
-    throw new Error(`No queue begins with ${prefix}.`);
+    throw new Error(`No queue has the prefix ${prefix}.`);
   }
   ask({
     title: `Change ${some(queues.length, "queue")}?`,
     text: [
-      `${queues[0].name} to ${queues.at(-1).name} get ${settingLines(attributes).join(", ")}. `,
+      `This sets ${settingLines(attributes).join(", ")} on the queues from ${queues[0].name} to ${queues.at(-1).name}. `,
       node(
         "b",
         {},
@@ -107,7 +110,7 @@ async function changeAll(prefix, attributes) {
       ),
     ],
     confirm: prefix || "*",
-    action: "Change them",
+    action: "Change the queues",
     act: (_, progress) =>
       gradually(queues, ({ name }) => call("queue-set", { queue: name, attributes }), progress).then(
         () => `Changed ${some(queues.length, "queue")}.`,
@@ -118,18 +121,18 @@ async function changeAll(prefix, attributes) {
 export function changeMany() {
   ask({
     title: "Change settings of many queues",
-    text: "For queues that are made later, add a policy.",
+    text: "This changes existing queues. To configure future queues, add a policy.",
     fields: [
-      { name: "prefix", label: "Queues whose names begin with", required: true },
+      { name: "prefix", label: "Queue name prefix", required: true },
       {
         name: "settings",
         label: "Settings",
         type: "area",
-        hint: "One a line, as lease=2m. No value: the default.",
+        hint: "One per line, such as lease=2m. An empty value restores the default.",
         required: true,
       },
     ],
-    action: "Count the queues",
+    action: "Preview",
     act: async ({ prefix, settings }) => changeAll(prefix, await readSettings(settings)),
   });
 }
@@ -141,7 +144,7 @@ export function labelSection(labels = {}, store) {
       title: "Set a label",
       fields: [
         { name: "label", label: "Name", value: label.name, required: true },
-        { name: "text", label: "Text", value: label.text, hint: "Empty: the label is removed." },
+        { name: "text", label: "Value", value: label.text, hint: "Leave empty to remove the label." },
       ],
       action: "Set",
       act: (given) =>
@@ -157,7 +160,7 @@ export function labelSection(labels = {}, store) {
       none: "No labels. Add one to note an owner or a runbook.",
       columns: [
         ["Name", ({ name }) => name, "long"],
-        ["Text", ({ text }) => text, "long"],
+        ["Value", ({ text }) => text, "long"],
         store && ["Actions", (label) => button("Edit", () => edit(label))],
       ],
     }),
@@ -172,7 +175,7 @@ export async function settings(queue) {
   const policyOf = ({ name }) => policies.findLast(({ attributes }) => name in attributes);
   const policy = (setting, one = policyOf(setting)) =>
     one
-      ? `${one.pattern} ${one.override ? "overrides with" : "gives new queues"} ${written(setting, one.attributes[setting.name] ?? setting.usual)}`
+      ? `${one.pattern} ${one.override ? "overrides with" : "sets new queues to"} ${written(setting, one.attributes[setting.name] ?? setting.usual)}`
       : "–";
   const changed = ({ name, usual }) => queue.attributes[name] !== usual;
   const items = (await settingsTable())
@@ -194,7 +197,7 @@ export async function settings(queue) {
           "long",
         ],
         policies.length > 0 && ["Policy", policy, "long"],
-        ["Meaning", ({ help }) => sentence(help), "long soft"],
+        ["Description", ({ help }) => sentence(help), "long soft"],
         manages && [
           "Actions",
           (setting) => !policyOf(setting)?.override && button("Change", () => change(queue, setting)),

@@ -17,7 +17,7 @@ export function signInForm(then) {
   return node(
     "form",
     { onsubmit },
-    soft("As a user of the cluster. You can do here what that user may."),
+    soft("Use your cluster user name and password, or a token."),
     field({ name: "user", label: "User", autocomplete: "username" }),
     field({ name: "password", label: "Password", type: "password", autocomplete: "current-password" }),
     field({ name: "token", label: "Or a token", type: "password" }),

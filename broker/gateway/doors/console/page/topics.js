@@ -3,11 +3,11 @@ import { byName, call, gradually, may, visible, when } from "./call.js";
 import { send } from "./compose.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
-import { count, some, time } from "./format.js";
+import { count, sentence, some, time } from "./format.js";
+import { timers, topicSettings, undecided } from "./held.js";
 import { withRates } from "./history.js";
-import { badge, button, card, cards, filter, link, PAGE_ROWS, pager, section, soft, table } from "./parts.js";
+import { badge, button, card, cards, filter, link, notice, PAGE_ROWS, pager, soft, tabBar, table } from "./parts.js";
 import { go } from "./route.js";
-import { labelSection } from "./settings.js";
 
 const SEARCHED_TOPICS = 200; // for one page of a queue's subscriptions
 const show = (name) => call("topic-show", { topic: name });
@@ -15,32 +15,42 @@ const rate = ({ rates }) => (rates ? count(rates.published) : "…");
 
 function create() {
   ask({
-    title: "Make a topic",
+    title: "Create topic",
     fields: [{ name: "topic", label: "Name", hint: "Letters, digits and . _ - : /", required: true }],
-    action: "Make the topic",
+    action: "Create topic",
     act: async (given) => {
       const { existed } = await call("topic-create", given);
       go("topic", given.topic);
-      return existed ? `${given.topic} was there already.` : `Made ${given.topic}.`;
+      return existed ? `${given.topic} already exists.` : `Created ${given.topic}.`;
     },
   });
 }
 
-function subscribe(known) {
+function subscribe(known, old = {}) {
   ask({
-    title: "Subscribe a queue to a topic",
-    text: "The queue gets a copy of what is published from now on. If it subscribes already, its filter is replaced.",
+    title: old.queue ? `Edit the subscription of ${old.queue} to ${old.topic}` : "Subscribe a queue to a topic",
+    text: "The queue gets a copy of each matching message from now on. If it is already subscribed, its filters are replaced.",
     fields: [
-      known.topic
-        ? { name: "queue", label: "Queue", required: true }
-        : { name: "topic", label: "Topic", required: true },
-      { name: "filter", label: "Only these tags", hint: "As a, or a || b. Empty: every message." },
+      !known.queue && { name: "queue", label: "Queue", required: true },
+      !known.topic && { name: "topic", label: "Topic", required: true },
+      {
+        name: "filter",
+        value: old.filter,
+        label: "Tag filter",
+        hint: "For example, paid or paid || refunded. Leave empty to match all.",
+      },
       {
         name: "where",
-        label: "Only these attributes",
-        hint: "As region = 'eu' AND amount > 100. Empty: every message.",
+        value: old.where,
+        label: "Attribute filter (where)",
+        hint: "For example, region = 'eu' AND amount > 100. Leave empty to match all.",
       },
-      { name: "fallback", label: "Fallback: only what no ordinary subscription takes", type: "checkbox" },
+      {
+        name: "fallback",
+        value: old.fallback,
+        label: "Fallback: only messages that match no other subscription",
+        type: "checkbox",
+      },
     ],
     action: "Subscribe",
     act: (given) =>
@@ -51,17 +61,17 @@ function subscribe(known) {
 function unsubscribe({ topic, queue }) {
   ask({
     title: `Unsubscribe ${queue} from ${topic}?`,
-    text: "The queue misses what is published from now on. It keeps the messages that it has.",
+    text: "The queue stops getting new messages from this topic. It keeps those that it already has.",
     action: "Unsubscribe",
     danger: true,
     act: () => call("topic-unsubscribe", { topic, queue }).then(() => "Unsubscribed."),
   });
 }
 
-function remove({ name, subscribers }) {
+function remove({ name, subscribers, scheduled = 0, undecided: prepared = 0 }) {
   ask({
     title: `Delete the topic ${name}?`,
-    text: `It goes with ${some(subscribers, "subscription")}. Programs that publish to it are refused. The queues keep their messages.`,
+    text: `This also deletes its ${some(subscribers, "subscription")}, ${some(scheduled, "timer")} and ${some(prepared, "undecided message")}. Clients that publish to it will get errors. The queues keep their messages.`,
     confirm: name,
     action: "Delete the topic",
     act: async () => {
@@ -84,19 +94,20 @@ const subscriptionTable = (items, side, none) =>
     columns: [
       [side === "queue" ? "Queue" : "Topic", (one) => link(side, one[side]), "long"],
       [
-        "Filter",
-        (one) => [
-          one.filter && one.filter !== "*" ? one.filter : "every message",
-          one.where && ` where ${one.where}`,
-          one.fallback && [" ", badge("fallback")],
-        ],
+        "Tags",
+        (one) => [one.filter && one.filter !== "*" ? one.filter : "any", one.fallback && [" ", badge("fallback")]],
         "long",
       ],
+      items.some(({ where }) => where) && ["Where", ({ where }) => where && node("code", {}, where), "long"],
       [
         "Actions",
-        (one) =>
+        (one) => [
+          may("manage", one.topic) &&
+            may("manage", one.queue) &&
+            button("Edit", () => subscribe({ topic: one.topic, queue: one.queue }, one)),
           (may("manage", one.topic) || may("manage", one.queue)) &&
-          button("Unsubscribe", () => unsubscribe(one), "danger"),
+            button("Unsubscribe", () => unsubscribe(one), "danger"),
+        ],
       ],
     ],
   });
@@ -126,22 +137,43 @@ export async function topicsOf({ name: queue }, { after }) {
         { class: "row filters" },
         button("Subscribe to a topic", () => subscribe({ queue })),
       ),
-    subscriptionTable(own, "topic", "No subscription. Subscribe to get a copy of what is published to a topic."),
-    soft(`Looked through ${some(items.length, "topic")}. The page does not refresh while this tab is open.`),
+    subscriptionTable(own, "topic", "No subscriptions. Subscribe to a topic to get a copy of its messages."),
+    soft(`Searched ${some(items.length, "topic")}. The page does not refresh while this tab is open.`),
     pager(next),
   ];
 }
 
-export async function topic(name) {
+const subscriptions = (one) => [
+  may("manage", one.name) &&
+    node(
+      "div",
+      { class: "row filters" },
+      button("Subscribe a queue", () => subscribe({ topic: one.name })),
+    ),
+  subscriptionTable(
+    subscriptionsOf(one),
+    "queue",
+    "No subscriptions. Published messages are dropped until a queue subscribes.",
+  ),
+];
+
+export async function topic(name, view) {
   const [one] = withRates("topic", (await show(name)).topics);
   const manages = may("manage", name);
+  const holds = manages && one.check_max; // nodes of release 0.2.0 have no such setting, and hold no messages
+  const tabs = { subscriptions, ...(holds && { timers, undecided }), settings: topicSettings };
+  const tab = Object.hasOwn(tabs, view.tab ?? "") ? view.tab : "subscriptions";
+  const counts = { subscriptions: one.subscribers, timers: one.scheduled, undecided: one.undecided };
+  const label = (to) => [to, [sentence(to), to in counts && node("small", {}, count(counts[to]))]];
   return {
     title: `Topic ${name}`,
     actions: [
       may("send", name) && button("Publish", () => send({ topic: name }), "primary"),
-      manages && button("Delete", () => remove(one), "danger"),
+      manages && button("Delete topic", () => remove(one), "danger"),
     ],
     content: [
+      one.parked &&
+        notice("warn", `Undecided messages with no checks left: ${count(one.parked)}. Commit or roll back each one.`),
       cards(
         card("Queues", count(one.subscribers)),
         card("Published", count(one.published)),
@@ -149,16 +181,8 @@ export async function topic(name) {
         card("Unrouted", count(one.unrouted), one.unrouted && "warn"),
         card("Unrouted/s", one.rates ? count(one.rates.unrouted) : "…"),
       ),
-      section(
-        "Subscriptions",
-        manages && button("Subscribe a queue", () => subscribe({ topic: name })),
-        subscriptionTable(
-          subscriptionsOf(one),
-          "queue",
-          "No queue subscribes, so published messages reach nobody. Subscribe one.",
-        ),
-      ),
-      labelSection(one.labels, manages && ((labels) => call("topic-label", { topic: name, labels }))),
+      tabBar("Topic sections", Object.fromEntries(Object.keys(tabs).map(label)), tab),
+      node("div", { id: "tab", "data-key": tab }, await tabs[tab](one, view)),
     ],
   };
 }
@@ -167,23 +191,25 @@ export async function topics(_, view) {
   const { items, next } = await pageOfTopics(view, PAGE_ROWS);
   return {
     title: "Topics",
-    actions: may("manage") && button("Make a topic", create, "primary"),
+    actions: may("manage") && button("Create topic", create, "primary"),
     content: [
-      node("div", { class: "row filters", id: "filters" }, filter("Name begins with", "find")),
+      node("div", { class: "row filters", id: "filters" }, filter("Name prefix", "find")),
       table({
         label: "Topics",
         items: withRates("topic", items),
         key: "name",
         none: view.find
-          ? "No topic begins so."
-          : "There is no topic. Make one to give several queues a copy of each message.",
+          ? "No topics have this prefix."
+          : "There are no topics. Create one to copy each message to several queues.",
         columns: [
           ["Topic", ({ name }) => link("topic", name), "long"],
           ["Queues", ({ subscribers }) => count(subscribers), "number"],
           ["Published", ({ published }) => count(published), "number"],
           ["Published/s", rate, "number"],
+          ["Timers", ({ scheduled }) => count(scheduled), "number"],
+          ["Undecided", (one) => node("span", { class: one.parked && "warn" }, count(one.undecided)), "number"],
           ["Unrouted", ({ unrouted }) => count(unrouted), "number"],
-          ["Made", ({ created_at }) => time(created_at), "number"],
+          ["Created", ({ created_at }) => time(created_at), "number"],
         ],
       }),
       pager(next),

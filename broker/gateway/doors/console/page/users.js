@@ -9,9 +9,9 @@ import { newToken, verifierOf } from "./secrets.js";
 
 const MEANINGS = {
   send: "send and publish",
-  receive: "receive, ack and look at messages",
-  manage: "make, change, purge and delete",
-  cluster: "nodes, connections and users; with * only",
+  receive: "receive, ack and view messages",
+  manage: "create, change, purge and delete; includes send and receive",
+  cluster: "manage nodes, connections and users; only with the scope *",
 };
 
 /** No operation shows one user: list from just before its name. Every sign of a name sorts before "~". */
@@ -27,38 +27,38 @@ const passwordFields = (required) => [
     type: "password",
     autocomplete: "new-password",
     required,
-    hint: !required && "Empty: the user logs in with tokens only.",
+    hint: !required && "Leave empty to allow only tokens.",
   },
-  { name: "again", label: "The password again", type: "password", autocomplete: "new-password", required },
+  { name: "again", label: "Repeat the password", type: "password", autocomplete: "new-password", required },
 ];
 
 function verifier({ password, again }) {
   if (password !== again) {
-    throw new Error("The two passwords differ.");
+    throw new Error("The passwords do not match.");
   }
   return password && verifierOf(password);
 }
 
 function create() {
   ask({
-    title: "Make a user",
+    title: "Create user",
     fields: [{ name: "user", label: "Name", required: true }, ...passwordFields(false)],
-    action: "Make the user",
+    action: "Create user",
     act: async (given) => {
       if (await lookUp(given.user)) {
-        throw new Error(`There is a user ${given.user} already.`);
+        throw new Error(`The user ${given.user} already exists.`);
       }
       await call("user-set", { user: given.user, ...(await verifier(given)) });
       go("user", given.user);
-      return `Made ${given.user}.`;
+      return `Created ${given.user}.`;
     },
   });
 }
 
 function setPassword(user) {
   ask({
-    title: `A new password for ${user}`,
-    text: "Connections and console sessions that used the old password end.",
+    title: `Set a new password for ${user}`,
+    text: "Connections and console sessions that used the old password are closed.",
     fields: passwordFields(true),
     action: "Set the password",
     act: async (given) => {
@@ -72,14 +72,14 @@ function setPassword(user) {
 function limitConnections(user, old) {
   ask({
     title: `Limit the connections of ${user}`,
-    text: "Further logins are refused; open connections stay. A gateway's connections for this user count too.",
+    text: "Logins above the limit are rejected, but open connections are kept. A gateway's connections for this user count too.",
     fields: [
       {
         name: "limit",
-        label: "Connections to each node",
+        label: "Connections per node",
         type: "number",
         value: old,
-        hint: "Empty: as the option max-connections-per-user says.",
+        hint: "Leave empty to use the max-connections-per-user option.",
       },
     ],
     action: "Set the limit",
@@ -87,13 +87,14 @@ function limitConnections(user, old) {
   });
 }
 
-const ownWarning = (user) => user === me.user && node("b", {}, " This is you: you may lock yourself out.");
+const ownWarning = (user) =>
+  user === me.user && node("b", {}, " This is your own account, so you could lock yourself out.");
 
 function disable(user) {
   ask({
     title: `Disable ${user}?`,
     text: [
-      "Its connections end, and it cannot log in until it is enabled. Its rights and tokens are kept.",
+      "The user is disconnected and cannot log in until you enable the account. Permissions and tokens are kept.",
       ownWarning(user),
     ],
     action: "Disable",
@@ -105,7 +106,10 @@ function disable(user) {
 function remove(user, tokens) {
   ask({
     title: `Delete the user ${user}?`,
-    text: [`It goes with its rights and ${some(tokens.length, "token")}. Its connections end.`, ownWarning(user)],
+    text: [
+      `This also deletes the user's permissions and ${some(tokens.length, "token")}, and closes their connections.`,
+      ownWarning(user),
+    ],
     confirm: user,
     action: "Delete the user",
     act: async () => {
@@ -118,16 +122,16 @@ function remove(user, tokens) {
 
 function grant(user, old) {
   ask({
-    title: old ? `Rights of ${user} on ${old.scope}` : `Give ${user} rights`,
+    title: old ? `Permissions of ${user} on ${old.scope}` : `Grant permissions to ${user}`,
     text: [
-      "They replace the rights on the same names, at once. With none ticked, those are taken back.",
+      "These replace the permissions for the same scope immediately. Clear all boxes to revoke them.",
       ownWarning(user),
     ],
     fields: [
       !old && {
         name: "scope",
-        label: "On queues and topics",
-        hint: "A name; orders/* for all that begin so; * for all.",
+        label: "Scope",
+        hint: "A queue or topic name, a prefix such as orders/*, or * for everything.",
         required: true,
       },
       ...Object.entries(RIGHTS).map(([name, bit]) => ({
@@ -138,12 +142,12 @@ function grant(user, old) {
         value: old && old.rights & bit,
       })),
     ],
-    action: "Set the rights",
+    action: "Set permissions",
     act: async (given) => {
       const rights = Object.entries(RIGHTS).reduce((sum, [name, bit]) => sum + (given[name] ? bit : 0), 0);
       await call("grant-set", { user, scope: old?.scope ?? given.scope, rights });
       await learnRights();
-      return "The rights are set.";
+      return "The permissions are set.";
     },
   });
 }
@@ -161,12 +165,12 @@ async function storeKey(fields) {
 
 function makeSecret(user, tokens, noun, store) {
   ask({
-    title: `A new ${noun} for ${user}`,
+    title: `New ${noun} for ${user}`,
     fields: [
-      { name: "label", label: "Name", hint: "Of the program that will use it.", required: true },
-      { name: "expires_at", label: "Expires", type: "datetime-local", hint: "Empty: never." },
+      { name: "label", label: "Name", hint: "For example, the application that will use it.", required: true },
+      { name: "expires_at", label: "Expires", type: "datetime-local", hint: "Leave empty for no expiry." },
     ],
-    action: `Make the ${noun}`,
+    action: `Create ${noun}`,
     act: async ({ label, expires_at }) => {
       if (tokens.some(({ name }) => name === label)) {
         throw new Error("This name is in use. Choose another, or revoke the old one first.");
@@ -185,7 +189,7 @@ function makeSecret(user, tokens, noun, store) {
 function revoke(user, name) {
   ask({
     title: `Revoke ${name}?`,
-    text: "Programs that use it are disconnected and cannot log in again.",
+    text: "Clients that use it are disconnected and cannot log in again.",
     action: "Revoke",
     danger: true,
     act: () => call("token-revoke", { user, name }).then(() => `Revoked ${name}.`),
@@ -212,19 +216,19 @@ export async function user(name) {
     ],
     content: [
       about?.disabled && notice("warn", "This user is disabled and cannot log in."),
-      about?.limit && notice("", `At most ${some(about.limit, "connection")} to each node.`),
+      about?.limit && notice("", `At most ${some(about.limit, "connection")} per node.`),
       section(
-        "Rights",
-        admin && button("Give rights", () => grant(name)),
+        "Permissions",
+        admin && button("Grant permissions", () => grant(name)),
         table({
-          label: "Rights",
+          label: "Permissions",
           items: grants,
           key: "scope",
-          none: "No rights: this user can do nothing until it is given some.",
+          none: "This user has no permissions yet.",
           columns: [
-            ["On", ({ scope }) => node("code", {}, scope), "long"],
+            ["Scope", ({ scope }) => node("code", {}, scope), "long"],
             [
-              "May",
+              "Permissions",
               ({ rights }) =>
                 Object.keys(RIGHTS)
                   .filter((right) => rights & RIGHTS[right])
@@ -238,17 +242,17 @@ export async function user(name) {
       section(
         "Tokens and keys",
         [
-          button("Make a token", () => makeSecret(name, tokens, "token", storeToken)),
-          button("Make an access key", () => makeSecret(name, tokens, "key", storeKey)),
+          button("Create token", () => makeSecret(name, tokens, "token", storeToken)),
+          button("Create access key", () => makeSecret(name, tokens, "key", storeKey)),
         ],
         table({
           label: "Tokens and keys",
           items: tokens,
           key: "name",
-          none: "None. Make a token for a program, or an access key for one that speaks SQS, MNS or RocketMQ.",
+          none: "No tokens or keys. Create a token for an application, or an access key for an SQS, MNS or RocketMQ client.",
           columns: [
             ["Name", (token) => token.name, "long"],
-            ["Made", ({ created_at }) => time(created_at), "half"],
+            ["Created", ({ created_at }) => time(created_at), "half"],
             ["Expires", ({ expires_at }) => time(expires_at) || "never", "half"],
             ["Actions", (token) => button("Revoke", () => revoke(name, token.name), "danger")],
           ],
@@ -262,22 +266,22 @@ export async function users(_, { after }) {
   const { users: items, more } = await call("user-list", { after, limit: PAGE_ROWS });
   return {
     title: "Users",
-    actions: button("Make a user", create, "primary"),
+    actions: button("Create user", create, "primary"),
     content: [
       !me.user &&
         notice(
           "warn",
-          "Nobody had to sign in to see this page. Start nodes and gateway with the option auth to make rights count.",
+          "Authentication is off, so permissions are not enforced. To turn it on, start the nodes and the gateway with the auth option.",
         ),
       table({
         label: "Users",
         items,
         key: "user",
-        none: "There are no users. Make one for each person and each program.",
+        none: "There are no users. Create one for each person and each application.",
         columns: [
           ["User", (one) => [link("user", one.user), one.disabled && [" ", badge("disabled", "warn")]], "long"],
           ["Logs in with", ({ password }) => (password ? "password or token" : "token only"), "half"],
-          ["Made", ({ created_at }) => time(created_at), "half"],
+          ["Created", ({ created_at }) => time(created_at), "half"],
         ],
       }),
       pager(more && items.at(-1).user),

@@ -1,0 +1,210 @@
+// The Dead letters tab of a queue: its failed messages by error, wherever they are stored.
+import { call, may } from "./call.js";
+import { ask, done } from "./dialog.js";
+import { node } from "./dom.js";
+import { count, errorLine, some, time } from "./format.js";
+import { actions, bodyButton, deadLetterActions, errorOf, keyColumns } from "./message.js";
+import { button, empty, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+import { redrive } from "./redrives.js";
+import { deleteFailed, retryFailed } from "./retry.js";
+import { varied, vary } from "./route.js";
+
+const COUNT_STEPS = 8; // a step visits 16,384 messages
+const LIST_STEPS = 64;
+const NO_ERROR = "(no error message)";
+let counted = {}; // {key, groups, partial} of the queue that was shown last
+
+async function groupsOf({ name, dead, dead_lettered }) {
+  const key = `${name} ${dead} ${dead_lettered}`;
+  if (counted.key !== key) {
+    const groups = new Map();
+    let step = {};
+    for (let steps = 0; steps === 0 || (step.cursor && steps < COUNT_STEPS); steps++) {
+      step = await call("failed-list", { queue: name, by_error: true, limit: 1000, cursor: step.cursor });
+      for (const group of step.errors ?? []) {
+        const old = groups.get(group.error_id) ?? { count: 0, failed_at: 0 };
+        const failed_at = Math.max(old.failed_at, group.failed_at);
+        groups.set(group.error_id, { ...group, count: old.count + group.count, failed_at });
+      }
+    }
+    counted = { key, groups: [...groups.values()].sort((a, b) => b.count - a.count), partial: Boolean(step.cursor) };
+  }
+  return counted;
+}
+
+/** A response can be empty although more follow. */
+async function pageOf(queue, error_id, after) {
+  let page = { cursor: after };
+  for (let steps = 0; steps === 0 || (page.cursor && !page.messages?.length && steps < LIST_STEPS); steps++) {
+    page = await call("failed-list", { queue, error_id, cursor: page.cursor, limit: PAGE_ROWS });
+  }
+  return page;
+}
+
+/** Retries and deletions of the dead letters that `which` selects. `what` names them for the user. */
+function questions(queue, which, what, confirm) {
+  const after = (text) => {
+    vary({ error: "" });
+    return text;
+  };
+  return {
+    retry: () =>
+      ask({
+        title: `Retry ${what}?`,
+        text: `They become ready in ${queue}, and their failure counts are reset.`,
+        action: "Retry",
+        act: () => retryFailed(queue, which).then(after),
+      }),
+    remove: () =>
+      ask({
+        title: `Delete ${what}?`,
+        text: "You cannot undo this.",
+        confirm,
+        danger: true,
+        action: "Delete",
+        act: () => deleteFailed(queue, which).then(after),
+      }),
+  };
+}
+
+function groupTable(queue, { groups, partial }, chosen, manages) {
+  const name = ({ error_id, summary }) =>
+    node(
+      "a",
+      { href: varied({ error: error_id }), "aria-current": error_id === chosen && "true" },
+      summary || NO_ERROR,
+    );
+  const buttons = ({ error_id, summary, count: number }) => {
+    const what = `${partial ? "at least " : ""}${some(number, "dead letter")} with the error “${summary || NO_ERROR}”`;
+    const { retry, remove } = questions(queue, { error_id }, what);
+    return [button("Retry these", retry), button("Delete these", remove, "danger")];
+  };
+  return [
+    table({
+      label: "Errors",
+      items: groups.slice(0, PAGE_ROWS),
+      key: "error_id",
+      columns: [
+        ["Error", name, "long"],
+        ["Messages", (group) => count(group.count), "number"],
+        ["Latest", ({ failed_at }) => time(failed_at), "half"],
+        manages && ["Actions", buttons],
+      ],
+    }),
+    groups.length > PAGE_ROWS && soft(`Showing the ${PAGE_ROWS} most frequent of ${some(groups.length, "error")}.`),
+    partial && soft(`These counts cover the first ${count(groups.reduce((sum, one) => sum + one.count, 0))} messages.`),
+  ];
+}
+
+// The checkboxes themselves hold the selection: a refresh keeps the rows that are still listed.
+const boxes = () => [...document.querySelectorAll("#tab .pick input")];
+
+function selectAll(checked) {
+  for (const box of [...boxes(), ...document.querySelectorAll("#select-all")]) {
+    box.checked = checked;
+  }
+}
+
+function selection() {
+  const entries = boxes()
+    .filter(({ checked }) => checked)
+    .map((box) => ({ id: box.closest("tr").dataset.key }));
+  if (entries.length === 0) {
+    throw new Error("Select at least one message first.");
+  }
+  return { entries };
+}
+
+function tools({ name, dead, attributes }) {
+  const all = questions(name, { all: true }, `all dead letters of ${name} (${count(dead)})`, name);
+  const retrySelected = async () => {
+    const outcome = await retryFailed(name, selection());
+    selectAll(false);
+    done(outcome);
+  };
+  const deleteSelected = async () => {
+    const which = selection();
+    ask({
+      title: `Delete ${some(which.entries.length, "dead letter")}?`,
+      text: "You cannot undo this.",
+      danger: true,
+      action: "Delete",
+      act: () => deleteFailed(name, which).finally(() => selectAll(false)),
+    });
+  };
+  return [
+    node(
+      "label",
+      { class: "check" },
+      node("input", { type: "checkbox", id: "select-all", onchange: (event) => selectAll(event.target.checked) }),
+      "Select page",
+    ),
+    button("Retry selected", retrySelected, "selection"),
+    button("Delete selected", deleteSelected, "selection danger"),
+    button("Retry all", all.retry),
+    button("Delete all", all.remove, "danger"),
+    attributes.dead_letter && button("Redrive", () => redrive(attributes.dead_letter)),
+  ];
+}
+
+export async function failed(queue, { error, after }) {
+  const { name, attributes } = queue;
+  const holder = attributes.dead_letter;
+  if (!queue.dead) {
+    return empty(
+      "No dead letters. A message appears here when a consumer rejects it or it reaches max_failures.",
+      holder && [" The dead-letter queue is ", link("queue", holder), "."],
+    );
+  }
+  if (holder && !may("receive", holder)) {
+    return empty(`To see these dead letters, you need the receive permission on ${holder}.`);
+  }
+  const manages = may("manage", name) && (!holder || may("manage", holder));
+  const [errors, { messages = [], cursor }] = await Promise.all([groupsOf(queue), pageOf(name, error, after)]);
+  const chosen = errors.groups.find(({ error_id }) => error_id === error);
+  const body = (message) =>
+    node(
+      "div",
+      { class: "pick" },
+      manages && node("input", { type: "checkbox", "aria-label": `Select message ${message.id}` }),
+      bodyButton(message, message.queue),
+    );
+  return [
+    errors.groups.length > 0 && groupTable(name, errors, error, manages),
+    error &&
+      node(
+        "div",
+        { class: "panel", id: "example" },
+        node(
+          "p",
+          {},
+          "Showing only messages with this error. ",
+          node("a", { href: varied({ error: "" }) }, "Show all"),
+        ),
+        chosen?.last_error && node("pre", { tabindex: "0" }, chosen.last_error),
+      ),
+    node("div", { class: "row filters", id: "tools" }, manages && tools(queue)),
+    table({
+      label: "Dead letters",
+      items: messages,
+      key: "id",
+      none: "No more messages.",
+      columns: [
+        ["Body", body, "long"],
+        ...keyColumns(messages),
+        !error && ["Error", (message) => errorLine(errorOf(message)), "long"],
+        holder && [
+          "Failed",
+          (message) => time(message.queue !== name && message.dead_letters?.at(-1).dead_lettered_at),
+          "half",
+        ],
+        manages && [
+          "Actions",
+          (message) =>
+            message.queue === name ? actions(name, message) : Object.values(deadLetterActions(name, message)),
+        ],
+      ],
+    }),
+    pager(cursor),
+  ];
+}

@@ -1,0 +1,30 @@
+// Retry or delete dead letters. `queue` is the queue in which they failed; `which` has entries, error_id or all.
+import { call } from "./call.js";
+import { count, some } from "./format.js";
+
+/** Returns the sentence that reports the outcome. Throws it if every message was skipped. */
+async function change(operation, verb, queue, which) {
+  let [changed, skipped, why, cursor] = [0, 0];
+  do {
+    const step = await call(operation, { queue, ...which, cursor });
+    changed += step.count ?? 0;
+    skipped += step.skipped ?? 0;
+    why = step.explanation ?? why;
+    cursor = step.cursor;
+  } while (cursor);
+  const outcome = `${verb} ${some(changed, "message")}.${skipped ? ` ${count(skipped)} skipped because ${why}` : ""}`;
+  if (skipped && !changed) {
+    throw new Error(outcome);
+  }
+  return outcome;
+}
+
+/** For .catch: below cluster level 4, say which older action does the job. */
+const instead = (advice) => (error) => {
+  throw error.status === "Unsupported" ? new Error(`This needs cluster level 4. Until then, ${advice}.`) : error;
+};
+
+export const retryFailed = (queue, which) =>
+  change("failed-retry", "Retried", queue, which).catch(instead("use Redrive, or Retry on the Parked tab"));
+export const deleteFailed = (queue, which) =>
+  change("failed-delete", "Deleted", queue, which).catch(instead("delete messages one at a time, or use Purge"));
