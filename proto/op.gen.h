@@ -1703,8 +1703,8 @@ struct op_message {
     struct op_dead_letter *dead_letters;
     uint32_t dead_letter_count;
     /* of a published message: how MNS consumers get it. `format` is XML, JSON or
-     * SIMPLIFIED; the first two come with the `topic` and the subscription's `name`;
-     * raw msgpack; 0..3 */
+     * SIMPLIFIED; the first two, and any that is pushed, come with the `topic` and
+     * the subscription's `name`; raw msgpack; 0..3 */
     struct slice notice;
     /* Unix ms of its last redrive; 0 = never, or before cluster level 4 */
     int64_t redriven_at;

@@ -2366,7 +2366,7 @@ static const struct field op_message_fields[] = {
     {.number = FIELD_NOTICE, .kind = KIND_MAP,
      .offset = offsetof(struct op_message, notice), .high = 3,
      .types = 1u << PACK_TEXT,
-     .meaning = "of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two come with the `topic` and the subscription's `name`"},
+     .meaning = "of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two, and any that is pushed, come with the `topic` and the subscription's `name`"},
     {.number = FIELD_REDRIVEN_AT, .kind = KIND_I64,
      .offset = offsetof(struct op_message, redriven_at), .low = INT64_MIN,
      .high = INT64_MAX,

@@ -60,7 +60,7 @@ struct explanation {
     uint32_t queue; /* its number */
     /* Without id and key: the one that stands for the queue. */
     struct explain_message message;
-    uint64_t peers; /* it is the first of so many in its state, or with its key */
+    uint64_t peers; /* messages in the same state, or with the same key */
     /* The message of its group that it waits for, or one that the active consumer holds. */
     struct explain_message other;
     struct slice group;

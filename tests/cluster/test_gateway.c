@@ -80,7 +80,7 @@ static void a_cluster_without_logins_is_refused(void **state)
     char body[1024];
 
     gateway_start(&strict, *state, flags);
-    gateway_expect(&strict, "stats", "{}", 401, "log in");
+    gateway_expect(&strict, "stats", "{}", 401, "authentication required");
     assert_int_equal(probe_http(strict.port, "/queues", body, sizeof body), 400);
     assert_non_null(strstr(body, "MissingAuthorizationHeader"));
     strict.token = "0123456789abcdef";

@@ -78,7 +78,7 @@ static void redrives_are_managed_by_commands(void **state)
     tool(c, 0, "running", "redrive resume 2");
     assert_true(queue_until(&k, "tool-q", 5000, queue_ready_is, 2));
     tool(c, 0, "2  done", "redrive list tool-dead");
-    tool(c, 1, "done already", "redrive cancel 2");
+    tool(c, 1, "already done", "redrive cancel 2");
     tool(c, 0, "running", "redrive start tool-dead --to tool-q --filter none");
     assert_true(queue_until(&k, "tool-dead", 5000, queue_ready_is, 1));
     tool(c, 0, "matched 3, moved 0, failed 0", "redrive status 1");

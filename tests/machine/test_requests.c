@@ -394,6 +394,8 @@ static void play_line(struct dispatch *d, struct leader *leader, uint32_t i)
         request.op = (enum op_code)c.type;
         if (request.op == OP_RECEIVE) {
             request.receive.wait_ms = 0; /* no time passes until the next line */
+        } else if (request.op == OP_TOPIC_CHECK) {
+            request.topic_check.wait_ms = 0;
         }
         (void)snprintf(told->where, sizeof told->where, "%s, line %u",
                        op_name(request.op), i);

@@ -8,7 +8,7 @@
 #include "tests/attack/judge.h"
 #include "tests/lib/cluster.h"
 
-/* From a task, on a cluster that is well. */
+/* From a task, on a healthy cluster. */
 void rates_conduct(struct cluster *c, struct verdict *v, int64_t late_ms);
 
 #endif

@@ -6194,8 +6194,8 @@ type Message struct {
 	DeadLetters []DeadLetter
 	// Rank: 32-bit priority; absent = priority applies.
 	Rank *int64
-	// Notice: of a published message: how MNS consumers get it. format is XML, JSON or SIMPLIFIED; the first two
-	// come with the topic and the subscription's name.
+	// Notice: of a published message: how MNS consumers get it. format is XML, JSON or SIMPLIFIED; the first two,
+	// and any that is pushed, come with the topic and the subscription's name.
 	Notice map[string]any
 	// RedrivenAt: Unix ms of its last redrive; 0 = never, or before cluster level 4.
 	RedrivenAt time.Time

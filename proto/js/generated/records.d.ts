@@ -1534,8 +1534,8 @@ export interface Message {
   /** 32-bit priority; absent = `priority` applies */
   rank?: number | bigint;
   /**
-   * of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two come with
-   * the `topic` and the subscription's `name`
+   * of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two, and any
+   * that is pushed, come with the `topic` and the subscription's `name`
    */
   notice: Attributes;
   /** Unix ms of its last redrive; 0 = never, or before cluster level 4 */

@@ -1298,8 +1298,8 @@ class Message:
     rank: int | None
     """32-bit priority; absent = `priority` applies"""
     notice: dict[str, Any]
-    """of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two come with
-    the `topic` and the subscription's `name`"""
+    """of a published message: how MNS consumers get it. `format` is XML, JSON or SIMPLIFIED; the first two, and any
+    that is pushed, come with the `topic` and the subscription's `name`"""
     redriven_at: datetime | None
     """Unix ms of its last redrive; 0 = never, or before cluster level 4"""
 

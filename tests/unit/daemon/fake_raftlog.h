@@ -53,6 +53,7 @@ static struct {
     bool serving;
     bool may_read;
     bool hands_over;
+    bool disk_critical;
     bool disk_low;
     int64_t now_ms;
     int64_t clock_ms;
@@ -226,6 +227,12 @@ bool raftlog_disk_low(const struct raftlog *r)
 {
     (void)r;
     return fake.disk_low;
+}
+
+bool raftlog_disk_critical(const struct raftlog *r)
+{
+    (void)r;
+    return fake.disk_critical;
 }
 
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out)

@@ -6863,8 +6863,8 @@ public final class Wire {
 
         Map<String, Object> notice;
         /**
-         * Of a published message: how MNS consumers get it. format is XML, JSON or SIMPLIFIED; the first two come
-         * with the topic and the subscription's name.
+         * Of a published message: how MNS consumers get it. format is XML, JSON or SIMPLIFIED; the first two, and
+         * any that is pushed, come with the topic and the subscription's name.
          */
         public Map<String, Object> notice() { return notice == null ? Map.of() : notice; }
         public Message notice(Map<String, Object> value) { notice = value; return this; }
