@@ -34,7 +34,9 @@ static void draw_prepare(struct episode *e, struct slice topic, struct op_reques
     struct op_request send = {.op = OP_SEND};
 
     draw_send(e, &send);
-    send.send.entries->delay.set = send.send.entries->deliver_at.set = false;
+    if (!one_in(e, 20)) {
+        send.send.entries->delay.set = send.send.entries->deliver_at.set = false;
+    }
     q->op = OP_TOPIC_PREPARE;
     q->topic_prepare = (struct op_topic_prepare){
         .topic = topic,

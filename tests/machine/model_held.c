@@ -258,6 +258,9 @@ static bool prepare(struct model *m, struct model_topic *t,
     struct model_result *known = NULL;
     int status = HF_OK;
 
+    if (op->send->delay.set || op->send->deliver_at.set) {
+        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
     if (op->session.data != NULL) {
         status = model_number(m, op->session, op->epoch, op->sequence, MODEL_PREPARE,
                               &s, &known);
