@@ -1,5 +1,5 @@
 // The Dead letters tab of a queue: its failed messages by error, wherever they are stored.
-import { call, may } from "./call.js";
+import { call, may, when } from "./call.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, errorLine, some, time } from "./format.js";
@@ -147,17 +147,32 @@ function tools({ name, dead, attributes }) {
   ];
 }
 
+let supported = false;
+
+/** Nodes of release 0.2.0 report no dead letters, whatever they hold. */
+async function nodesAreTooOld(queue) {
+  supported ||= await call("failed-list", { queue, limit: 1 }).then(() => true, when(["Unsupported"], false));
+  return !supported;
+}
+
 export async function failed(queue, { error, after }) {
   const { name, attributes } = queue;
   const holder = attributes.dead_letter;
+  if (holder && !may("receive", holder)) {
+    return empty(`To see dead letters, you need the receive permission on ${holder}.`);
+  }
+  if (!queue.dead && (queue.dead_lettered || queue.parked) && (await nodesAreTooOld(name))) {
+    return empty(
+      "Upgrade the nodes to list dead letters here. Until then, see ",
+      holder ? link("queue", holder) : "the Parked tab",
+      ".",
+    );
+  }
   if (!queue.dead) {
     return empty(
       "No dead letters. A message appears here when a consumer rejects it or it reaches max_failures.",
       holder && [" The dead-letter queue is ", link("queue", holder), "."],
     );
-  }
-  if (holder && !may("receive", holder)) {
-    return empty(`To see these dead letters, you need the receive permission on ${holder}.`);
   }
   const manages = may("manage", name) && (!holder || may("manage", holder));
   const [errors, { messages = [], cursor }] = await Promise.all([groupsOf(queue), pageOf(name, error, after)]);
