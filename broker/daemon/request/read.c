@@ -138,7 +138,8 @@ static void answer_held(struct dispatch *d, struct request *r)
 
 bool dispatch_go_on(struct dispatch *d)
 {
-    bool counting = !d->stopping && raftlog_may_show(d->log) &&
+    /* The loop also turns when the log could not be opened. */
+    bool counting = d->log != NULL && !d->stopping && raftlog_may_show(d->log) &&
                     machine_count_dead_letters(raftlog_machine(d->log), LIMIT_FIRE);
 
     handover_go_on(d);

@@ -35,7 +35,7 @@ expect "$(ask POST /console/session '{"user": "ann", "password": "wrong"}')" '40
 expect "$(ask POST /console/session '{"token": "wrong"}')" '401 *' 'a wrong token'
 expect "$(ask POST /console/session '{"user": "ann"}')" '400 *' 'no password'
 form=$(curl -sS "$url/console/session" -H 'Content-Type: text/plain' -d "{\"token\": \"$HOLDFAST_TOKEN\"}")
-expect "$form" '*give a user*' 'a form of another page'
+expect "$form" '*enter a user*' 'a form of another page'
 
 signed=$(ask POST /console/session '{"user": "ann", "password": "correct horse"}' -c "$work/cookies")
 expect "$signed" '200 *"user":"ann"*' 'ann with her password'
