@@ -162,6 +162,7 @@ class Queue:
 class Request:
     def __init__(self, handler):
         self.handler, self.path, self.headers = handler, handler.path, handler.headers
+        self.target = handler.requestline.split()[1]  # the handler goes on to the next request
         self.body = handler.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.text = self.body.decode(errors="replace")
         self.delivery = int(self.headers.get("Holdfast-Delivery", 0))

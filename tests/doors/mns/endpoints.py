@@ -68,7 +68,7 @@ def is_signed(request, pem=None, path=None):
     lines += [f"{name}:{headers[name]}" for name in sorted(headers) if name.startswith("x-mns-")]
     Path("public").write_bytes(openssl("x509 -pubkey -noout", input=pem.encode(), check=True).stdout)
     Path("signature").write_bytes(base64.b64decode(headers["Authorization"], validate=True))
-    text = "\n".join([*lines, path or request.handler.requestline.split()[1]]).encode()
+    text = "\n".join([*lines, path or request.target]).encode()
     return openssl("dgst -sha1 -verify public -signature signature", input=text).returncode == 0
 
 
