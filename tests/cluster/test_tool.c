@@ -832,7 +832,8 @@ static void lines_are_published_to_the_widest_topic(void **state)
         assert_int_equal(hf_queue_create(client, queue, NULL, 0, NULL, &error), HF_OK);
         /* Only the first takes these messages, but all count towards the limit. */
         assert_int_equal(
-            hf_topic_subscribe(client, "wide", queue, i > 0 ? "other" : NULL, NULL, &error),
+            i > 0 ? hf_topic_subscribe(client, "wide", queue, "other", NULL, &error)
+                  : hf_topic_subscribe_fallback(client, "wide", queue, NULL, NULL, &error),
             HF_OK);
     }
     hf_client_close(client);

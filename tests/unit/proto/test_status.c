@@ -62,7 +62,7 @@ static void names_and_texts_are_printable(void **state)
 static void unknown_wire_numbers_are_internal(void **state)
 {
     (void)state;
-    assert_int_equal(status_from_wire((unsigned)CODE_COUNT), HF_E_INTERNAL);
+    assert_int_equal(status_from_wire(63), HF_E_INTERNAL);
     assert_int_equal(status_from_wire(INT_MAX), HF_E_INTERNAL);
     assert_int_equal(status_from_wire(1u + INT_MAX), HF_E_INTERNAL);
     assert_int_equal(status_from_wire(UINT_MAX), HF_E_INTERNAL);

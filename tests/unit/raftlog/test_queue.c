@@ -144,8 +144,8 @@ static void creating_again_compares(void **state)
     reply = rig_apply(r, &create);
     assert_int_equal(reply->error.status, HF_E_QUEUE_EXISTS);
     assert_true(slice_equal(reply->error.element, slice_text("lease")));
-    assert_true(says(reply->error.message, "5000"));
-    assert_true(says(reply->error.message, "6000"));
+    assert_true(says(reply->error.message, "5s"));
+    assert_true(says(reply->error.message, "6s"));
 }
 
 /* A set takes effect at once, and only what was named changes. */
