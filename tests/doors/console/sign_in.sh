@@ -53,7 +53,7 @@ expect "$(ask POST /console/nodes '{}' "${as_ann[@]}")" '200 *"node_state"*' 'an
 expect "$(ask POST '/console/nodes?digest=1' '{}' "${as_ann[@]}")" '403 *' 'ann may not have them hash their states'
 expect "$(ask POST /console/nodes '{}' -b "$work/cookies")" '401 *' 'the nodes for the cookie alone'
 expect "$(ask POST /console/key '{"user": "ann", "name": "a"}' "${as_ann[@]}")" '400 *key-secret-file*' 'no key secret'
-expect "$(curl -sS "$url/v1/stats" -H 'Sec-Fetch-Site: cross-site' -d '{}')" '*another site*' 'a form sent to the API'
+expect "$(curl -sS "$url/v1/stats" -H 'Sec-Fetch-Site: cross-site' -d '{}')" '*cross-site*' 'a form sent to the API'
 expect "$(ask DELETE /console/session '' "${as_ann[@]}")" '200 *' 'ann signs out'
 expect "$(ask POST /v1/peek '{"queue": "mail"}' "${as_ann[@]}")" '401 *' 'ann has signed out'
 expect "$(ask POST /console/session "{\"token\": \"$HOLDFAST_TOKEN\"}")" '200 *"user":"@root"*' 'the root token'
