@@ -142,6 +142,16 @@ static bool may_receive(struct dispatch *d, struct dispatch_session *s,
             RIGHT_RECEIVE) != 0;
 }
 
+static void copy_text(char *to, size_t size, struct slice text)
+{
+    size_t len = text.len < size ? text.len : size - 1;
+
+    if (len > 0) {
+        memcpy(to, text.data, len);
+    }
+    to[len] = '\0';
+}
+
 /* There is room for one more verdict. */
 static void take_entry(struct dispatch *d, struct push_reporter *r,
                        const struct op_push_report_entry *entry)
@@ -166,19 +176,11 @@ static void take_entry(struct dispatch *d, struct push_reporter *r,
         memmove(v + 1, v, (r->count++ - i) * sizeof *v);
     }
     *v = (struct verdict){target.queue, entry->reason.len == 0, target.version,
-                          text.len > 0 ? strndup((const char *)text.data, text.len)
-                                       : NULL};
-    d->push_report_bytes += v->text != NULL ? strlen(v->text) + 1 : 0;
-}
-
-static void copy_text(char *to, size_t size, struct slice text)
-{
-    size_t len = text.len < size ? text.len : size - 1;
-
-    if (len > 0) {
-        memcpy(to, text.data, len);
+                          text.len > 0 ? malloc(text.len + 1) : NULL};
+    if (v->text != NULL) {
+        copy_text(v->text, text.len + 1, text);
+        d->push_report_bytes += strlen(v->text) + 1;
     }
-    to[len] = '\0';
 }
 
 static int take_report(struct dispatch *d, struct dispatch_session *s,
