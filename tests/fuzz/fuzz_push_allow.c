@@ -67,11 +67,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice rest = size > 0 ? slice_of(data, size) : slice_text("");
     const struct slice text = take_part(&rest);
     const struct slice url_part = take_part(&rest);
-    char *url_text = strndup((const char *)url_part.data, url_part.len);
+    char *url_text = calloc(1, url_part.len + 1);
     struct allow_list *list;
     struct parsed_url url;
 
     CHECK(url_text != NULL);
+    if (url_part.len > 0) {
+        memcpy(url_text, url_part.data, url_part.len);
+    }
     named_file = rest;
     list = read_list(text);
     if (parsed_url_init(&url, url_text, false) == NULL) {
