@@ -91,7 +91,7 @@ if(CMAKE_BUILD_TYPE STREQUAL Sanitize)
 endif()
 
 # Tests with a clock of their own run with the time that others leave: so many seconds only end one that hangs.
-set(HANGS 1800)
+set(HANGS 3000)
 
 add_subdirectory(checks)
 
