@@ -185,7 +185,7 @@ def remove_recurring(self: Named, *, key: str) -> Plan[None]:
     yield Request(Op.RECUR_REMOVE, {Field.QUEUE: self.name, Field.KEY: key})
 
 
-def set_push(self: Named, url: str, *, timeout: Duration | None = None, **settings: str | bool | None) -> Plan[None]:
+def set_push(self: Named, /, url: str, *, timeout: Duration | None = None, **settings: str | bool | None) -> Plan[None]:
     """Have the gateways POST the queue's messages to `url`. The settings are those of `holdfast push set`."""
     attributes = {**settings, "url": url} | ({} if timeout is None else {"timeout": milliseconds(timeout)})
     yield Request(Op.PUSH_SET, {Field.QUEUE: self.name, Field.ATTRIBUTES: attributes})
