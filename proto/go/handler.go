@@ -13,7 +13,7 @@ import (
 // the queue's retry policy applies; [Retry], [Later] and [Reject] ask for something else.
 //
 // The context is cancelled with the cause [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What the handler
-// returns after that is ignored, even nil: the message fails after ErrGaveUp, and is otherwise released.
+// returns after that is ignored, even nil: ErrGaveUp fails the message, and the others release it.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.

@@ -382,19 +382,25 @@ static void say_paused(struct words *w)
     say_command(w, ". To resume it, run ", "queue resume", (struct message_id){0});
 }
 
+/* The start of a sentence about a limit of the queue, or of the message's group. */
+static void say_ready_but(struct words *w, bool of_group)
+{
+    say_is_ready(w);
+    if (of_group) {
+        say_text(w, ", but the group \"", w->e->group, "\"");
+    } else {
+        say_ahead(w);
+        say(w, ", but the queue");
+    }
+}
+
 static void say_limit(struct words *w)
 {
     const struct explanation *e = w->e;
     bool of_group = e->reason == EXPLAIN_GROUP_INFLIGHT_LIMIT;
     const char *name = of_group ? "max_inflight_per_group" : "max_inflight";
 
-    say_is_ready(w);
-    if (of_group) {
-        say_text(w, ", but the group \"", e->group, "\"");
-    } else {
-        say_ahead(w);
-        say(w, ", but the queue");
-    }
+    say_ready_but(w, of_group);
     say(w,
         " is at its in-flight limit, with %" PRIu64 " leased (%s=%" PRId64
         "). Delivery continues when a lease ends, or if you raise the limit.",
@@ -407,13 +413,7 @@ static void say_rate(struct words *w)
     const struct unit *unit = unit_for(e->period_ms, unit_durations);
     bool of_group = e->reason == EXPLAIN_GROUP_RATE_LIMIT;
 
-    say_is_ready(w);
-    if (of_group) {
-        say_text(w, ", but the group \"", e->group, "\"");
-    } else {
-        say_ahead(w);
-        say(w, ", but the queue");
-    }
+    say_ready_but(w, of_group);
     say(w, " is at its rate limit (%s=%" PRId64 " per %" PRId64 "%s).",
         of_group ? "group_rate" : "rate", e->limit, e->period_ms / unit->factor,
         unit->name);

@@ -391,7 +391,7 @@ class Explain(unittest.TestCase):
         last = Queue()
         dead = Queue(dead_letter=last.name)
         q = Queue(dead_letter=dead.name)
-        tokens = {user: new_user(user)["secret"] for user in ("asker", "holder")}
+        tokens = {user: new_user(user)["secret"] for user in ("viewer", "holder")}
         for user in tokens:
             grant(user, q.name, "receive")
 
@@ -399,14 +399,14 @@ class Explain(unittest.TestCase):
             return json.dumps(api("EXPLAIN", tokens[user], queue=q.name, id=message)[1])
 
         message = q.give_up("card 4711")
-        self.assertIn("dead_lettered", ask("asker", message))
-        self.assertNotIn("card 4711", ask("asker", message))
+        self.assertIn("dead_lettered", ask("viewer", message))
+        self.assertNotIn("card 4711", ask("viewer", message))
         dead.settle("reject")
-        self.assertNotRegex(ask("asker", message), rf"\b{last.name}\b")
+        self.assertNotRegex(ask("viewer", message), rf"\b{last.name}\b")
         with running:
             held = busy_worker(q, tokens["holder"])
             self.assertIn("user holder", ask("holder", held))
-            self.assertNotRegex(ask("asker", held), r"holder|127\.0\.0\.1")
+            self.assertNotRegex(ask("viewer", held), r"holder|127\.0\.0\.1")
 
     def test_bad_questions_are_errors(self):
         q = Queue()
