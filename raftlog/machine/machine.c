@@ -532,11 +532,7 @@ bool machine_dirty(const struct machine *m)
 
 bool machine_prepare_commit(struct machine *m)
 {
-    uint64_t left = store_shed(m->store);
-    bool gains = m->shed_left == 0 || left + STORE_SHED_BYTES / 4 < m->shed_left;
-
-    m->shed_left = gains ? left : 0;
-    return m->shed_left > 0;
+    return store_shed(m->store) > 0;
 }
 
 int machine_commit(struct machine *m)

@@ -79,8 +79,7 @@ int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice
 bool machine_dirty(
     const struct machine *m); /* something applied since the last commit */
 int machine_commit(struct machine *m);
-/* Do a short step of the next commit's work. False: little is left, or new records come as fast
- * as the steps take them; so it is true 64 times in a row at most. */
+/* Do a short step of the next commit's work. False: little is left. */
 bool machine_prepare_commit(struct machine *m);
 
 /* ---- what changed, for the leader's duties ---- */

@@ -88,7 +88,6 @@ struct machine {
     machine_lease_fn on_lease; /* memory only; may be NULL */
     void *on_lease_ctx;
     bool chores_touched; /* the leader should look at queue 0 */
-    uint64_t shed_left; /* after the last step of machine_prepare_commit; not stored */
     bool dirty;
     uint64_t durable;  /* index of the newest checkpoint */
     uint64_t quota_bytes;

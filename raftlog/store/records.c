@@ -13,12 +13,8 @@
 
 #include <stdlib.h>
 
-#define YOUNG_BYTES_MAX                                                                \
-    (4 * STORE_YOUNG_BYTES) /* above it new records are filed at once */
-#define TRIM_RECORDS 512u   /* filed in one run, so that they share pages */
+#define TRIM_RECORDS 512u /* filed in one run, so that they share pages */
 #define TRIM_BYTES   (256u << 10)
-#define TXN_WRITES   8192u /* each may cost the transaction the copy of a page */
-#define TXN_BYTES    (1u << 20)
 
 static struct slice key_of(const struct key_copy *copy)
 {
@@ -157,6 +153,7 @@ static uint8_t *put_young(struct store *s, struct young *y, struct slice key,
         room = NULL;
     }
     s->young_bytes += y->bytes;
+    s->buffer.added_bytes += value.len;
     return room;
 }
 
@@ -245,8 +242,8 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     CHECK(key.len > 0);
     CHECK(key.len <= STORE_KEY_MAX);
     s->writes_total++;
-    if (where == YOUNG || (s->young_bytes <= YOUNG_BYTES_MAX &&
-                           (where == NOWHERE || changes_again(t, key)))) {
+    if (where == YOUNG ||
+        (write_buffer_has_room(s) && (where == NOWHERE || changes_again(t, key)))) {
         room = put_young(s, &t->young, key, value, where == YOUNG);
     }
     if (room == NULL) {
@@ -362,7 +359,7 @@ void store_drop(struct store *s, enum store_tree tree)
 /* ---- filing ---- */
 
 /* File a run of neighbours. Runs go round the tree, so that every record has its turn. */
-static void file_run(struct store *s, enum store_tree tree)
+void records_file_run(struct store *s, enum store_tree tree)
 {
     struct tree_records *t = &s->trees[tree];
     uint64_t bytes_before = t->young.bytes;
@@ -383,30 +380,6 @@ static void file_run(struct store *s, enum store_tree tree)
     key_keep(&t->next_filed, r != NULL ? young_key(r) : slice_text(""));
 }
 
-static enum store_tree largest_tree(const struct store *s)
-{
-    enum store_tree largest = 0;
-
-    for (enum store_tree tree = 1; tree < STORE_TREES; tree++) {
-        if (s->trees[tree].young.bytes > s->trees[largest].young.bytes) {
-            largest = tree;
-        }
-    }
-    return largest;
-}
-
-static void file_down_to(struct store *s, uint32_t records, uint64_t bytes)
-{
-    for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
-        while (s->trees[tree].young.count > records && s->status == HF_OK) {
-            file_run(s, tree);
-        }
-    }
-    while (s->young_bytes > bytes && s->status == HF_OK) {
-        file_run(s, largest_tree(s));
-    }
-}
-
 int records_commit_filed(struct store *s)
 {
     for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
@@ -414,27 +387,4 @@ int records_commit_filed(struct store *s)
         s->trees[tree].last_changed.len = 0;
     }
     return filed_commit(s);
-}
-
-int store_trim(struct store *s)
-{
-    file_down_to(s, STORE_YOUNG_RECORDS, STORE_YOUNG_BYTES);
-    return s->txn_writes >= TXN_WRITES || s->txn_bytes >= TXN_BYTES
-               ? records_commit_filed(s)
-               : s->status;
-}
-
-uint64_t store_shed(struct store *s)
-{
-    if (s->young_bytes <= STORE_SHED_BYTES) {
-        return 0;
-    }
-    file_down_to(s, STORE_YOUNG_RECORDS, s->young_bytes - STORE_SHED_BYTES);
-    return records_commit_filed(s) == HF_OK ? s->young_bytes : 0;
-}
-
-int store_commit(struct store *s)
-{
-    file_down_to(s, 0, 0);
-    return records_commit_filed(s);
 }

@@ -107,7 +107,7 @@ enum store_tree {
 
 #define STORE_KEY_MAX 200u
 #define STORE_PAGE    4096u
-/* What store_trim leaves in memory, and so what a commit has to write at most. */
+/* What store_trim leaves in memory, unless store_set_buffer allows more. */
 #define STORE_YOUNG_RECORDS 8192u        /* of one tree */
 #define STORE_YOUNG_BYTES   (8ull << 20) /* of all trees */
 
@@ -175,8 +175,15 @@ struct undo *store_undo(struct store *s);
 /* Keep memory within its bounds: call it after each bounded amount of writes. Returns the
  * store's status. */
 int store_trim(struct store *s);
-/* Where store_trim may be called: do a step of the next commit's work now. Returns the bytes
- * that are left for it; 0: no step was needed, or the store has failed. */
+/* Let store_trim leave this much in memory; STORE_YOUNG_BYTES if that is more. */
+void store_set_buffer(struct store *s, uint64_t bytes);
+/* What the next commit has to write. */
+uint64_t store_buffered_bytes(const struct store *s);
+/* What had to leave memory since the last commit because there was no room. */
+uint64_t store_spilled_bytes(const struct store *s);
+/* Where store_trim may be called: do a step of the next commit's work now. Until that commit,
+ * store_trim also writes more than arrives, so the work ends under any load. Returns the bytes
+ * that are left; 0: no step was needed, or the store has failed. */
 #define STORE_SHED_BYTES (512u << 10)
 uint64_t store_shed(struct store *s);
 /* Bring everything into LMDB, for a view or a checkpoint. */

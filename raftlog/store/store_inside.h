@@ -1,4 +1,4 @@
-/* store_inside.h: what store.c (LMDB), records.c (reads and writes) and compact.c share. */
+/* store_inside.h: what store.c (LMDB), records.c (reads and writes) and their neighbours share. */
 #ifndef HF_RAFTLOG_STORE_INSIDE_H
 #define HF_RAFTLOG_STORE_INSIDE_H
 
@@ -47,6 +47,15 @@ struct changed_keys {
     uint64_t value_bytes;
 };
 
+/* How much may stay in memory: write_buffer.c. */
+struct write_buffer {
+    uint64_t size_bytes;    /* of store_set_buffer */
+    bool draining;          /* from store_shed to the next store_commit */
+    uint64_t limit_bytes;   /* while draining: it only falls */
+    uint64_t added_bytes;   /* of young values, since the last store_trim */
+    uint64_t spilled_bytes; /* that store_trim has filed since the last store_commit */
+};
+
 struct store {
     struct MDB_env *env;
     struct MDB_txn *txn; /* the open write transaction, or NULL */
@@ -65,6 +74,7 @@ struct store {
     uint64_t usable_pages;        /* those no reader holds back */
     struct store_pin *pin;        /* of the newest durable checkpoint */
     struct changed_keys *changed; /* NULL unless a compaction runs */
+    struct write_buffer buffer;
     struct undo undo;
     struct tree_records trees[STORE_TREES];
     uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
@@ -93,5 +103,13 @@ int filed_exchange(struct store *s, struct store *copy);
 
 /* records.c: commit the write transaction, and leave young records in memory. */
 int records_commit_filed(struct store *s);
+/* records.c: move a few hundred young records of a tree to LMDB. */
+void records_file_run(struct store *s, enum store_tree tree);
+
+/* False: one command has written so much that its further records go straight to LMDB. */
+static inline bool write_buffer_has_room(const struct store *s)
+{
+    return s->young_bytes <= s->buffer.size_bytes + 4 * STORE_YOUNG_BYTES;
+}
 
 #endif

@@ -36,7 +36,7 @@ target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 set(more ${CMAKE_SOURCE_DIR}/raftlog)
 add_library(more_trees OBJECT ${more}/store/store.c ${more}/store/records.c ${more}/image/stream.c
             ${more}/image/digest.c ${more}/image/backup.c ${more}/image/shape.c ${more}/image/verify.c
-            ${more}/node/rescue.c ${more}/store/compact.c)
+            ${more}/node/rescue.c ${more}/store/compact.c ${more}/store/write_buffer.c)
 target_compile_definitions(more_trees PUBLIC STORE_TREE_MORE)
 target_link_libraries(more_trees PUBLIC raftlog)
 add_executable(holdfastd_more_trees ${CMAKE_SOURCE_DIR}/broker/daemon/main.c $<TARGET_OBJECTS:more_trees>)

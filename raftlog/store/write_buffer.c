@@ -1,0 +1,123 @@
+/* write_buffer.c: how many young records stay in memory, and when they move to LMDB.
+ *
+ * The log already holds a new record durably, so one that is deleted while it is still in memory
+ * is written only once. A commit must write whatever is in memory. The event loop cannot pause for
+ * a large buffer, so store_shed drains it in steps first. */
+#include "raftlog/store/store_inside.h"
+
+#define TXN_WRITES 8192U /* each may cost the transaction the copy of a page */
+#define TXN_BYTES  (1U << 20)
+
+/* A tree may have one record for each of these in the buffer's size. This bounds the overhead of
+ * small records, and is less than a page, so that the parts of large values can fill the buffer. */
+#define BYTES_PER_RECORD 2048U
+
+/* While draining, the limit falls by this many bytes for each byte that arrives. A lower value
+ * takes longer, and all that arrives meanwhile is written twice. A higher one stalls the loop. */
+#define DRAIN_RATIO    3U
+#define DRAIN_STEP_MAX (4U << 20)
+
+static uint64_t lesser(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t greater(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static enum store_tree largest_tree(const struct store *s)
+{
+    enum store_tree largest = 0;
+
+    for (enum store_tree tree = 1; tree < STORE_TREES; tree++) {
+        if (s->trees[tree].young.bytes > s->trees[largest].young.bytes) {
+            largest = tree;
+        }
+    }
+    return largest;
+}
+
+/* LMDB keeps a copy of every page that an open transaction has written. */
+static void commit_if_large(struct store *s)
+{
+    if (s->txn_writes >= TXN_WRITES || s->txn_bytes >= TXN_BYTES) {
+        (void)records_commit_filed(s); /* a failure sticks */
+    }
+}
+
+static void file_down_to(struct store *s, uint64_t records, uint64_t bytes)
+{
+    for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
+        while (s->trees[tree].young.count > records && s->status == HF_OK) {
+            records_file_run(s, tree);
+        }
+    }
+    while (s->young_bytes > bytes && s->status == HF_OK) {
+        commit_if_large(s);
+        records_file_run(s, largest_tree(s));
+    }
+}
+
+static uint64_t records_limit(const struct write_buffer *b)
+{
+    return greater(b->size_bytes / BYTES_PER_RECORD, STORE_YOUNG_RECORDS);
+}
+
+static void lower_limit(struct write_buffer *b, uint64_t by_bytes)
+{
+    b->limit_bytes -= lesser(by_bytes, b->limit_bytes);
+}
+
+void store_set_buffer(struct store *s, uint64_t bytes)
+{
+    s->buffer.size_bytes = bytes;
+}
+
+uint64_t store_buffered_bytes(const struct store *s)
+{
+    return s->young_bytes;
+}
+
+uint64_t store_spilled_bytes(const struct store *s)
+{
+    return s->buffer.spilled_bytes;
+}
+
+int store_trim(struct store *s)
+{
+    struct write_buffer *b = &s->buffer;
+    uint64_t limit_bytes = greater(b->size_bytes, STORE_YOUNG_BYTES);
+    uint64_t before_bytes = s->young_bytes;
+
+    if (b->draining) {
+        lower_limit(b, lesser(b->added_bytes * DRAIN_RATIO, DRAIN_STEP_MAX));
+        limit_bytes = lesser(limit_bytes, greater(b->limit_bytes, STORE_SHED_BYTES));
+    }
+    b->added_bytes = 0;
+    file_down_to(s, records_limit(b), limit_bytes);
+    b->spilled_bytes += before_bytes - s->young_bytes;
+    commit_if_large(s);
+    return s->status;
+}
+
+uint64_t store_shed(struct store *s)
+{
+    struct write_buffer *b = &s->buffer;
+
+    if (s->young_bytes <= STORE_SHED_BYTES) {
+        return 0;
+    }
+    b->draining = true;
+    b->limit_bytes = s->young_bytes - STORE_SHED_BYTES;
+    file_down_to(s, records_limit(b), b->limit_bytes);
+    return records_commit_filed(s) == HF_OK ? s->young_bytes : 0;
+}
+
+int store_commit(struct store *s)
+{
+    s->buffer = (struct write_buffer){.size_bytes = s->buffer.size_bytes};
+    file_down_to(s, 0, 0);
+    return records_commit_filed(s);
+}
