@@ -319,12 +319,16 @@ static const struct tool_flag worker_flags[] = {
 
 static const struct tool_flag bench_flags[] = {
     {"scenario", "NAME", false,
-     "latency, send, lifecycle, delayed, ceiling, backlog, samedue or timers (default: "
-     "lifecycle)"},
+     "latency, send, lifecycle, delayed, ceiling, backlog, samedue, timers or roundtrip (default: "
+     "lifecycle, or roundtrip with --queues or --connections)"},
     {"producers", "N", false, "number of producer connections (default: 2)"},
     {"consumers", "N", false, "number of consumer connections (default: 2)"},
-    {"size", "BYTES", false, "body size in bytes (default: 100)"},
-    {"batch", "N", false, "messages per request, 1 to 256"},
+    {"connections", "N", false, "number of connections for roundtrip, 1 to 1024 (default: 4)"},
+    {"queues", "N", false, "number of queues for roundtrip; each send picks one at random (default: 1)"},
+    {"groups", "N", false, "put each message in one of N message groups, chosen at random"},
+    {"window", "N", false, "maximum number of messages in flight, from the send to the ack"},
+    {"size", "BYTES", false, "body size in bytes; bodies are random (default: 100)"},
+    {"batch", "N", false, "messages per request, 1 to 256, with at most 1 MiB of bodies"},
     {"inflight", "N", false, "pipelined requests per connection, 1 to 512"},
     {"gather", NULL, false, "with --batch 1, let the client library combine sends "
                             "into batches"},

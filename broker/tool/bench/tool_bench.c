@@ -9,7 +9,9 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/bench/tool_load.h"
+#include "broker/tool/bench/tool_queue_set.h"
 #include "broker/tool/bench/tool_scrape.h"
+#include "proto/limits.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -32,6 +34,7 @@ struct bench {
     struct tool *t;
     const char *scenario;
     int64_t producers, consumers, size, batch, inflight, duration_ms, count;
+    int64_t connections, queues, groups, window;
     struct load load;
     struct scrape nodes[NODES_MAX]; /* those of --http, before the load */
 };
@@ -43,13 +46,18 @@ static void sleep_ms(int64_t ms)
     nanosleep(&pause, NULL);
 }
 
+static void name_queue(char *name, size_t size, const char *suffix)
+{
+    snprintf(name, size, "bench-%ld-%" PRId64 "%s", (long)getpid(), load_now_us(),
+             suffix);
+}
+
 static bool make_queue(struct bench *b, char *name, size_t size, const char *suffix)
 {
     struct hf_client *client = tool_client(b->t);
     struct hf_error error;
 
-    snprintf(name, size, "bench-%ld-%" PRId64 "%s", (long)getpid(), load_now_us(),
-             suffix);
+    name_queue(name, size, suffix);
     if (client == NULL) {
         return false;
     }
@@ -138,6 +146,18 @@ static json_t *begin_result(const struct bench *b, int64_t took_us)
                      (json_int_t)b->consumers, "size", (json_int_t)b->size, "batch",
                      (json_int_t)b->batch, "inflight", (json_int_t)b->inflight, "ms",
                      (json_int_t)(took_us / 1000));
+}
+
+static void put_shape(json_t *object, const struct bench *b)
+{
+    const char *const names[] = {"connections", "queues", "groups", "window"};
+    const int64_t values[] = {b->connections, b->queues, b->groups, b->window};
+
+    for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
+        if (values[i] > 0) {
+            json_object_set_new(object, names[i], json_integer(values[i]));
+        }
+    }
 }
 
 /* What a message cost the nodes of --http together. */
@@ -247,9 +267,10 @@ static int run_lifecycle(struct bench *b, bool backlog)
         before = atomic_load(&load->sent);
     }
     /* The rate is to be the cluster's, not that of a queue growing without end. */
-    load->ahead = before + 4 * (uint64_t)(b->producers * b->batch * b->inflight);
+    load->ahead = b->window > 0 ? 0 : before + 4 * (uint64_t)(b->producers * b->batch * b->inflight);
+    load->window = (uint64_t)b->window;
     began_us = load_now_us();
-    if (load_start_consumers(load, (unsigned)b->consumers) &&
+    if (b->connections > 0 ? load_start_round_trips(load, (unsigned)b->connections) : load_start_consumers(load, (unsigned)b->consumers) &&
         load_start_producers(load, (unsigned)b->producers)) {
         sleep_ms(b->duration_ms);
     }
@@ -263,7 +284,9 @@ static int run_lifecycle(struct bench *b, bool backlog)
     atomic_store(&load->stop_receiving, true);
     load_join(load);
     result = begin_result(b, took_us);
+    put_shape(result, b);
     put_rate(result, "rate", acked, took_us);
+    put_rate(result, "byte_rate", acked * load->size, took_us);
     put_rate(result, "send_rate", sent, took_us);
     if (backlog) {
         json_object_set_new(result, "backlog", json_integer((json_int_t)before));
@@ -279,6 +302,27 @@ static int run_lifecycle(struct bench *b, bool backlog)
     put_counts(result, b);
     tool_print(result);
     return empty ? exit_code(load) : TOOL_REFUSED;
+}
+
+/* ---- roundtrip ---- */
+
+static int run_roundtrip(struct bench *b)
+{
+    struct load *load = &b->load;
+    unsigned tried = 0;
+    int code;
+
+    name_queue(load->queue, sizeof load->queue, "");
+    load->queues = (unsigned)b->queues;
+    code = queue_set_create(b->t, load->queue, load->queues, &tried);
+    if (code == TOOL_DONE) {
+        /* Read the nodes' counters again, so that the setup is not charged to messages. */
+        code = look_at_nodes(b, b->nodes) ? run_lifecycle(b, false) : TOOL_REFUSED;
+    }
+    if (code != TOOL_UNREACHABLE && queue_set_delete(b->t, load->queue, tried) == TOOL_DONE && tool_client(b->t) != NULL) {
+        await_sweep(tool_client(b->t), (uint64_t)tried * SWEEP_RATE);
+    }
+    return code;
 }
 
 /* ---- delayed ---- */
@@ -733,8 +777,69 @@ static const struct scenario scenarios[] = {
     {"lifecycle", 2, 2, 32, 16, 0},    {"delayed", 1, 2, 32, 8, 10000},
     {"ceiling", 2, 0, 32, 16, 0},      {"backlog", 2, 2, 32, 16, 200000},
     {"samedue", 1, 1, 256, 4, 100000}, {"timers", 1, 0, 256, 1, 100000},
-    {NULL, 0, 0, 0, 0, 0},
+    {"roundtrip", 0, 0, 1, 64, 0},     {NULL, 0, 0, 0, 0, 0},
 };
+
+static int read_roundtrip_flags(struct tool *t, struct bench *b)
+{
+    int64_t step;
+    bool has;
+
+    b->connections = 4;
+    b->queues = 1;
+    if (!tool_flag_number(t, "connections", 1, LOAD_THREADS_MAX, &has, &b->connections) ||
+        !tool_flag_number(t, "queues", 1, 100000, &has, &b->queues)) {
+        return TOOL_USAGE;
+    }
+    if (tool_flag(t, "producers") != NULL || tool_flag(t, "consumers") != NULL) {
+        return tool_usage(t, "roundtrip uses --connections instead of --producers and --consumers");
+    }
+    if (b->load.rate > 0) {
+        return tool_usage(t, "roundtrip does not accept --rate: each ack starts the next send");
+    }
+    step = b->connections * b->batch;
+    if (b->window > 0 && tool_flag(t, "inflight") != NULL) {
+        return tool_usage(t, "roundtrip accepts either --window or --inflight");
+    }
+    if (b->window % step != 0 || b->window / step > 512) {
+        return tool_usage(t, "--window must be a multiple of %" PRId64 " (--connections times --batch), at most %" PRId64, step, step * 512);
+    }
+    b->inflight = b->window > 0 ? b->window / step : b->inflight;
+    b->window = step * b->inflight;
+    return TOOL_DONE;
+}
+
+/* --queues, --connections, --groups and --window. */
+static int read_shape_flags(struct tool *t, struct bench *b)
+{
+    bool lifecycle = strcmp(b->scenario, "lifecycle") == 0;
+    bool roundtrip = strcmp(b->scenario, "roundtrip") == 0;
+    bool has;
+
+    if (!tool_flag_number(t, "groups", 1, 1000000, &has, &b->groups) ||
+        !tool_flag_number(t, "window", 1, 10000000, &has, &b->window)) {
+        return TOOL_USAGE;
+    }
+    if (b->window > 0 && b->window < b->batch && tool_flag(t, "batch") == NULL) {
+        b->batch = b->window;
+    }
+    if (roundtrip) {
+        return read_roundtrip_flags(t, b);
+    }
+    if (tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL) {
+        return tool_usage(t, "--queues and --connections need the scenario roundtrip");
+    }
+    if (!lifecycle && (b->groups > 0 || b->window > 0)) {
+        return tool_usage(t, "--groups and --window need the scenario lifecycle or roundtrip");
+    }
+    if (b->window > 0 && b->load.rate > 0) {
+        return tool_usage(t, "--window cannot be combined with --rate");
+    }
+    if (b->window > 0 && b->window < b->batch) {
+        return tool_usage(t, "--window must be at least --batch");
+    }
+    return TOOL_DONE;
+}
 
 static int read_flags(struct tool *t, struct bench *b)
 {
@@ -742,7 +847,9 @@ static int read_flags(struct tool *t, struct bench *b)
     const char *name = tool_flag(t, "scenario");
     bool has;
 
-    name = name != NULL ? name : "lifecycle";
+    if (name == NULL) {
+        name = tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL ? "roundtrip" : "lifecycle";
+    }
     while (s->name != NULL && strcmp(s->name, name) != 0) {
         s++;
     }
@@ -774,14 +881,17 @@ static int read_flags(struct tool *t, struct bench *b)
     if (b->duration_ms < 1 || b->duration_ms > 86400000) {
         return tool_usage(t, "--duration must be from 1ms to 24h");
     }
-    if (b->batch > 1 && b->batch * b->size > 1 << 20) {
+    if (tool_flag(t, "batch") == NULL && b->batch * b->size > LIMIT_BATCH_BYTES) {
+        b->batch = b->size < LIMIT_BATCH_BYTES ? LIMIT_BATCH_BYTES / b->size : 1;
+    }
+    if (b->batch > 1 && b->batch * b->size > LIMIT_BATCH_BYTES) {
         return tool_usage(t, "--batch times --size exceeds the batch limit of 1 MiB");
     }
     if (b->size < (int64_t)LOAD_STAMP_BYTES && s->count > 0) {
         return tool_usage(t, "--size must be at least %u for %s", LOAD_STAMP_BYTES,
                           s->name);
     }
-    return TOOL_DONE;
+    return read_shape_flags(t, b);
 }
 
 static int run_scenario(struct bench *b)
@@ -818,7 +928,7 @@ int tool_bench(struct tool *t)
     if (rc == TOOL_DONE && !look_at_nodes(b, b->nodes)) {
         rc = TOOL_REFUSED;
     }
-    if (rc == TOOL_DONE) {
+    if (rc == TOOL_DONE && b->queues == 0) {
         rc = make_queue(b, b->load.queue, sizeof b->load.queue, "") ? TOOL_DONE
                                                                     : TOOL_UNREACHABLE;
     }
@@ -827,11 +937,16 @@ int tool_bench(struct tool *t)
         b->load.size = (unsigned)b->size;
         b->load.batch = (unsigned)b->batch;
         b->load.inflight = (unsigned)b->inflight;
+        b->load.groups = (unsigned)b->groups;
         b->load.gather = tool_flag(t, "gather") != NULL;
         pthread_mutex_init(&b->load.lock, NULL);
-        rc = run_scenario(b);
+        if (b->queues > 0) {
+            rc = run_roundtrip(b);
+        } else {
+            rc = run_scenario(b);
+            drop_queue(b, b->load.queue);
+        }
         pthread_mutex_destroy(&b->load.lock);
-        drop_queue(b, b->load.queue);
     }
     free(b);
     return rc;

@@ -1,6 +1,7 @@
 /* tool_load.c: threads that send, receive and ack as fast as they may. */
 #include "broker/tool/bench/tool_load.h"
 
+#include "broker/tool/bench/tool_queue_set.h"
 #include "proto/client/backoff.h"
 
 #include <poll.h>
@@ -13,13 +14,17 @@
 #define INFLIGHT_MAX 512u
 #define PAUSE_MS     2   /* between looks at a counter that holds a thread back */
 #define WAIT_MS      200 /* of a receive: how soon a consumer sees that it should end */
-#define BATCH_BYTES  (1u << 20)
+#define RING_BYTES   (128u << 10) /* a sender repeats its bodies after this much */
+
+enum role { PRODUCER, CONSUMER, ROUND_TRIPPER };
 
 struct slot {
     struct runner *runner;
     int64_t began_us;
     uint64_t first; /* number of its first message */
     unsigned count;
+    unsigned owed; /* in a round trip: messages sent and not yet received */
+    char queue[QUEUE_SET_NAME_BYTES];
     struct slot *next_free;
     struct hf_messages *messages;
 };
@@ -28,17 +33,19 @@ struct slot {
 struct runner {
     struct load *load;
     struct hf_client *client;
-    struct slot slots[INFLIGHT_MAX];
     struct slot *free_slots;
     unsigned busy;
     struct tool_histogram send_us, receive_us, ack_us, whole_us;
     struct backoff random;
-    char *body;
+    char *body;         /* the bodies of the next request, inside the ring */
+    char *ring;         /* random bytes for a whole number of requests */
+    size_t ring_bytes;
     uint64_t highest; /* number seen, plus one */
-    bool sender;
+    enum role role;
     int timer_fd;  /* of a sender with a rate; else -1 */
     int64_t turn;  /* the number of its next request among those of all senders */
     int64_t turns; /* how many senders take turns */
+    struct slot slots[];
 };
 
 int64_t load_now_us(void)
@@ -106,6 +113,7 @@ static void on_sent(void *ctx, const struct hf_error *error,
     if (stored > 0) {
         tool_histogram_add(&slot->runner->send_us, load_now_us() - slot->began_us);
     }
+    slot->owed = (unsigned)stored;
     atomic_fetch_add(&load->sent, stored);
     atomic_fetch_add(&load->duplicates, duplicates);
     give_slot(slot);
@@ -139,7 +147,7 @@ static uint64_t get_u64(const char *from)
 }
 
 static void fill_batch(struct runner *r, struct slot *slot,
-                       struct hf_send_entry *entries)
+                       struct hf_send_entry *entries, char (*groups)[QUEUE_SET_NAME_BYTES])
 {
     const struct load *load = r->load;
 
@@ -152,6 +160,10 @@ static void fill_batch(struct runner *r, struct slot *slot,
             put_u64(body + 8, (uint64_t)slot->began_us);
         }
         entries[i].body = hf_data(body, load->size);
+        if (load->groups > 0) {
+            queue_set_name("group", (unsigned)backoff_draw(&r->random, load->groups - 1), groups[i]);
+            entries[i].group = hf_data(groups[i], strlen(groups[i]));
+        }
         if (load->delay_max_ms > 0) {
             entries[i].has_delay = 1;
             entries[i].delay_ms = backoff_draw(&r->random, load->delay_max_ms);
@@ -177,6 +189,22 @@ static unsigned take_numbers(struct load *load, uint64_t *first)
     return at < load->limit ? (unsigned)(load->limit - at) : 0;
 }
 
+/* Reserves room for one batch in the window. Failed messages give their room back. */
+static bool enter_window(struct load *load)
+{
+    uint_fast64_t entered = atomic_load(&load->entered);
+
+    while (load->window > 0) {
+        if (entered + load->batch > atomic_load(&load->acked) + atomic_load(&load->errors) + load->window) {
+            return false;
+        }
+        if (atomic_compare_exchange_weak(&load->entered, &entered, entered + load->batch)) {
+            break;
+        }
+    }
+    return true;
+}
+
 /* When the next request of a sender with a rate is due. */
 static int64_t due_us(const struct runner *r)
 {
@@ -188,6 +216,7 @@ static int64_t due_us(const struct runner *r)
 static bool begin_send(struct runner *r)
 {
     struct hf_send_entry entries[HF_BATCH_MAX];
+    char groups[HF_BATCH_MAX][QUEUE_SET_NAME_BYTES];
     struct load *load = r->load;
     struct slot *slot;
     struct hf_error error;
@@ -205,12 +234,19 @@ static bool begin_send(struct runner *r)
     }
     slot->first = first;
     slot->count = count;
+    r->body += (size_t)load->size * load->batch;
+    if (r->body == r->ring + r->ring_bytes) {
+        r->body = r->ring;
+    }
+    if (load->queues > 0) {
+        queue_set_name(load->queue, (unsigned)backoff_draw(&r->random, load->queues - 1), slot->queue);
+    }
     if (load->noop) {
         rc = hf_noop_begin(r->client, r->body, (size_t)load->size * count, on_noop,
                            slot, &error);
     } else {
-        fill_batch(r, slot, entries);
-        rc = hf_send_begin(r->client, load->queue, entries, count, on_sent, slot,
+        fill_batch(r, slot, entries, groups);
+        rc = hf_send_begin(r->client, slot->queue, entries, count, on_sent, slot,
                            &error);
     }
     if (rc != HF_OK) {
@@ -236,7 +272,8 @@ static void produce(struct runner *r)
 
         more = more && !atomic_load(&load->stop_sending);
         while (more && !held && r->busy < load->inflight) {
-            more = begin_send(r);
+            held = !enter_window(load);
+            more = held || begin_send(r);
         }
         if (r->busy > 0 || more) {
             (void)hf_poll(r->client, NULL, 0, held && more ? PAUSE_MS : -1);
@@ -334,7 +371,7 @@ static void ack(struct runner *r, struct slot *slot)
     }
     slot->count = (unsigned)slot->messages->count;
     slot->began_us = load_now_us();
-    if (hf_settle_begin(r->client, r->load->queue, HF_ACK, entries,
+    if (hf_settle_begin(r->client, slot->queue, HF_ACK, entries,
                         slot->messages->count, on_acked, slot, &error) != HF_OK) {
         on_acked(slot, &error, NULL, 0);
     }
@@ -364,19 +401,20 @@ static void on_received(void *ctx, const struct hf_error *error,
         look_at(r, &messages->items[i], stamp.cluster_ms, now_us);
     }
     atomic_fetch_add(&r->load->received, messages->count);
+    slot->owed -= r->role == ROUND_TRIPPER ? (unsigned)messages->count : 0;
     slot->messages = messages;
     ack(r, slot);
 }
 
 static void begin_receive(struct runner *r)
 {
-    const char *queues[1] = {r->load->queue};
+    struct slot *slot = take_slot(r);
+    const char *queues[1] = {slot->queue};
     struct hf_receive receive = {
         .queues = queues, .queue_count = 1, .wait_ms = WAIT_MS};
-    struct slot *slot = take_slot(r);
     struct hf_error error;
 
-    receive.max = r->load->batch;
+    receive.max = r->role == ROUND_TRIPPER ? slot->owed : r->load->batch;
     slot->messages = NULL;
     if (hf_receive_begin(r->client, &receive, on_received, slot, &error) != HF_OK) {
         on_received(slot, &error, NULL);
@@ -395,6 +433,31 @@ static void consume(struct runner *r)
     }
 }
 
+/* ---- round trips ---- */
+
+/* A slot receives only as many messages as it has sent to that queue. So without groups no
+ * receive waits or returns empty, and the requests do not depend on the number of queues. */
+static void make_round_trips(struct runner *r)
+{
+    struct load *load = r->load;
+    bool more = true;
+
+    do {
+        more = more && !atomic_load(&load->stop_sending);
+        /* The bound ends the loop when a request fails at once and frees its slot again. */
+        for (unsigned idle = load->inflight - r->busy; idle > 0 && r->free_slots != NULL; idle--) {
+            if (r->free_slots->owed > 0 && !atomic_load(&load->stop_receiving)) {
+                begin_receive(r);
+            } else if (more) {
+                more = begin_send(r);
+            } else {
+                r->free_slots = r->free_slots->next_free; /* this slot has finished */
+            }
+        }
+        (void)hf_poll(r->client, NULL, 0, -1);
+    } while (r->busy > 0 || r->free_slots != NULL);
+}
+
 /* ---- threads ---- */
 
 static void runner_free(struct runner *r)
@@ -406,7 +469,7 @@ static void runner_free(struct runner *r)
     if (r->timer_fd >= 0) {
         (void)close(r->timer_fd); /* it holds nothing */
     }
-    free(r->body);
+    free(r->ring);
     free(r);
 }
 
@@ -417,8 +480,10 @@ static void *run(void *arg)
 
     if (r->timer_fd >= 0) {
         produce_paced(r);
-    } else if (r->sender) {
+    } else if (r->role == PRODUCER) {
         produce(r);
+    } else if (r->role == ROUND_TRIPPER) {
+        make_round_trips(r);
     } else {
         consume(r);
     }
@@ -432,10 +497,26 @@ static void *run(void *arg)
     return NULL;
 }
 
-static struct runner *runner_new(struct load *load, bool sender)
+static bool fill_ring(struct runner *r)
 {
-    struct runner *r = calloc(1, sizeof *r);
-    bool paced = sender && load->rate > 0;
+    size_t request_bytes = (size_t)r->load->size * r->load->batch;
+
+    r->ring_bytes = request_bytes > 0 ? (RING_BYTES + request_bytes - 1) / request_bytes * request_bytes : 0;
+    r->ring = malloc(r->ring_bytes + sizeof(uint32_t));
+    r->body = r->ring;
+    for (size_t at = 0; r->ring != NULL && at < r->ring_bytes; at += sizeof(uint32_t)) {
+        uint32_t word = (uint32_t)backoff_draw(&r->random, UINT32_MAX);
+
+        memcpy(r->ring + at, &word, sizeof word);
+    }
+    return r->ring != NULL;
+}
+
+static struct runner *runner_new(struct load *load, enum role role)
+{
+    static const char *const names[] = {"bench producer", "bench consumer", "bench round trips"};
+    struct runner *r = calloc(1, sizeof *r + load->inflight * sizeof *r->slots);
+    bool paced = role == PRODUCER && load->rate > 0;
     struct hf_options options;
     struct hf_error error;
 
@@ -443,20 +524,20 @@ static struct runner *runner_new(struct load *load, bool sender)
         return NULL;
     }
     r->load = load;
-    r->sender = sender;
+    r->role = role;
     r->timer_fd = paced ? timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC) : -1;
-    r->body = calloc(load->batch, load->size > 0 ? load->size : 1);
     backoff_init(&r->random,
                  (uint64_t)load_now_us() * 2654435761u + load->thread_count);
     for (unsigned i = 0; i < load->inflight; i++) {
         r->slots[i].runner = r;
+        memcpy(r->slots[i].queue, load->queue, sizeof load->queue);
         r->slots[i].next_free = r->free_slots;
         r->free_slots = &r->slots[i];
     }
     hf_options_init(&options);
     options.inflight_max = INFLIGHT_MAX;
-    options.name = sender ? "bench producer" : "bench consumer";
-    if (r->body == NULL || (paced && r->timer_fd < 0) ||
+    options.name = names[role];
+    if ((role != CONSUMER && !fill_ring(r)) || (paced && r->timer_fd < 0) ||
         tool_open_client(load->t, &options, &r->client, &error) != HF_OK) {
         runner_free(r);
         return NULL;
@@ -465,11 +546,11 @@ static struct runner *runner_new(struct load *load, bool sender)
     return r;
 }
 
-static bool start(struct load *load, unsigned count, bool sender)
+static bool start(struct load *load, unsigned count, enum role role)
 {
     for (unsigned i = 0; i < count; i++) {
         struct runner *r =
-            load->thread_count < LOAD_THREADS_MAX ? runner_new(load, sender) : NULL;
+            load->thread_count < LOAD_THREADS_MAX ? runner_new(load, role) : NULL;
 
         if (r != NULL) {
             r->turn = i;
@@ -479,7 +560,7 @@ static bool start(struct load *load, unsigned count, bool sender)
             pthread_create(&load->threads[load->thread_count], NULL, run, r) != 0) {
             runner_free(r);
             (void)tool_failed(load->t, "a thread or client could not be started",
-                              "use fewer producers and consumers, or free some memory");
+                              "use fewer connections, or free some memory");
             return false;
         }
         load->thread_count++;
@@ -490,12 +571,17 @@ static bool start(struct load *load, unsigned count, bool sender)
 bool load_start_producers(struct load *load, unsigned count)
 {
     load->paced_from_us = load_now_us();
-    return start(load, count, true);
+    return start(load, count, PRODUCER);
 }
 
 bool load_start_consumers(struct load *load, unsigned count)
 {
-    return start(load, count, false);
+    return start(load, count, CONSUMER);
+}
+
+bool load_start_round_trips(struct load *load, unsigned count)
+{
+    return start(load, count, ROUND_TRIPPER);
 }
 
 void load_join(struct load *load)

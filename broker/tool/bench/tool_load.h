@@ -2,7 +2,7 @@
  *
  * Each thread has a client of its own. What they share are a few counters and the flags
  * that end them. A body begins with its number and the moment it was sent, when it is
- * long enough (LOAD_STAMP_BYTES).
+ * long enough (LOAD_STAMP_BYTES). The rest is random, so that it does not compress.
  *
  * With a rate, each request has a moment at which it is due, and its time counts from that
  * moment: a cluster that stalls is charged for the requests that it kept from starting. */
@@ -15,7 +15,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define LOAD_THREADS_MAX 64u
+#define LOAD_THREADS_MAX 1024u
 #define LOAD_STAMP_BYTES 16u
 
 /* A message seen by a consumer: its number, the cluster's time of the answer, and the
@@ -29,7 +29,10 @@ struct load_sight {
 
 struct load {
     const struct tool *t;
-    char queue[64];
+    char queue[64];        /* with `queues`, the prefix of their names */
+    unsigned queues;       /* of tool_queue_set; each send picks one at random. 0 = none */
+    unsigned groups;       /* each message picks a group at random; 0 = no groups */
+    uint64_t window;       /* messages from the start of the send to the ack; 0 = no limit */
     unsigned size;         /* bytes of a body */
     unsigned batch;        /* messages of a request */
     unsigned inflight;     /* requests of a thread on the wire */
@@ -45,6 +48,7 @@ struct load {
     atomic_bool stop_sending;
     atomic_bool stop_receiving;
     atomic_uint_fast64_t numbered; /* messages given a number */
+    atomic_uint_fast64_t entered;  /* messages let into the window */
     atomic_uint_fast64_t sent;     /* confirmed */
     atomic_uint_fast64_t received;
     atomic_uint_fast64_t acked;
@@ -68,6 +72,9 @@ int64_t load_now_us(void);
 /* Start threads. False: it was complained about; stop and join those that run. */
 bool load_start_producers(struct load *load, unsigned count);
 bool load_start_consumers(struct load *load, unsigned count);
+/* Each thread keeps `inflight` round trips going: send a batch, receive as many messages
+ * from the same queue, ack them. */
+bool load_start_round_trips(struct load *load, unsigned count);
 /* Wait for all threads; the flags must be set, or the limit be reached. */
 void load_join(struct load *load);
 
