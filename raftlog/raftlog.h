@@ -54,6 +54,7 @@ struct raftlog_config {
     uint64_t
         trailing_bytes; /* log kept behind a snapshot for followers that lag; 64 MiB */
     uint64_t cache_bytes;       /* entry payloads in memory; 32 MiB */
+    uint64_t write_buffer_bytes; /* new records in memory; 80 MiB; at least 8 are used */
     uint64_t map_bytes;         /* LMDB map; 0 = 1 TiB */
     uint64_t quota_bytes;       /* of the store; 0 = none */
     uint64_t disk_refuse_bytes; /* free space below it: sends refused, leadership handed
@@ -187,8 +188,8 @@ struct raftlog_status {
 
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out);
 
-/* Hash the whole state at the present applied index on a worker thread; then `done`
- * with HF_OK. */
+/* Hash the whole state, at the present applied index or soon after, on a worker thread; then
+ * `done` with HF_OK. */
 int raftlog_digest(struct raftlog *r,
                    void (*done)(void *ctx, int status, uint64_t index, uint64_t digest),
                    void *ctx);
@@ -221,6 +222,10 @@ struct raftlog_copy;
  * HF_E_UNAVAILABLE: this node has no state to give now. HF_E_DISK_LOW: there is no room
  * for it beside the data. HF_E_MEMORY_LOW, HF_E_IO. */
 int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out);
+/* True: a large write buffer is flushed first, so the copy has no index yet. `started` then runs
+ * once, on the loop, unless the copy is ended before. */
+bool raftlog_copy_await(struct raftlog_copy *c, void (*started)(void *ctx, int status),
+                        void *ctx);
 /* HF_OK: *bytes is its size, and it can be read. HF_E_UNAVAILABLE: not yet; *bytes is
  * how much there is. Anything else: why it came to nothing. Looking keeps it alive. */
 int raftlog_copy_look(struct raftlog_copy *c, uint64_t *bytes);

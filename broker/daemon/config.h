@@ -107,6 +107,8 @@
       "never")                                                                         \
     X(cache_bytes, "cache-bytes", BYTES, "32MiB", CONFIG_MIB, CONFIG_TIB, false,       \
       "size of the in-memory cache of log entries")                                                    \
+    X(write_buffer_bytes, "write-buffer-bytes", BYTES, "80MiB", 8 * CONFIG_MIB,        \
+      CONFIG_GIB, false, "memory for new messages that are not yet in the data file")  \
     X(map_bytes, "map-bytes", BYTES, "1TiB", 16 * CONFIG_MIB, 64 * CONFIG_TIB, false,  \
       "maximum size of the store; uses address space, not memory or disk")                        \
     X(quota_bytes, "quota-bytes", BYTES, "0", 0, 64 * CONFIG_TIB, false,               \

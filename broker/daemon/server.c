@@ -759,6 +759,7 @@ static int server_open_log(struct server *s)
         .checkpoint_ms = 5000,
         .trailing_bytes = (uint64_t)c->trailing_bytes,
         .cache_bytes = (uint64_t)c->cache_bytes,
+        .write_buffer_bytes = (uint64_t)c->write_buffer_bytes,
         .map_bytes = (uint64_t)c->map_bytes,
         .quota_bytes = (uint64_t)c->quota_bytes,
         .disk_refuse_bytes = (uint64_t)c->disk_refuse_bytes,

@@ -8,6 +8,8 @@
 
 #include "proto/check.h"
 #include "proto/later_version.h"
+#include "raftlog/node/checkpoint_rule.h"
+#include "raftlog/store/store.h"
 
 #include <stdio.h>
 
@@ -72,6 +74,33 @@ void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
     space_applied(r, data.len);
 }
 
+/* ---- the write buffer ---- */
+
+bool applier_flush(struct raftlog *r)
+{
+    return store_buffered_bytes(machine_store(r->machine)) > STORE_YOUNG_BYTES &&
+           machine_prepare_commit(r->machine);
+}
+
+/* A large buffer needs disk space for its contents and for a longer log. */
+static bool may_buffer(const struct raftlog *r)
+{
+    const struct raftlog_config *c = &r->config;
+
+    return !space_is_scarce(r) &&
+           r->disk_free > c->disk_refuse_bytes + c->write_buffer_bytes +
+                              CHECKPOINT_LOG_FACTOR * c->checkpoint_bytes;
+}
+
+static void size_buffer(struct raftlog *r)
+{
+    if (may_buffer(r)) {
+        store_set_buffer(machine_store(r->machine), r->config.write_buffer_bytes);
+    } else if (!applier_flush(r)) {
+        store_set_buffer(machine_store(r->machine), 0);
+    }
+}
+
 /* ---- checkpoint ---- */
 
 /* What other disks have told goes to disk with the state: see witness.h. */
@@ -129,7 +158,7 @@ static void checkpoint_after(uv_work_t *work, int status)
 static void hurry_when_awaited(struct raftlog *r)
 {
     if (r->checkpoint != NULL && r->driver != NULL &&
-        (r->staged || driver_log_bytes(r->driver) > 2 * r->config.checkpoint_bytes)) {
+        (r->staged || driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
         r->checkpoint_hurry = true;
     }
 }
@@ -156,19 +185,56 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
             now - r->checkpoint_ms >= NODE_SECOND_MS / 4);
 }
 
+static bool checkpoint_waits(struct raftlog *r, int64_t now)
+{
+    const struct store *store = machine_store(r->machine);
+    struct checkpoint_facts facts;
+
+    if (!r->checkpoint_due) {
+        r->checkpoint_due = true;
+        r->checkpoint_due_ms = now;
+    }
+    facts = (struct checkpoint_facts){
+        .buffered_bytes = store_buffered_bytes(store),
+        .spilled_bytes = store_spilled_bytes(store),
+        .log_bytes = driver_bytes_above(r->driver, machine_durable(r->machine)),
+        .waited_ms = now - r->checkpoint_due_ms,
+        .checkpoint_bytes = r->config.checkpoint_bytes,
+        .checkpoint_ms = r->config.checkpoint_ms,
+    };
+    return r->shrink.phase != SHRINK_EXCHANGED &&
+           machine_durable(r->machine) >= r->removal_index && may_buffer(r) &&
+           checkpoint_should_wait(&facts);
+}
+
+/* The length of the log at which the checkpoint that begins now must hurry. */
+static uint64_t hurry_bytes(const struct raftlog *r)
+{
+    uint64_t usual = r->config.checkpoint_bytes;
+    uint64_t now = may_buffer(r) ? driver_log_bytes(r->driver) : 0;
+
+    return usual + (now > usual ? now : usual);
+}
+
 void applier_tick(struct raftlog *r)
 {
     int64_t now = node_mono(r);
     int rc;
 
     hurry_when_awaited(r);
-    if (r->checkpoint != NULL || r->driver == NULL || !checkpoint_is_due(r, now)) {
+    if (r->driver == NULL || r->failed) {
+        return;
+    }
+    size_buffer(r);
+    if (r->checkpoint != NULL || !checkpoint_is_due(r, now) || checkpoint_waits(r, now)) {
         return;
     }
     if (machine_prepare_commit(r->machine)) {
         return; /* clients are served between its steps */
     }
     r->checkpoint_ms = now;
+    r->checkpoint_due = false;
+    r->checkpoint_hurry_bytes = hurry_bytes(r);
     rc = machine_checkpoint_begin(r->machine, &r->checkpoint);
     if (rc != HF_OK) {
         applier_fatal(r, "a checkpoint cannot be started", rc);

@@ -19,6 +19,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define COMPARE_FLUSH_MS 5000 /* before a comparison, the write buffer is drained */
+
 uint32_t compare_program(void)
 {
     /* How digests are made. Release 0.1.0 took its own number for that. */
@@ -115,38 +117,86 @@ static void digest_after(uv_work_t *work, int status)
     }
 }
 
+static int digest_begin(struct raftlog *r)
+{
+    int rc = machine_digest_begin(r->machine, &r->digest);
+
+    if (rc == HF_OK) {
+        r->digest_stop = false;
+        r->digest_work.data = r;
+        CHECK(uv_queue_work(r->loop, &r->digest_work, digest_work, digest_after) == 0);
+    }
+    return rc;
+}
+
+static int digest_admit(const struct raftlog *r)
+{
+    if (r->failed || r->phase != NODE_RUNNING || r->machine == NULL) {
+        return HF_E_UNAVAILABLE;
+    }
+    return r->digest != NULL || r->staged ? HF_E_CONFLICT : HF_OK;
+}
+
 int raftlog_digest(struct raftlog *r,
                    void (*done)(void *ctx, int status, uint64_t index, uint64_t digest),
                    void *ctx)
 {
-    int rc;
+    int rc = r->digest_waits ? HF_E_CONFLICT : digest_admit(r);
 
-    if (r->failed || r->phase != NODE_RUNNING || r->machine == NULL) {
-        return HF_E_UNAVAILABLE;
-    }
-    if (r->digest != NULL || r->staged) {
-        return HF_E_CONFLICT;
-    }
-    rc = machine_digest_begin(r->machine, &r->digest);
     if (rc != HF_OK) {
         return rc;
     }
-    r->digest_stop = false;
     r->digest_done = done;
     r->digest_ctx = ctx;
-    r->digest_work.data = r;
-    CHECK(uv_queue_work(r->loop, &r->digest_work, digest_work, digest_after) == 0);
-    return HF_OK;
+    r->digest_waits = applier_flush(r);
+    return r->digest_waits ? HF_OK : digest_begin(r);
+}
+
+static bool compares(const struct raftlog *r)
+{
+    return r->config.compare_ms > 0 && r->driver != NULL &&
+           driver_membership(r->driver)->count > 1;
+}
+
+/* The periodic digest cannot wait, because all nodes take it at the same entry. */
+static bool comparison_is_near(const struct raftlog *r)
+{
+    int64_t period = (int64_t)r->config.compare_ms;
+
+    return compares(r) && r->phase == NODE_RUNNING && !r->failed &&
+           period - machine_cluster_ms(r->machine) % period <= COMPARE_FLUSH_MS;
+}
+
+void compare_tick(struct raftlog *r)
+{
+    int rc;
+
+    if (!r->digest_waits) {
+        if (comparison_is_near(r)) {
+            (void)applier_flush(r);
+        }
+        return;
+    }
+    rc = digest_admit(r);
+    if (rc == HF_OK && applier_flush(r)) {
+        return;
+    }
+    r->digest_waits = false;
+    rc = rc == HF_OK ? digest_begin(r) : rc;
+    if (rc != HF_OK && r->digest_done != NULL) {
+        r->digest_done(r->digest_ctx, rc, 0, 0);
+    }
 }
 
 void compare_applied(struct raftlog *r, int64_t before_ms)
 {
     int64_t period = (int64_t)r->config.compare_ms;
 
-    if (period > 0 && before_ms > 0 && r->driver != NULL &&
-        driver_membership(r->driver)->count > 1 &&
-        before_ms / period != machine_cluster_ms(r->machine) / period) {
-        (void)raftlog_digest(r, NULL,
-                             NULL); /* what cannot be now is in the next period */
+    /* What cannot be now is in the next period. */
+    if (period > 0 && before_ms > 0 &&
+        before_ms / period != machine_cluster_ms(r->machine) / period && compares(r) &&
+        !r->digest_waits && digest_admit(r) == HF_OK) {
+        r->digest_done = NULL;
+        (void)digest_begin(r);
     }
 }

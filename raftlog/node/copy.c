@@ -1,6 +1,6 @@
 /* copy.c: a backup on its way out of a node; see raftlog.h.
  *
- *   EXPORTING -> READY -> CLOSED, and freed when its owner has ended it
+ *   FLUSHING (applier_flush) -> EXPORTING -> READY -> CLOSED, and freed when its owner has ended it
  *
  * At most one job is on a worker; while it runs nothing is freed. The file has no name:
  * whatever happens to the node, its room comes back. It is given up when nobody looks
@@ -31,6 +31,8 @@ struct raftlog_copy {
     bool closing;
     atomic_bool stop;
     int64_t looked_ms;
+    bool flushing;
+    void (*started)(void *ctx, int status); /* may be NULL */
 
     bool busy; /* the job */
     uv_work_t work;
@@ -90,6 +92,10 @@ static void copy_cancel(struct raftlog_copy *c, int status)
     c->closing = true;
     c->stop = true;
     c->status = status;
+    if (c->flushing && !c->ended) {
+        return; /* copy_tick tells the owner */
+    }
+    c->flushing = false;
     copy_settle(c);
 }
 
@@ -139,6 +145,19 @@ static int open_file(const char *dir)
     return fd;
 }
 
+static int export_begin(struct raftlog_copy *c)
+{
+    int rc = machine_export_begin(c->node->machine, &c->export);
+
+    if (rc == HF_OK) {
+        c->about.index = export_index(c->export);
+        c->about.term = export_term(c->export);
+        c->about.cluster_ms = raftlog_now_ms(c->node);
+        copy_run(c, export_work, export_after);
+    }
+    return rc;
+}
+
 int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
 {
     struct raftlog_copy *c;
@@ -167,22 +186,19 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     c->status = HF_E_UNAVAILABLE;
     c->looked_ms = node_mono(r);
     c->about = (struct raftlog_backup){.cluster_id = r->identity.cluster_id,
-                                       .node = r->config.node,
-                                       .cluster_ms = raftlog_now_ms(r)};
+                                       .node = r->config.node};
     (void)snprintf(c->about.cluster, sizeof c->about.cluster, "%s", r->config.cluster);
     c->fd = open_file(r->config.dir);
     if (c->fd < 0) {
         rc = errno == ENOSPC || errno == EDQUOT ? HF_E_DISK_LOW : HF_E_IO;
         goto fail_copy;
     }
-    rc = machine_export_begin(r->machine, &c->export);
+    c->flushing = applier_flush(r);
+    rc = c->flushing ? HF_OK : export_begin(c);
     if (rc != HF_OK) {
         goto fail_file;
     }
-    c->about.index = export_index(c->export);
-    c->about.term = export_term(c->export);
     r->copy = c;
-    copy_run(c, export_work, export_after);
     *out = c;
     return HF_OK;
 
@@ -194,6 +210,14 @@ fail_copy:
 }
 
 /* ---- the owner's ---- */
+
+bool raftlog_copy_await(struct raftlog_copy *c, void (*started)(void *ctx, int status),
+                        void *ctx)
+{
+    c->started = started;
+    c->ctx = ctx;
+    return c->flushing;
+}
 
 int raftlog_copy_look(struct raftlog_copy *c, uint64_t *bytes)
 {
@@ -283,10 +307,34 @@ void raftlog_copy_end(struct raftlog_copy *c)
 
 /* ---- the node's ---- */
 
+static void flush_step(struct raftlog_copy *c)
+{
+    int rc = c->status;
+
+    if (!c->closing) {
+        if (applier_flush(c->node)) {
+            return;
+        }
+        rc = export_begin(c);
+    }
+    c->flushing = false;
+    c->looked_ms = node_mono(c->node);
+    if (rc != HF_OK) {
+        copy_cancel(c, rc);
+    }
+    if (c->started != NULL) {
+        c->started(c->ctx, rc); /* the owner may end it */
+    }
+}
+
 void copy_tick(struct raftlog *r)
 {
     struct raftlog_copy *c = r->copy;
 
+    if (c != NULL && c->flushing && !r->failed) {
+        flush_step(c);
+        return;
+    }
     if (c == NULL || c->closing) {
         return;
     }
@@ -306,5 +354,5 @@ void copy_stop(struct raftlog *r)
 
 bool copy_busy(const struct raftlog *r)
 {
-    return r->copy != NULL && r->copy->export != NULL;
+    return r->copy != NULL && (r->copy->flushing || r->copy->export != NULL);
 }

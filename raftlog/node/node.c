@@ -484,6 +484,7 @@ void node_on_tick(uv_timer_t *timer)
     replica_tick(r);
     copy_tick(r);
     shrink_tick(r);
+    compare_tick(r);
     applier_tick(r);
     watch_tick(r, now);
     if (!r->failed && r->phase != NODE_RUNNING) {

@@ -227,10 +227,14 @@ struct raftlog {
     bool checkpoint_seals;        /* it is the first one of a shrunk file */
     int checkpoint_status;
     int64_t checkpoint_ms;
+    bool checkpoint_due; /* the next one, since checkpoint_due_ms */
+    int64_t checkpoint_due_ms;
+    uint64_t checkpoint_hurry_bytes; /* of the log */
 
     /* compare.c */
     bool damaged; /* the state is not that of the others */
     bool contradicts; /* the process before found that (damage.h): nothing is applied */
+    bool digest_waits; /* for applier_flush */
     struct digest *digest;
     uv_work_t digest_work;
     int digest_status;
@@ -402,6 +406,9 @@ struct machine_config applier_machine_config(struct raftlog *r, const char *dir)
 void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data);
 /* Begin a checkpoint when one is due. */
 void applier_tick(struct raftlog *r);
+/* A digest or an export first writes the whole write buffer, which can stall the loop. Call this
+ * at each tick before: it writes one step, and returns false once little is left. */
+bool applier_flush(struct raftlog *r);
 /* Jobs on workers that still use the machine: a checkpoint, a digest. */
 bool applier_busy(const struct raftlog *r);
 void applier_stop_jobs(struct raftlog *r);
@@ -414,6 +421,7 @@ void applier_final_checkpoint(struct raftlog *r);
 uint32_t compare_program(void);
 /* Hold the newest digest against what others reported. */
 void compare_judge(struct raftlog *r);
+void compare_tick(struct raftlog *r);
 /* The state is not that of the others, as `how` says: this node serves nobody from now on,
  * and is filled anew when they can do without it. */
 void compare_damaged(struct raftlog *r, const char *how);

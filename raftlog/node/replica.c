@@ -170,6 +170,9 @@ static void out_tick(struct raftlog *r)
         node_mono(r) < r->transfer_ms) {
         return;
     }
+    if (node_leads(r) && applier_flush(r)) {
+        return;
+    }
     raft_id = r->transfer_queue[0];
     r->transfer_count--;
     memmove(&r->transfer_queue[0], &r->transfer_queue[1],

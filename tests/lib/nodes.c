@@ -157,6 +157,7 @@ void nodes_init_at(struct nodes *n, uint32_t count, uint32_t founders, const cha
         .checkpoint_ms = 5000,
         .trailing_bytes = 64ull << 20,
         .cache_bytes = 32ull << 20,
+        .write_buffer_bytes = 80ull << 20,
         .map_bytes = 4ull << 30,
     };
     for (i = 1; i <= count; i++) {

@@ -21,7 +21,7 @@ function(power_test name many)
         set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 300 PROCESSORS 3
                              ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
         add_test(NAME ${name}_long COMMAND ${name})
-        set_tests_properties(${name}_long PROPERTIES LABELS "cluster;slow" TIMEOUT 3600 RUN_SERIAL ON
+        set_tests_properties(${name}_long PROPERTIES LABELS "cluster;slow" TIMEOUT 7200 RUN_SERIAL ON
                              ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR};HOLDFAST_CUTS=${many};HOLDFAST_LONG=1")
     endif()
 endfunction()

@@ -4,7 +4,8 @@
  * after the next one has read what that did not sync. Log segments are small here and
  * used again, so that old bytes stand behind the end of the newest one.
  *
- * 12 cuts by default; HOLDFAST_CUTS=500 for more, HOLDFAST_SEED to repeat a run. */
+ * 12 cuts by default, and 4 with large bodies; HOLDFAST_CUTS=500 for so many of each,
+ * HOLDFAST_SEED to repeat a run. */
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"
 #include "tests/power/powered.h"
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #define CUTS_DEFAULT 12
+#define CUTS_LARGE   4
 
 /* One cut: of a node, or of all. Then everything is started, in any order. */
 static void cut(struct powered *p)
@@ -41,35 +43,27 @@ static void cut(struct powered *p)
     }
 }
 
-static void power_loss_takes_nothing_confirmed(void **state)
+/* Cut a started cluster again and again under this load. */
+static void cut_under_load(struct powered *p, const struct load_options *options,
+                           const char *attributes, unsigned cuts)
 {
-    const char *asked = getenv("HOLDFAST_CUTS");
-    unsigned cuts = asked != NULL ? (unsigned)atoi(asked) : CUTS_DEFAULT;
-    const struct load_options options = {.queue = "power",
-                                         .senders = 3,
-                                         .consumers = 2,
-                                         .batch = 8,
-                                         .body_bytes = 6000,
-                                         .pause_ms = 1};
-    struct powered p;
     struct caller k;
     struct load *l;
 
-    powered_start(&p);
-    cluster_caller(p.c, &k, "power");
-    assert_status(queue_create(&k, "power", "lease=5000"), HF_OK);
-    l = load_start(p.c, &options);
+    cluster_caller(p->c, &k, "power");
+    assert_status(queue_create(&k, options->queue, attributes), HF_OK);
+    l = load_start(p->c, options);
     for (unsigned i = 0; i < cuts; i++) {
         uint64_t before = load_confirmed(l);
 
-        probe_pause((int)(probe_random(&p.random) % 400));
-        cut(&p);
+        probe_pause((int)(probe_random(&p->random) % 400));
+        cut(p);
         if (i % 2 == 0) { /* else the next one may come while they recover */
             /* Now and then for so long that log segments are used again. */
             uint64_t more = i % 4 == 0 ? 500 : 50;
 
             if (!load_wait_confirmed(l, before + more, 60000)) {
-                cluster_show_logs(p.c);
+                cluster_show_logs(p->c);
                 fail_msg("nothing is confirmed any more after cut %u", i + 1);
             }
         }
@@ -80,19 +74,61 @@ static void power_loss_takes_nothing_confirmed(void **state)
         "%llu sizes and %llu names taken back, %llu syncs under way, %llu segments "
         "used "
         "again\n",
-        (unsigned long long)p.figures.cuts, (unsigned long long)p.figures.sectors,
-        (unsigned long long)p.figures.kept, (unsigned long long)p.figures.sizes,
-        (unsigned long long)p.figures.names, (unsigned long long)p.figures.in_flight,
-        (unsigned long long)p.figures.reused);
+        (unsigned long long)p->figures.cuts, (unsigned long long)p->figures.sectors,
+        (unsigned long long)p->figures.kept, (unsigned long long)p->figures.sizes,
+        (unsigned long long)p->figures.names, (unsigned long long)p->figures.in_flight,
+        (unsigned long long)p->figures.reused);
     load_check(l);
-    assert_true(p.figures.sectors > 0 && p.figures.kept > 0); /* it did cut */
-    if (p.figures.reused == 0) {
+    assert_true(p->figures.sectors > 0 && p->figures.kept > 0); /* it did cut */
+    if (p->figures.reused == 0 && cuts >= CUTS_DEFAULT) {
         fail_msg("no log segment was used again: is less than 1 GiB free?");
     }
     caller_done(&k);
-    cluster_agree(p.c);
-    cluster_stop(p.c);
-    *state = NULL;
+    cluster_agree(p->c);
+    cluster_stop(p->c);
+}
+
+static unsigned cuts_or(unsigned usual)
+{
+    const char *asked = getenv("HOLDFAST_CUTS");
+
+    return asked != NULL ? (unsigned)atoi(asked) : usual;
+}
+
+static void power_loss_takes_nothing_confirmed(void **state)
+{
+    const struct load_options options = {.queue = "power",
+                                         .senders = 3,
+                                         .consumers = 2,
+                                         .batch = 8,
+                                         .body_bytes = 6000,
+                                         .pause_ms = 1};
+    struct powered p;
+
+    (void)state;
+    powered_start(&p);
+    cut_under_load(&p, &options, "lease=5000", cuts_or(CUTS_DEFAULT));
+}
+
+/* The delay keeps the write buffer full, so cuts meet checkpoints that wait for it or drain it. */
+static void power_loss_takes_no_large_body(void **state)
+{
+    static const char *const flags[] = {"--checkpoint-bytes",   "4MiB",
+                                        "--trailing-bytes",     "4MiB",
+                                        "--write-buffer-bytes", "16MiB", NULL};
+    const struct cluster_options nodes = {.program = "holdfastd_small_segments",
+                                          .flags = flags};
+    const struct load_options options = {.queue = "large",
+                                         .senders = 2,
+                                         .consumers = 2,
+                                         .batch = 4,
+                                         .body_bytes = 70000,
+                                         .pause_ms = 5};
+    struct powered p;
+
+    (void)state;
+    powered_start_with(&p, &nodes);
+    cut_under_load(&p, &options, "lease=5000 delay=700", cuts_or(CUTS_LARGE));
 }
 
 /* From now on its disk says "synced" and is not. */
@@ -149,12 +185,16 @@ static void disks_that_lie_lose_what_was_confirmed(void **state)
     cluster_stop(p.c);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(power_loss_takes_nothing_confirmed),
+        cmocka_unit_test(power_loss_takes_no_large_body),
         cmocka_unit_test(disks_that_lie_lose_what_was_confirmed),
     };
 
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

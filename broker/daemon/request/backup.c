@@ -21,7 +21,7 @@ struct backup {
     uint64_t bytes;  /* of the file, once it is complete */
     uint64_t offset; /* of the piece that is read */
     uint32_t len;
-    struct request *reading; /* waits for that; NULL = none */
+    struct request *reading; /* waits for that, or for the start; NULL = none */
 };
 
 /* The session's backup is over. */
@@ -100,11 +100,39 @@ static void refuse(struct dispatch *d, struct dispatch_session *s,
     session_refuse(d, s, request, status, &error, start_ns);
 }
 
+static struct op_backup_reply describe(const struct backup *b)
+{
+    const struct raftlog_backup *about = raftlog_copy_about(b->copy);
+
+    return (struct op_backup_reply){.backup = b->number,
+                                    .node = about->node,
+                                    .cluster_id = about->cluster_id,
+                                    .index = about->index,
+                                    .term = about->term,
+                                    .cluster_ms = about->cluster_ms};
+}
+
+static void on_started(void *ctx, int status)
+{
+    struct backup *b = ctx;
+    struct request *r = b->reading;
+    struct op_reply reply = reply_begin(b->dispatch, r->id, OP_BACKUP);
+
+    b->reading = NULL;
+    if (status == HF_OK) {
+        reply.backup = describe(b);
+    } else {
+        reply.error.message = slice_text(reason_of(status));
+        reply_refuse(b->dispatch, &reply, status);
+        backup_end(b->session);
+    }
+    request_answer(r, &reply);
+}
+
 void backup_begin(struct dispatch *d, struct dispatch_session *s,
                   const struct op_request *request, uint64_t start_ns)
 {
     struct op_reply reply = reply_begin(d, request->id, OP_BACKUP);
-    const struct raftlog_backup *about;
     struct backup *b;
     char why[160] = "";
     int rc = d->stopping || !raftlog_may_show(d->log)
@@ -127,13 +155,14 @@ void backup_begin(struct dispatch *d, struct dispatch_session *s,
     b->session = s;
     b->number = ++d->backups;
     s->backup = b;
-    about = raftlog_copy_about(b->copy);
-    reply.backup = (struct op_backup_reply){.backup = b->number,
-                                            .node = about->node,
-                                            .cluster_id = about->cluster_id,
-                                            .index = about->index,
-                                            .term = about->term,
-                                            .cluster_ms = about->cluster_ms};
+    if (raftlog_copy_await(b->copy, on_started, b)) {
+        b->reading = request_new(d, s, request, start_ns);
+        if (b->reading == NULL) {
+            backup_close(s);
+        }
+        return;
+    }
+    reply.backup = describe(b);
     session_send(d, s, &reply, start_ns);
 }
 

@@ -280,6 +280,13 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     return HF_OK;
 }
 
+bool raftlog_copy_await(struct raftlog_copy *c, void (*started)(void *ctx, int status),
+                        void *ctx)
+{
+    (void)c, (void)started, (void)ctx;
+    return false;
+}
+
 int raftlog_copy_look(struct raftlog_copy *c, uint64_t *bytes)
 {
     (void)c;

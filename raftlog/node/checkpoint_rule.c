@@ -1,0 +1,20 @@
+/* checkpoint_rule.c: see checkpoint_rule.h. */
+#include "raftlog/node/checkpoint_rule.h"
+
+#define CHEAP_BYTES    (2U << 20) /* so little is not worth a longer log */
+#define LOG_PER_BYTE   10U        /* of log for each byte that a checkpoint writes */
+#define WAIT_INTERVALS 3
+
+/* In a growing backlog, the messages reach the data file anyway. */
+static bool is_backlog(const struct checkpoint_facts *f)
+{
+    return f->spilled_bytes > f->log_bytes / 4;
+}
+
+bool checkpoint_should_wait(const struct checkpoint_facts *f)
+{
+    return f->buffered_bytes > CHEAP_BYTES && !is_backlog(f) &&
+           f->log_bytes < f->buffered_bytes * LOG_PER_BYTE &&
+           f->log_bytes < f->checkpoint_bytes * CHECKPOINT_LOG_FACTOR &&
+           f->waited_ms < (int64_t)f->checkpoint_ms * WAIT_INTERVALS;
+}
