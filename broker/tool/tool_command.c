@@ -319,16 +319,23 @@ static const struct tool_flag worker_flags[] = {
 
 static const struct tool_flag bench_flags[] = {
     {"scenario", "NAME", false,
-     "latency, send, lifecycle, delayed, ceiling, backlog, samedue, timers or roundtrip (default: "
-     "lifecycle, or roundtrip with --queues or --connections)"},
+     "latency, send, lifecycle, delayed, ceiling, backlog, samedue, timers or "
+     "roundtrip (default: lifecycle, or roundtrip with --queues or --connections)"},
     {"producers", "N", false, "number of producer connections (default: 2)"},
     {"consumers", "N", false, "number of consumer connections (default: 2)"},
-    {"connections", "N", false, "number of connections for roundtrip, 1 to 1024 (default: 4)"},
-    {"queues", "N", false, "number of queues for roundtrip; each send picks one at random (default: 1)"},
-    {"groups", "N", false, "put each message in one of N message groups, chosen at random"},
-    {"window", "N", false, "maximum number of messages in flight, from the send to the ack"},
+    {"connections", "N", false,
+     "number of connections for roundtrip, 1 to 1024 (default: 4)"},
+    {"queues", "N", false,
+     "number of queues for roundtrip; each send picks one at random (default: 1)"},
+    {"groups", "N", false,
+     "put each message in one of N message groups, chosen at random, for "
+     "lifecycle and roundtrip"},
+    {"window", "N", false,
+     "maximum number of messages in flight, from the send to the ack, for "
+     "lifecycle and roundtrip"},
     {"size", "BYTES", false, "body size in bytes; bodies are random (default: 100)"},
-    {"batch", "N", false, "messages per request, 1 to 256, with at most 1 MiB of bodies"},
+    {"batch", "N", false,
+     "messages per request, 1 to 256, with at most 1 MiB of bodies"},
     {"inflight", "N", false, "pipelined requests per connection, 1 to 512"},
     {"gather", NULL, false, "with --batch 1, let the client library combine sends "
                             "into batches"},
@@ -897,8 +904,13 @@ const struct tool_command tool_commands[] = {
      restore_flags, tool_cluster_restore},
     GENERATED_CLUSTER_COMMANDS
     {"bench", "", 0, 0, "measure throughput and latency",
-     "Creates its own queues and deletes them afterwards. Prints one JSON object "
-     "with rates, counts and latencies in microseconds. The ceiling scenario "
+     "Creates its own queues and deletes them afterwards. Prints a summary on a "
+     "terminal. Otherwise, or with --json, prints one JSON object with rates, counts "
+     "and latencies in microseconds. In the lifecycle scenario, producers send to one "
+     "queue while consumers receive and ack. In roundtrip, each connection sends a "
+     "message to a random queue, receives it and acks it before it sends the next, "
+     "with --inflight of these at a time; creating the queues and connecting are not "
+     "measured. To measure TLS, pass the usual --tls-* flags. The ceiling scenario "
      "replicates commands that do nothing, which gives an upper bound for any "
      "operation.",
      bench_flags, tool_bench},

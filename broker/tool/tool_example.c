@@ -107,6 +107,9 @@ static const char *const examples[] = {
     "holdfast cluster check-backup monday.backup",
     "holdfast cluster restore monday.backup --data restored",
     "holdfast bench --scenario latency --duration 1s",
+    "holdfast bench --queues 100 --duration 1s",
+    "holdfast bench --connections 32 --inflight 1 --duration 1s",
+    "holdfast bench --size 65536 --window 64 --duration 1s",
     "source <(holdfast completion bash)",
 };
 

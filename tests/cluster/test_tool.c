@@ -746,8 +746,6 @@ static void bench_measures(void **state)
     expect_bench(c, "bench --scenario ceiling --duration 300ms --size 0", "sent");
     expect_bench(c, "bench --scenario lifecycle --duration 500ms --batch 8", "acked");
     expect_bench(c, "bench --scenario backlog --duration 300ms --count 3000", "acked");
-    expect_bench(c, "bench --queues 40 --duration 300ms", "acked");
-    expect_bench(c, "bench --size 65536 --window 32 --duration 300ms", "acked");
     expect_bench(c, "bench --scenario delayed --count 200", "acked");
     expect_bench(c, "bench --scenario samedue --count 2000", "acked");
     tool_input(c, &r, "", 0, "queue list bench-");

@@ -1,16 +1,15 @@
 /* tool_bench.c: the scenarios of bench.
  *
- * Each makes a queue of its own, runs the threads of tool_load over it, prints one JSON
- * object, and deletes the queue. Latencies are in microseconds; lateness in
+ * Each makes a queue of its own, runs the threads of tool_load over it, prints the
+ * result, and deletes the queue. Latencies are in microseconds; lateness in
  * milliseconds of the cluster's clock: the cluster time of the answer that brought the
  * message, less the due time the cluster gave it, so that no clock of this machine
  * matters.
  */
-#include "broker/tool/tool_command.h"
+#include "broker/tool/bench/tool_bench.h"
+
 #include "broker/tool/tool_commands.h"
-#include "broker/tool/bench/tool_load.h"
-#include "broker/tool/bench/tool_queue_set.h"
-#include "broker/tool/bench/tool_scrape.h"
+#include "broker/tool/bench/tool_summary.h"
 #include "proto/limits.h"
 
 #include <inttypes.h>
@@ -28,16 +27,6 @@
 #define RELEASE_LOOK_MS 10
 #define SWEEP_LOOK_MS   50
 #define SWEEP_RATE      100 /* messages a millisecond that a sweep is waited for */
-#define NODES_MAX       16u
-
-struct bench {
-    struct tool *t;
-    const char *scenario;
-    int64_t producers, consumers, size, batch, inflight, duration_ms, count;
-    int64_t connections, queues, groups, window;
-    struct load load;
-    struct scrape nodes[NODES_MAX]; /* those of --http, before the load */
-};
 
 static void sleep_ms(int64_t ms)
 {
@@ -46,7 +35,7 @@ static void sleep_ms(int64_t ms)
     nanosleep(&pause, NULL);
 }
 
-static void name_queue(char *name, size_t size, const char *suffix)
+void bench_name_queue(char *name, size_t size, const char *suffix)
 {
     snprintf(name, size, "bench-%ld-%" PRId64 "%s", (long)getpid(), load_now_us(),
              suffix);
@@ -57,7 +46,7 @@ static bool make_queue(struct bench *b, char *name, size_t size, const char *suf
     struct hf_client *client = tool_client(b->t);
     struct hf_error error;
 
-    name_queue(name, size, suffix);
+    bench_name_queue(name, size, suffix);
     if (client == NULL) {
         return false;
     }
@@ -70,12 +59,12 @@ static bool make_queue(struct bench *b, char *name, size_t size, const char *suf
 
 /* The cluster removes the messages of a deleted queue in the background, and the next run
  * would pay for that. Wait until the log rests; where others work it never does. */
-static void await_sweep(struct hf_client *client, uint64_t messages)
+void bench_await_sweep(struct hf_client *client, uint64_t limit_ms)
 {
     struct hf_stamp before = {0, 0, 0};
     struct hf_stamp now;
 
-    for (uint64_t ms = 0; ms < messages / SWEEP_RATE; ms += SWEEP_LOOK_MS) {
+    for (uint64_t ms = 0; ms < limit_ms; ms += SWEEP_LOOK_MS) {
         if (hf_ping(client, NULL) != HF_OK) {
             return;
         }
@@ -97,7 +86,7 @@ static void drop_queue(struct bench *b, const char *name)
         (void)tool_refused(b->t, name, &error);
         return;
     }
-    await_sweep(tool_client(b->t), messages);
+    bench_await_sweep(tool_client(b->t), messages / SWEEP_RATE);
 }
 
 /* Until everything sent is acked, or the time for that is over. */
@@ -106,7 +95,9 @@ static bool drained(struct load *load)
     int64_t end_us = load_now_us() + DRAIN_MS * 1000ll;
 
     while (load_now_us() < end_us) {
-        if (atomic_load(&load->acked) >= atomic_load(&load->sent)) {
+        /* Read `sending` first: once it is 0, `sent` is final. */
+        if (atomic_load(&load->sending) == 0 &&
+            atomic_load(&load->acked) >= atomic_load(&load->sent)) {
             return true;
         }
         sleep_ms(5);
@@ -115,7 +106,7 @@ static bool drained(struct load *load)
 }
 
 /* The nodes' own view, if --http says where. */
-static bool look_at_nodes(struct bench *b, struct scrape *looks)
+bool bench_look_at_nodes(struct bench *b, struct scrape *looks)
 {
     const char *address;
     char why[400];
@@ -131,6 +122,17 @@ static bool look_at_nodes(struct bench *b, struct scrape *looks)
 }
 
 /* ---- printing ---- */
+
+/* Takes the result. */
+static void print_result(const struct bench *b, json_t *result)
+{
+    if (b->t->json || !isatty(STDOUT_FILENO)) {
+        tool_print(result);
+        return;
+    }
+    summary_print(stdout, result);
+    json_decref(result);
+}
 
 static void put_rate(json_t *object, const char *name, uint64_t count, int64_t took_us)
 {
@@ -169,7 +171,8 @@ static void put_costs(json_t *object, struct bench *b)
     double bytes = 0;
     double syncs = 0;
 
-    if (tool_flag(b->t, "http") == NULL || sent == 0 || !look_at_nodes(b, after)) {
+    if (tool_flag(b->t, "http") == NULL || sent == 0 ||
+        !bench_look_at_nodes(b, after)) {
         return;
     }
     for (unsigned n = 0; tool_flag_at(b->t, "http", n) != NULL; n++) {
@@ -230,7 +233,7 @@ static int run_send(struct bench *b)
     put_rate(result, "send_rate", atomic_load(&load->sent), took_us);
     json_object_set_new(result, "latency_us", tool_histogram_json(&load->send_us));
     put_counts(result, b);
-    tool_print(result);
+    print_result(b, result);
     return exit_code(load);
 }
 
@@ -250,37 +253,22 @@ static int64_t fill_backlog(struct bench *b)
     return load_now_us() - began_us;
 }
 
-static int run_lifecycle(struct bench *b, bool backlog)
+int bench_finish_lifecycle(struct bench *b, int64_t began_us)
 {
     struct load *load = &b->load;
-    uint64_t before = 0;
-    int64_t fill_us = 0;
-    int64_t began_us;
-    int64_t took_us;
-    uint64_t acked;
-    uint64_t sent;
+    bool backlog = strcmp(b->scenario, "backlog") == 0;
+    int64_t took_us = load_now_us() - began_us;
+    uint64_t acked = atomic_load(&load->acked);
+    uint64_t sent = atomic_load(&load->sent) - b->backlog;
+    int64_t drain_us;
     bool empty = true;
     json_t *result;
 
-    if (backlog) {
-        fill_us = fill_backlog(b);
-        before = atomic_load(&load->sent);
-    }
-    /* The rate is to be the cluster's, not that of a queue growing without end. */
-    load->ahead = b->window > 0 ? 0 : before + 4 * (uint64_t)(b->producers * b->batch * b->inflight);
-    load->window = (uint64_t)b->window;
-    began_us = load_now_us();
-    if (b->connections > 0 ? load_start_round_trips(load, (unsigned)b->connections) : load_start_consumers(load, (unsigned)b->consumers) &&
-        load_start_producers(load, (unsigned)b->producers)) {
-        sleep_ms(b->duration_ms);
-    }
-    took_us = load_now_us() - began_us;
-    acked = atomic_load(&load->acked);
-    sent = atomic_load(&load->sent) - before;
     atomic_store(&load->stop_sending, true);
     if (!backlog) {
         empty = drained(load);
     }
+    drain_us = load_now_us() - began_us - took_us;
     atomic_store(&load->stop_receiving, true);
     load_join(load);
     result = begin_result(b, took_us);
@@ -289,40 +277,48 @@ static int run_lifecycle(struct bench *b, bool backlog)
     put_rate(result, "byte_rate", acked * load->size, took_us);
     put_rate(result, "send_rate", sent, took_us);
     if (backlog) {
-        json_object_set_new(result, "backlog", json_integer((json_int_t)before));
-        put_rate(result, "fill_rate", before, fill_us);
+        json_object_set_new(result, "backlog", json_integer((json_int_t)b->backlog));
+        put_rate(result, "fill_rate", b->backlog, b->fill_us);
     } else {
         json_object_set_new(result, "drained", json_boolean(empty));
+        json_object_set_new(result, "drain_ms", json_integer(drain_us / 1000));
         json_object_set_new(result, "end_to_end_us",
                             tool_histogram_json(&load->whole_us));
+    }
+    if (b->connections > 0) {
+        json_object_set_new(result, "round_trip_us",
+                            tool_histogram_json(&load->round_trip_us));
     }
     json_object_set_new(result, "send_us", tool_histogram_json(&load->send_us));
     json_object_set_new(result, "receive_us", tool_histogram_json(&load->receive_us));
     json_object_set_new(result, "ack_us", tool_histogram_json(&load->ack_us));
     put_counts(result, b);
-    tool_print(result);
+    print_result(b, result);
     return empty ? exit_code(load) : TOOL_REFUSED;
 }
 
-/* ---- roundtrip ---- */
-
-static int run_roundtrip(struct bench *b)
+static int run_lifecycle(struct bench *b, bool backlog)
 {
     struct load *load = &b->load;
-    unsigned tried = 0;
-    int code;
+    int64_t began_us;
 
-    name_queue(load->queue, sizeof load->queue, "");
-    load->queues = (unsigned)b->queues;
-    code = queue_set_create(b->t, load->queue, load->queues, &tried);
-    if (code == TOOL_DONE) {
-        /* Read the nodes' counters again, so that the setup is not charged to messages. */
-        code = look_at_nodes(b, b->nodes) ? run_lifecycle(b, false) : TOOL_REFUSED;
+    if (backlog) {
+        b->fill_us = fill_backlog(b);
+        b->backlog = atomic_load(&load->sent);
     }
-    if (code != TOOL_UNREACHABLE && queue_set_delete(b->t, load->queue, tried) == TOOL_DONE && tool_client(b->t) != NULL) {
-        await_sweep(tool_client(b->t), (uint64_t)tried * SWEEP_RATE);
+    /* The rate is to be the cluster's, not that of a queue growing without end. */
+    if (b->window > 0) {
+        load->window = (uint64_t)b->window;
+    } else {
+        load->ahead =
+            b->backlog + 4 * (uint64_t)(b->producers * b->batch * b->inflight);
     }
-    return code;
+    began_us = load_now_us();
+    if (load_start_consumers(load, (unsigned)b->consumers) &&
+        load_start_producers(load, (unsigned)b->producers)) {
+        sleep_ms(b->duration_ms);
+    }
+    return bench_finish_lifecycle(b, began_us);
 }
 
 /* ---- delayed ---- */
@@ -387,7 +383,7 @@ static int run_delayed(struct bench *b)
     json_object_set_new(result, "missing", json_integer((json_int_t)late->missing));
     json_object_set_new(result, "late_ms", tool_histogram_json(&late->late_ms));
     put_counts(result, b);
-    tool_print(result);
+    print_result(b, result);
     code = late->early == 0 && late->missing == 0 ? exit_code(load) : TOOL_REFUSED;
     free(load->sights);
     free(late);
@@ -515,9 +511,9 @@ static void fire(struct bench *b, struct probe *p, struct samedue *d)
     if (!load_start_consumers(load, (unsigned)b->consumers)) {
         atomic_store(&load->stop_receiving, true);
     }
-    d->looked = look_at_nodes(b, d->before);
+    d->looked = bench_look_at_nodes(b, d->before);
     release(b, p, d);
-    d->looked = d->looked && look_at_nodes(b, d->after);
+    d->looked = d->looked && bench_look_at_nodes(b, d->after);
     atomic_store(&p->stop, true);
     atomic_store(&load->stop_receiving, true);
     load_join(load);
@@ -579,7 +575,7 @@ static int print_samedue(struct bench *b, struct probe *p, const struct samedue 
         json_object_set_new(result, "nodes", nodes_json(b, d));
     }
     put_counts(result, b);
-    tool_print(result);
+    print_result(b, result);
     whole = late->early == 0 && late->missing == 0 && p->errors == 0 && d->looked &&
             (b->consumers != 1 || atomic_load(&load->out_of_order) == 0);
     free(late);
@@ -721,7 +717,7 @@ static int measure_timers(struct bench *b, struct probe *p)
                        (json_int_t)(seen.routed_us / 1000), "other_queue_calm_us",
                        tool_histogram_json(&p->calm_us), "other_queue_during_us",
                        tool_histogram_json(&p->busy_us), "errors", (json_int_t)p->errors);
-    tool_print(result);
+    print_result(b, result);
     return seen.early == 0 && seen.routed == (uint64_t)b->count && p->errors == 0
                ? TOOL_DONE
                : TOOL_REFUSED;
@@ -780,35 +776,6 @@ static const struct scenario scenarios[] = {
     {"roundtrip", 0, 0, 1, 64, 0},     {NULL, 0, 0, 0, 0, 0},
 };
 
-static int read_roundtrip_flags(struct tool *t, struct bench *b)
-{
-    int64_t step;
-    bool has;
-
-    b->connections = 4;
-    b->queues = 1;
-    if (!tool_flag_number(t, "connections", 1, LOAD_THREADS_MAX, &has, &b->connections) ||
-        !tool_flag_number(t, "queues", 1, 100000, &has, &b->queues)) {
-        return TOOL_USAGE;
-    }
-    if (tool_flag(t, "producers") != NULL || tool_flag(t, "consumers") != NULL) {
-        return tool_usage(t, "roundtrip uses --connections instead of --producers and --consumers");
-    }
-    if (b->load.rate > 0) {
-        return tool_usage(t, "roundtrip does not accept --rate: each ack starts the next send");
-    }
-    step = b->connections * b->batch;
-    if (b->window > 0 && tool_flag(t, "inflight") != NULL) {
-        return tool_usage(t, "roundtrip accepts either --window or --inflight");
-    }
-    if (b->window % step != 0 || b->window / step > 512) {
-        return tool_usage(t, "--window must be a multiple of %" PRId64 " (--connections times --batch), at most %" PRId64, step, step * 512);
-    }
-    b->inflight = b->window > 0 ? b->window / step : b->inflight;
-    b->window = step * b->inflight;
-    return TOOL_DONE;
-}
-
 /* --queues, --connections, --groups and --window. */
 static int read_shape_flags(struct tool *t, struct bench *b)
 {
@@ -824,13 +791,14 @@ static int read_shape_flags(struct tool *t, struct bench *b)
         b->batch = b->window;
     }
     if (roundtrip) {
-        return read_roundtrip_flags(t, b);
+        return roundtrip_read_flags(b);
     }
     if (tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL) {
         return tool_usage(t, "--queues and --connections need the scenario roundtrip");
     }
     if (!lifecycle && (b->groups > 0 || b->window > 0)) {
-        return tool_usage(t, "--groups and --window need the scenario lifecycle or roundtrip");
+        return tool_usage(
+            t, "--groups and --window need the scenario lifecycle or roundtrip");
     }
     if (b->window > 0 && b->load.rate > 0) {
         return tool_usage(t, "--window cannot be combined with --rate");
@@ -848,7 +816,9 @@ static int read_flags(struct tool *t, struct bench *b)
     bool has;
 
     if (name == NULL) {
-        name = tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL ? "roundtrip" : "lifecycle";
+        name = tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL
+                   ? "roundtrip"
+                   : "lifecycle";
     }
     while (s->name != NULL && strcmp(s->name, name) != 0) {
         s++;
@@ -868,7 +838,7 @@ static int read_flags(struct tool *t, struct bench *b)
         !tool_flag_number(t, "consumers", 1, THREADS_MAX, &has, &b->consumers) ||
         !tool_flag_number(t, "size", 0, 4 << 20, &has, &b->size) ||
         !tool_flag_number(t, "batch", 1, HF_BATCH_MAX, &has, &b->batch) ||
-        !tool_flag_number(t, "inflight", 1, 512, &has, &b->inflight) ||
+        !tool_flag_number(t, "inflight", 1, LOAD_INFLIGHT_MAX, &has, &b->inflight) ||
         !tool_flag_number(t, "count", 1, 10000000, &has, &b->count) ||
         !tool_flag_number(t, "rate", 1, 10000000, &has, &b->load.rate) ||
         !tool_flag_duration(t, "duration", &has, &b->duration_ms)) {
@@ -925,7 +895,7 @@ int tool_bench(struct tool *t)
     }
     b->t = t;
     rc = read_flags(t, b);
-    if (rc == TOOL_DONE && !look_at_nodes(b, b->nodes)) {
+    if (rc == TOOL_DONE && !bench_look_at_nodes(b, b->nodes)) {
         rc = TOOL_REFUSED;
     }
     if (rc == TOOL_DONE && b->queues == 0) {
@@ -940,12 +910,16 @@ int tool_bench(struct tool *t)
         b->load.groups = (unsigned)b->groups;
         b->load.gather = tool_flag(t, "gather") != NULL;
         pthread_mutex_init(&b->load.lock, NULL);
+        sem_init(&b->load.connected, 0, 0);
+        sem_init(&b->load.begin, 0, 0);
         if (b->queues > 0) {
-            rc = run_roundtrip(b);
+            rc = roundtrip_run(b);
         } else {
             rc = run_scenario(b);
             drop_queue(b, b->load.queue);
         }
+        sem_destroy(&b->load.begin);
+        sem_destroy(&b->load.connected);
         pthread_mutex_destroy(&b->load.lock);
     }
     free(b);

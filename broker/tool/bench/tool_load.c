@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define INFLIGHT_MAX 512u
 #define PAUSE_MS     2   /* between looks at a counter that holds a thread back */
 #define WAIT_MS      200 /* of a receive: how soon a consumer sees that it should end */
 #define RING_BYTES   (128u << 10) /* a sender repeats its bodies after this much */
@@ -21,6 +20,7 @@ enum role { PRODUCER, CONSUMER, ROUND_TRIPPER };
 struct slot {
     struct runner *runner;
     int64_t began_us;
+    int64_t sent_us; /* when its last send began */
     uint64_t first; /* number of its first message */
     unsigned count;
     unsigned owed; /* in a round trip: messages sent and not yet received */
@@ -35,10 +35,10 @@ struct runner {
     struct hf_client *client;
     struct slot *free_slots;
     unsigned busy;
-    struct tool_histogram send_us, receive_us, ack_us, whole_us;
+    struct tool_histogram send_us, receive_us, ack_us, whole_us, round_trip_us;
     struct backoff random;
-    char *body;         /* the bodies of the next request, inside the ring */
-    char *ring;         /* random bytes for a whole number of requests */
+    char *body; /* the bodies of the next request, inside the ring */
+    char *ring; /* random bytes for a whole number of requests */
     size_t ring_bytes;
     uint64_t highest; /* number seen, plus one */
     enum role role;
@@ -147,7 +147,8 @@ static uint64_t get_u64(const char *from)
 }
 
 static void fill_batch(struct runner *r, struct slot *slot,
-                       struct hf_send_entry *entries, char (*groups)[QUEUE_SET_NAME_BYTES])
+                       struct hf_send_entry *entries,
+                       char (*groups)[QUEUE_SET_NAME_BYTES])
 {
     const struct load *load = r->load;
 
@@ -161,7 +162,9 @@ static void fill_batch(struct runner *r, struct slot *slot,
         }
         entries[i].body = hf_data(body, load->size);
         if (load->groups > 0) {
-            queue_set_name("group", (unsigned)backoff_draw(&r->random, load->groups - 1), groups[i]);
+            queue_set_name("group",
+                           (unsigned)backoff_draw(&r->random, load->groups - 1),
+                           groups[i]);
             entries[i].group = hf_data(groups[i], strlen(groups[i]));
         }
         if (load->delay_max_ms > 0) {
@@ -195,10 +198,12 @@ static bool enter_window(struct load *load)
     uint_fast64_t entered = atomic_load(&load->entered);
 
     while (load->window > 0) {
-        if (entered + load->batch > atomic_load(&load->acked) + atomic_load(&load->errors) + load->window) {
+        if (entered + load->batch >
+            atomic_load(&load->acked) + atomic_load(&load->errors) + load->window) {
             return false;
         }
-        if (atomic_compare_exchange_weak(&load->entered, &entered, entered + load->batch)) {
+        if (atomic_compare_exchange_weak(&load->entered, &entered,
+                                         entered + load->batch)) {
             break;
         }
     }
@@ -232,6 +237,7 @@ static bool begin_send(struct runner *r)
         slot->began_us = due_us(r);
         r->turn += r->turns;
     }
+    slot->sent_us = slot->began_us;
     slot->first = first;
     slot->count = count;
     r->body += (size_t)load->size * load->batch;
@@ -239,7 +245,9 @@ static bool begin_send(struct runner *r)
         r->body = r->ring;
     }
     if (load->queues > 0) {
-        queue_set_name(load->queue, (unsigned)backoff_draw(&r->random, load->queues - 1), slot->queue);
+        queue_set_name(load->queue,
+                       (unsigned)backoff_draw(&r->random, load->queues - 1),
+                       slot->queue);
     }
     if (load->noop) {
         rc = hf_noop_begin(r->client, r->body, (size_t)load->size * count, on_noop,
@@ -332,6 +340,9 @@ static void on_acked(void *ctx, const struct hf_error *error,
     if (results != NULL) {
         tool_histogram_add(&slot->runner->ack_us, load_now_us() - slot->began_us);
     }
+    if (results != NULL && slot->runner->role == ROUND_TRIPPER && slot->owed == 0) {
+        tool_histogram_add(&slot->runner->round_trip_us, load_now_us() - slot->sent_us);
+    }
     atomic_fetch_add(&load->acked, acked);
     hf_messages_free(slot->messages);
     give_slot(slot);
@@ -371,8 +382,8 @@ static void ack(struct runner *r, struct slot *slot)
     }
     slot->count = (unsigned)slot->messages->count;
     slot->began_us = load_now_us();
-    if (hf_settle_begin(r->client, slot->queue, HF_ACK, entries,
-                        slot->messages->count, on_acked, slot, &error) != HF_OK) {
+    if (hf_settle_begin(r->client, slot->queue, HF_ACK, entries, slot->messages->count,
+                        on_acked, slot, &error) != HF_OK) {
         on_acked(slot, &error, NULL, 0);
     }
 }
@@ -435,6 +446,19 @@ static void consume(struct runner *r)
 
 /* ---- round trips ---- */
 
+static void connect_and_wait(struct runner *r)
+{
+    struct load *load = r->load;
+    struct hf_error error;
+
+    if (hf_ping(r->client, &error) != HF_OK) {
+        note_error(load, &error, 1);
+    }
+    (void)sem_post(&load->connected); /* it cannot overflow */
+    while (sem_wait(&load->begin) != 0) { /* interrupted */
+    }
+}
+
 /* A slot receives only as many messages as it has sent to that queue. So without groups no
  * receive waits or returns empty, and the requests do not depend on the number of queues. */
 static void make_round_trips(struct runner *r)
@@ -445,7 +469,8 @@ static void make_round_trips(struct runner *r)
     do {
         more = more && !atomic_load(&load->stop_sending);
         /* The bound ends the loop when a request fails at once and frees its slot again. */
-        for (unsigned idle = load->inflight - r->busy; idle > 0 && r->free_slots != NULL; idle--) {
+        for (unsigned idle = load->inflight - r->busy;
+             idle > 0 && r->free_slots != NULL; idle--) {
             if (r->free_slots->owed > 0 && !atomic_load(&load->stop_receiving)) {
                 begin_receive(r);
             } else if (more) {
@@ -483,15 +508,18 @@ static void *run(void *arg)
     } else if (r->role == PRODUCER) {
         produce(r);
     } else if (r->role == ROUND_TRIPPER) {
+        connect_and_wait(r);
         make_round_trips(r);
     } else {
         consume(r);
     }
+    atomic_fetch_sub(&load->sending, r->role != CONSUMER);
     pthread_mutex_lock(&load->lock);
     tool_histogram_merge(&load->send_us, &r->send_us);
     tool_histogram_merge(&load->receive_us, &r->receive_us);
     tool_histogram_merge(&load->ack_us, &r->ack_us);
     tool_histogram_merge(&load->whole_us, &r->whole_us);
+    tool_histogram_merge(&load->round_trip_us, &r->round_trip_us);
     pthread_mutex_unlock(&load->lock);
     runner_free(r);
     return NULL;
@@ -501,7 +529,9 @@ static bool fill_ring(struct runner *r)
 {
     size_t request_bytes = (size_t)r->load->size * r->load->batch;
 
-    r->ring_bytes = request_bytes > 0 ? (RING_BYTES + request_bytes - 1) / request_bytes * request_bytes : 0;
+    r->ring_bytes = request_bytes > 0 ? (RING_BYTES + request_bytes - 1) /
+                                            request_bytes * request_bytes
+                                      : 0;
     r->ring = malloc(r->ring_bytes + sizeof(uint32_t));
     r->body = r->ring;
     for (size_t at = 0; r->ring != NULL && at < r->ring_bytes; at += sizeof(uint32_t)) {
@@ -514,7 +544,8 @@ static bool fill_ring(struct runner *r)
 
 static struct runner *runner_new(struct load *load, enum role role)
 {
-    static const char *const names[] = {"bench producer", "bench consumer", "bench round trips"};
+    static const char *const names[] = {"bench producer", "bench consumer",
+                                        "bench round trips"};
     struct runner *r = calloc(1, sizeof *r + load->inflight * sizeof *r->slots);
     bool paced = role == PRODUCER && load->rate > 0;
     struct hf_options options;
@@ -535,7 +566,7 @@ static struct runner *runner_new(struct load *load, enum role role)
         r->free_slots = &r->slots[i];
     }
     hf_options_init(&options);
-    options.inflight_max = INFLIGHT_MAX;
+    options.inflight_max = LOAD_INFLIGHT_MAX;
     options.name = names[role];
     if ((role != CONSUMER && !fill_ring(r)) || (paced && r->timer_fd < 0) ||
         tool_open_client(load->t, &options, &r->client, &error) != HF_OK) {
@@ -564,6 +595,7 @@ static bool start(struct load *load, unsigned count, enum role role)
             return false;
         }
         load->thread_count++;
+        atomic_fetch_add(&load->sending, role != CONSUMER);
     }
     return true;
 }
@@ -579,9 +611,21 @@ bool load_start_consumers(struct load *load, unsigned count)
     return start(load, count, CONSUMER);
 }
 
-bool load_start_round_trips(struct load *load, unsigned count)
+bool load_connect_round_trips(struct load *load, unsigned count)
 {
-    return start(load, count, ROUND_TRIPPER);
+    bool started = start(load, count, ROUND_TRIPPER);
+
+    for (unsigned waiting = load->thread_count; waiting > 0;) {
+        waiting -= sem_wait(&load->connected) == 0;
+    }
+    return started;
+}
+
+void load_begin_round_trips(struct load *load)
+{
+    for (unsigned i = 0; i < load->thread_count; i++) {
+        (void)sem_post(&load->begin); /* it cannot overflow */
+    }
 }
 
 void load_join(struct load *load)

@@ -13,9 +13,11 @@
 #include "broker/tool/bench/tool_histogram.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 
-#define LOAD_THREADS_MAX 1024u
+#define LOAD_THREADS_MAX  1024u
+#define LOAD_INFLIGHT_MAX 512u
 #define LOAD_STAMP_BYTES 16u
 
 /* A message seen by a consumer: its number, the cluster's time of the answer, and the
@@ -29,10 +31,10 @@ struct load_sight {
 
 struct load {
     const struct tool *t;
-    char queue[64];        /* with `queues`, the prefix of their names */
-    unsigned queues;       /* of tool_queue_set; each send picks one at random. 0 = none */
-    unsigned groups;       /* each message picks a group at random; 0 = no groups */
-    uint64_t window;       /* messages from the start of the send to the ack; 0 = no limit */
+    char queue[64];  /* with `queues`, the prefix of their names */
+    unsigned queues; /* of tool_queue_set; each send picks one at random. 0 = none */
+    unsigned groups; /* each message picks a group at random; 0 = no groups */
+    uint64_t window; /* messages from the start of the send to the ack; 0 = no limit */
     unsigned size;         /* bytes of a body */
     unsigned batch;        /* messages of a request */
     unsigned inflight;     /* requests of a thread on the wire */
@@ -49,6 +51,7 @@ struct load {
     atomic_bool stop_receiving;
     atomic_uint_fast64_t numbered; /* messages given a number */
     atomic_uint_fast64_t entered;  /* messages let into the window */
+    atomic_uint_fast64_t sending;  /* threads that may still send */
     atomic_uint_fast64_t sent;     /* confirmed */
     atomic_uint_fast64_t received;
     atomic_uint_fast64_t acked;
@@ -57,11 +60,15 @@ struct load {
     atomic_uint_fast64_t
         out_of_order; /* a number lower than one before it, per consumer */
     pthread_mutex_t lock;
+    sem_t connected; /* posted by each thread that waits to begin its round trips */
+    sem_t begin;
     struct tool_histogram
         send_us; /* of a request; merged under the lock when a thread ends */
     struct tool_histogram receive_us;
     struct tool_histogram ack_us;
     struct tool_histogram whole_us; /* from the send to the receive */
+    struct tool_histogram
+        round_trip_us; /* from the send to the last ack of its batch */
     char first_error[400];
     pthread_t threads[LOAD_THREADS_MAX];
     unsigned thread_count;
@@ -73,8 +80,10 @@ int64_t load_now_us(void);
 bool load_start_producers(struct load *load, unsigned count);
 bool load_start_consumers(struct load *load, unsigned count);
 /* Each thread keeps `inflight` round trips going: send a batch, receive as many messages
- * from the same queue, ack them. */
-bool load_start_round_trips(struct load *load, unsigned count);
+ * from the same queue, ack them. The first call returns when all threads have connected.
+ * The second lets them run, and is needed after a failure of the first too. */
+bool load_connect_round_trips(struct load *load, unsigned count);
+void load_begin_round_trips(struct load *load);
 /* Wait for all threads; the flags must be set, or the limit be reached. */
 void load_join(struct load *load);
 

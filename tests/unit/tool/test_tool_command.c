@@ -126,6 +126,18 @@ static void wrong_usage_is_told(void **state)
     expect("worker q -- /dev/null", TOOL_USAGE, "'/dev/null' is not executable");
     expect("cluster add x", TOOL_USAGE, "'x' is not a node ID");
     expect("bench --scenario frob", TOOL_USAGE, "unknown scenario 'frob'");
+    expect("bench --scenario send --queues 2", TOOL_USAGE,
+           "need the scenario roundtrip");
+    expect("bench --scenario send --groups 2", TOOL_USAGE, "lifecycle or roundtrip");
+    expect("bench --queues 2 --producers 2", TOOL_USAGE, "uses --connections instead");
+    expect("bench --queues 2 --rate 5", TOOL_USAGE, "does not accept --rate");
+    expect("bench --queues 2 --window 6", TOOL_USAGE, "must be a multiple of 4");
+    expect("bench --queues 2 --window 2052", TOOL_USAGE, "at most 2048");
+    expect("bench --queues 2 --window 8 --inflight 2", TOOL_USAGE,
+           "either --window or");
+    expect("bench --window 8 --batch 9", TOOL_USAGE, "at least --batch");
+    expect("bench --window 8 --rate 9", TOOL_USAGE, "cannot be combined with --rate");
+    expect("bench --size 65536 --batch 17", TOOL_USAGE, "batch limit of 1 MiB");
     expect("stats --timeout 0", TOOL_USAGE, "--timeout must be");
     expect("stats --cluster host:port", TOOL_USAGE, "'host:port' is not HOST:PORT");
     expect("stats --cluster host:0", TOOL_USAGE, "'host:0' is not HOST:PORT");

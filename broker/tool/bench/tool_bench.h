@@ -1,0 +1,39 @@
+/* tool_bench.h: what the scenarios of `holdfast bench` share. */
+#ifndef HF_BROKER_TOOL_BENCH_H
+#define HF_BROKER_TOOL_BENCH_H
+
+#include "broker/tool/bench/tool_load.h"
+#include "broker/tool/bench/tool_scrape.h"
+
+#define NODES_MAX 16u
+
+struct bench {
+    struct tool *t;
+    const char *scenario;
+    int64_t producers, consumers, size, batch, inflight, duration_ms, count;
+    int64_t connections, queues; /* 0 outside roundtrip */
+    int64_t groups, window;      /* 0 = none */
+    uint64_t backlog;            /* messages sent before the measurement */
+    int64_t fill_us;             /* how long that took */
+    struct load load;
+    struct scrape nodes[NODES_MAX]; /* those of --http, before the load */
+};
+
+/* Writes a queue name that no other run uses. */
+void bench_name_queue(char *name, size_t size, const char *suffix);
+
+/* Reads the metrics of the nodes of --http. False: the error has been printed. */
+bool bench_look_at_nodes(struct bench *b, struct scrape *looks);
+
+/* Waits until the log is idle after a deletion, for about `limit_ms` at most. */
+void bench_await_sweep(struct hf_client *client, uint64_t limit_ms);
+
+/* Stops the load that has run since `began_us`, waits for the messages in flight and
+ * prints the result. Returns the exit code. */
+int bench_finish_lifecycle(struct bench *b, int64_t began_us);
+
+/* tool_roundtrip.c. Both return an exit code. */
+int roundtrip_read_flags(struct bench *b);
+int roundtrip_run(struct bench *b);
+
+#endif
