@@ -10,6 +10,7 @@
 #include "proto/tls.h"
 
 #include "proto/check.h"
+#include "proto/frame.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -31,6 +32,7 @@
 #define NAME_BYTES       96u
 #define RECORD_ALERT     21
 #define RECORD_HANDSHAKE 22
+#define RECORD_OVERHEAD  29u /* at most: header, nonce and tag */
 /* OpenSSL has no names for these reasons: an alert that came is this plus its number.
  */
 #define REASON_ALERT SSL_AD_REASON_OFFSET
@@ -507,6 +509,7 @@ static bool set_rules(SSL_CTX *ssl)
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                  SSL_OP_NO_TICKET | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_read_ahead(ssl, 0); /* see has_input */
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_max_cert_list(ssl, CERTS_BYTES);
     SSL_CTX_set_verify_depth(ssl, CHAIN_DEPTH);
@@ -706,30 +709,77 @@ void tls_feed(struct tls *t, const uint8_t *data, size_t len)
     t->in = slice_of(data, len);
 }
 
+/* SSL_get_error needs an empty error queue. Looking is much cheaper than clearing. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
+/* OpenSSL does not read ahead, so it holds at most one record. Asking it when there is no
+ * input would cost the allocation of a record buffer. */
+static bool has_input(const struct tls *t)
+{
+    return t->in.len > 0 || SSL_pending(t->ssl) > 0;
+}
+
+/* Decrypts from one record. Returns 0 if it is incomplete, or with t->status set. */
+static size_t read_record(struct tls *t, uint8_t *room, size_t capacity)
+{
+    size_t n = 0;
+    int rc = SSL_read_ex(t->ssl, room, capacity, &n);
+
+    if (t->key_updates > TLS_KEY_UPDATES) {
+        (void)fail(t, HF_E_PROTOCOL, "the peer updates its keys too often");
+        return 0;
+    }
+    if (rc != 1) {
+        (void)outcome(t, rc); /* stands in t->status */
+        return 0;
+    }
+    return n;
+}
+
 int tls_read(struct tls *t, uint8_t *room, size_t capacity, size_t *n)
 {
-    int rc;
+    size_t got;
 
     CHECK(capacity > 0);
 
     *n = 0;
-    if (t->status == HF_OK && !t->established) {
+    if (t->status != HF_OK || (t->established && !has_input(t))) {
+        return t->status;
+    }
+    if (!t->established) {
         handshake(t);
     }
     if (t->status != HF_OK || !t->established) {
         return t->status;
     }
-    ERR_clear_error();
-    rc = SSL_read_ex(t->ssl, room, capacity, n);
-    if (t->key_updates > TLS_KEY_UPDATES) {
-        *n = 0;
-        return fail(t, HF_E_PROTOCOL, "the peer updates its keys too often");
+    forget_errors();
+    do {
+        got = read_record(t, room + *n, capacity - *n);
+        *n += got;
+    } while (got > 0 && *n < capacity && has_input(t));
+    return *n > 0 ? HF_OK : t->status; /* the next call reports a failure behind the data */
+}
+
+int tls_read_frames(struct tls *t, struct frame_reader *reader)
+{
+    size_t n = 1;
+
+    while (n > 0 && t->status == HF_OK && has_input(t)) {
+        uint8_t *room;
+        size_t capacity;
+
+        if (frame_reader_reserve(reader, &room, &capacity) != HF_OK) {
+            return fail(t, HF_E_MEMORY_LOW, "out of memory");
+        }
+        (void)tls_read(t, room, capacity, &n); /* stands in t->status */
+        frame_reader_commit(reader, n);
     }
-    if (rc == 1) {
-        return HF_OK;
-    }
-    *n = 0;
-    return outcome(t, rc);
+    return t->status;
 }
 
 int tls_write(struct tls *t, const void *data, size_t len)
@@ -745,7 +795,9 @@ int tls_write(struct tls *t, const void *data, size_t len)
     if (len == 0) {
         return HF_OK;
     }
-    ERR_clear_error();
+    /* Grow once, not with every record. A failure shows in the write. */
+    (void)op_buffer_reserve(&t->out, len + (len / TLS_RECORD_BYTES + 1) * RECORD_OVERHEAD);
+    forget_errors();
     rc = SSL_write_ex(t->ssl, data, len, &n);
     if (rc == 1) {
         CHECK(n == len);

@@ -31,6 +31,12 @@
 #define TLS_HANDSHAKE_BYTES (64u << 10) /* fed before it is established, and one feed  \
                                          */
 #define TLS_WHY 256u
+/* Plaintext of a full record. Each write begins a new one. */
+#define TLS_RECORD_BYTES (16u << 10)
+/* Encrypt and send long output in pieces of this size: a piece is still in the CPU's cache when
+ * the kernel copies it, and the receiver decrypts it while the sender encrypts the next one.
+ * Its ciphertext fits into 256 KiB. */
+#define TLS_PIECE_BYTES (15u * TLS_RECORD_BYTES)
 /* Changes of keys that one end may ask for: each costs more than the bytes that ask. */
 #define TLS_KEY_UPDATES 1000u
 /* What OpenSSL takes for one connection, handshake over, nothing on the way: measured,
@@ -60,6 +66,7 @@ struct tls_options {
 struct tls_context;
 /* One end of one connection. */
 struct tls;
+struct frame_reader;
 
 /* Read the files. HF_E_INVALID_ARGUMENT: they cannot be used. HF_E_MEMORY_LOW. `why`:
  * which, why, and what to do. */
@@ -84,11 +91,14 @@ void tls_close(struct tls *t);
 
 /* Ciphertext, borrowed until tls_read has used it up. What was fed before is. */
 void tls_feed(struct tls *t, const uint8_t *data, size_t len);
-/* The next plaintext; *n = 0: all is used up. Also drives the handshake. After a
+/* As much plaintext as fits; *n = 0: all is used up. Also drives the handshake. After a
  * failure, always the same: HF_E_CLOSED: the other end has ended the stream in order.
  * HF_E_AUTH_FAILED: a certificate, of either end, is not accepted by the other.
  * HF_E_PROTOCOL: this is not TLS as we speak it. HF_E_MEMORY_LOW. tls_why says more. */
 int tls_read(struct tls *t, uint8_t *room, size_t capacity, size_t *n);
+/* Decrypt all that was fed into `reader`. Fails like tls_read; the data that came before the
+ * failure is in the reader. */
+int tls_read_frames(struct tls *t, struct frame_reader *reader);
 
 /* Only when established. All of it goes into tls_out. HF_E_MEMORY_LOW, HF_E_CLOSED: the
  * connection is over. */

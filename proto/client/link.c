@@ -17,7 +17,6 @@
 
 #define READS_MAX    4
 #define OUT_KEEP_MAX (1u << 20)
-#define SEAL_BYTES   (256u << 10) /* made ciphertext at once */
 #define CIPHER_BYTES (32u << 10)  /* of one read */
 
 void link_init(struct link *l)
@@ -247,14 +246,13 @@ static int seal(struct link *l, char *why, size_t size)
     size_t len = l->out.len - l->sent;
     int rc;
 
-    len = len < SEAL_BYTES ? len : SEAL_BYTES;
+    len = len < TLS_PIECE_BYTES ? len : TLS_PIECE_BYTES;
     rc = tls_write(l->tls, l->out.data + l->sent, len);
     if (rc != HF_OK) {
         snprintf(why, size, "%s", tls_why(l->tls));
         return HF_E_IO;
     }
     l->sent += len;
-    compact(&l->out, &l->sent);
     return HF_OK;
 }
 
@@ -268,6 +266,7 @@ static int flush_tls(struct link *l, char *why, size_t size)
             rc = send_some(l, tls_out(l->tls), &l->tls_sent, why, size);
         }
     }
+    compact(&l->out, &l->sent);
     return rc;
 }
 
@@ -296,30 +295,6 @@ static int finish_connecting(struct link *l, char *why, size_t size)
     return HF_OK;
 }
 
-/* What tls_feed was given becomes bytes of messages. */
-static int unseal(struct link *l, char *why, size_t size)
-{
-    size_t n;
-
-    do {
-        uint8_t *room;
-        size_t capacity;
-        int rc;
-
-        if (frame_reader_reserve(&l->in, &room, &capacity) != HF_OK) {
-            snprintf(why, size, "out of memory");
-            return HF_E_IO;
-        }
-        rc = tls_read(l->tls, room, capacity, &n);
-        frame_reader_commit(&l->in, n);
-        if (rc != HF_OK) {
-            snprintf(why, size, "%s", tls_why(l->tls));
-            return rc;
-        }
-    } while (n > 0);
-    return HF_OK;
-}
-
 /* One read of at most `capacity` bytes: how many, 0 = none now. */
 static int read_once(struct link *l, uint8_t *room, size_t capacity, size_t *bytes,
                      char *why, size_t size)
@@ -342,17 +317,37 @@ static int read_once(struct link *l, uint8_t *room, size_t capacity, size_t *byt
     return HF_OK;
 }
 
+/* Fills the reader's room as one plain read would, so that the room adapts in the same way and
+ * a poll brings as many responses. */
 static int read_tls(struct link *l, size_t *bytes, bool *more, char *why, size_t size)
 {
     uint8_t cipher[CIPHER_BYTES];
-    int rc = read_once(l, cipher, sizeof cipher, bytes, why, size);
+    uint8_t *room;
+    size_t capacity, got, n = 0, filled = 0;
+    int rc, status;
 
-    *more = *bytes == sizeof cipher;
-    if (rc != HF_OK || *bytes == 0) {
-        return rc;
+    if (frame_reader_reserve(&l->in, &room, &capacity) != HF_OK) {
+        snprintf(why, size, "out of memory");
+        return HF_E_IO;
     }
-    tls_feed(l->tls, cipher, *bytes);
-    return unseal(l, why, size);
+    do {
+        rc = read_once(l, cipher, sizeof cipher, &got, why, size);
+        *bytes += got;
+        *more = got == sizeof cipher;
+        if (got > 0) {
+            tls_feed(l->tls, cipher, got);
+            (void)tls_read(l->tls, room + filled, capacity - filled, &n); /* see below */
+            filled += n;
+        }
+    } while (*more && n > 0 && filled < capacity);
+    frame_reader_commit(&l->in, filled);
+
+    status = tls_read_frames(l->tls, &l->in); /* the data that did not fit, or a failure */
+    if (status != HF_OK) {
+        snprintf(why, size, "%s", tls_why(l->tls));
+        return status == HF_E_MEMORY_LOW ? HF_E_IO : status;
+    }
+    return rc;
 }
 
 static int read_plain(struct link *l, size_t *bytes, bool *more, char *why, size_t size)

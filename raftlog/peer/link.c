@@ -15,7 +15,6 @@
 #define PEER_BUFFER_KEEP_BYTES   (1u << 20)
 #define PEER_TRANSFER_TIMEOUT_MS 30000
 #define PEER_CIPHER_BYTES        (64u << 10) /* of one read */
-#define PEER_RECORD_BYTES        2048u /* header and payload in one record, up to here */
 
 struct peer_write {
     uv_write_t request;
@@ -224,23 +223,32 @@ static int link_put_cipher(struct peer_link *l)
     return link_put(l, NULL, 0, out.data, out.len);
 }
 
+/* Encrypt a frame and send it piece by piece. The header shares the first record with the start
+ * of the payload. */
 static int link_seal(struct peer_link *l, const uint8_t *header, size_t header_len,
                      const uint8_t *payload, size_t len)
 {
-    uint8_t record[PEER_RECORD_BYTES];
+    uint8_t record[TLS_RECORD_BYTES];
+    size_t at = len < sizeof record - header_len ? len : sizeof record - header_len;
+    size_t piece_max = TLS_PIECE_BYTES - sizeof record;
     int rc;
 
-    if (header_len + len <= sizeof record) {
-        if (header_len > 0) {
-            memcpy(record, header, header_len);
-        }
-        memcpy(record + header_len, payload, len);
-        return tls_write(l->tls, record, header_len + len);
+    if (header_len > 0) {
+        memcpy(record, header, header_len);
     }
-    /* At once what will be needed: a record adds some 30 bytes to 16 KiB. */
-    (void)op_buffer_reserve(tls_out(l->tls), len + len / 256 + PEER_RECORD_BYTES);
-    rc = tls_write(l->tls, header, header_len);
-    return rc == HF_OK ? tls_write(l->tls, payload, len) : rc;
+    memcpy(record + header_len, payload, at);
+    rc = tls_write(l->tls, record, header_len + at);
+    while (rc == HF_OK && at < len) {
+        size_t piece = len - at < piece_max ? len - at : piece_max;
+
+        rc = tls_write(l->tls, payload + at, piece);
+        at += piece;
+        piece_max = TLS_PIECE_BYTES;
+        if (rc == HF_OK && at < len) {
+            rc = link_put_cipher(l);
+        }
+    }
+    return rc;
 }
 
 /* A frame, or a message of the handshake; takes the payload. */

@@ -259,32 +259,13 @@ static void conn_write_rest(struct conn *c, size_t sent)
     c->writing = true;
 }
 
-/* Answers become ciphertext. */
-static void conn_seal(struct conn *c)
+/* Send the contents of `from`, unless a write is in progress. */
+static void conn_put(struct conn *c, struct op_buffer *from)
 {
-    if (c->out.len == 0 || !tls_established(c->tls)) {
-        return;
-    }
-    if (tls_write(c->tls, c->out.data, c->out.len) != HF_OK) {
-        c->broken = true;
-        conn_mark(c);
-    }
-    c->out.len = 0;
-    if (c->out.capacity > CONN_KEEP_BYTES) {
-        op_buffer_done(&c->out);
-    }
-}
-
-static void conn_send(struct conn *c)
-{
-    struct op_buffer *from = c->tls != NULL ? tls_out(c->tls) : &c->out;
     struct op_buffer swap = c->sending;
     uv_buf_t buf;
     int sent;
 
-    if (!c->writing && c->tls != NULL) {
-        conn_seal(c);
-    }
     if (c->writing || from->len == 0) {
         return;
     }
@@ -310,6 +291,36 @@ static void conn_send(struct conn *c)
     if (c->sending.capacity > CONN_KEEP_BYTES) {
         op_buffer_done(&c->sending);
     }
+}
+
+/* Encrypt the responses. All pieces but the last are sent at once, while the socket takes them. */
+static void conn_seal(struct conn *c)
+{
+    if (c->out.len == 0 || !tls_established(c->tls)) {
+        return;
+    }
+    for (size_t at = 0; at < c->out.len && !c->broken; at += TLS_PIECE_BYTES) {
+        size_t left = c->out.len - at;
+
+        if (tls_write(c->tls, c->out.data + at, left < TLS_PIECE_BYTES ? left : TLS_PIECE_BYTES) != HF_OK) {
+            c->broken = true;
+            conn_mark(c);
+        } else if (left > TLS_PIECE_BYTES) {
+            conn_put(c, tls_out(c->tls));
+        }
+    }
+    c->out.len = 0;
+    if (c->out.capacity > CONN_KEEP_BYTES) {
+        op_buffer_done(&c->out);
+    }
+}
+
+static void conn_send(struct conn *c)
+{
+    if (!c->writing && c->tls != NULL) {
+        conn_seal(c);
+    }
+    conn_put(c, c->tls != NULL ? tls_out(c->tls) : &c->out);
 }
 
 /* Half of the hard limit is there for answers that cannot be refused. */
@@ -510,21 +521,14 @@ static void conn_on_tls_failed(struct conn *c, int status)
 
 static void conn_on_cipher(struct conn *c, const uint8_t *data, size_t len)
 {
-    size_t n = 1;
-    int rc = HF_OK;
+    int rc;
 
     c->set->handshakes += conn_shakes_hands(c);
     tls_feed(c->tls, data, len);
-    while (rc == HF_OK && n > 0) {
-        uint8_t *room;
-        size_t capacity;
-
-        if (frame_reader_reserve(&c->reader, &room, &capacity) != HF_OK) {
-            conn_close(c, "out of memory");
-            return;
-        }
-        rc = tls_read(c->tls, room, capacity, &n);
-        frame_reader_commit(&c->reader, n);
+    rc = tls_read_frames(c->tls, &c->reader);
+    if (rc == HF_E_MEMORY_LOW) {
+        conn_close(c, "out of memory");
+        return;
     }
     c->session.private = c->session.private || tls_established(c->tls);
     if (c->session.tls_version == NULL && tls_established(c->tls)) {

@@ -205,6 +205,12 @@ static void encrypt_output(struct net_stream *s)
         fail(s);
     }
     op_buffer_done(&s->plaintext);
+    if (s->out.len == 0 && !s->out.failed && records->len > 0) {
+        struct op_buffer empty = s->out;
+
+        s->out = *records; /* saves a copy */
+        *records = empty;
+    }
     op_buffer_append(&s->out, records->data, records->len);
     op_buffer_done(records);
 }

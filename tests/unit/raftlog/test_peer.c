@@ -763,6 +763,34 @@ static void a_new_certificate_is_for_new_links(void **state)
     tls_context_close(fresh);
 }
 
+/* Frames around the sizes of a record and of a piece pass their checksum, and use as few
+ * records as possible. TLS 1.3 adds 22 bytes to each record. */
+static void a_frame_uses_full_records(void **state)
+{
+    enum { HEADER = 12, RECORD = TLS_RECORD_BYTES, PIECE = TLS_PIECE_BYTES };
+    static const size_t totals[] = {HEADER, 4096,      RECORD,    RECORD + 1,
+                                    PIECE,  PIECE + 1, 2 * PIECE, 20 * PIECE + 1};
+    struct fixture *f = *state;
+
+    (void)dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
+    wait_for(f, f->a.opened == 1 && f->b.opened == 1);
+    for (int i = 0; i < (int)(sizeof totals / sizeof *totals); i++) {
+        size_t len = totals[i] - HEADER;
+        uint8_t *data = malloc(len + 1);
+        uint64_t in, before, after;
+
+        for (size_t k = 0; k < len; k++) {
+            data[k] = (uint8_t)(k % 251);
+        }
+        peer_net_traffic(f->a.net, &in, &before);
+        assert_int_equal(peer_link_send(f->a.link, 7, data, len), HF_OK);
+        peer_net_traffic(f->a.net, &in, &after);
+        assert_int_equal(after - before, totals[i] + 22 * ((totals[i] + RECORD - 1) / RECORD));
+        wait_for(f, f->b.frames == i + 1);
+        assert_int_equal(f->b.len, len);
+    }
+}
+
 #define t(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -800,6 +828,7 @@ int main(void)
         t(another_authority_is_refused),
         t(plain_text_and_tls_do_not_meet),
         t(a_new_certificate_is_for_new_links),
+        t(a_frame_uses_full_records),
     };
     int failed = cmocka_run_group_tests_name("peer", tests, NULL, NULL);
 
