@@ -3,28 +3,83 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define BLOCK        APPENDER_BLOCK_BYTES
 #define GROWTH       APPENDER_GROWTH_BYTES
-#define BUFFER_BYTES (1u << 20)
+#define HUGE_BYTES   (2u << 20) /* the buffer: one huge page */
+#define BUFFER_BYTES (HUGE_BYTES - GROWTH)
 
 void appender_open(struct appender *a, int fd)
 {
+    *a = (struct appender){.fd = -1};
+    appender_reopen(a, fd);
+}
+
+void appender_reopen(struct appender *a, int fd)
+{
+    a->fd = fd;
+    a->end = 0;
     /* Without a size (-1) the file grows block by block. */
-    *a = (struct appender){.fd = fd, .size = (uint64_t)lseek(fd, 0, SEEK_END)};
+    a->size = (uint64_t)lseek(fd, 0, SEEK_END);
     (void)fcntl(fd, F_SETFL, O_DIRECT); /* refused: writes go through the cache */
+}
+
+bool appender_close_file(struct appender *a)
+{
+    int fd = a->fd;
+
+    a->fd = -1;
+    return fd < 0 || close(fd) == 0;
+}
+
+static void unmap(uint8_t *at, size_t len)
+{
+    if (at != NULL && len > 0) {
+        (void)munmap(at, len); /* a failure only wastes addresses */
+    }
 }
 
 bool appender_close(struct appender *a)
 {
-    int fd = a->fd;
+    unmap(a->blocks, HUGE_BYTES);
+    *a = (struct appender){.fd = a->fd};
+    return appender_close_file(a);
+}
 
-    free(a->blocks);
-    *a = (struct appender){.fd = -1};
-    return fd < 0 || close(fd) == 0;
+/* A disk takes a direct write as a list of the pieces that are contiguous in physical memory.
+ * From one huge page, a virtual disk writes up to twice as fast as from 512 small ones. The
+ * first large write asks for that page, so that a node with little load does not pay for it. */
+static bool have_buffer(struct appender *a, bool large)
+{
+    uint8_t *area;
+    uint8_t *blocks;
+    size_t before;
+
+    if (a->blocks != NULL && (a->huge || !large)) {
+        return true;
+    }
+    area = mmap(NULL, 2 * HUGE_BYTES, PROT_READ | PROT_WRITE,
+                MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (area == MAP_FAILED) {
+        return a->blocks != NULL;
+    }
+    before = -(uintptr_t)area % HUGE_BYTES;
+    blocks = area + before;
+    unmap(area, before);
+    unmap(blocks + HUGE_BYTES, HUGE_BYTES - before);
+    if (large) {
+        (void)madvise(blocks, HUGE_BYTES, MADV_HUGEPAGE); /* small pages work too */
+    }
+    if (a->blocks != NULL) {
+        memcpy(blocks, a->blocks, BLOCK);
+        unmap(a->blocks, HUGE_BYTES);
+    }
+    a->blocks = blocks;
+    a->huge = large;
+    return true;
 }
 
 /* After a failed call. EINVAL of a direct call says that nothing was done: the disk has larger
@@ -102,10 +157,8 @@ static bool write_piece(struct appender *a, const uint8_t *data, size_t len)
 bool appender_write(struct appender *a, const uint8_t *data, size_t len,
                     uint64_t offset)
 {
-    if (a->blocks == NULL) {
-        a->blocks = aligned_alloc(BLOCK, BUFFER_BYTES + GROWTH);
-    }
-    if (a->blocks == NULL || (offset != a->end && !move_to(a, offset))) {
+    if (!have_buffer(a, data != NULL && len >= APPENDER_LARGE_BYTES) ||
+        (offset != a->end && !move_to(a, offset))) {
         return false;
     }
     for (size_t at = 0; at < len;) {

@@ -25,12 +25,16 @@ struct appender {
     uint64_t end;    /* behind the last write */
     uint64_t size;   /* of the file */
     uint8_t *blocks; /* begins with the bytes of the block in which `end` lies */
+    bool huge;       /* a huge page was requested for `blocks` */
 };
 
 /* Takes fd, which is open for reading and writing. */
 void appender_open(struct appender *a, int fd);
 /* Accepts a closed one. False: errno tells. */
 bool appender_close(struct appender *a);
+/* The same two, but the buffer stays for the next file. */
+bool appender_close_file(struct appender *a);
+void appender_reopen(struct appender *a, int fd);
 
 /* Write and sync; data NULL writes zeros. Bytes before `offset` stay; the rest of the last
  * block becomes zeros. False: errno tells, and the appender can only be closed. */

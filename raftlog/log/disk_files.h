@@ -52,8 +52,8 @@ int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *fd);
 /* Write and sync. */
 int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
                      uint64_t offset);
-/* Nothing is written any more into a segment that ends here: zeros behind it, durably,
- * before the next one begins. */
+/* Nothing is written any more into a segment that ends here: zeros or nothing behind it,
+ * durably, before the next one begins. */
 int disk_files_end_segment(struct appender *segment);
 /* A step towards the first `bytes` of the file that the next segment takes over;
  * true: there are more. */

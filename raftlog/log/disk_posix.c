@@ -77,7 +77,7 @@ static int disk_select(struct disk_posix *d, uint32_t segment)
     d->segment = 0;
     if (d->appender.fd >= 0) {
         rc = disk_files_end_segment(&d->appender);
-        if (!appender_close(&d->appender) && rc == HF_OK) {
+        if (!appender_close_file(&d->appender) && rc == HF_OK) {
             rc = HF_E_IO;
         }
         if (rc != HF_OK) {
@@ -90,7 +90,7 @@ static int disk_select(struct disk_posix *d, uint32_t segment)
     }
     d->segment = segment;
     d->asked_bytes = d->writes = d->written_bytes = 0;
-    appender_open(&d->appender, fd);
+    appender_reopen(&d->appender, fd);
     return HF_OK;
 }
 

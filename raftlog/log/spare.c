@@ -12,6 +12,8 @@
 
 #define FILLING    "filling"
 #define NAME_BYTES 16u
+#define KEEP_BYTES (DISK_SEGMENT_BYTES / 8 * 7) /* a shorter file is not used again */
+#define ZERO_BYTES (DISK_SEGMENT_BYTES / 64)    /* a longer rest of a segment is cut off */
 
 void spare_init(struct spares *s, int log_fd)
 {
@@ -118,8 +120,7 @@ bool spare_keep(struct spares *s, const char *name)
 
     /* A file that grew with its records ends before the one that did not fit. */
     return fstatat(s->log_fd, name, &st, 0) == 0 && st.st_size <= DISK_SEGMENT_BYTES &&
-           st.st_size >= DISK_SEGMENT_BYTES / 8 * 7 &&
-           has_room(s) && find_name(s, false, spare) &&
+           st.st_size >= KEEP_BYTES && has_room(s) && find_name(s, false, spare) &&
            renameat(s->log_fd, name, s->log_fd, spare) == 0;
 }
 
@@ -159,7 +160,15 @@ bool spare_end(struct appender *segment)
     uint64_t end = segment->end;
     struct stat st;
 
-    return fstat(segment->fd, &st) == 0 &&
-           ((uint64_t)st.st_size <= end ||
-            appender_write(segment, NULL, (uint64_t)st.st_size - end, end));
+    if (fstat(segment->fd, &st) != 0) {
+        return false;
+    }
+    if ((uint64_t)st.st_size <= end) {
+        return true;
+    }
+    /* Large records leave a long rest, and its zeros would be written at each use. */
+    if ((uint64_t)st.st_size - end > ZERO_BYTES && end >= KEEP_BYTES) {
+        return ftruncate(segment->fd, (off_t)end) == 0 && fdatasync(segment->fd) == 0;
+    }
+    return appender_write(segment, NULL, (uint64_t)st.st_size - end, end);
 }

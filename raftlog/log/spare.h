@@ -9,7 +9,7 @@
  *
  * What a segment of before held stands behind the end of the newest one. It is never
  * taken for records, whose checksums cover their segment's number; behind the end of
- * all others there are zeros (spare_end). Numbers begin anew only in a folder that was
+ * all others there are zeros, or the file ends (spare_end). Numbers begin anew only in a folder that was
  * cleared, of its spare files, too; and only segments that this process made are used
  * again, which hold nothing of a later number.
  *
@@ -24,7 +24,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SPARE_FILES      12u /* what one cut of the log drops at the default options */
+#define SPARE_FILES      40u /* what one cut of the log may drop under a load of large bodies */
 #define SPARE_STEP_BYTES (256u << 10) /* of zeros: a sync of the log may wait behind them */
 #define SPARE_ROOM_BYTES (1ull << 30) /* free; with less, room is scarce */
 #define SPARE_UNLIMITED_BYTES (1ull << 50) /* free on a file system that reports no size */

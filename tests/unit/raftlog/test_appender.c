@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -16,10 +17,25 @@
 
 #define BLOCK      APPENDER_BLOCK_BYTES
 #define GROWTH     APPENDER_GROWTH_BYTES
-#define FILE_BYTES (5u << 20)
+#define HUGE_PAGE  (2u << 20)
+#define BUFFER     (HUGE_PAGE - GROWTH)
+#define FILE_BYTES (7u << 20)
 
 static enum { WELL, NEVER_DIRECT, SHORT, FULL } disk;
 static char path[512];
+static const void *written_from;
+static void *huge_page;
+static unsigned huge_requests;
+
+__attribute__((no_sanitize("address", "thread"))) int madvise(void *at, size_t len,
+                                                              int advice)
+{
+    if (advice == MADV_HUGEPAGE && len == HUGE_PAGE) {
+        huge_page = at;
+        huge_requests++;
+    }
+    return (int)syscall(SYS_madvise, at, len, advice);
+}
 
 ssize_t pwrite(int fd, const void *data, size_t len, off_t offset)
 {
@@ -28,6 +44,7 @@ ssize_t pwrite(int fd, const void *data, size_t len, off_t offset)
         errno = disk == FULL ? ENOSPC : EINVAL;
         return -1;
     }
+    written_from = data;
     return syscall(SYS_pwrite64, fd, data, disk == SHORT ? len / 3 + 1 : len, offset);
 }
 
@@ -58,8 +75,8 @@ static int open_file(void)
  * reader with a cache sees all of them and zeros behind; also over a close in between. */
 static void appended_bytes_are_read_back(void **state)
 {
-    static const size_t lengths[] = {1, BLOCK - 2, 1,   BLOCK, BLOCK + 1, 40, 1u << 20,
-                                     8, 3u << 20,  100, 100};
+    static const size_t lengths[] = {1, BLOCK - 2,  1,   BLOCK, BLOCK + 1, 40, BUFFER,
+                                     8, 2 * BUFFER, 100, 100};
     static const uint8_t zeros[GROWTH];
     static uint8_t written[FILE_BYTES];
     static uint8_t seen[FILE_BYTES];
@@ -120,15 +137,36 @@ static void failures_are_told(void **state)
     assert_true(appender_close(&a));
 }
 
+/* The page is requested by the first large write, and serves all later files. */
+static void large_writes_come_from_one_huge_page(void **state)
+{
+    static const uint8_t large[APPENDER_LARGE_BYTES];
+    struct appender a;
+
+    (void)state;
+    huge_requests = 0;
+    appender_open(&a, open_file());
+    assert_true(appender_write(&a, large, 100, 0));
+    assert_int_equal(huge_requests, 0);
+    for (int file = 0; file < 3; file++) {
+        assert_true(appender_write(&a, large, sizeof large, 100));
+        assert_int_equal(huge_requests, 1);
+        assert_ptr_equal(written_from, huge_page);
+        assert_int_equal((uintptr_t)huge_page % HUGE_PAGE, 0);
+        assert_true(appender_close_file(&a));
+        appender_reopen(&a, open_file());
+    }
+    assert_true(appender_close(&a));
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(appended_bytes_are_read_back),
-        T(a_disk_may_refuse_direct_writes),
-        T(a_short_write_is_completed),
-        T(failures_are_told),
+        T(appended_bytes_are_read_back),         T(a_disk_may_refuse_direct_writes),
+        T(a_short_write_is_completed),           T(failures_are_told),
+        T(large_writes_come_from_one_huge_page),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* test_disk_posix.c: the production disk, on a real folder. */
+#include "raftlog/log/appender.h"
 #include "raftlog/log/disk_posix.h"
 #include "tests/lib/folder.h"
 
@@ -369,6 +370,46 @@ static void large_writes_have_the_disk_alone(void **state)
     free(large);
 }
 
+/* A large record that does not fit leaves a long rest of the file: no zeros are written there. */
+static void a_long_rest_of_a_segment_is_cut_off(void **state)
+{
+    const uint64_t end = DISK_SEGMENT_BYTES / 16 * 15;
+    struct fixture *f = *state;
+    uint8_t *data;
+    size_t len;
+
+    assert_int_equal(write_at(f, 1, NEXT_IS_READY, "x"), HF_OK);
+    wait_for(f, 1, "spare-0");
+    assert_int_equal(write_at(f, 2, end - APPENDER_BLOCK_BYTES, "x"), HF_OK);
+    assert_int_equal(write_at(f, 3, 0, "x"), HF_OK);
+    assert_int_equal(f->disk.ops->segment_load(f->disk.ctx, 2, &data, &len), HF_OK);
+    assert_int_equal(len, end - APPENDER_BLOCK_BYTES + 1);
+    assert_int_equal(data[len - 1], 'x');
+    free(data);
+}
+
+/* All files of a cut of 512 MiB are used again. They are mostly holes here. */
+static void a_long_cut_loses_no_file(void **state)
+{
+    const uint32_t count = (512u << 20) / DISK_SEGMENT_BYTES;
+    struct fixture *f = *state;
+    char large[APPENDER_LARGE_BYTES + 1] = {0};
+    char text[1];
+
+    memset(large, 'x', APPENDER_LARGE_BYTES);
+    for (uint32_t segment = 1; segment <= count + 1; segment++) {
+        assert_int_equal(
+            write_at(f, segment, DISK_SEGMENT_BYTES - APPENDER_LARGE_BYTES, large), HF_OK);
+    }
+    f->disk.ops->segments_drop(f->disk.ctx, count + 1);
+    for (uint32_t segment = 1; segment <= count; segment++) {
+        while (inode_of(f, segment) != 0) {
+            assert_int_equal(read_at(f, count + 1, 0, text, 1), HF_OK);
+        }
+    }
+    assert_true(has(f, "spare-31"));
+}
+
 /* A dropped segment is used again; what it held never stands between two others. */
 static void a_dropped_segment_is_used_again(void **state)
 {
@@ -605,6 +646,8 @@ int main(void)
         t(old_segments_are_dropped),
         t(a_dropped_segment_is_used_again),
         t(large_writes_have_the_disk_alone),
+        t(a_long_rest_of_a_segment_is_cut_off),
+        t(a_long_cut_loses_no_file),
         t(a_segment_from_before_the_open_is_removed),
         t(a_full_disk_gets_its_room_back),
         t(a_written_segment_has_a_durable_name),
