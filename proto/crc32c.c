@@ -59,6 +59,44 @@ uint32_t crc32c_portable(uint32_t seed, const void *data, size_t len)
     return ~crc;
 }
 
+/* The product of two polynomials and x^33, modulo the polynomial of the checksum. */
+static uint32_t product_portable(uint32_t a, uint32_t b)
+{
+    uint64_t product = 0;
+    uint32_t rest = 0;
+
+    for (unsigned bit = 0; bit < 32; bit++) {
+        product ^= (b >> bit & 1) != 0 ? (uint64_t)a << bit : 0;
+    }
+    for (unsigned byte = 0; byte < 8; byte++) {
+        rest = table[(rest ^ product >> 8 * byte) & 0xff] ^ (rest >> 8);
+    }
+    return rest;
+}
+
+/* The part of a checksum that comes from its seed: the seed times x^(8 len). */
+static inline uint32_t moved(uint32_t seed, size_t len,
+                             uint32_t (*product)(uint32_t, uint32_t))
+{
+    uint32_t factor = 1; /* x^31, which moves past 8 bytes; squaring doubles the distance */
+
+    for (size_t i = 0; i < len % 8; i++) {
+        seed = table[seed & 0xff] ^ (seed >> 8);
+    }
+    for (size_t words = len / 8; words > 0; words /= 2) {
+        if (words % 2 == 1) {
+            seed = product(seed, factor);
+        }
+        factor = product(factor, factor);
+    }
+    return seed;
+}
+
+uint32_t crc32c_known_portable(uint32_t seed, size_t len, uint32_t sum)
+{
+    return moved(seed, len, product_portable) ^ sum;
+}
+
 #if defined(__x86_64__)
 
 #include <wmmintrin.h>
@@ -148,6 +186,20 @@ uint32_t crc32c(uint32_t seed, const void *data, size_t len)
     return crc32c_portable(seed, data, len);
 }
 
+__attribute__((target("sse4.2,pclmul"))) static uint32_t product_pclmul(uint32_t a,
+                                                                        uint32_t b)
+{
+    return (uint32_t)__builtin_ia32_crc32di(0, times(a, b));
+}
+
+static uint32_t combine(uint32_t seed, size_t len, uint32_t sum)
+{
+    if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul")) {
+        return moved(seed, len, product_pclmul) ^ sum;
+    }
+    return crc32c_known_portable(seed, len, sum);
+}
+
 #else
 
 uint32_t crc32c(uint32_t seed, const void *data, size_t len)
@@ -155,4 +207,15 @@ uint32_t crc32c(uint32_t seed, const void *data, size_t len)
     return crc32c_portable(seed, data, len);
 }
 
+static uint32_t combine(uint32_t seed, size_t len, uint32_t sum)
+{
+    return crc32c_known_portable(seed, len, sum);
+}
+
 #endif
+
+uint32_t crc32c_known(uint32_t seed, const void *data, size_t len, uint32_t sum)
+{
+    return sum != 0 && len >= CRC32C_KNOWN_BYTES ? combine(seed, len, sum)
+                                                 : crc32c(seed, data, len);
+}

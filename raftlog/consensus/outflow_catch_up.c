@@ -113,6 +113,7 @@ static bool send_cached(struct outflow *o, const struct outflow_view *v)
         }
         e->term = wal_term(v->wal, index);
         e->type = (uint8_t)wal_type(v->wal, index);
+        e->sum = wal_sum(v->wal, index);
         bytes += e->payload.len;
         count++;
     }
@@ -160,6 +161,7 @@ void outflow_send(struct outflow *o, const struct outflow_view *v, uint64_t firs
     for (uint32_t i = 0; i < count; i++) {
         entries[i].term = wal_term(v->wal, first + i);
         entries[i].type = (uint8_t)wal_type(v->wal, first + i);
+        entries[i].sum = wal_sum(v->wal, first + i);
         entries[i].payload = payloads[i];
     }
     (void)send_frame(o, v, entries, count); /* as above */

@@ -10,6 +10,7 @@
 
 #define RPC_VERSION  1u
 #define RPC_TERM_MAX (UINT64_MAX / 2)
+#define RPC_APPEND_BYTES 44u /* of the body, before its entries */
 
 /* ---- encoding ---- */
 
@@ -23,7 +24,7 @@ static size_t body_bytes(const struct rpc *m)
     case RPC_VOTE_RESULT:
         return 10;
     case RPC_APPEND:
-        len = 44;
+        len = RPC_APPEND_BYTES;
         for (uint32_t i = 0; i < m->append.count; i++) {
             len += RPC_ENTRY_BYTES + m->append.entries[i].payload.len;
         }
@@ -83,6 +84,33 @@ static void write_body(struct bytes_writer *w, const struct rpc *m)
     }
 }
 
+/* Payloads whose checksum is known are not read again for each follower. */
+static uint32_t checksum(const struct rpc *m, const uint8_t *frame, size_t total)
+{
+    uint32_t count = m->type == RPC_APPEND ? m->append.count : 0;
+    size_t at = RPC_HEADER_BYTES + RPC_APPEND_BYTES;
+    size_t summed = 8;
+    uint32_t crc = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct rpc_entry *e = &m->append.entries[i];
+
+        at += RPC_ENTRY_BYTES;
+        if (e->sum != 0) {
+            crc = crc32c(crc, frame + summed, at - summed);
+            crc = crc32c_known(crc, frame + at, e->payload.len, e->sum);
+            summed = at + e->payload.len;
+        }
+        at += e->payload.len;
+    }
+    return crc32c(crc, frame + summed, total - summed);
+}
+
+uint32_t rpc_frame_sum(const uint8_t *frame, size_t len)
+{
+    return crc32c_known(crc32c(0, frame, 8), frame + 8, len - 8, bytes_get_u32(frame + 4));
+}
+
 uint8_t *rpc_encode(const struct rpc *m, size_t *len)
 {
     size_t total = RPC_HEADER_BYTES + body_bytes(m);
@@ -101,7 +129,7 @@ uint8_t *rpc_encode(const struct rpc *m, size_t *len)
     write_body(&w, m);
     CHECK(!w.failed);
     CHECK(w.len == total);
-    bytes_put_u32(frame + 4, crc32c(0, frame + 8, total - 8));
+    bytes_put_u32(frame + 4, checksum(m, frame, total));
     *len = total;
     return frame;
 }
@@ -131,6 +159,7 @@ static void read_entry(struct bytes_reader *r, struct rpc_entry *e)
         len > RECORD_PAYLOAD_MAX) {
         r->failed = true;
     }
+    e->sum = 0;
     e->payload = slice_of(payload, len);
 }
 

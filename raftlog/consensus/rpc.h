@@ -50,6 +50,7 @@ enum rpc_type {
 struct rpc_entry {
     uint64_t term;
     uint8_t type; /* enum record_type */
+    uint32_t sum; /* crc32c of the payload; 0 = not known */
     struct slice payload;
 };
 
@@ -90,6 +91,8 @@ struct rpc {
 
 /* A malloc'd frame, or NULL: out of memory. */
 uint8_t *rpc_encode(const struct rpc *m, size_t *len);
+/* crc32c of a whole frame from rpc_encode, derived from the checksum that it holds. */
+uint32_t rpc_frame_sum(const uint8_t *frame, size_t len);
 
 /* Decode a whole frame. For an APPEND with entries, *entries is malloc'd (the caller
  * frees; NULL otherwise), and their payloads borrow from the frame. HF_E_PROTOCOL:

@@ -9,8 +9,8 @@
 #define RECORD_MAGIC   0x48465231u
 #define RECORD_VERSION 1u
 
-static uint32_t checksum(const uint8_t *data, uint32_t len, uint64_t log_id,
-                         uint64_t position)
+static uint32_t checksum(const uint8_t *data, uint32_t len, uint32_t sum,
+                         uint64_t log_id, uint64_t position)
 {
     uint8_t place[16];
     uint32_t crc;
@@ -18,7 +18,8 @@ static uint32_t checksum(const uint8_t *data, uint32_t len, uint64_t log_id,
     bytes_put_u64(place, log_id);
     bytes_put_u64(place + 8, position);
     crc = crc32c(0, place, sizeof place);
-    return crc32c(crc, data + 8, RECORD_HEADER_BYTES - 8 + (size_t)len);
+    crc = crc32c(crc, data + 8, RECORD_HEADER_BYTES - 8);
+    return crc32c_known(crc, data + RECORD_HEADER_BYTES, len, sum);
 }
 
 void record_encode(const struct record *r, uint64_t log_id, uint64_t position,
@@ -39,7 +40,7 @@ void record_encode(const struct record *r, uint64_t log_id, uint64_t position,
         memcpy(out + RECORD_HEADER_BYTES, r->payload, r->len);
     }
     memset(out + RECORD_HEADER_BYTES + r->len, 0, padding);
-    bytes_put_u32(out + 4, checksum(out, r->len, log_id, position));
+    bytes_put_u32(out + 4, checksum(out, r->len, r->sum, log_id, position));
 }
 
 /* Does the record say anything that this version never writes? */
@@ -83,6 +84,7 @@ bool record_claim(const uint8_t *data, size_t len, uint64_t position,
     out->durable = bytes_get_u64(data + 32);
     out->payload = data + RECORD_HEADER_BYTES;
     out->len = payload;
+    out->sum = 0;
     return true;
 }
 
@@ -90,7 +92,7 @@ bool record_decode(const uint8_t *data, size_t len, uint64_t log_id, uint64_t po
                    struct record *out)
 {
     return record_claim(data, len, position, out) &&
-           bytes_get_u32(data + 4) == checksum(data, out->len, log_id, position);
+           bytes_get_u32(data + 4) == checksum(data, out->len, 0, log_id, position);
 }
 
 bool record_decode_foreign(const uint8_t *data, size_t len, uint64_t position,

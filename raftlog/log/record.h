@@ -57,6 +57,7 @@ struct record {
     uint64_t durable;
     const uint8_t *payload;
     uint32_t len;
+    uint32_t sum; /* write: crc32c of the payload alone; 0 = not known */
     bool later; /* read: of a later version, only `durable` and `len` are known */
 };
 

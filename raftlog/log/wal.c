@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "proto/crc32c.h"
 #include "raftlog/log/scan.h"
 
 #include <inttypes.h>
@@ -16,9 +17,13 @@ struct entry {
     uint64_t position;
     uint64_t bytes_to; /* on disk, of this entry and all before it since the open */
     uint8_t *payload;  /* NULL: not in memory, or empty */
-    uint32_t len;
-    uint8_t type;
+    uint32_t sum;      /* see wal_sum */
+    uint32_t len : 24;
+    uint32_t type : 8;
 };
+
+#define ENTRY_LEN_MAX 0xffffffu
+_Static_assert(RECORD_PAYLOAD_MAX <= ENTRY_LEN_MAX, "a length has 24 bits");
 
 /* Records that go to disk in one write. */
 struct chunk {
@@ -110,6 +115,14 @@ uint32_t wal_len(const struct wal *w, uint64_t index)
 
     CHECK(e != NULL);
     return e->len;
+}
+
+uint32_t wal_sum(const struct wal *w, uint64_t index)
+{
+    const struct entry *e = entry_at(w, index);
+
+    CHECK(e != NULL);
+    return e->sum;
 }
 
 bool wal_payload(const struct wal *w, uint64_t index, struct slice *out)
@@ -213,7 +226,8 @@ static void entries_push(struct wal *w, const struct record *r, uint64_t positio
         .bytes_to =
             (before != NULL ? before->bytes_to : w->bytes_base) + record_bytes(r->len),
         .payload = payload,
-        .len = r->len,
+        .sum = r->sum,
+        .len = r->len & ENTRY_LEN_MAX,
         .type = r->type,
     };
     w->count++;
@@ -428,10 +442,12 @@ static uint8_t *chunk_room(struct wal *w, size_t len)
     bool fits = c != NULL && !(w->writing && c == w->chunks) &&
                 c->write.segment == w->end >> 32 &&
                 c->write.len + len <= WAL_WRITE_BYTES;
-    size_t capacity;
+    size_t capacity = 0;
     uint8_t *data;
 
     if (!fits) {
+        /* As large as the one before: growing by steps would copy the records again. */
+        capacity = c != NULL && c->capacity <= WAL_WRITE_BYTES ? c->capacity : 0;
         c = chunk_add(w);
         if (c == NULL) {
             return NULL;
@@ -439,7 +455,11 @@ static uint8_t *chunk_room(struct wal *w, size_t len)
         c->write.segment = (uint32_t)(w->end >> 32);
         c->write.offset = w->end & 0xffffffffu;
     }
-    capacity = c->capacity > 0 ? c->capacity : CHUNK_BYTES_MIN;
+    if (c->capacity > 0) {
+        capacity = c->capacity;
+    } else if (capacity == 0) {
+        capacity = CHUNK_BYTES_MIN;
+    }
     while (capacity < c->write.len + len) {
         capacity *= 2;
     }
@@ -492,6 +512,7 @@ int wal_append(struct wal *w, uint64_t index, uint64_t term, enum record_type ty
         .durable = w->durable,
         .payload = payload,
         .len = len,
+        .sum = len >= CRC32C_KNOWN_BYTES ? crc32c(0, payload, len) : 0,
     };
     size_t bytes = record_bytes(len);
     uint8_t *room = NULL;

@@ -81,6 +81,8 @@ uint64_t wal_stored(const struct wal *w);
 uint64_t wal_term(const struct wal *w, uint64_t index); /* 0: no such entry */
 enum record_type wal_type(const struct wal *w, uint64_t index);
 uint32_t wal_len(const struct wal *w, uint64_t index);
+/* crc32c of the payload as it was appended; 0 for a short one, or one from before the open. */
+uint32_t wal_sum(const struct wal *w, uint64_t index);
 /* The payload if it is in memory; borrowed until the next append, read or trim. */
 bool wal_payload(const struct wal *w, uint64_t index, struct slice *out);
 uint64_t wal_cached_bytes(const struct wal *w); /* of payloads in memory */

@@ -8,6 +8,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "raftlog/consensus/rpc.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -115,7 +116,8 @@ void welcome_send(struct raftlog *r, uint64_t raft_id, uint8_t *frame, size_t le
         free(frame); /* raft sends again */
         return;
     }
-    (void)peer_link_send(l, FRAME_RAFT, frame, len); /* likewise */
+    (void)peer_link_send_summed(l, FRAME_RAFT, frame, len,
+                                rpc_frame_sum(frame, len)); /* likewise */
 }
 
 /* ---- knocking ---- */

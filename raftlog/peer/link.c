@@ -269,7 +269,8 @@ static int link_write(struct peer_link *l, const uint8_t *header, size_t header_
     return link_put_cipher(l);
 }
 
-int peer_link_send(struct peer_link *l, uint32_t type, uint8_t *payload, size_t len)
+int peer_link_send_summed(struct peer_link *l, uint32_t type, uint8_t *payload, size_t len,
+                          uint32_t sum)
 {
     uint8_t header[FRAME_HEADER_BYTES];
 
@@ -281,8 +282,13 @@ int peer_link_send(struct peer_link *l, uint32_t type, uint8_t *payload, size_t 
     }
     bytes_put_u32(header, (uint32_t)len);
     bytes_put_u32(header + 4, type);
-    bytes_put_u32(header + 8, crc32c(0, payload, len));
+    bytes_put_u32(header + 8, sum);
     return link_write(l, header, sizeof header, payload, len);
+}
+
+int peer_link_send(struct peer_link *l, uint32_t type, uint8_t *payload, size_t len)
+{
+    return peer_link_send_summed(l, type, payload, len, crc32c(0, payload, len));
 }
 
 static bool link_send_raw(struct peer_link *l, const uint8_t *data, size_t len)

@@ -108,6 +108,9 @@ size_t peer_link_unsent(const struct peer_link *l);
 /* Queue a frame. *Takes* payload (malloc'd) in every case. HF_E_MEMORY_LOW or
  * HF_E_CLOSED: not queued. */
 int peer_link_send(struct peer_link *l, uint32_t type, uint8_t *payload, size_t len);
+/* The same for a payload whose crc32c is `sum`. */
+int peer_link_send_summed(struct peer_link *l, uint32_t type, uint8_t *payload, size_t len,
+                          uint32_t sum);
 /* Stop and go on reading: no frame comes in between. Resuming may bring one at once. */
 void peer_link_pause(struct peer_link *l);
 void peer_link_resume(struct peer_link *l);

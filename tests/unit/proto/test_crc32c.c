@@ -71,6 +71,30 @@ static void parts_chain(void **state)
     }
 }
 
+/* A known checksum stands in for its bytes, at each length near the threshold and for each
+ * bit of a long length. */
+static void known_sums_give_the_same(void **state)
+{
+    static uint8_t bytes[9u << 20];
+    uint32_t x = 1;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        x = x * 1664525u + 1013904223u;
+        bytes[i] = (uint8_t)(x >> 24);
+    }
+    for (size_t len = 0; len <= sizeof bytes; len = len < 2100 ? len + 1 : len * 3 / 2 + 1) {
+        uint32_t sum = crc32c(0, bytes, len);
+        uint32_t seed = x = x * 1664525u + 1013904223u;
+        uint32_t whole = crc32c(seed, bytes, len);
+
+        assert_int_equal(crc32c_known(seed, len < CRC32C_KNOWN_BYTES ? bytes : NULL, len, sum),
+                         whole);
+        assert_int_equal(crc32c_known(seed, bytes, len, 0), whole);
+        assert_int_equal(crc32c_known_portable(seed, len, sum), whole);
+    }
+}
+
 /* One changed bit changes the checksum, whichever it is. */
 static void every_bit_counts(void **state)
 {
@@ -92,6 +116,7 @@ int main(void)
         cmocka_unit_test(nothing_changes_nothing),
         cmocka_unit_test(instruction_and_table_agree),
         cmocka_unit_test(parts_chain),
+        cmocka_unit_test(known_sums_give_the_same),
         cmocka_unit_test(every_bit_counts),
     };
 

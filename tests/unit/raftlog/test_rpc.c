@@ -200,6 +200,37 @@ static void impossible_terms_are_refused(void **state)
     assert_int_equal(decode_append(5, 2, 3, UINT64_MAX), HF_E_PROTOCOL);
 }
 
+/* A payload with a known checksum is not read for it again, so the receiver notices a change
+ * in the sender's memory too. */
+static void known_checksums_of_payloads_are_used(void **state)
+{
+    static uint8_t bytes[3 * CRC32C_KNOWN_BYTES];
+    struct rpc_entry entries[4];
+    struct rpc m = {.type = RPC_APPEND, .term = 1, .append = {.count = 4, .entries = entries}};
+    struct rpc_entry *got;
+    struct rpc back;
+    uint8_t *frame;
+    size_t len;
+
+    (void)state;
+    memset(bytes, 'x', sizeof bytes);
+    for (uint32_t i = 0; i < 4; i++) {
+        struct slice part = slice_of(bytes, i == 1 ? 10 : sizeof bytes - i);
+
+        entries[i] = (struct rpc_entry){.term = 1, .type = RECORD_COMMAND, .payload = part};
+        entries[i].sum = i != 3 ? crc32c(0, part.data, part.len) : 0;
+    }
+    for (int changed = 0; changed <= 1; changed++) {
+        bytes[100] ^= (uint8_t)changed;
+        frame = rpc_encode(&m, &len);
+        assert_int_equal(rpc_frame_sum(frame, len) != crc32c(0, frame, len), changed);
+        assert_int_equal(rpc_decode(slice_of(frame, len), &back, &got),
+                         changed ? HF_E_PROTOCOL : HF_OK);
+        free(got);
+        free(frame);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -207,6 +238,7 @@ int main(void)
         cmocka_unit_test(damaged_frames_are_refused),
         cmocka_unit_test(hostile_frames_keep_the_rules),
         cmocka_unit_test(impossible_terms_are_refused),
+        cmocka_unit_test(known_checksums_of_payloads_are_used),
     };
 
     return cmocka_run_group_tests_name("rpc", tests, NULL, NULL);
