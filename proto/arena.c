@@ -147,11 +147,15 @@ void *arena_get(struct arena *a, size_t bytes)
 
 void *arena_copy(struct arena *a, const void *data, size_t bytes)
 {
-    void *p = arena_get(a, bytes);
+    uint8_t *p = arena_reserve(a, bytes);
 
-    if (p != NULL && bytes > 0) {
+    if (p == NULL) {
+        return NULL;
+    }
+    if (bytes > 0) {
         memcpy(p, data, bytes);
     }
+    memset(p + bytes, 0, rounded(bytes) - bytes);
     return p;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define BUFFER_FIRST_BYTES 256u
+#define BUFFER_LARGE_BYTES (64u << 10)
 
 void op_buffer_done(struct op_buffer *b)
 {
@@ -32,6 +33,11 @@ uint8_t *op_buffer_reserve(struct op_buffer *b, size_t bytes)
     }
     while (capacity - b->len < bytes) {
         capacity *= 2;
+    }
+    /* A large piece that doubling does not cover gets its own size, and a little for the
+     * fields behind it: a body of 1 MiB with a header should not occupy 2 MiB. */
+    if (bytes >= BUFFER_LARGE_BYTES && capacity > 2 * b->capacity) {
+        capacity = b->len + bytes + bytes / 16;
     }
     data = realloc(b->data, capacity);
     if (data == NULL) {

@@ -13,6 +13,8 @@
 /* So many reads in a row must be small before the room shrinks: one pause is no reason.
  */
 #define FRAME_SMALL_READS 8u
+/* What the buffer grows to for a full batch. */
+#define FRAME_BATCH_BYTES (2 * (LIMIT_BATCH_BYTES + FRAME_READ_MAX))
 
 void frame_reader_init(struct frame_reader *r, uint32_t limit_bytes)
 {
@@ -51,12 +53,13 @@ int frame_reader_reserve(struct frame_reader *r, uint8_t **room, size_t *capacit
     held = r->end;
 
     /* What is asked for depends on what has arrived, whatever length was announced. A
-     * buffer more than four times as large as needed is a left-over of a large message.
-     */
+     * buffer more than four times as large as needed is a left-over of a large message;
+     * but while reads are large, the next batch would only make it grow again. */
     needed = r->capacity;
     if (r->capacity - held < r->want) {
         needed = held + (held > r->want ? held : r->want);
-    } else if (r->capacity / 4 > held + r->want) {
+    } else if (r->capacity / 4 > held + r->want &&
+               (r->want < FRAME_READ_MAX || r->capacity > FRAME_BATCH_BYTES)) {
         needed = held + r->want;
     }
     if (needed != r->capacity) {

@@ -477,7 +477,7 @@ static int gather_parts(struct store *s, uint64_t id, struct arena *arena,
     if (total > LIMIT_FRAME_BYTES) {
         return HF_E_CORRUPT;
     }
-    bytes = arena_get(arena, total);
+    bytes = arena_reserve(arena, total);
     if (bytes == NULL) {
         return HF_E_MEMORY_LOW;
     }

@@ -214,6 +214,42 @@ static void memory_follows_what_arrived_and_comes_back(void **state)
     free(bytes);
 }
 
+/* A buffer that shrank after each full batch would copy the next one while it grows again. */
+static void full_batches_keep_their_room(void **state)
+{
+    static const uint8_t batch[LIMIT_BATCH_BYTES + 1000];
+    struct frame_reader r;
+    struct slice message;
+    size_t bytes = 0;
+
+    (void)state;
+    frame_reader_init(&r, LIMIT_FRAME_BYTES);
+    for (int i = 0; i < 20; i++) {
+        feed_length(&r, sizeof batch);
+        assert_true(i < 2 || frame_reader_bytes(&r) == bytes);
+        feed(&r, batch, sizeof batch, FRAME_READ_MAX);
+        assert_int_equal(frame_reader_next(&r, &message), HF_OK);
+        assert_int_equal(message.len, sizeof batch);
+        bytes = frame_reader_bytes(&r);
+    }
+    frame_reader_done(&r);
+}
+
+/* The buffer of a large message is about as large as the message. */
+static void a_large_message_does_not_double_its_buffer(void **state)
+{
+    static const uint8_t batch[LIMIT_BATCH_BYTES];
+    struct op_buffer out = {0};
+    size_t begin = frame_begin(&out);
+
+    (void)state;
+    op_buffer_append(&out, batch, sizeof batch);
+    op_buffer_append(&out, batch, 1000);
+    assert_int_equal(frame_end(&out, begin), HF_OK);
+    assert_in_range(out.capacity, out.len, out.len + out.len / 8);
+    op_buffer_done(&out);
+}
+
 /* The room for one read grows while reads fill it, so that a fast sender costs few
  * system calls. */
 static void full_reads_grow_the_room(void **state)
@@ -352,6 +388,8 @@ int main(void)
         cmocka_unit_test(the_limit_is_exact),
         cmocka_unit_test(an_announced_length_allocates_nothing),
         cmocka_unit_test(memory_follows_what_arrived_and_comes_back),
+        cmocka_unit_test(full_batches_keep_their_room),
+        cmocka_unit_test(a_large_message_does_not_double_its_buffer),
         cmocka_unit_test(full_reads_grow_the_room),
         cmocka_unit_test(trim_keeps_an_unfinished_message),
         cmocka_unit_test(unsendable_frames_are_taken_back),
