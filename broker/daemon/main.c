@@ -3,6 +3,7 @@
 #include "broker/daemon/config.h"
 #include "broker/daemon/crash.h"
 #include "broker/daemon/dev_ports.h"
+#include "broker/base/heap.h"
 #include "broker/base/log.h"
 #include "broker/daemon/offline.h"
 #include "broker/daemon/server.h"
@@ -73,5 +74,6 @@ int main(int argc, char **argv)
         return offline_rescue(&config);
     }
     crash_install();
+    heap_configure();
     return server_run(&config, argc, argv);
 }

@@ -22,6 +22,7 @@
 #include "broker/daemon/file_system.h"
 #include "broker/daemon/request/dispatch.h"
 #include "broker/daemon/leader/leader.h"
+#include "broker/base/heap.h"
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "proto/check.h"
@@ -60,6 +61,7 @@ struct server {
     struct dispatch *dispatch;
     struct admin *admin;
     struct conn_set conns;
+    struct heap heap;
     uint32_t conns_most; /* that leave it enough open files */
     struct certificates certificates;
     uint64_t expiry_told_ns;
@@ -489,6 +491,7 @@ static void server_on_sweep(uv_timer_t *timer)
 
     server_tell_manager(s);
     conn_set_sweep(&s->conns);
+    heap_sweep(&s->heap);
     if (uv_hrtime() - s->expiry_told_ns > SERVER_EXPIRY_NS) {
         server_tell_expiry(s);
     }

@@ -6,6 +6,7 @@
  * message, less the due time the cluster gave it, so that no clock of this machine
  * matters.
  */
+#include "broker/base/heap.h"
 #include "broker/tool/bench/tool_bench.h"
 
 #include "broker/tool/tool_commands.h"
@@ -893,6 +894,7 @@ int tool_bench(struct tool *t)
     if (b == NULL) {
         return tool_failed(t, "out of memory", "free some memory and try again");
     }
+    heap_configure(); /* the load may share its processors with the nodes */
     b->t = t;
     rc = read_flags(t, b);
     if (rc == TOOL_DONE && !bench_look_at_nodes(b, b->nodes)) {
