@@ -9,7 +9,9 @@
  * decoding the entry, limits, replies, checksums. Building entries is left out. Exits 1
  * when a ratio is below its bound, so that a slower schema is noticed. Figures compare,
  * they do not promise. */
+#include "proto/bytes.h"
 #include "proto/check.h"
+#include "raftlog/level.h"
 #include "raftlog/machine/machine.h"
 #include "tests/lib/rig.h"
 
@@ -22,6 +24,7 @@
 
 #define ENTRY_MESSAGES     85u /* three commands each: a commit holds 255 */
 #define CHECKPOINT_BYTES (32u << 20)
+#define CLIENTS          4u
 
 /* Of this thread: other work on the machine must not decide. */
 static double seconds(void)
@@ -96,6 +99,7 @@ struct bench {
     uint8_t receipts[ENTRY_MESSAGES][RECEIPT_BYTES];
     uint32_t receipt_count;
     uint32_t refused;
+    uint64_t attempts; /* ids given to receives so far; 0: receives have none */
 };
 
 static void bench_open(struct bench *b)
@@ -194,8 +198,14 @@ static void add_receive(struct bench *b, uint32_t queue)
 {
     struct op_request q = {.op = OP_RECEIVE};
     struct slice slice;
+    uint8_t attempt[16];
     char name[32];
 
+    if (b->attempts > 0) { /* as the C client numbers them */
+        bytes_put_u64(attempt, (b->attempts % CLIENTS << 48) + b->attempts / CLIENTS);
+        bytes_put_u64(attempt + 8, b->attempts++ * 0x9e3779b97f4a7c15ull);
+        q.receive.attempt = slice_of(attempt, sizeof attempt);
+    }
     (void)snprintf(name, sizeof name, "queue-%u", queue);
     slice = slice_text(name);
     q.receive.queues = &slice;
@@ -251,15 +261,55 @@ static int report(const char *name, double rate, double ratio, double bound,
     return ratio < bound;
 }
 
-/* Send, receive, ack over `queues` queues with a standing backlog. Messages per
- * second. */
+/* Send, receive and ack, with one command each, in queues drawn from the first `queues`.
+ * Messages per second. */
+static double lives(struct bench *b, uint32_t queues, uint32_t body_bytes,
+                    uint32_t messages, char *extra, size_t size)
+{
+    uint64_t random = 88172645463325252ull;
+    uint32_t chosen[ENTRY_MESSAGES];
+    uint64_t writes;
+    uint64_t filed;
+
+    must(machine_commit(b->rig.machine), "commit");
+    b->busy = 0;
+    b->longest = 0;
+    writes = machine_store_writes(b->rig.machine);
+    filed = machine_filed_writes(b->rig.machine);
+    for (uint32_t done = 0; done < messages; done += ENTRY_MESSAGES) {
+        b->rig.now_ms += 1;
+        b->receipt_count = 0;
+        for (uint32_t i = 0; i < ENTRY_MESSAGES; i++) {
+            chosen[i] = next_random(&random) % queues;
+            add_send(b, chosen[i], body_bytes, 0);
+        }
+        bench_apply(b);
+        for (uint32_t i = 0; i < ENTRY_MESSAGES; i++) {
+            add_receive(b, chosen[i]);
+        }
+        bench_apply(b);
+        CHECK(b->receipt_count == ENTRY_MESSAGES);
+        for (uint32_t i = 0; i < ENTRY_MESSAGES; i++) {
+            add_ack(b, chosen[i], b->receipts[i]);
+        }
+        bench_apply(b);
+    }
+    CHECK(b->refused == 0);
+    messages = (messages + ENTRY_MESSAGES - 1) / ENTRY_MESSAGES * ENTRY_MESSAGES;
+    (void)snprintf(
+        extra, size,
+        ", \"tree_writes\": %.2f, \"lmdb_writes\": %.2f, \"longest_apply_ms\": %.2f",
+        (double)(machine_store_writes(b->rig.machine) - writes) / messages,
+        (double)(machine_filed_writes(b->rig.machine) - filed) / messages,
+        b->longest * 1e3);
+    return messages / b->busy;
+}
+
+/* Over `queues` queues with a standing backlog. */
 static double lifecycle(uint32_t queues, uint32_t body_bytes, uint32_t backlog,
                         uint32_t messages, char *extra, size_t size)
 {
     static struct bench b;
-    uint64_t random = 88172645463325252ull;
-    uint32_t chosen[ENTRY_MESSAGES];
-    uint64_t writes;
     double rate;
 
     bench_open(&b);
@@ -268,36 +318,51 @@ static double lifecycle(uint32_t queues, uint32_t body_bytes, uint32_t backlog,
         rig_fresh(&b.rig);
     }
     fill(&b, queues, body_bytes, backlog);
-    must(machine_commit(b.rig.machine), "commit");
-    b.busy = 0;
-    b.longest = 0;
-    writes = machine_store_writes(b.rig.machine);
-    for (uint32_t done = 0; done < messages; done += ENTRY_MESSAGES) {
-        b.rig.now_ms += 1;
-        b.receipt_count = 0;
-        for (uint32_t i = 0; i < ENTRY_MESSAGES; i++) {
-            chosen[i] = next_random(&random) % queues;
-            add_send(&b, chosen[i], body_bytes, 0);
-        }
-        bench_apply(&b);
-        for (uint32_t i = 0; i < ENTRY_MESSAGES; i++) {
-            add_receive(&b, chosen[i]);
-        }
-        bench_apply(&b);
-        CHECK(b.receipt_count == ENTRY_MESSAGES);
-        for (uint32_t i = 0; i < ENTRY_MESSAGES; i++) {
-            add_ack(&b, chosen[i], b.receipts[i]);
-        }
-        bench_apply(&b);
-    }
-    CHECK(b.refused == 0);
-    messages = (messages + ENTRY_MESSAGES - 1) / ENTRY_MESSAGES * ENTRY_MESSAGES;
-    rate = messages / b.busy;
-    (void)snprintf(extra, size, ", \"tree_writes\": %.2f, \"longest_apply_ms\": %.2f",
-                   (double)(machine_store_writes(b.rig.machine) - writes) / messages,
-                   b.longest * 1e3);
+    rate = lives(&b, queues, body_bytes, messages, extra, size);
     bench_done(&b);
     return rate;
+}
+
+/* Over `queues` nearly empty queues, with an attempt id for each receive. Between them stand
+ * up to 100 idle queues with 100,000 ready and 10,000 scheduled messages in all. */
+static double nearly_empty(uint32_t queues, uint32_t messages, char *extra, size_t size)
+{
+    static struct bench b;
+    const uint32_t idle = queues < 100 ? queues : 100;
+    double rate;
+
+    bench_open(&b);
+    rig_level(&b.rig, LEVEL_HIGHEST);
+    b.attempts = 1;
+    for (uint32_t i = 0; i < queues; i++) {
+        bench_create(&b, i);
+        if (i % (queues / idle) == 0) {
+            bench_create(&b, queues + i / (queues / idle));
+        }
+        rig_fresh(&b.rig);
+    }
+    for (uint32_t i = 0; i < 110000; i++) {
+        add_send(&b, queues + i % idle, 100, i < 100000 ? 0 : 3600000);
+        if (i % 200 == 199) {
+            bench_apply(&b);
+        }
+    }
+    rate = lives(&b, queues, 100, messages, extra, size);
+    bench_done(&b);
+    return rate;
+}
+
+/* The ratios are to the rate with one queue. */
+static int run_queues(uint32_t messages)
+{
+    char extra[128];
+    double one = nearly_empty(1, messages, extra, sizeof extra);
+    int failed = report("queues_1", one, 1, 0, extra);
+    double rate = nearly_empty(1000, messages, extra, sizeof extra);
+
+    failed |= report("queues_1000", rate, rate / one, 0.50, extra);
+    rate = nearly_empty(20000, messages, extra, sizeof extra);
+    return failed | report("queues_20000", rate, rate / one, 0.30, extra);
 }
 
 static int run_lifecycle(const char *name, uint32_t queues, uint32_t body_bytes,
@@ -492,6 +557,9 @@ int main(int argc, char **argv)
     }
     if (only[0] == '\0' || strcmp(only, "lifecycle_1000_queues") == 0) {
         failed |= run_lifecycle("lifecycle_1000_queues", 1000, 100, messages, 0.015);
+    }
+    if (only[0] == '\0' || strcmp(only, "queues") == 0) {
+        failed |= run_queues(messages);
     }
     if (only[0] == '\0' || strcmp(only, "scheduled") == 0) {
         failed |= run_scheduled(1000000);
