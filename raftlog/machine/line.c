@@ -156,9 +156,8 @@ static struct spot first_from(const struct line *l, const struct line_part *part
     if (part->tag.data != NULL) {
         return tags_first(l->m, l->q->number, part->tag, part->heads, priority);
     }
-    if (store_seek(l->m->store, part->heads ? TREE_HEAD : TREE_READY,
-                   ready_key(from, l->q->number, priority, 0, 0), &key, &value) &&
-        bytes_get_u32(key.data) == l->q->number) {
+    if (store_seek_within(l->m->store, part->heads ? TREE_HEAD : TREE_READY,
+                          ready_key(from, l->q->number, priority, 0, 0), &key, &value)) {
         one.found = true;
         one.priority = bytes_get_u32(key.data + 4);
         one.at = bytes_get_i64(key.data + 8);

@@ -103,7 +103,7 @@ static void find_record(struct machine *m, const struct queue *q, struct slice s
     struct slice key;
     struct slice value;
     uint32_t ordinal = 0;
-    bool more = store_seek(m->store, TREE_ONCE, wanted, &key, &value);
+    bool more = store_seek_within(m->store, TREE_ONCE, wanted, &key, &value);
 
     while (more && key.len == ONCE_KEY_BYTES &&
            memcmp(key.data, once->key, KEY_PREFIX) == 0) {
@@ -118,7 +118,7 @@ static void find_record(struct machine *m, const struct queue *q, struct slice s
             return;
         }
         ordinal++;
-        more = store_next(m->store, TREE_ONCE, &key, &value);
+        more = store_next_within(m->store, TREE_ONCE, &key, &value);
     }
     bytes_put_u32(once->key + 12, ordinal);
 }

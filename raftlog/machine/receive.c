@@ -158,11 +158,10 @@ static void take_plain(struct taking *t, struct queue *q, uint64_t limit)
     uint8_t from[READY_KEY_BYTES];
     struct slice key;
     struct slice value;
-    bool more = store_seek(t->m->store, TREE_READY, ready_key(from, q->number, 0, 0, 0),
-                           &key, &value);
+    bool more = store_seek_within(t->m->store, TREE_READY,
+                                  ready_key(from, q->number, 0, 0, 0), &key, &value);
 
-    while (more && may_go_on(t) && t->count - begin < limit &&
-           bytes_get_u32(key.data) == q->number) {
+    while (more && may_go_on(t) && t->count - begin < limit) {
         uint32_t removed = t->removed;
 
         if (!take_here(t, q, key, value)) {
@@ -171,11 +170,11 @@ static void take_plain(struct taking *t, struct queue *q, uint64_t limit)
         /* One that expired may have gone to the line of another queue, and the cursor
          * with it. What was taken or removed is gone: begin again. */
         more = t->removed == removed
-                   ? store_next(t->m->store, TREE_READY, &key, &value)
-                   : store_seek(t->m->store, TREE_READY,
-                                ready_key(from, q->number, 0, 0, 0), &key, &value);
+                   ? store_next_within(t->m->store, TREE_READY, &key, &value)
+                   : store_seek_within(t->m->store, TREE_READY,
+                                       ready_key(from, q->number, 0, 0, 0), &key, &value);
     }
-    if (!more || bytes_get_u32(key.data) != q->number) {
+    if (!more) {
         store_expect(t->m->store, q->ready == 0); /* I1 */
     }
 }
@@ -212,8 +211,8 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     rate = group_rate_room(t->m, q, name);
     limit = rate < limit ? rate : limit;
     while (may_go_on(t) && t->count - begin < limit &&
-           store_seek(t->m->store, TREE_READY,
-                      grouped_key(from, q->number, g.number, 0, 0), &key, &value) &&
+           store_seek_within(t->m->store, TREE_READY,
+                             grouped_key(from, q->number, g.number, 0, 0), &key, &value) &&
            key.len == GROUPED_KEY_BYTES && memcmp(key.data, from, 12) == 0 &&
            group_room_covers(&room, key)) {
         uint32_t removed = t->removed;

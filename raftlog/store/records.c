@@ -28,6 +28,24 @@ static void key_keep(struct key_copy *copy, struct slice key)
     copy->len = key.len;
 }
 
+static bool same_prefix(struct slice a, struct slice b)
+{
+    return a.len >= STORE_PREFIX_BYTES && b.len >= STORE_PREFIX_BYTES &&
+           memcmp(a.data, b.data, STORE_PREFIX_BYTES) == 0;
+}
+
+/* Does the key begin with the number of a queue? Only for these is prefixes.h worth its cost. */
+static bool has_queue_prefix(enum store_tree tree, struct slice key)
+{
+    static const bool by_queue[STORE_TREES] = {
+        [TREE_READY] = true, [TREE_DUE] = true,       [TREE_PARKED] = true,
+        [TREE_KEY] = true,   [TREE_ONCE] = true,      [TREE_GROUP] = true,
+        [TREE_HEAD] = true,  [TREE_HELD] = true,      [TREE_TAGGED] = true,
+        [TREE_AGE] = true,   [TREE_GROUP_RATE] = true};
+
+    return by_queue[tree] && key.len >= STORE_PREFIX_BYTES;
+}
+
 /* ---- filed records ---- */
 
 /* LMDB's cursor has moved. A key out of order is damage: a walk might never end. */
@@ -76,6 +94,32 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     return a->found && key_order(from, a->key) == 0;
 }
 
+/* Apart from is_vacant, so that its usual way stays short. */
+__attribute__((noinline)) static bool ask_vacant(struct store *s, enum store_tree tree,
+                                                 struct slice key)
+{
+    struct tree_records *t = &s->trees[tree];
+    bool vacant;
+
+    (void)ask_filed(s, tree, slice_of(key.data, STORE_PREFIX_BYTES));
+    vacant = !t->filed.found || !same_prefix(t->filed.key, key);
+    prefixes_set(&t->prefixes, bytes_get_u32(key.data),
+                 vacant ? PREFIX_VACANT : PREFIX_OCCUPIED);
+    return vacant;
+}
+
+/* True: no filed record has the prefix of this key. It may move the tree's answer. */
+static inline bool is_vacant(struct store *s, enum store_tree tree, struct slice key)
+{
+    enum prefix_state state;
+
+    if (!has_queue_prefix(tree, key)) {
+        return false;
+    }
+    state = prefixes_get(&s->trees[tree].prefixes, bytes_get_u32(key.data));
+    return state == PREFIX_UNKNOWN ? ask_vacant(s, tree, key) : state == PREFIX_VACANT;
+}
+
 static void note_change(struct store *s, enum store_tree tree, struct slice key,
                         size_t value_bytes)
 {
@@ -100,6 +144,8 @@ static void drop_filed(struct store *s, enum store_tree tree)
     void *place = read_ahead_wants_place(ahead, a->key.len + a->value.len)
                       ? filed_place(s, tree, a->key)
                       : NULL;
+    bool by_queue = has_queue_prefix(tree, a->key);
+    uint32_t prefix = by_queue ? bytes_get_u32(a->key.data) : 0;
 
     if (place != NULL) {
         read_ahead_from(ahead, place);
@@ -107,6 +153,11 @@ static void drop_filed(struct store *s, enum store_tree tree)
     note_change(s, tree, a->key, 0);
     filed_drop(s, tree);
     take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
+    if (by_queue && !(a->found && has_queue_prefix(tree, a->key) &&
+                      bytes_get_u32(a->key.data) == prefix)) {
+        prefixes_set(&s->trees[tree].prefixes, prefix,
+                     PREFIX_UNKNOWN); /* it may be vacant */
+    }
 }
 
 /* A value without data is room that the caller fills. */
@@ -123,6 +174,10 @@ static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice ke
 {
     s->trees[tree].filed.known = false;
     gaps_forget(&s->trees[tree].gaps);
+    if (has_queue_prefix(tree, key)) {
+        prefixes_set(&s->trees[tree].prefixes, bytes_get_u32(key.data),
+                     PREFIX_OCCUPIED);
+    }
     note_change(s, tree, key, value.len);
     return fill(filed_put(s, tree, key, value.len, append), value);
 }
@@ -184,7 +239,7 @@ static enum where find(struct store *s, enum store_tree tree, struct slice key,
         *value = young_value(r);
         return YOUNG;
     }
-    if (gaps_have(&t->gaps, key)) {
+    if (is_vacant(s, tree, key) || gaps_have(&t->gaps, key)) {
         return NOWHERE;
     }
     if (ask_filed(s, tree, key)) {
@@ -287,37 +342,53 @@ bool store_delete(struct store *s, enum store_tree tree, struct slice key)
 
 /* ---- by cursor ---- */
 
-/* Put the cursor on the first record at `from` or behind it; `behind`: not at it. */
+enum move {
+    MOVE_BEHIND = 1, /* not to a record at `from` */
+    MOVE_WITHIN = 2  /* only to a record with the prefix of `from` */
+};
+
+/* Must LMDB be asked, if `r` is the first young record that the move could go to? */
+static bool may_be_filed(struct store *s, enum store_tree tree, struct slice from,
+                         unsigned move, const struct young_record *r)
+{
+    bool stays =
+        (move & MOVE_WITHIN) != 0 || (r != NULL && same_prefix(young_key(r), from));
+
+    return !stays || !is_vacant(s, tree, from);
+}
+
+/* Put the cursor on the first record at `from` or behind it. */
 static bool move_cursor(struct store *s, enum store_tree tree, struct slice from,
-                        bool behind, struct slice *key, struct slice *value)
+                        unsigned move, struct slice *key, struct slice *value)
 {
     struct tree_records *t = &s->trees[tree];
     const struct young_record *r;
+    bool filed = false;
     bool exact;
 
     if (s->status != HF_OK) {
         return false;
     }
     r = young_seek(&t->young, from, &exact);
-    if (exact && behind) {
+    if (exact && (move & MOVE_BEHIND) != 0) {
         r = young_next(&t->young);
         exact = false;
     }
-    if (!exact && ask_filed(s, tree, from) && behind) {
-        pass_filed(s, tree);
+    if (!exact && may_be_filed(s, tree, from, move, r)) {
+        if (ask_filed(s, tree, from) && (move & MOVE_BEHIND) != 0) {
+            pass_filed(s, tree);
+        }
+        filed =
+            t->filed.found && (r == NULL || key_order(t->filed.key, young_key(r)) < 0);
     }
-    if (s->status != HF_OK || (r == NULL && !t->filed.found)) {
+    if (s->status != HF_OK || (r == NULL && !filed) ||
+        ((move & MOVE_WITHIN) != 0 &&
+         !same_prefix(filed ? t->filed.key : young_key(r), from))) {
         t->cursor.len = 0;
         return false;
     }
-    if (r != NULL &&
-        (exact || !t->filed.found || key_order(young_key(r), t->filed.key) < 0)) {
-        *key = young_key(r);
-        *value = young_value(r);
-    } else {
-        *key = t->filed.key;
-        *value = t->filed.value;
-    }
+    *key = filed ? t->filed.key : young_key(r);
+    *value = filed ? t->filed.value : young_value(r);
     key_keep(&t->cursor, *key);
     return true;
 }
@@ -325,7 +396,7 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
 bool store_seek(struct store *s, enum store_tree tree, struct slice from,
                 struct slice *key, struct slice *value)
 {
-    return move_cursor(s, tree, from, false, key, value);
+    return move_cursor(s, tree, from, 0, key, value);
 }
 
 bool store_next(struct store *s, enum store_tree tree, struct slice *key,
@@ -333,7 +404,22 @@ bool store_next(struct store *s, enum store_tree tree, struct slice *key,
 {
     struct slice from = key_of(&s->trees[tree].cursor);
 
-    return from.len > 0 && move_cursor(s, tree, from, true, key, value);
+    return from.len > 0 && move_cursor(s, tree, from, MOVE_BEHIND, key, value);
+}
+
+bool store_seek_within(struct store *s, enum store_tree tree, struct slice from,
+                       struct slice *key, struct slice *value)
+{
+    return move_cursor(s, tree, from, MOVE_WITHIN, key, value);
+}
+
+bool store_next_within(struct store *s, enum store_tree tree, struct slice *key,
+                       struct slice *value)
+{
+    struct slice from = key_of(&s->trees[tree].cursor);
+
+    return from.len > 0 &&
+           move_cursor(s, tree, from, MOVE_BEHIND | MOVE_WITHIN, key, value);
 }
 
 bool store_here(struct store *s, enum store_tree tree, struct slice *key,

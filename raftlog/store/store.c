@@ -464,6 +464,7 @@ void store_close(struct store *s)
     }
     for (int i = 0; i < STORE_TREES; i++) {
         young_done(&s->trees[i].young);
+        prefixes_done(&s->trees[i].prefixes);
     }
     undo_done(&s->undo);
     free(s);
@@ -602,6 +603,7 @@ bool filed_seek(struct store *s, enum store_tree tree, struct slice from,
 {
     MDB_val k = val_of(from);
 
+    s->filed_seeks_total++;
     return cursor_ready(s, tree) && cursor_go(s, tree, &k, MDB_SET_RANGE, key, value) &&
            (!is_sentinel(tree, *key, *value) ||
             cursor_go(s, tree, &k, MDB_NEXT, key, value));
@@ -720,6 +722,11 @@ int filed_commit(struct store *s)
 uint64_t store_filed_writes_total(const struct store *s)
 {
     return s->filed_writes_total;
+}
+
+uint64_t store_filed_seeks_total(const struct store *s)
+{
+    return s->filed_seeks_total;
 }
 
 uint64_t store_writes_total(const struct store *s)

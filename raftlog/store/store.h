@@ -163,6 +163,13 @@ bool store_seek(struct store *s, enum store_tree tree, struct slice from,
                 struct slice *key, struct slice *value);
 bool store_next(struct store *s, enum store_tree tree, struct slice *key,
                 struct slice *value);
+/* The same, but they end at a key whose first STORE_PREFIX_BYTES differ from those of `from`, or
+ * of the cursor. Where these are the number of a queue, that mostly saves a search in LMDB. */
+#define STORE_PREFIX_BYTES 4u
+bool store_seek_within(struct store *s, enum store_tree tree, struct slice from,
+                       struct slice *key, struct slice *value);
+bool store_next_within(struct store *s, enum store_tree tree, struct slice *key,
+                       struct slice *value);
 /* The record the cursor stands on. */
 bool store_here(struct store *s, enum store_tree tree, struct slice *key,
                 struct slice *value);
@@ -192,6 +199,8 @@ int store_commit(struct store *s);
 /* Records put or deleted since the open; and those puts and deletes that LMDB had to do. */
 uint64_t store_writes_total(const struct store *s);
 uint64_t store_filed_writes_total(const struct store *s);
+/* Searches for a key that LMDB had to do since the open, without those of its puts. */
+uint64_t store_filed_seeks_total(const struct store *s);
 
 /* Pages in use x page size, and the records that have no page yet.
  * Free pages are counted when the file fills more than half

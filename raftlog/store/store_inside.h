@@ -3,6 +3,7 @@
 #define HF_RAFTLOG_STORE_INSIDE_H
 
 #include "raftlog/store/gaps.h"
+#include "raftlog/store/prefixes.h"
 #include "raftlog/store/read_ahead.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/store/store.h"
@@ -28,6 +29,7 @@ struct filed_answer {
 
 struct tree_records {
     struct young young;
+    struct prefixes prefixes;
     struct filed_answer filed;
     struct gaps gaps;
     struct key_copy cursor; /* the key of store_seek and store_next; len 0: the end */
@@ -67,6 +69,7 @@ struct store {
     uint64_t map_bytes;
     uint64_t writes_total;
     uint64_t filed_writes_total;
+    uint64_t filed_seeks_total;
     uint64_t txn_writes;          /* records that txn has put or deleted */
     uint64_t txn_bytes;           /* of those that it has put */
     uint64_t young_bytes;         /* of all trees */

@@ -122,9 +122,9 @@ static void jump(struct young *y, uint32_t leaf, uint32_t slot)
     arrive(y);
 }
 
-static struct slice last_key(const struct young_leaf *leaf)
+static const struct young_record *last_record(const struct young_leaf *leaf)
 {
-    return young_key(leaf->records[leaf->count - 1]);
+    return leaf->records[leaf->count - 1];
 }
 
 /* The record at the position compared with `key`; the end is above every key. */
@@ -135,37 +135,39 @@ static inline int order_here(const struct young *y, struct slice key)
     return r != NULL ? key_order(young_key(r), key) : 1;
 }
 
+/* key_order(key of r, from) < 0, where `head` is the first word of `from` if it has one. Keys of
+ * different queues differ there, and then no branch depends on which is the lower one. */
+static inline uint32_t is_below(const struct young_record *r, struct slice from,
+                                uint64_t head)
+{
+    if (r->key_len >= 8 && from.len >= 8 && bytes_get_u64(r->bytes) != head) {
+        return bytes_get_u64(r->bytes) < head;
+    }
+    return key_order(young_key(r), from) < 0;
+}
+
+/* With many queues in use, keys come in no order. The searches halve by arithmetic, because the
+ * processor would mispredict every second branch. */
 static void search(struct young *y, struct slice from)
 {
-    uint32_t low = 0;
-    uint32_t high = y->leaf_count - 1;
-    const struct young_leaf *leaf = y->leaves[high];
+    const uint64_t head = from.len >= 8 ? bytes_get_u64(from.data) : 0;
+    const struct young_leaf *leaf = y->leaves[y->leaf_count - 1];
+    uint32_t at = 0;
+    uint32_t slot = 0;
 
-    if (key_order(last_key(leaf), from) < 0) { /* where most new records go */
-        jump(y, high, leaf->count);
+    if (is_below(last_record(leaf), from, head)) { /* where most new records go */
+        jump(y, y->leaf_count - 1, leaf->count);
         return;
     }
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-
-        if (key_order(last_key(y->leaves[middle]), from) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    for (uint32_t count = y->leaf_count; count > 1; count -= count / 2) {
+        at += count / 2 &
+              -is_below(last_record(y->leaves[at + count / 2 - 1]), from, head);
     }
-    y->leaf = low;
-    leaf = y->leaves[low];
-    for (low = 0, high = leaf->count; low < high;) {
-        uint32_t middle = (low + high) / 2;
-
-        if (key_order(young_key(leaf->records[middle]), from) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    leaf = y->leaves[at];
+    for (uint32_t count = leaf->count; count > 1; count -= count / 2) {
+        slot += count / 2 & -is_below(leaf->records[slot + count / 2 - 1], from, head);
     }
-    jump(y, y->leaf, low);
+    jump(y, at, slot);
 }
 
 /* Is the place of `from` at the position or one step on? `order` is order_here then. */

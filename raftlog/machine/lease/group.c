@@ -146,9 +146,9 @@ static bool next_held(struct machine *m, const struct queue *q, const struct gro
     struct slice key;
     struct slice value;
 
-    if (!store_seek(m->store, TREE_HELD,
-                    held_key(from, q->number, g->number, *position_ms, after + 1), &key,
-                    &value) ||
+    if (!store_seek_within(m->store, TREE_HELD,
+                           held_key(from, q->number, g->number, *position_ms, after + 1),
+                           &key, &value) ||
         memcmp(key.data, from, 12) != 0 || value.len != 16) {
         return false;
     }

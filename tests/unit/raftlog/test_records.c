@@ -122,17 +122,41 @@ static void walk(struct shelf *s, uint32_t n, uint32_t count, uint32_t drops)
     assert_true(count == 0 || !more);
 }
 
+/* Walk from n on among the eight keys that share its prefix, and drop some. */
+static void walk_within(struct shelf *s, uint32_t n)
+{
+    const uint32_t end = n / 8 * 8 + 8;
+    struct slice key;
+    struct slice value;
+    bool more = store_seek_within(s->store, TREE, key_of(n), &key, &value);
+
+    for (; n < end; n++) {
+        if (s->model[n] == 0) {
+            continue;
+        }
+        assert_true(more);
+        assert_true(slice_equal(key, key_of(n)));
+        assert_true(slice_equal(value, value_of(s->model[n])));
+        if (draw(s, 2) == 0) {
+            store_drop(s->store, TREE);
+            s->model[n] = 0;
+        }
+        more = store_next_within(s->store, TREE, &key, &value);
+    }
+    assert_false(more);
+}
+
 static void run(struct shelf *s)
 {
-    static void (*const actions[])(struct shelf *, uint32_t) = {put, put, put, get,
-                                                                erase};
+    static void (*const actions[])(struct shelf *, uint32_t) = {
+        put, put, put, put, get, erase, walk_within};
     static const uint32_t strides[] = {1, 1, KEYS - 1, 7919, 0};
-    uint32_t action = draw(s, 7);
+    uint32_t action = draw(s, 9);
     uint32_t stride = strides[draw(s, 5)];
     uint32_t n = draw(s, 10) == 0 ? KEYS - 1 - draw(s, 200) : draw(s, KEYS);
     uint32_t count = draw(s, 800);
 
-    if (action >= 5) {
+    if (action >= 7) {
         walk(s, n, count, draw(s, 3) * 4);
         return;
     }
@@ -315,6 +339,29 @@ static void a_gap_ends_when_a_record_is_filed(void **state)
     walk(s, 0, KEYS, 0);
 }
 
+/* Prefixes that share a place in the store's memory of vacant prefixes are told apart. */
+static void a_vacant_prefix_hides_no_other(void **state)
+{
+    static const uint32_t prefixes[] = {5, 5 + (1U << 17), 5 + (1U << 18),
+                                        5 + (1U << 16) + (1U << 31)};
+    const uint32_t count = sizeof prefixes / sizeof prefixes[0];
+    struct shelf *s = *state;
+    uint8_t key[8] = {0};
+    struct slice value;
+
+    for (uint32_t filed = 0; filed < count; filed++) {
+        bytes_put_u32(key, prefixes[filed]);
+        store_put(s->store, TREE, slice_of(key, sizeof key), slice_text("x"));
+        assert_int_equal(store_commit(s->store), HF_OK);
+        for (uint32_t i = 0; i < 2 * count; i++) {
+            bytes_put_u32(key, prefixes[i % count]);
+            assert_int_equal(
+                store_get(s->store, TREE, slice_of(key, sizeof key), &value),
+                i % count <= filed);
+        }
+    }
+}
+
 /* Steps of about STORE_SHED_BYTES leave the commit one such step, and lose nothing. */
 static void a_commit_is_prepared_in_steps(void **state)
 {
@@ -394,6 +441,7 @@ int main(void)
         T(a_busy_record_becomes_young_again),
         T(a_commit_is_prepared_in_steps),
         T(a_gap_ends_when_a_record_is_filed),
+        T(a_vacant_prefix_hides_no_other),
         T(a_compaction_changes_no_answer),
         T(a_compaction_leaves_the_free_pages_out),
         T(a_failed_compaction_leaves_the_store_alone),
