@@ -55,6 +55,7 @@
  *      the commands FAILED_RETRY and FAILED_DELETE; the error of a failure keeps 2 KiB of both its ends
  *      a topic holds messages (holding.h): a publish with `route_when_due`; the commands TOPIC_PREPARE,
  *      TOPIC_DECIDE, TOPIC_CHECK, TOPIC_MODIFY and TOPIC_SET
+ *      the record of a receive's attempt has a serial number in its key (attempt.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -40,7 +40,7 @@ static const struct {
     [TREE_MOVED] = {8, 8, 28, 28},
     [TREE_SESSION] = {SESSION_ID_BYTES, SESSION_ID_BYTES, 48, 48},
     [TREE_SENT] = {16, 16, 10, ANY},
-    [TREE_ATTEMPT] = {24, 24, 10, ANY},
+    [TREE_ATTEMPT] = {ATTEMPT_KEY_BYTES, ATTEMPT_NUMBERED_KEY_BYTES, 10, ANY},
     [TREE_GONE] = {13, 13, 5, 32},
     [TREE_DEAD] = {12, 12, 28, ANY},
     [TREE_KEY] = {4 + 1 + 8, 4 + 1 + LIMIT_KEY + 8, 1, 1},
@@ -134,6 +134,16 @@ static bool is_pair(struct slice key, uint32_t tail)
                       : zero + 1 < key.data + key.len);
 }
 
+static bool attempt_key_is_sound(struct slice key)
+{
+    uint32_t word = bytes_get_u32(key.data + 4);
+
+    return word < ATTEMPT_NUMBERED
+               ? key.len == ATTEMPT_KEY_BYTES
+               : key.len == ATTEMPT_NUMBERED_KEY_BYTES && word > ATTEMPT_NUMBERED &&
+                     word <= ATTEMPT_NUMBERED + ATTEMPT_SERIAL_MAX;
+}
+
 bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
 {
     if (!is_within(key.len, lengths[tree].key_min, lengths[tree].key_max) ||
@@ -159,7 +169,8 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_DUE:
         return due_is_sound(key, value);
     case TREE_ATTEMPT:
-        return value.len == 10 + 24 * (uint32_t)bytes_get_u16(value.data + 8);
+        return attempt_key_is_sound(key) &&
+               value.len == 10 + 24 * (uint32_t)bytes_get_u16(value.data + 8);
     case TREE_GONE:
         return value.len == (key.data[4] == 1 ? 32 : 5);
     case TREE_KEY:

@@ -17,6 +17,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/push/target.h"
+#include "raftlog/machine/lease/attempt.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/machine/refuse.h"
@@ -215,6 +216,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         rc = target_load(m);
     }
     if (rc == HF_OK) {
+        rc = attempt_load(m);
+    }
+    if (rc == HF_OK) {
         redrive_load(m);
         rc = store_status(m->store);
     }
@@ -302,6 +306,8 @@ void machine_close(struct machine *m)
         store_close(m->store);
     }
     queue_table_done(&m->queues);
+    attempt_index_done(&m->attempts[0]);
+    attempt_index_done(&m->attempts[1]);
     where_cache_done(&m->wheres);
     arena_done(&m->arena);
     arena_done(&m->check_arena);

@@ -28,6 +28,7 @@
 
 #include "proto/where_cache.h"
 #include "raftlog/machine/gone.h"
+#include "raftlog/machine/lease/attempt_index.h"
 #include "raftlog/machine/machine.h"
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/schedule/plan.h"
@@ -65,6 +66,7 @@ struct machine {
     uint32_t attempt_turns; /* attempt.h */
     uint32_t attempt_bucket;
     uint64_t attempt_bytes;
+    struct attempt_index attempts[2]; /* memory only: of the last even and odd bucket */
     int64_t gone_due_ms;
     uint64_t next_session;
     uint64_t next_group;

@@ -7,9 +7,11 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
 
-#define KEY_BYTES   24u
 #define HEAD_BYTES  10u
 #define ENTRY_BYTES 24u
+#define LEAST_BYTES (ATTEMPT_KEY_BYTES + HEAD_BYTES + ENTRY_BYTES) /* that a record counts */
+
+_Static_assert(LIMIT_ATTEMPT_BYTES / LEAST_BYTES <= ATTEMPT_SERIAL_MAX, "the index holds a bucket");
 
 static uint32_t present_bucket(const struct machine *m)
 {
@@ -39,22 +41,76 @@ static uint32_t bucket_for(struct machine *m, uint32_t bytes)
     return m->attempt_bucket;
 }
 
-static struct slice attempt_key(uint8_t key[KEY_BYTES], uint32_t bucket, uint32_t queue,
-                                const uint8_t *attempt)
+/* Serial number 0 gives the form without one. */
+static struct slice attempt_key(uint8_t key[ATTEMPT_NUMBERED_KEY_BYTES], uint32_t bucket,
+                                uint32_t serial, uint32_t queue, const uint8_t *attempt)
 {
+    uint8_t *at = key + 4;
+
     bytes_put_u32(key, bucket);
-    bytes_put_u32(key + 4, queue);
-    memcpy(key + 8, attempt, ATTEMPT_ID_BYTES);
-    return slice_of(key, KEY_BYTES);
+    if (serial != 0) {
+        bytes_put_u32(at, ATTEMPT_NUMBERED + serial);
+        at += 4;
+    }
+    bytes_put_u32(at, queue);
+    memcpy(at + 4, attempt, ATTEMPT_ID_BYTES);
+    return slice_of(key, serial != 0 ? ATTEMPT_NUMBERED_KEY_BYTES : ATTEMPT_KEY_BYTES);
 }
 
-static bool find_in_bucket(struct machine *m, uint32_t bucket, uint32_t queue,
-                           struct slice attempt, struct slice *value)
+/* The index of a bucket that gets records. It replaces that of a forgotten bucket. */
+static struct attempt_index *index_to_fill(struct machine *m, uint32_t bucket)
 {
-    uint8_t key[KEY_BYTES];
+    struct attempt_index *index = &m->attempts[bucket % 2];
 
-    if (!store_get(m->store, TREE_ATTEMPT,
-                   attempt_key(key, bucket, queue, attempt.data), value)) {
+    if (index->bucket != bucket) {
+        attempt_index_reset(index, bucket, m->chain);
+    }
+    return index;
+}
+
+/* A search for the record of an attempt in one bucket. */
+struct search {
+    const struct attempt_index *index; /* NULL: the bucket has no records */
+    struct attempt_probe probe;
+    uint32_t queue;
+    const uint8_t *attempt;
+    uint32_t serial; /* of the record that was found */
+};
+
+static struct search search_begin(const struct machine *m, uint32_t bucket, uint32_t queue,
+                                  const uint8_t *attempt)
+{
+    struct search s = {.queue = queue, .attempt = attempt};
+
+    if (m->attempts[bucket % 2].bucket == bucket) {
+        s.index = &m->attempts[bucket % 2];
+        s.probe = attempt_index_probe(s.index, queue, attempt);
+    }
+    return s;
+}
+
+static bool search_record(struct machine *m, struct search *s, struct slice *value)
+{
+    uint8_t key[ATTEMPT_NUMBERED_KEY_BYTES];
+
+    if (s->index == NULL) {
+        return false;
+    }
+    do {
+        s->serial = attempt_index_next(s->index, &s->probe);
+        if ((s->serial != 0 || s->index->has_unnumbered) &&
+            store_get(m->store, TREE_ATTEMPT,
+                      attempt_key(key, s->index->bucket, s->serial, s->queue, s->attempt),
+                      value)) {
+            return true;
+        }
+    } while (s->serial != 0);
+    return false;
+}
+
+static bool find_in_bucket(struct machine *m, struct search *s, struct slice *value)
+{
+    if (!search_record(m, s, value)) {
         return false;
     }
     if (value->len < HEAD_BYTES ||
@@ -118,10 +174,17 @@ static void mark_repeated(struct machine *m, struct claim *claim)
 static bool find(struct machine *m, uint32_t queue, struct slice attempt, struct slice *value)
 {
     uint32_t bucket = present_bucket(m);
+    struct search present;
+    struct search former;
 
-    return attempt.len == ATTEMPT_ID_BYTES &&
-           (find_in_bucket(m, bucket, queue, attempt, value) ||
-            (bucket > 0 && find_in_bucket(m, bucket - 1, queue, attempt, value)));
+    if (attempt.len != ATTEMPT_ID_BYTES) {
+        return false;
+    }
+    /* Both begin at once, so that their cache misses overlap. */
+    present = search_begin(m, bucket, queue, attempt.data);
+    former = search_begin(m, bucket - 1, queue, attempt.data);
+    return find_in_bucket(m, &present, value) ||
+           (bucket > 0 && find_in_bucket(m, &former, value));
 }
 
 bool attempt_known(struct machine *m, uint32_t queue, struct slice attempt)
@@ -222,15 +285,47 @@ uint32_t attempt_find(struct machine *m, uint32_t queue, struct slice attempt,
     return count;
 }
 
+static void index_record(struct machine *m, uint32_t bucket, uint32_t serial, uint32_t queue,
+                         const uint8_t *attempt)
+{
+    int rc = attempt_index_add(index_to_fill(m, bucket), queue, attempt, serial);
+
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+    }
+}
+
+/* The serial number for a record that bucket_for has just counted. An id that is used again
+ * keeps its key. */
+static uint32_t serial_for(struct machine *m, uint32_t bucket, uint32_t queue,
+                           const uint8_t *attempt)
+{
+    uint32_t serial = (uint32_t)(m->attempt_bytes / LEAST_BYTES);
+    struct search s;
+    struct slice value;
+
+    if (m->level < 4) {
+        index_to_fill(m, bucket)->has_unnumbered = true;
+        return 0;
+    }
+    s = search_begin(m, bucket, queue, attempt);
+    if (search_record(m, &s, &value)) {
+        return s.serial;
+    }
+    index_record(m, bucket, serial, queue, attempt);
+    return serial;
+}
+
 void attempt_put(struct machine *m, uint32_t queue, struct slice attempt,
                  const struct claim *claims, uint32_t count)
 {
     uint32_t bytes = HEAD_BYTES + count * ENTRY_BYTES;
-    uint32_t bucket = bucket_for(m, KEY_BYTES + bytes);
-    uint8_t key[KEY_BYTES];
+    uint32_t bucket = bucket_for(m, ATTEMPT_KEY_BYTES + bytes); /* in either form */
+    uint32_t serial = serial_for(m, bucket, queue, attempt.data);
+    uint8_t key[ATTEMPT_NUMBERED_KEY_BYTES];
     uint8_t *at =
         store_put_space(m->store, TREE_ATTEMPT,
-                        attempt_key(key, bucket, queue, attempt.data), bytes, false);
+                        attempt_key(key, bucket, serial, queue, attempt.data), bytes, false);
 
     if (at == NULL) {
         return;
@@ -251,7 +346,7 @@ void attempt_put(struct machine *m, uint32_t queue, struct slice attempt,
 uint32_t attempt_sweep(struct machine *m, uint32_t budget)
 {
     static const uint8_t none[ATTEMPT_ID_BYTES];
-    uint8_t from[KEY_BYTES];
+    uint8_t from[ATTEMPT_NUMBERED_KEY_BYTES];
     struct slice key;
     struct slice value;
     uint32_t done = 0;
@@ -262,7 +357,7 @@ uint32_t attempt_sweep(struct machine *m, uint32_t budget)
     }
     m->attempt_due_ms = INT64_MAX;
     more =
-        store_seek(m->store, TREE_ATTEMPT, attempt_key(from, 0, 1, none), &key, &value);
+        store_seek(m->store, TREE_ATTEMPT, attempt_key(from, 0, 0, 1, none), &key, &value);
     while (more) {
         int64_t forget = forget_ms(m, bytes_get_u32(key.data));
 
@@ -275,4 +370,39 @@ uint32_t attempt_sweep(struct machine *m, uint32_t budget)
         more = store_next(m->store, TREE_ATTEMPT, &key, &value);
     }
     return done;
+}
+
+static void load_bucket(struct machine *m, uint32_t bucket)
+{
+    uint8_t from[8] = {0};
+    struct slice key;
+    struct slice value;
+    bool more;
+
+    bytes_put_u32(from, bucket);
+    if (store_seek_within(m->store, TREE_ATTEMPT, slice_of(from, sizeof from), &key, &value)) {
+        index_to_fill(m, bucket)->has_unnumbered = key.len == ATTEMPT_KEY_BYTES;
+    }
+    bytes_put_u32(from + 4, ATTEMPT_NUMBERED);
+    more = store_seek_within(m->store, TREE_ATTEMPT, slice_of(from, sizeof from), &key, &value);
+    while (more) {
+        if (key.len != ATTEMPT_NUMBERED_KEY_BYTES) {
+            store_fail(m->store, HF_E_CORRUPT);
+            return;
+        }
+        index_record(m, bucket, bytes_get_u32(key.data + 4) - ATTEMPT_NUMBERED,
+                     bytes_get_u32(key.data + 8), key.data + 12);
+        more = store_next_within(m->store, TREE_ATTEMPT, &key, &value);
+    }
+}
+
+int attempt_load(struct machine *m)
+{
+    uint32_t bucket = present_bucket(m);
+
+    if (bucket > 0) {
+        load_bucket(m, bucket - 1);
+    }
+    load_bucket(m, bucket);
+    return store_status(m->store);
 }

@@ -6,6 +6,11 @@
  * i64. Remembered for LIMIT_ACK_MEMORY_MS; buckets are in time order, so forgetting is a
  * bounded delete at the low end.
  *
+ * From level 4 on, the key of a new record has a u32 behind the bucket: ATTEMPT_NUMBERED plus a
+ * serial number that rises within the bucket. So records are appended to the tree, whatever their
+ * queues and ids, instead of changing one page each. attempt_index.h finds them. A bucket has one
+ * record at most for a queue and id, in either form.
+ *
  * A bucket is LIMIT_ACK_MEMORY_MS of time, or LIMIT_ATTEMPT_BYTES if these are reached
  * before: then the next bucket begins early, and so do all later ones (attempt_turns). The
  * present bucket and the one before it are known. A consumer that receives and gives back
@@ -15,7 +20,10 @@
 
 #include "raftlog/machine/state.h"
 
-#define ATTEMPT_ID_BYTES 16u
+#define ATTEMPT_ID_BYTES           16u
+#define ATTEMPT_KEY_BYTES          24u
+#define ATTEMPT_NUMBERED_KEY_BYTES 28u
+#define ATTEMPT_NUMBERED           0x80000000u /* above the number of any queue */
 
 /* A message that a receive hands out. */
 struct claim {
@@ -39,5 +47,9 @@ bool attempt_known(struct machine *m, uint32_t queue, struct slice attempt);
 void attempt_put(struct machine *m, uint32_t queue, struct slice attempt,
                  const struct claim *claims, uint32_t count);
 uint32_t attempt_sweep(struct machine *m, uint32_t budget);
+/* Build the indexes when the state is opened. Returns the store's status.
+ *
+ * WEAK: it reads both buckets, which are 42 MB after a few minutes of 1,000 receives per second. */
+int attempt_load(struct machine *m);
 
 #endif

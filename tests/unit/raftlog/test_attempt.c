@@ -2,6 +2,7 @@
  * much room. */
 #include "tests/lib/rig.h"
 
+#include "proto/bytes.h"
 #include "raftlog/machine/lease/attempt.h"
 
 #include <setjmp.h>
@@ -71,7 +72,7 @@ static void spin(struct rig *r, uint32_t from, uint32_t to)
     }
 }
 
-static uint32_t remembered(struct rig *r)
+static uint32_t remembered_as(struct rig *r, uint32_t key_bytes)
 {
     static const uint8_t lowest[24] = {0, 0, 0, 0, 0, 0, 0, 1};
     struct store *store = r->machine->store;
@@ -81,10 +82,24 @@ static uint32_t remembered(struct rig *r)
     bool more =
         store_seek(store, TREE_ATTEMPT, slice_of(lowest, sizeof lowest), &key, &value);
 
-    for (; more; count++) {
+    while (more) {
+        count += key.len == key_bytes;
         more = store_next(store, TREE_ATTEMPT, &key, &value);
     }
     return count;
+}
+
+static uint32_t remembered(struct rig *r)
+{
+    return remembered_as(r, ATTEMPT_KEY_BYTES) + remembered_as(r, ATTEMPT_NUMBERED_KEY_BYTES);
+}
+
+static void create_and_fill(struct rig *r)
+{
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    for (uint32_t i = 0; i < BATCH; i++) {
+        (void)rig_send(r, "q", "x");
+    }
 }
 
 /* X-02: in the time of one bucket three are filled. The last one and what is in the
@@ -95,10 +110,7 @@ static void x02_a_hot_loop_shortens_the_memory(void **state)
     struct rig *r = *state;
     struct op_receive_reply *got;
 
-    assert_int_equal(rig_create(r, "q"), HF_OK);
-    for (uint32_t i = 0; i < BATCH; i++) {
-        (void)rig_send(r, "q", "x");
-    }
+    create_and_fill(r);
     spin(r, 0, PER_BUCKET);
     assert_true(is_known(r, 0));
     spin(r, PER_BUCKET, 2 * PER_BUCKET);
@@ -122,11 +134,94 @@ static void x02_a_hot_loop_shortens_the_memory(void **state)
     rig_verify(r);
 }
 
+static void numbered_records_are_remembered_alike(void **state)
+{
+    rig_level(*state, 4);
+    x02_a_hot_loop_shortens_the_memory(state);
+}
+
+static void expect_known_below(struct rig *r, uint32_t end)
+{
+    for (uint32_t i = 0; i < end + 10; i++) {
+        assert_int_equal(is_known(r, i), i < end);
+    }
+}
+
+/* Level 4 numbers new records. The others stay known, in their bucket and the next one, and an id
+ * that is used again keeps its one record. A restart changes neither answers nor the state. */
+static void attempts_are_known_across_level_4(void **state)
+{
+    struct rig *r = *state;
+    struct op_buffer log = {0};
+    uint64_t digest;
+
+    r->log = &log;
+    rig_level(r, 3);
+    r->now_ms += 2 * LIMIT_ACK_MEMORY_MS - r->now_ms % LIMIT_ACK_MEMORY_MS - 1;
+    create_and_fill(r);
+    spin(r, 0, 10);
+    assert_int_equal(remembered_as(r, ATTEMPT_KEY_BYTES), 10);
+    rig_level(r, 4);
+    spin(r, 5, 20);
+    rig_checkpoint(r);
+    spin(r, 15, 30);
+    assert_int_equal(remembered_as(r, ATTEMPT_KEY_BYTES), 10);
+    assert_int_equal(remembered_as(r, ATTEMPT_NUMBERED_KEY_BYTES), 20);
+    r->now_ms++; /* the next bucket */
+    spin(r, 25, 40);
+    assert_int_equal(remembered(r), 45);
+    expect_known_below(r, 40);
+    digest = rig_digest(r);
+
+    r->log = NULL;
+    rig_reopen(r);
+    rig_replay(r, &log);
+    assert_int_equal(rig_digest(r), digest);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    expect_known_below(r, 40);
+    op_buffer_done(&log);
+}
+
+/* A full index gives every serial number back, and hardly any for an id that it does not have. */
+static void a_full_index_finds_every_record(void **state)
+{
+    struct attempt_index index = {0};
+    uint8_t id[ATTEMPT_ID_BYTES] = {0};
+    uint32_t wrong = 0;
+
+    (void)state;
+    attempt_index_reset(&index, 1, 12345);
+    for (uint32_t serial = 1; serial <= ATTEMPT_SERIAL_MAX; serial++) {
+        bytes_put_u32(id + 4, serial);
+        assert_int_equal(attempt_index_add(&index, 1 + serial % 7, id, serial), HF_OK);
+    }
+    assert_int_equal(attempt_index_add(&index, 9, id, 1), HF_E_CORRUPT);
+    for (uint32_t serial = 1; serial <= 2 * ATTEMPT_SERIAL_MAX; serial++) {
+        struct attempt_probe probe;
+        uint32_t next;
+
+        bytes_put_u32(id + 4, serial);
+        probe = attempt_index_probe(&index, 1 + serial % 7, id);
+        while ((next = attempt_index_next(&index, &probe)) != serial && next != 0) {
+            wrong++;
+        }
+        assert_int_equal(next, serial <= ATTEMPT_SERIAL_MAX ? serial : 0);
+    }
+    assert_in_range(wrong, 0, ATTEMPT_SERIAL_MAX / 1000);
+    attempt_index_done(&index);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(x02_a_hot_loop_shortens_the_memory, rig_setup,
                                         rig_teardown),
+        cmocka_unit_test_setup_teardown(numbered_records_are_remembered_alike, rig_setup,
+                                        rig_teardown),
+        cmocka_unit_test_setup_teardown(attempts_are_known_across_level_4, rig_setup,
+                                        rig_teardown_sound),
+        cmocka_unit_test(a_full_index_finds_every_record),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
