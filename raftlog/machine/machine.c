@@ -33,7 +33,8 @@
 
 #define META_BYTES      160u
 #define ARENA_BYTES     (64u << 20)
-#define DIRTY_QUEUES    2048u /* whose records one step of the loop writes back */
+#define DIRTY_QUEUES    32768u /* whose records may wait for the next commit */
+#define FLUSH_QUEUES    2048u  /* whose records one step of the loop writes back */
 #define FIRE_QUEUES_MAX      65535u
 
 static const uint8_t meta_tag = 'm';
@@ -525,8 +526,11 @@ int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice
     if (entry.len != 0) {
         apply_entry(m, entry, outcome, ctx);
     }
-    if (m->queues.dirty.count >= DIRTY_QUEUES || m->queues.out_of_memory) {
-        queue_table_flush(&m->queues, m->store);
+    while (queue_table_dirty(&m->queues) > DIRTY_QUEUES) {
+        queue_table_flush_some(&m->queues, m->store, FLUSH_QUEUES);
+    }
+    if (m->queues.out_of_memory) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
     }
     return store_trim(m->store);
 }
@@ -538,7 +542,21 @@ bool machine_dirty(const struct machine *m)
 
 bool machine_prepare_commit(struct machine *m)
 {
-    return store_shed(m->store) > 0;
+    uint64_t left = store_shed(m->store);
+
+    if (left > 0) {
+        return true;
+    }
+    /* Clients change queues again meanwhile: each pass must leave fewer, so that this ends. */
+    if (m->queues.flushing.count == 0) {
+        if (m->queues.dirty.count <= FLUSH_QUEUES ||
+            (m->flush_pass != 0 && m->queues.dirty.count > m->flush_pass / 4 * 3)) {
+            return false;
+        }
+        m->flush_pass = m->queues.dirty.count;
+    }
+    queue_table_flush_some(&m->queues, m->store, FLUSH_QUEUES);
+    return store_trim(m->store) == HF_OK;
 }
 
 int machine_commit(struct machine *m)
@@ -554,6 +572,7 @@ int machine_commit(struct machine *m)
         (void)store_commit(m->store);
         meta_store(m);
     }
+    m->flush_pass = 0;
     rc = store_commit(m->store);
     if (rc == HF_OK) {
         m->dirty = false;

@@ -10,6 +10,7 @@
 #define CONFIG_BYTES_MAX                                                               \
     (2u + 4u + LIMIT_QUEUE_NAME + QUEUE_ATTRIBUTES * 12u + LIMIT_QUEUE_NAME +     \
      LIMIT_RETRY_STEPS_TEXT + 4u + LIMIT_LABELS_BYTES + 2u * 12u)
+#define CACHE_LINE     64u
 #define NUMBER_LABELS  1000u
 #define NUMBER_CREATED 1001u
 #define NUMBER_CHANGED 1002u
@@ -442,6 +443,14 @@ static void unlink_name(struct queue_table *t, struct queue *q)
     q->next_by_name = NULL;
 }
 
+static void prefetch_queue(const struct queue *q)
+{
+#pragma GCC unroll 16
+    for (size_t at = 0; at < offsetof(struct queue, config.dead_letter); at += CACHE_LINE) {
+        __builtin_prefetch((const uint8_t *)q + at);
+    }
+}
+
 struct queue *queue_find_holding(const struct queue_table *t, struct slice name,
                                  uint32_t kind)
 {
@@ -451,6 +460,9 @@ struct queue *queue_find_holding(const struct queue_table *t, struct slice name,
         return NULL;
     }
     q = *bucket_by_name(t, name);
+    if (q != NULL) {
+        prefetch_queue(q);
+    }
     while (q != NULL && ((q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != kind ||
                          !slice_equal(name_of(q), name))) {
         q = q->next_by_name;
@@ -484,7 +496,7 @@ static void list_add(struct queue_table *t, struct number_list *list, uint32_t n
         uint32_t *numbers = realloc(list->numbers, capacity * sizeof *numbers);
 
         if (numbers == NULL) {
-            t->out_of_memory = true; /* seen by the next flush, which fails the store */
+            t->out_of_memory = true; /* the end of the entry fails the store */
             return;
         }
         list->numbers = numbers;
@@ -590,6 +602,7 @@ void queue_table_done(struct queue_table *t)
     free(t->by_name);
     free(t->by_dead_letter);
     free(t->dirty.numbers);
+    free(t->flushing.numbers);
     free(t->touched.numbers);
     memset(t, 0, sizeof *t);
 }
@@ -748,14 +761,27 @@ bool queue_next_name(struct store *s, struct slice after,
     return true;
 }
 
-void queue_table_flush(struct queue_table *t, struct store *s)
+static int compare_falling(const void *a, const void *b)
 {
-    if (t->out_of_memory) {
-        store_fail(s, HF_E_MEMORY_LOW);
-        return;
+    uint32_t x = *(const uint32_t *)a;
+    uint32_t y = *(const uint32_t *)b;
+
+    return (x < y) - (x > y);
+}
+
+void queue_table_flush_some(struct queue_table *t, struct store *s, size_t count)
+{
+    struct number_list *list = &t->flushing;
+
+    if (list->count == 0 && t->dirty.count > 0) {
+        struct number_list empty = *list;
+
+        *list = t->dirty;
+        t->dirty = empty;
+        qsort(list->numbers, list->count, sizeof *list->numbers, compare_falling);
     }
-    for (size_t i = 0; i < t->dirty.count; i++) {
-        struct queue *q = queue_find_number(t, t->dirty.numbers[i]);
+    for (; count > 0 && list->count > 0; count--) {
+        struct queue *q = queue_find_number(t, list->numbers[--list->count]);
         uint8_t key[4];
         uint8_t hot[QUEUE_HOT_RATE_BYTES];
 
@@ -767,5 +793,15 @@ void queue_table_flush(struct queue_table *t, struct store *s)
                   slice_of(hot, rate_encode(&q->rate, hot)));
         q->dirty = false;
     }
-    t->dirty.count = 0;
+}
+
+void queue_table_flush(struct queue_table *t, struct store *s)
+{
+    if (t->out_of_memory) {
+        store_fail(s, HF_E_MEMORY_LOW);
+        return;
+    }
+    while (queue_table_dirty(t) > 0) {
+        queue_table_flush_some(t, s, SIZE_MAX);
+    }
 }

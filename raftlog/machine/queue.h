@@ -73,10 +73,27 @@ struct queue_rate {
     uint32_t group_generation;
 };
 
+/* Members that every command uses come first, up to the values of `config`: with many queues in
+ * use, each cache line is a miss, and queue_find fetches these lines together. */
 struct queue {
     uint32_t number;
     uint32_t flags;
     uint32_t config_version;
+    uint8_t paused; /* enum pause_mode; pause.h */
+    int64_t paused_until;
+    uint64_t push_version;      /* push/target.h; 0 = it has no target */
+    int64_t push_held_until_ms; /* 0 = the target is not held */
+
+    /* Memory only. */
+    bool dirty;
+    bool touched;
+    bool stalled; /* see machine_queue; no command may decide by it */
+    uint64_t redelivered; /* of `received`, since the state was loaded */
+    struct queue *next_by_number;
+    struct queue *next_by_name;
+
+    uint8_t name_len;
+    uint8_t name[LIMIT_QUEUE_NAME];
     uint64_t ready, leased, scheduled, parked, acked, bytes;
     uint64_t sent, received, acked_total, failed, dead_lettered, expired, purged;
     uint64_t floor_id;
@@ -93,30 +110,17 @@ struct queue {
     uint64_t salt;
     struct queue_config config;
 
-    uint8_t paused; /* enum pause_mode; pause.h */
-    int64_t paused_until;
     uint16_t pause_reason_len;
     uint8_t pause_reason[LIMIT_REASON];
 
-    uint64_t push_version;      /* push/target.h; 0 = it has no target */
-    int64_t push_held_until_ms; /* 0 = the target is not held */
-
     /* Memory only. */
-    bool dirty;
-    bool touched;
-    bool stalled; /* see machine_queue; no command may decide by it */
-    uint64_t redelivered; /* of `received`, since the state was loaded */
-    uint64_t empty_receives; /* answered by this node, since then */
+    uint64_t empty_receives; /* answered by this node, since the state was loaded */
     uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
     uint64_t dead_held; /* such messages of other queues in this one */
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */
-    struct queue *next_by_number;
-    struct queue *next_by_name;
     struct queue *next_source; /* another one whose dead letters go to the same name */
     struct queue **source_link;
-    uint8_t name_len;
-    uint8_t name[LIMIT_QUEUE_NAME];
 };
 
 static inline bool queue_is_holding(const struct queue *q)
@@ -165,6 +169,7 @@ struct queue_table {
     struct queue **by_dead_letter; /* named queues, by the name in dead_letter */
     uint32_t buckets;              /* a power of two */
     struct number_list dirty;
+    struct number_list flushing; /* dirty too, and sorted: the lowest number is last */
     struct number_list touched;
     bool out_of_memory;
 };
@@ -210,6 +215,15 @@ void queue_expect(struct queue_table *t, struct queue *q, enum lane lane,
 bool queue_next_name(struct store *s, struct slice after,
                      uint8_t name[LIMIT_QUEUE_NAME], uint32_t *len, uint32_t *number);
 
+/* How many hot records are to be written, at most. */
+static inline size_t queue_table_dirty(const struct queue_table *t)
+{
+    return t->dirty.count + t->flushing.count;
+}
+
+/* Write up to `count` changed hot records. Calls go through the queues in the order of their
+ * numbers, so that neighbours share a page. */
+void queue_table_flush_some(struct queue_table *t, struct store *s, size_t count);
 /* Write every changed hot record. */
 void queue_table_flush(struct queue_table *t, struct store *s);
 

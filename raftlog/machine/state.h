@@ -90,6 +90,7 @@ struct machine {
     machine_lease_fn on_lease; /* memory only; may be NULL */
     void *on_lease_ctx;
     bool chores_touched; /* the leader should look at queue 0 */
+    size_t flush_pass; /* memory only: queues in the last pass of machine_prepare_commit */
     bool dirty;
     uint64_t durable;  /* index of the newest checkpoint */
     uint64_t quota_bytes;
