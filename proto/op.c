@@ -290,6 +290,21 @@ int op_encode_fields(const struct op_request *request, struct op_buffer *out)
     return encode_end(out, start);
 }
 
+/* A buffer that grew body by body would copy the earlier ones again. */
+static void reserve_messages(const struct op_message *messages, uint32_t count,
+                             struct op_buffer *out)
+{
+    const size_t usual_fields_bytes = 128;
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += usual_fields_bytes + messages[i].body.len + messages[i].attributes.len;
+    }
+    if (bytes <= LIMIT_FRAME_BYTES) {
+        (void)op_buffer_reserve(out, bytes); /* the buffer remembers a failure */
+    }
+}
+
 int op_encode_reply(const struct op_reply *reply, struct op_buffer *out)
 {
     size_t start = out->len;
@@ -308,6 +323,11 @@ int op_encode_reply(const struct op_reply *reply, struct op_buffer *out)
         const struct record *record = record_of_reply(reply->op);
 
         CHECK(record != NULL);
+        if (reply->op == OP_RECEIVE) {
+            reserve_messages(reply->receive.messages, reply->receive.count, out);
+        } else if (reply->op == OP_SUBSCRIBE) {
+            reserve_messages(reply->subscribe.messages, reply->subscribe.count, out);
+        }
         encode_record(out, record, (const uint8_t *)&reply->hello);
     }
     return encode_end(out, start);

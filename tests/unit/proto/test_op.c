@@ -1128,6 +1128,25 @@ static void w05_random_bytes_are_refused_or_sound(void **state)
     arena_done(&arena);
 }
 
+/* The buffer gets the size of a full batch at once; doubling would end at twice as much. */
+static void a_reply_of_large_bodies_is_sized_ahead(void **state)
+{
+    static const uint8_t body[LIMIT_BATCH_BYTES / 32];
+    struct op_message messages[32] = {0};
+    struct op_reply reply = {.id = 1, .op = OP_RECEIVE};
+    struct op_buffer out = {0};
+
+    (void)state;
+    for (size_t i = 0; i < 32; i++) {
+        messages[i].body = slice_of(body, sizeof body);
+    }
+    reply.receive.messages = messages;
+    reply.receive.count = 32;
+    assert_int_equal(op_encode_reply(&reply, &out), HF_OK);
+    assert_in_range(out.capacity, LIMIT_BATCH_BYTES, out.len + out.len / 8);
+    op_buffer_done(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1154,6 +1173,7 @@ int main(void)
         cmocka_unit_test(a_refusal_needs_no_memory),
         cmocka_unit_test(an_oversized_message_is_taken_back),
         cmocka_unit_test(a_failed_buffer_is_memory_low),
+        cmocka_unit_test(a_reply_of_large_bodies_is_sized_ahead),
         cmocka_unit_test(a_refusal_without_operation_can_be_written),
         cmocka_unit_test(an_unknown_status_keeps_its_message),
         cmocka_unit_test(a_reply_time_above_63_bits_is_refused),
