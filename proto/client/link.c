@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #define READS_MAX    4
-#define OUT_KEEP_MAX (1u << 20)
+#define OUT_KEEP_MAX (3u << 20) /* a backlog and a full batch fit */
 #define CIPHER_BYTES (32u << 10)  /* of one read */
 
 void link_init(struct link *l)
