@@ -54,14 +54,29 @@ def listening(port: int) -> bool:
         return probe.connect_ex((HOST, port)) == 0
 
 
+def group_pids(groups: list[int]) -> list[int]:
+    pids = []
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError):
+            if os.getpgid(pid) in groups:
+                pids.append(pid)
+    return pids
+
+
 def group_members(groups: list[int]) -> list[list[str]]:
     """/proc/PID/stat, from the state on, of each process in these process groups."""
     members = []
-    for pid in filter(str.isdigit, os.listdir("/proc")):
+    for pid in group_pids(groups):
         with contextlib.suppress(OSError):
-            if os.getpgid(int(pid)) in groups:
-                members.append(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split())
+            members.append(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split())
     return members
+
+
+def own_memory_mib(pid: int) -> float:
+    """RssAnon, which leaves out mapped files; 0 for a process that has ended."""
+    with contextlib.suppress(OSError, IndexError):
+        return int(Path(f"/proc/{pid}/status").read_text().partition("RssAnon:")[2].split()[0]) / 1024
+    return 0
 
 
 def live_processes(groups: list[int]) -> int:
@@ -73,11 +88,12 @@ def cpu_seconds(groups: list[int]) -> float:
     return sum(int(ticks) for fields in group_members(groups) for ticks in fields[11:15]) / os.sysconf("SC_CLK_TCK")
 
 
-def disk_bytes(folder: Path) -> float:
-    """Bytes written to the folder's block device, after a syncfs; NaN if there is no such device.
+def disk_bytes(folder: Path, sync: bool = True) -> float:
+    """Bytes written to the folder's block device; NaN if there is no such device.
 
     /proc/PID/io would count a whole large folio for each small write."""
-    output("sync", "--file-system", folder)
+    if sync:
+        output("sync", "--file-system", folder)
     device = folder.stat().st_dev
     counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
     return int(counters.read_text().split()[6]) * 512 if counters.exists() else float("nan")

@@ -1,10 +1,12 @@
 /* load.c: the load of `holdfast bench --batch 1`, for another broker.
  *
- * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE
+ * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW
  *
- * With 0 consumers it only sends; a rate of 0 is full speed. Threads, bounds and the
- * names in the line of JSON are those of broker/tool/bench/tool_bench.c. The queue is deleted
- * when standard input ends, so that the caller can first read what the load cost. */
+ * With 0 consumers it only sends; a rate of 0 is full speed; a window of 0 is no --window.
+ * Each message goes to a random queue, and the consumers divide the queues among them.
+ * Threads, bounds and the names in the line of JSON are those of broker/tool/bench. A line on
+ * stderr marks the end of the setup. The queues are deleted when standard input ends, so
+ * that the caller can first read what the load cost. */
 #include "tests/bench/peer/load.h"
 
 #include "broker/tool/bench/tool_histogram.h"
@@ -18,14 +20,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#define THREADS_MAX 32
+#define THREADS_MAX 512
+#define RING_BYTES  (128u << 10) /* a producer repeats its bodies after this much */
 #define PAUSE_US    2000 /* between looks at a counter that holds a thread back */
 #define SECOND_US   INT64_C(1000000)
 
 struct load {
-    unsigned seconds, producers, consumers, inflight, rate;
+    unsigned seconds, producers, consumers, inflight, rate, size, queues, window;
     int64_t began_us;
-    _Atomic uint64_t sent, acked;
+    _Atomic uint64_t entered, sent, acked;
     atomic_bool stop_sending, stop_receiving;
 };
 
@@ -34,11 +37,20 @@ struct runner {
     struct link *link;
     pthread_t thread;
     unsigned number;
-    uint64_t begun, confirmed;
-    int64_t began_us[LOAD_WINDOW_MAX]; /* a ring: sends are confirmed in order */
-    struct body bodies[LOAD_WINDOW_MAX];
+    uint64_t begun, written, confirmed;
+    int64_t began_us[LOAD_WINDOW_MAX]; /* a ring: one queue confirms in order */
+    char *bodies;                      /* a ring of random ones */
+    unsigned body_count;
+    unsigned short random[3];
     struct tool_histogram took_us; /* until the confirmation, or until the receipt */
 };
+
+static char queue_names[LOAD_QUEUES_MAX][LOAD_NAME_BYTES];
+
+const char *load_queue_name(unsigned number)
+{
+    return queue_names[number];
+}
 
 void load_fail(const char *what, const char *why)
 {
@@ -76,7 +88,34 @@ static bool held_back(const struct load *load)
 {
     uint64_t ahead = UINT64_C(4) * load->producers * load->inflight;
 
-    return load->consumers > 0 && load->sent > load->acked + ahead;
+    return load->consumers > 0 && load->window == 0 && load->sent > load->acked + ahead;
+}
+
+/* Reserves room for one message in the window. */
+static bool enter_window(struct load *load)
+{
+    uint64_t entered = load->entered;
+
+    while (load->window > 0) {
+        if (entered >= load->acked + load->window) {
+            return false;
+        }
+        if (atomic_compare_exchange_weak(&load->entered, &entered, entered + 1)) {
+            break;
+        }
+    }
+    return true;
+}
+
+struct message load_next_message(struct runner *runner)
+{
+    const struct load *load = runner->load;
+    uint64_t number = runner->written++;
+    char *body = runner->bodies + number % runner->body_count * load->size;
+
+    memcpy(body, &runner->began_us[number % LOAD_WINDOW_MAX], sizeof(int64_t));
+    return (struct message){queue_names[nrand48(runner->random) % load->queues], body,
+                            load->size};
 }
 
 /* When the producer's next send is due. At a given rate the producers take turns. */
@@ -95,17 +134,20 @@ static int64_t send_due(struct runner *r)
     int64_t at_us = now_us();
     unsigned count = 0;
 
-    while (count < room && next_due_us(r, at_us) <= at_us) {
+    while (count < room && next_due_us(r, at_us) <= at_us && enter_window(r->load)) {
         int64_t due_us = next_due_us(r, at_us);
 
-        memcpy(r->bodies[count++].bytes, &due_us, sizeof due_us);
         r->began_us[r->begun++ % LOAD_WINDOW_MAX] = due_us;
+        count++;
     }
     if (count > 0) {
-        peer_send(r->link, r->bodies, count);
+        peer_send(r->link, r, count);
     }
     if (count == room) {
         return LOAD_WAIT_MS * INT64_C(1000);
+    }
+    if (r->load->rate == 0) {
+        return PAUSE_US; /* the window is full */
     }
     int64_t wait_us = next_due_us(r, at_us) - now_us();
     return wait_us > 0 ? wait_us : 0;
@@ -145,7 +187,7 @@ void load_received(struct runner *runner, const void *body, size_t len)
 {
     int64_t due_us;
 
-    if (len != LOAD_BODY_BYTES) {
+    if (len != runner->load->size) {
         load_fail("receive", "the body is not one that was sent");
     }
     memcpy(&due_us, body, sizeof due_us);
@@ -162,6 +204,27 @@ static void *consume(void *arg)
     return NULL;
 }
 
+static void fill_bodies(struct runner *r)
+{
+    size_t size = r->load->size;
+
+    r->random[2] = (unsigned short)(r->number + 1);
+    r->body_count = (unsigned)((RING_BYTES + size - 1) / size);
+    r->bodies = load_allocate(r->body_count * size);
+    for (size_t i = 0; i < r->body_count * size; i++) {
+        r->bodies[i] = (char)(nrand48(r->random) >> 16);
+    }
+}
+
+/* With fewer queues than consumers, the consumers share them. */
+static struct share share_of(const struct load *load, unsigned consumer)
+{
+    unsigned first = consumer * load->queues / load->consumers;
+    unsigned end = (consumer + 1) * load->queues / load->consumers;
+
+    return (struct share){first, end > first ? end - first : 1};
+}
+
 /* Gives the runners, producers first. The clock starts when all are connected. */
 static struct runner *start(struct load *load, const struct link *admin)
 {
@@ -171,10 +234,15 @@ static struct runner *start(struct load *load, const struct link *admin)
     for (unsigned i = 0; i < count; i++) {
         runners[i].load = load;
         runners[i].number = i;
-        runners[i].link = i < load->producers
-                              ? peer_open_producer(admin)
-                              : peer_open_consumer(admin, load->inflight);
+        if (i < load->producers) {
+            fill_bodies(&runners[i]);
+            runners[i].link = peer_open_producer(admin);
+        } else {
+            runners[i].link = peer_open_consumer(
+                admin, share_of(load, i - load->producers), load->inflight);
+        }
     }
+    fputs("setup is complete\n", stderr);
     load->began_us = now_us();
     for (unsigned i = 0; i < count; i++) {
         int rc = pthread_create(&runners[i].thread, NULL,
@@ -195,6 +263,7 @@ static json_t *join(struct runner *runners, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         (void)pthread_join(runners[i].thread, NULL); /* it is ours and joinable */
         tool_histogram_merge(&all, &runners[i].took_us);
+        free(runners[i].bodies);
     }
     return tool_histogram_json(&all);
 }
@@ -210,6 +279,7 @@ static json_t *run(struct load *load, const struct link *admin)
 
     sleep_us(load->seconds * SECOND_US);
     double rate = per_second(load, load->acked);
+    int64_t stopped_us = now_us();
 
     load->stop_sending = true;
     json_t *send_us = join(runners, load->producers);
@@ -218,13 +288,17 @@ static json_t *run(struct load *load, const struct link *admin)
     while (load->consumers > 0 && load->acked < load->sent) {
         sleep_us(PAUSE_US);
     }
+    json_int_t drain_ms = (now_us() - stopped_us) / 1000;
+
     load->stop_receiving = true;
     json_t *whole_us = join(runners + load->producers, load->consumers);
 
     free(runners);
-    return json_pack("{s:f, s:f, s:o, s:o, s:I, s:I}", "rate", rate, "send_rate",
-                     send_rate, "latency_us", send_us, "end_to_end_us", whole_us,
-                     "sent", (json_int_t)load->sent, "acked", (json_int_t)load->acked);
+    return json_pack(
+        "{s:f, s:f, s:o, s:o, s:I, s:I, s:I, s:I}", "rate", rate, "send_rate",
+        send_rate, "latency_us", send_us, "end_to_end_us", whole_us, "sent",
+        (json_int_t)load->sent, "acked", (json_int_t)load->acked, "ms",
+        (json_int_t)(stopped_us - load->began_us) / 1000, "drain_ms", drain_ms);
 }
 
 static unsigned number_in(const char *text, unsigned min, unsigned max)
@@ -240,8 +314,9 @@ static unsigned number_in(const char *text, unsigned min, unsigned max)
 
 int main(int argc, char **argv)
 {
-    if (argc != 7) {
-        load_fail("usage", "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE");
+    if (argc != 10) {
+        load_fail("usage",
+                  "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW");
     }
     struct load load = {
         .seconds = number_in(argv[2], 1, 86400),
@@ -249,10 +324,17 @@ int main(int argc, char **argv)
         .consumers = number_in(argv[4], 0, THREADS_MAX),
         .inflight = number_in(argv[5], 1, LOAD_WINDOW_MAX),
         .rate = number_in(argv[6], 0, 1000000),
+        .size = number_in(argv[7], sizeof(int64_t), 1u << 20),
+        .queues = number_in(argv[8], 1, LOAD_QUEUES_MAX),
+        .window = number_in(argv[9], 0, 1000000),
     };
+
+    for (unsigned i = 0; i < load.queues; i++) {
+        snprintf(queue_names[i], LOAD_NAME_BYTES, LOAD_QUEUE, i);
+    }
     bool light = load.inflight == 1 || load.rate > 0;
     struct link *admin =
-        peer_create_queue((int)number_in(argv[1], 1, UINT16_MAX), light);
+        peer_create_queues((int)number_in(argv[1], 1, UINT16_MAX), load.queues, light);
     json_t *result = run(&load, admin);
 
     json_dumpf(result, stdout, 0);
@@ -261,6 +343,6 @@ int main(int argc, char **argv)
     fflush(stdout);
     while (getchar() != EOF) {
     }
-    peer_delete_queue(admin);
+    peer_delete_queues(admin, load.queues);
     return 0;
 }

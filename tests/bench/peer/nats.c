@@ -1,4 +1,4 @@
-/* nats.c: the load on a JetStream work queue in files, with three replicas.
+/* nats.c: the load on JetStream work queues in files, each a stream with three replicas.
  *
  * Sends, pulls and acks are plain requests that are answered to one inbox: the
  * library's calls for JetStream wait for each pull and each confirmed ack.
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PULL "$JS.API.CONSUMER.MSG.NEXT." LOAD_QUEUE ".all"
+#define PULL "$JS.API.CONSUMER.MSG.NEXT.%s.all"
 
 struct link {
     natsConnection *nats;
@@ -22,7 +22,9 @@ struct link {
     int leader_port;
     bool light;
     unsigned window;
-    unsigned pulled; /* messages asked for that have not come yet */
+    struct share share;
+    unsigned
+        *pulled; /* by queue of the share: messages asked for that have not come yet */
 };
 
 static void must(natsStatus status, const char *what)
@@ -81,7 +83,7 @@ static natsMsg *next_answer(struct link *link, int64_t wait_ms)
     return message;
 }
 
-struct link *peer_create_queue(int port, bool light)
+struct link *peer_create_queues(int port, unsigned count, bool light)
 {
     struct link *admin = connect_to(port, light);
     jsStreamConfig config;
@@ -92,20 +94,25 @@ struct link *peer_create_queue(int port, bool light)
     options.Wait = LOAD_PATIENCE_MS;
     must(natsConnection_JetStream(&admin->jetstream, admin->nats, &options), "open");
     jsStreamConfig_Init(&config);
-    config.Name = LOAD_QUEUE;
     config.Retention = js_WorkQueuePolicy;
     config.Storage = js_FileStorage;
     config.Replicas = 3;
-    must(js_AddStream(&info, admin->jetstream, &config, NULL, NULL), "add the stream");
-    admin->leader_port = leader_port(info->Cluster);
-    jsStreamInfo_Destroy(info);
+    for (unsigned i = 0; i < count; i++) {
+        config.Name = load_queue_name(i);
+        must(js_AddStream(&info, admin->jetstream, &config, NULL, NULL),
+             "add a stream");
+        admin->leader_port = i == 0 ? leader_port(info->Cluster) : admin->leader_port;
+        jsStreamInfo_Destroy(info);
+    }
     return admin;
 }
 
-void peer_delete_queue(struct link *admin)
+void peer_delete_queues(struct link *admin, unsigned count)
 {
-    must(js_DeleteStream(admin->jetstream, LOAD_QUEUE, NULL, NULL),
-         "delete the stream");
+    for (unsigned i = 0; i < count; i++) {
+        must(js_DeleteStream(admin->jetstream, load_queue_name(i), NULL, NULL),
+             "delete a stream");
+    }
 }
 
 struct link *peer_open_producer(const struct link *admin)
@@ -113,28 +120,54 @@ struct link *peer_open_producer(const struct link *admin)
     return connect_to(admin->leader_port, admin->light);
 }
 
-/* All links share one consumer of JetStream, which has a leader of its own. */
-struct link *peer_open_consumer(const struct link *admin, unsigned window)
+/* Refill the window of the share's queue number `at`. */
+static void pull(struct link *link, unsigned at)
+{
+    char subject[sizeof PULL + LOAD_NAME_BYTES];
+    char text[32];
+    int len =
+        snprintf(text, sizeof text, "{\"batch\":%u}", link->window - link->pulled[at]);
+
+    snprintf(subject, sizeof subject, PULL, load_queue_name(link->share.first + at));
+    request(link, subject, text, len);
+    link->pulled[at] = link->window;
+}
+
+/* The links of a stream share one consumer of JetStream, which has a leader of its own. */
+struct link *peer_open_consumer(const struct link *admin, struct share share,
+                                unsigned window)
 {
     jsConsumerConfig config;
     jsConsumerInfo *info;
+    int port = 0;
 
     jsConsumerConfig_Init(&config);
     config.Durable = "all";
     config.AckPolicy = js_AckExplicit;
     config.MaxAckPending = 1000000; /* the load loop has the bound */
-    must(js_AddConsumer(&info, admin->jetstream, LOAD_QUEUE, &config, NULL, NULL),
-         "add the consumer");
-    struct link *link = connect_to(leader_port(info->Cluster), admin->light);
+    for (unsigned i = 0; i < share.count; i++) {
+        must(js_AddConsumer(&info, admin->jetstream, load_queue_name(share.first + i),
+                            &config, NULL, NULL),
+             "add a consumer");
+        port = i == 0 ? leader_port(info->Cluster) : port;
+        jsConsumerInfo_Destroy(info);
+    }
+    struct link *link = connect_to(port, admin->light);
     link->window = window;
-    jsConsumerInfo_Destroy(info);
+    link->share = share;
+    link->pulled = load_allocate(share.count * sizeof *link->pulled);
+    for (unsigned i = 0; i < share.count; i++) {
+        pull(link, i);
+    }
     return link;
 }
 
-void peer_send(struct link *link, const struct body *bodies, unsigned count)
+void peer_send(struct link *link, struct runner *runner, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
-        request(link, LOAD_QUEUE, bodies[i].bytes, LOAD_BODY_BYTES);
+        struct message message = load_next_message(runner);
+
+        request(link, message.queue, message.body, (int)message.len);
     }
 }
 
@@ -160,14 +193,19 @@ unsigned peer_confirmed(struct link *link, int64_t wait_us)
     return count;
 }
 
-static void pull(struct link *link)
+/* Count a message against the pulls of its queue, which is its subject. */
+static void count_delivery(struct link *link, const natsMsg *message)
 {
-    char text[32];
-    int len =
-        snprintf(text, sizeof text, "{\"batch\":%u}", link->window - link->pulled);
+    unsigned number = 0;
 
-    request(link, PULL, text, len);
-    link->pulled = link->window;
+    if (sscanf(natsMsg_GetSubject(message), LOAD_QUEUE, &number) != 1 ||
+        number - link->share.first >= link->share.count) {
+        load_fail("pull", "the message is from another stream");
+    }
+    unsigned at = number - link->share.first;
+    if (--link->pulled[at] <= link->window / 2) {
+        pull(link, at);
+    }
 }
 
 unsigned peer_consume(struct link *link, struct runner *runner)
@@ -177,16 +215,11 @@ unsigned peer_consume(struct link *link, struct runner *runner)
     unsigned acked = 0;
     const char *status;
 
-    if (link->pulled <= link->window / 2) {
-        pull(link);
-    }
     for (natsMsg *m = next_answer(link, LOAD_WAIT_MS); m != NULL;
-         m = next_answer(link, 0)) {
-        if (natsMsg_GetDataLength(m) > 0 && count < link->pulled) {
+         m = count < LOAD_WINDOW_MAX ? next_answer(link, 0) : NULL) {
+        if (natsMsg_GetDataLength(m) > 0) {
             load_received(runner, natsMsg_GetData(m), (size_t)natsMsg_GetDataLength(m));
             messages[count++] = m;
-        } else if (natsMsg_GetDataLength(m) > 0) {
-            load_fail("pull", "more messages came than were asked for");
         } else if (natsMsgHeader_Get(m, "Status", &status) == NATS_OK) {
             load_fail("pull", status);
         } else {
@@ -194,9 +227,9 @@ unsigned peer_consume(struct link *link, struct runner *runner)
             natsMsg_Destroy(m);
         }
     }
-    link->pulled -= count;
     for (unsigned i = 0; i < count; i++) {
         request(link, natsMsg_GetReply(messages[i]), "+ACK", 4);
+        count_delivery(link, messages[i]);
         natsMsg_Destroy(messages[i]);
     }
     return acked;

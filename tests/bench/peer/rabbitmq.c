@@ -1,6 +1,6 @@
-/* rabbitmq.c: the load on a quorum queue, with confirms and manual acks.
+/* rabbitmq.c: the load on quorum queues, with confirms and manual acks.
  *
- * The node through which the queue is declared leads it. AMQP does not answer an ack,
+ * The node through which a queue is declared leads it. AMQP does not answer an ack,
  * so an ack counts when it is written; the prefetch bounds how many are under way. */
 #include "tests/bench/peer/load.h"
 
@@ -16,12 +16,15 @@
 #include <poll.h>
 #include <stdbool.h>
 
-#define CHANNEL 1
+#define CHANNEL       1
+#define UNACKED_BYTES (1u << 20) /* a consumer acks after reading this much */
+#define TAGS_MAX      (1u << 16) /* how far a confirm may overtake another */
 
 struct link {
     amqp_connection_state_t amqp;
     int port;
-    uint64_t confirmed;
+    uint64_t confirmed;   /* every send up to this tag is confirmed */
+    bool ahead[TAGS_MAX]; /* a ring of the later tags that are confirmed too */
 };
 
 static void must(int status, const char *what)
@@ -97,7 +100,7 @@ static const void *next_method(struct link *link, amqp_method_number_t id)
     return method.decoded;
 }
 
-struct link *peer_create_queue(int port, bool light)
+struct link *peer_create_queues(int port, unsigned count, bool light)
 {
     struct link *admin = connect_to(port);
     amqp_table_entry_t type = {
@@ -108,16 +111,21 @@ struct link *peer_create_queue(int port, bool light)
     amqp_table_t arguments = {.num_entries = 1, .entries = &type};
 
     (void)light; /* this client never holds a request back */
-    amqp_queue_declare(admin->amqp, CHANNEL, amqp_cstring_bytes(LOAD_QUEUE), 0, 1, 0, 0,
-                       arguments);
-    must_reply(amqp_get_rpc_reply(admin->amqp), "declare the queue");
+    for (unsigned i = 0; i < count; i++) {
+        amqp_queue_declare(admin->amqp, CHANNEL, amqp_cstring_bytes(load_queue_name(i)),
+                           0, 1, 0, 0, arguments);
+        must_reply(amqp_get_rpc_reply(admin->amqp), "declare a queue");
+    }
     return admin;
 }
 
-void peer_delete_queue(struct link *admin)
+void peer_delete_queues(struct link *admin, unsigned count)
 {
-    amqp_queue_delete(admin->amqp, CHANNEL, amqp_cstring_bytes(LOAD_QUEUE), 0, 0);
-    must_reply(amqp_get_rpc_reply(admin->amqp), "delete the queue");
+    for (unsigned i = 0; i < count; i++) {
+        amqp_queue_delete(admin->amqp, CHANNEL, amqp_cstring_bytes(load_queue_name(i)),
+                          0, 0);
+        must_reply(amqp_get_rpc_reply(admin->amqp), "delete a queue");
+    }
 }
 
 struct link *peer_open_producer(const struct link *admin)
@@ -129,19 +137,23 @@ struct link *peer_open_producer(const struct link *admin)
     return link;
 }
 
-struct link *peer_open_consumer(const struct link *admin, unsigned window)
+struct link *peer_open_consumer(const struct link *admin, struct share share,
+                                unsigned window)
 {
     struct link *link = connect_to(admin->port);
 
     amqp_basic_qos(link->amqp, CHANNEL, 0, (uint16_t)window, 0);
     must_reply(amqp_get_rpc_reply(link->amqp), "set the prefetch");
-    amqp_basic_consume(link->amqp, CHANNEL, amqp_cstring_bytes(LOAD_QUEUE),
-                       amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
-    must_reply(amqp_get_rpc_reply(link->amqp), "consume");
+    for (unsigned i = 0; i < share.count; i++) {
+        amqp_basic_consume(link->amqp, CHANNEL,
+                           amqp_cstring_bytes(load_queue_name(share.first + i)),
+                           amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
+        must_reply(amqp_get_rpc_reply(link->amqp), "consume");
+    }
     return link;
 }
 
-void peer_send(struct link *link, const struct body *bodies, unsigned count)
+void peer_send(struct link *link, struct runner *runner, unsigned count)
 {
     const amqp_basic_properties_t properties = {
         ._flags = AMQP_BASIC_DELIVERY_MODE_FLAG,
@@ -150,33 +162,52 @@ void peer_send(struct link *link, const struct body *bodies, unsigned count)
 
     cork(link, 1);
     for (unsigned i = 0; i < count; i++) {
-        amqp_bytes_t body = {.len = LOAD_BODY_BYTES, .bytes = (void *)bodies[i].bytes};
+        struct message message = load_next_message(runner);
+        amqp_bytes_t body = {.len = message.len, .bytes = (void *)message.body};
 
         must(amqp_basic_publish(link->amqp, CHANNEL, amqp_empty_bytes,
-                                amqp_cstring_bytes(LOAD_QUEUE), 0, 0, &properties,
+                                amqp_cstring_bytes(message.queue), 0, 0, &properties,
                                 body),
              "publish");
     }
     cork(link, 0);
 }
 
+/* Different queues confirm out of order. Returns how many sends are newly confirmed. */
+static unsigned confirm(struct link *link, const amqp_basic_ack_t *ack)
+{
+    uint64_t first = ack->multiple ? link->confirmed + 1 : ack->delivery_tag;
+    unsigned count = 0;
+
+    if (ack->delivery_tag - link->confirmed >= TAGS_MAX) {
+        load_fail("confirm", "the tag is out of range");
+    }
+    for (uint64_t tag = first; tag <= ack->delivery_tag; tag++) {
+        count += !link->ahead[tag % TAGS_MAX];
+        link->ahead[tag % TAGS_MAX] = true;
+    }
+    while (link->ahead[(link->confirmed + 1) % TAGS_MAX]) {
+        link->ahead[++link->confirmed % TAGS_MAX] = false;
+    }
+    return count;
+}
+
 unsigned peer_confirmed(struct link *link, int64_t wait_us)
 {
-    uint64_t before = link->confirmed;
+    unsigned count = 0;
 
     for (bool more = readable(link, wait_us); more; more = buffered(link)) {
-        const amqp_basic_ack_t *ack = next_method(link, AMQP_BASIC_ACK_METHOD);
-
-        link->confirmed = ack->multiple ? ack->delivery_tag : link->confirmed + 1;
+        count += confirm(link, next_method(link, AMQP_BASIC_ACK_METHOD));
     }
     amqp_maybe_release_buffers(link->amqp);
-    return (unsigned)(link->confirmed - before);
+    return count;
 }
 
 unsigned peer_consume(struct link *link, struct runner *runner)
 {
     uint64_t tags[LOAD_WINDOW_MAX];
     unsigned count = 0;
+    size_t bytes = 0;
 
     if (!readable(link, LOAD_WAIT_MS * INT64_C(1000))) {
         return 0;
@@ -185,10 +216,15 @@ unsigned peer_consume(struct link *link, struct runner *runner)
         const amqp_basic_deliver_t *next = next_method(link, AMQP_BASIC_DELIVER_METHOD);
 
         tags[count++] = next->delivery_tag;
-        (void)next_frame(link, AMQP_FRAME_HEADER); /* the properties are not needed */
-        amqp_bytes_t body = next_frame(link, AMQP_FRAME_BODY).payload.body_fragment;
-        load_received(runner, body.bytes, body.len);
-    } while (count < LOAD_WINDOW_MAX && buffered(link));
+        size_t len = next_frame(link, AMQP_FRAME_HEADER).payload.properties.body_size;
+        amqp_bytes_t start = next_frame(link, AMQP_FRAME_BODY).payload.body_fragment;
+
+        for (size_t got = start.len; got < len;) {
+            got += next_frame(link, AMQP_FRAME_BODY).payload.body_fragment.len;
+        }
+        load_received(runner, start.bytes, len);
+        bytes += len;
+    } while (count < LOAD_WINDOW_MAX && bytes < UNACKED_BYTES && buffered(link));
     cork(link, 1);
     for (unsigned i = 0; i < count; i++) {
         must(amqp_basic_ack(link->amqp, CHANNEL, tags[i], 0), "ack");

@@ -1,16 +1,24 @@
 """Samples as Markdown."""
 
 import math
-import os
 from collections.abc import Sequence
 from statistics import median
 
 from .measure import Sample
-from .scenarios import Scenario
-from .systems import System
+from .results import Results
+from .scenarios import SCENARIOS
 
-Results = dict[Scenario, dict[str, list[Sample]]]  # by scenario, then by the system's name
-COLUMNS = ["system", "runs", "a second", "p50, ms", "p99, ms", "servers' CPU, µs", "load's CPU, µs", "disk, bytes"]
+COLUMNS = {
+    "rate": "a second",
+    "megabytes_per_second": "MB/s",
+    "p50_ms": "p50, ms",
+    "p99_ms": "p99, ms",
+    "servers_cpu_us": "servers' CPU, µs",
+    "load_cpu_us": "load's CPU, µs",
+    "disk_bytes": "disk, bytes",
+    "written_per_body_byte": "disk per body byte and node",
+    "memory_mib": "peak memory of a node, MiB",
+}
 
 
 def figure(value: float) -> str:
@@ -29,25 +37,25 @@ def cell(values: Sequence[float], base: float) -> str:
 
 
 def print_table(rows: dict[str, list[Sample]]) -> None:
-    print(f"| {' | '.join(COLUMNS)} |\n{'|---' * len(COLUMNS)}|")
-    bases = [0.0] * len(Sample._fields)
+    print(f"| system | runs | {' | '.join(COLUMNS.values())} |\n{'|---' * (2 + len(COLUMNS))}|")
+    bases = [0.0] * len(COLUMNS)
     for name, samples in rows.items():
-        if samples:
-            columns = list(zip(*samples))
-            print(f"| {name} | {len(samples)} | {' | '.join(map(cell, columns, bases))} |")
-            bases = bases if any(bases) else [median(column) for column in columns]
+        columns = [[getattr(sample, key) for sample in samples] for key in COLUMNS]
+        print(f"| {name} | {len(samples)} | {' | '.join(map(cell, columns, bases))} |")
+        bases = bases if any(bases) else [median(column) for column in columns]
 
 
-def print_report(systems: list[System], results: Results, seconds: int, notes: list[str]) -> None:
+def print_report(results: Results) -> None:
     print(
-        f"Three nodes and the load share {len(os.sched_getaffinity(0))} cores. Bodies have 100 bytes; "
-        f"a run takes {seconds} s.\n"
-        "A cell has the median, (lowest to highest), and × the first row's median. CPU and disk are per message.\n"
-        "The latency of a send ends with its confirmation, that of a life when the consumer has the message.\n"
+        *results.conditions,
+        "Bodies are random, and have 100 bytes unless the title says otherwise.",
+        "A cell has the median, (lowest to highest), and × the first row's median. CPU and disk are per message.",
+        "The latency of a send ends with its confirmation, that of a message when the consumer has it.\n",
+        sep="\n",
     )
-    for line in [f"{system.name}: {system.description}" for system in systems if system.description] + notes:
+    for line in [f"{name}: {description}" for name, description in results.systems.items()] + results.notes:
         print(f"- {line}")
-    for scenario, rows in results.items():
-        if any(rows.values()):
-            print(f"\n### {scenario.title}\n")
-            print_table(rows)
+    for scenario in SCENARIOS:
+        if scenario.name in results.samples:
+            print(f"\n### {scenario.title} (`{scenario.name}`)\n")
+            print_table(results.samples[scenario.name])

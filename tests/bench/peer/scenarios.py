@@ -1,6 +1,9 @@
-"""The loads that every system gets."""
+"""The loads. Every system that can run one gets the same."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+
+KIB = 1024
+SIZES = [100, KIB, 4 * KIB, 16 * KIB, 64 * KIB, 256 * KIB]
 
 
 @dataclass(frozen=True)
@@ -10,16 +13,80 @@ class Scenario:
     producers: int
     consumers: int
     inflight: int
-    batch: int = 1
+    batch: int = 1  # 0 is the default of `holdfast bench`
     rate: int = 0  # messages a second; 0 is full speed
     gather: bool = False  # Holdfast's library may put sends into one request
+    size: int = 100
+    window: int = 0  # messages from the start of the send to the ack; 0 bounds only confirmed messages
+    queues: int = 1
+    groups: int = 0
+    connections: int = 0  # Holdfast makes round trips on this many, instead of using producers and consumers
+    tls: bool = False
+    neighbour: bool = False
+    stretch: int = 1  # a run takes this many times --seconds
 
 
-SCENARIOS = [
-    Scenario("one", "One send at a time", 1, 0, 1),
-    Scenario("sends", "Sends, 4 connections with 256 outstanding each", 4, 0, 256),
-    Scenario("gathered", "The same sends, gathered by Holdfast's library", 4, 0, 256, gather=True),
-    Scenario("lives", "Lives at full speed; senders pause at 1,024 confirmed and not acked", 2, 2, 128),
-    Scenario("batches", "Lives in batches of 32", 2, 2, 16, batch=32),
-    Scenario("calm", "Lives at 2,000 a second, evenly spaced", 2, 2, 128, rate=2000),
-]
+def size_text(size: int) -> str:
+    return f"{size // KIB} KiB" if size >= KIB else f"{size} B"
+
+
+def sized(scenario: Scenario, size: int) -> Scenario:
+    """Holdfast and RabbitMQ put writes off for up to 512 MiB of log. Runs with large bodies must move more than that."""
+    return replace(
+        scenario,
+        name=f"{scenario.name}-{size // KIB}k" if size >= KIB else f"{scenario.name}-{size}",
+        title=f"{size_text(size)}, {scenario.title}",
+        size=size,
+        stretch=3 if size >= 16 * KIB else 1,
+    )
+
+
+def in_queues(count: int) -> Scenario:
+    title = f"{count:,} {'queues' if count > 1 else 'queue'} in use, 256 messages in flight over 4 connections"
+    return Scenario(f"queues-{count}", title, 2, 2, 128, window=256, queues=count, connections=4)
+
+
+def with_tls(scenario: Scenario) -> Scenario:
+    return replace(scenario, name=f"tls-{scenario.name}", title=f"TLS on both ports: {scenario.title}", tls=True)
+
+
+LIVES = Scenario("lives", "Messages at full speed; senders pause at 1,024 confirmed and not acked", 2, 2, 128)
+BATCHES = Scenario("batches", "`holdfast bench`: messages in batches of 32", 2, 2, 16, batch=32)
+SINGLE = Scenario("size", "one message per request, 1,024 in flight", 2, 2, 128, window=1024)
+BATCHED = Scenario("batches", "`holdfast bench --size`: batches of 32, or of 1 MiB", 2, 2, 16, batch=0)
+TLS_PAIRS = [BATCHES, LIVES, sized(BATCHED, 4 * KIB)]
+
+SETS = {
+    "table": [
+        Scenario("one", "One send at a time", 1, 0, 1),
+        Scenario("sends", "Sends, 4 connections with 256 outstanding each", 4, 0, 256),
+        Scenario("gathered", "The same sends, gathered by Holdfast's library", 4, 0, 256, gather=True),
+        LIVES,
+        Scenario("calm", "Messages at 2,000 a second, evenly spaced", 2, 2, 128, rate=2000),
+    ],
+    "sizes": [sized(SINGLE, size) for size in SIZES],
+    "batched": [BATCHES] + [sized(BATCHED, size) for size in SIZES[1:]],
+    "tls": TLS_PAIRS + [with_tls(scenario) for scenario in TLS_PAIRS],
+    "others": [
+        Scenario("connections", "256 connections with one request each", 128, 128, 1, connections=256),
+        replace(LIVES, name="groups", title="Messages in 1,000 groups, 1,024 in flight", groups=1000, window=1024),
+        Scenario(
+            "neighbour",
+            "The rate of `holdfast bench --inflight 64 --batch 256`, and the time from send to ack in another queue",
+            2,
+            2,
+            64,
+            batch=256,
+            neighbour=True,
+        ),
+    ],
+    "queues": [in_queues(count) for count in (1, 100, 1000, 20000)],
+}
+SCENARIOS = list(dict.fromkeys(scenario for members in SETS.values() for scenario in members))
+
+
+def named(names: list[str]) -> list[Scenario]:
+    """The scenarios with these names or in these sets. Raises ValueError for any other name."""
+    if unknown := set(names) - set(SETS) - {scenario.name for scenario in SCENARIOS}:
+        raise ValueError(f"no such scenario: {', '.join(sorted(unknown))}")
+    return [s for s in SCENARIOS if s.name in names or any(s in SETS.get(name, []) for name in names)]

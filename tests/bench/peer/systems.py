@@ -19,6 +19,7 @@ from .scenarios import Scenario
 ROOT = Path(__file__).resolve().parents[3]
 NODES = range(3)
 PORTS_EACH = 40
+CLUSTERS = ("plain", "tls", "new")  # of each build of Holdfast
 IDLE_LOOK_SECONDS = 0.15
 IDLE_CORES = 0.15
 
@@ -41,8 +42,17 @@ class System(ABC):
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
         """The command prints a line of JSON before it deletes its queue."""
 
+    @abstractmethod
     def runs(self, scenario: Scenario) -> bool:
-        return True
+        """Whether this cluster is meant for the scenario."""
+
+    @abstractmethod
+    def reports_setup(self, scenario: Scenario) -> bool:
+        """Whether the load prints a line on stderr when it has created its queues and connected."""
+
+    def spent_by(self, scenario: Scenario) -> bool:
+        """Whether the cluster ends after a run: what many deleted queues leave behind would slow later runs."""
+        return scenario.queues > 1
 
     def send_signal(self, number: int) -> None:
         for group in self.groups:
@@ -77,8 +87,11 @@ class System(ABC):
 
 
 class Holdfast(System):
-    def __init__(self, name: str, work: Path, port: int, build: Path, first_build: Path, own_tool: bool) -> None:
+    def __init__(
+        self, name: str, work: Path, port: int, build: Path, first_build: Path, own_tool: bool, kind: str = "plain"
+    ) -> None:
         super().__init__(name, work, port)
+        self.kind = kind
         self.build = build
         self.first_build = first_build
         self.own_tool = own_tool
@@ -86,15 +99,49 @@ class Holdfast(System):
 
     def start(self) -> None:
         cluster = [ROOT / "deploy/local-cluster", "--dir", self.folder]
+        programs = self.folder / "programs"  # without the gateway, which would be started too
+        programs.mkdir()
+        for program in ("holdfast", "holdfastd"):
+            (programs / program).symlink_to(self.build / program)
+        flags = self.make_certificate() if self.kind == "tls" else []
         try:
-            output(*cluster, "start", "--base-port", self.port, "--build", self.build)
+            output(*cluster, "start", "--base-port", self.port, "--build", programs, "--", *flags)
         finally:
             self.groups = [int(pid) for file in self.folder.glob("*/pid") for pid in file.read_text().split()]
         self.addresses = output(*cluster, "addresses")
         self.description = f"{output(self.build / 'holdfastd', '--version')}; synced by a majority before the answer"
 
+    def make_certificate(self) -> list[object]:
+        """Returns the flags of the nodes. One self-signed certificate serves both ports, and is its own CA."""
+        cert, key = self.folder / "cert.pem", self.folder / "key.pem"
+        request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=bench"
+        output(*request.split(), "-addext", f"subjectAltName=IP:{HOST}", "-keyout", key, "-out", cert)
+        peer_flags = ["--peer-tls-cert", cert, "--peer-tls-key", key, "--peer-tls-ca", cert]
+        return ["--tls-cert", cert, "--tls-key", key, *peer_flags]
+
+    def runs(self, scenario: Scenario) -> bool:
+        """Runs that differ only in the number of queues all get a new cluster, so that they have the same history."""
+        return self.kind == (
+            "tls" if scenario.tls else "new" if scenario.connections or scenario.neighbour else "plain"
+        )
+
+    def reports_setup(self, scenario: Scenario) -> bool:
+        return scenario.connections > 0
+
+    def spent_by(self, scenario: Scenario) -> bool:
+        return self.kind == "new"
+
+    def tool(self, build: Path) -> list[object]:
+        tls = ["--tls-ca", self.folder / "cert.pem"] if self.kind == "tls" else []
+        return ["stdbuf", "-oL", build / "holdfast", "--cluster", self.addresses, "--json", *tls]
+
+    def acked(self) -> int:
+        """Of the busiest queue."""
+        queues = output(*self.tool(self.build), "stats").splitlines()
+        return max((json.loads(line)["acked_total"] for line in queues), default=0)
+
     def applied(self) -> set[int]:
-        status = output(self.build / "holdfast", "--cluster", self.addresses, "--json", "cluster", "status")
+        status = output(*self.tool(self.build), "cluster", "status")
         return {json.loads(line).get("applied", -1) for line in status.splitlines()[1:]}
 
     def idle(self) -> bool:
@@ -108,32 +155,31 @@ class Holdfast(System):
             return False  # an election after the rest
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
-        tools = self.build if self.own_tool and not (scenario.rate or scenario.gather) else self.first_build
-        command = [
-            "stdbuf",
-            "-oL",
-            tools / "holdfast",
-            "--cluster",
-            self.addresses,
-            "bench",
-            "--size",
-            100,
-            "--duration",
-            f"{seconds}s",
-            "--producers",
-            scenario.producers,
-            "--batch",
-            scenario.batch,
-            "--inflight",
-            scenario.inflight,
-        ]
-        command += ["--consumers", scenario.consumers] if scenario.consumers else ["--scenario", "send"]
+        newer = {
+            "--rate": scenario.rate,
+            "--window": scenario.window,
+            "--groups": scenario.groups,
+            "--connections": scenario.connections,
+        }
+        flags = newer | {"--size": scenario.size, "--batch": scenario.batch, "--duration": f"{seconds}s"}
+        if scenario.connections:
+            flags |= {"--queues": scenario.queues, "--inflight": 0 if scenario.window else scenario.inflight}
+        else:
+            flags |= {"--producers": scenario.producers, "--consumers": scenario.consumers}
+            flags |= {"--inflight": scenario.inflight, "--scenario": "lifecycle" if scenario.consumers else "send"}
+        own = self.own_tool and scenario.batch and not scenario.gather and not any(newer.values())
+        command = [*self.tool(self.build if own else self.first_build), "bench"]
         command += ["--gather"] if scenario.gather else []
-        return command + ["--rate", scenario.rate] if scenario.rate else command
+        return command + [word for flag, value in flags.items() if value for word in (flag, value)]
+
+    def probe_command(self, seconds: int) -> list[object]:
+        return [*self.tool(self.first_build), "bench", "--connections", 1, "--inflight", 1, "--duration", f"{seconds}s"]
 
 
 class Peer(System):
     """Another broker. Node i serves clients at port + i."""
+
+    queues_max = 100  # a thousand replicated queues take a minute or more to create
 
     def __init__(self, name: str, work: Path, port: int) -> None:
         super().__init__(name, work, port)
@@ -148,10 +194,16 @@ class Peer(System):
         output("cmake", "--build", self.load.parent, "--target", self.load.name)
 
     def runs(self, scenario: Scenario) -> bool:
-        return scenario.batch == 1 and not scenario.gather
+        """None of them has message groups, and their TLS is not set up."""
+        only_holdfast = scenario.batch != 1 or scenario.gather or scenario.groups or scenario.tls
+        return not only_holdfast and scenario.queues <= self.queues_max
+
+    def reports_setup(self, scenario: Scenario) -> bool:
+        return True
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
-        return [self.load, self.port, seconds, scenario.producers, scenario.consumers, scenario.inflight, scenario.rate]
+        threads = [scenario.producers, scenario.consumers, scenario.inflight]
+        return [self.load, self.port, seconds, *threads, scenario.rate, scenario.size, scenario.queues, scenario.window]
 
     def spawn(self, *command: object, env: dict[str, str] | None = None) -> None:
         with open(self.folder / "log", "ab") as log:
@@ -181,6 +233,8 @@ class Peer(System):
 
 
 class Redis(Peer):
+    queues_max = 1000
+
     def start(self) -> None:
         for node in NODES:
             (self.folder / str(node)).mkdir()
@@ -200,6 +254,8 @@ class Redis(Peer):
                 "always",
                 "--repl-diskless-sync-delay",
                 0,
+                "--client-output-buffer-limit",
+                "replica 0 0 0",  # a replica that falls behind with large bodies stays connected
                 "--repl-timeout",
                 86400,  # longer than a rest
                 *(["--replicaof", HOST, self.port] if node else []),
@@ -232,6 +288,7 @@ class Nats(Peer):
                 f"""
                 server_name: "{self.port + node}"
                 listen: "{HOST}:{self.port + node}"
+                max_pending: 512MB
                 http: "{HOST}:{self.port + 20 + node}"
                 jetstream {{ store_dir: "{self.folder}/{node}"{", sync_interval: always" if syncs else ""} }}
                 cluster {{ name: bench, listen: "{HOST}:{self.port + 10 + node}", routes: [{routes}] }}
@@ -312,4 +369,4 @@ class RabbitMQ(Peer):
         )
 
 
-PEERS: dict[str, Callable[[str, Path, int], Peer]] = {"rabbitmq": RabbitMQ, "nats": Nats, "redis": Redis}
+PEERS: dict[str, type[Peer]] = {"rabbitmq": RabbitMQ, "nats": Nats, "redis": Redis}
