@@ -108,6 +108,12 @@ struct slot {
     uint8_t error[LIMIT_ERROR];
 };
 
+/* Make an empty slot. An initializer would also clear the 2 KiB of its texts. */
+static inline void slot_init(struct slot *slot)
+{
+    memset(slot, 0, offsetof(struct slot, consumer));
+}
+
 #define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u)
 
 size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX]);

@@ -177,7 +177,7 @@ static enum once_kind decide(struct machine *m, struct queue *q, struct once *on
 void once_find(struct machine *m, struct queue *q, const struct op_send_entry *e,
                struct once *once)
 {
-    memset(once, 0, sizeof *once);
+    once_init(once);
     find_record(m, q, scope_of(q, e), e->dedup_id, once);
     if (PLANTED(dedup_dropped) && once->sent_ms < m->grace_ms) {
         once->known = false;

@@ -45,9 +45,16 @@ struct once {
     int64_t sent_ms;
     enum message_state state;
     int64_t due_ms;
-    struct slot slot;
     struct place place;
+    struct slot slot; /* last, for once_init */
 };
+
+/* ONCE_NEW, and nothing known. */
+static inline void once_init(struct once *once)
+{
+    memset(once, 0, offsetof(struct once, slot));
+    slot_init(&once->slot);
+}
 
 void once_find(struct machine *m, struct queue *q, const struct op_send_entry *e,
                struct once *once);

@@ -338,10 +338,12 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
                   struct op_send_result *result)
 {
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
-    struct slot slot = {0};
     int64_t due_ms = m->now_ms;
-    struct once once = {.kind = ONCE_NEW};
+    struct slot slot;
+    struct once once;
 
+    slot_init(&slot);
+    once_init(&once);
     if (check_whole(m, q, e, &due_ms, &result->error) != HF_OK) {
         return;
     }
@@ -403,10 +405,12 @@ int send_check_copy(struct machine *m, struct queue *q,
 void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                int64_t due_ms, uint64_t original, bool shared, struct slice notice)
 {
-    struct slot slot = {.priority = priority_of(q, e)};
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
+    struct slot slot;
     uint64_t id;
 
+    slot_init(&slot);
+    slot.priority = priority_of(q, e);
     if (q->config.value[QUEUE_on_full] != FULL_REFUSES && queue_is_full(q, bytes)) {
         displace_oldest(m, q, bytes);
     }
@@ -426,13 +430,16 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
 uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                         int64_t sent_ms, uint64_t original, struct slice notice)
 {
-    struct slot slot = {.flags = SLOT_COPY, .priority = priority_of(q, e)};
+    struct slot slot;
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     uint64_t displaced = q->displaced;
     struct op_error none = {0};
     int64_t due_ms = m->now_ms;
     uint64_t id;
 
+    slot_init(&slot);
+    slot.flags = SLOT_COPY;
+    slot.priority = priority_of(q, e);
     (void)send_decide_due(m, q, e, &due_ms, &none); /* its delay is absent or 0 */
     if (queue_is_full(q, bytes) && displace_is_possible(m, q, bytes)) {
         displace_oldest(m, q, bytes);

@@ -196,8 +196,9 @@ void publish_hold(struct machine *m, struct queue *q, const struct audience *aud
 {
     struct target targets[LIMIT_SUBSCRIPTIONS];
     struct op_send_entry copy = *e;
-    struct once once = {.kind = ONCE_NEW};
+    struct once once;
 
+    once_init(&once);
     if (e->dedup_id.data != NULL) {
         once_find(m, q, e, &once); /* a repeat needs no room */
     }
