@@ -16,6 +16,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/prefetch.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "raftlog/machine/lease/redrive.h"
@@ -469,6 +470,7 @@ static void apply_entry(struct machine *m, struct slice entry,
                         machine_outcome_fn outcome, void *ctx)
 {
     struct entry_reader reader;
+    struct prefetch prefetch;
     struct op_reply reply;
     uint32_t number = 0;
     int rc = entry_open(entry, &reader);
@@ -483,9 +485,11 @@ static void apply_entry(struct machine *m, struct slice entry,
     if (PLANTED(clock_in_apply)) {
         m->now_ms += planted_wall_ms() % 2;
     }
+    prefetch_begin(&prefetch, &m->queues, &reader);
     while (reader.count > 0) {
         struct command command;
 
+        prefetch_step(&prefetch, &m->queues);
         memset(&reply, 0, sizeof reply);
         rc = entry_next(&reader, &command);
         if (rc != HF_OK) {

@@ -443,11 +443,29 @@ static void unlink_name(struct queue_table *t, struct queue *q)
     q->next_by_name = NULL;
 }
 
-static void prefetch_queue(const struct queue *q)
+/* Inlined, or GCC takes it for a function without effect and drops the call. */
+__attribute__((always_inline)) static inline void prefetch_queue(const struct queue *q)
 {
 #pragma GCC unroll 16
     for (size_t at = 0; at < offsetof(struct queue, config.dead_letter); at += CACHE_LINE) {
         __builtin_prefetch((const uint8_t *)q + at);
+    }
+}
+
+uint32_t queue_prefetch_bucket(const struct queue_table *t, struct slice name)
+{
+    uint32_t hash = hash_name(name);
+
+    __builtin_prefetch(&t->by_name[hash & (t->buckets - 1)]);
+    return hash;
+}
+
+void queue_prefetch(const struct queue_table *t, uint32_t hash)
+{
+    const struct queue *q = t->by_name[hash & (t->buckets - 1)];
+
+    if (q != NULL) {
+        prefetch_queue(q);
     }
 }
 

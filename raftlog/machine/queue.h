@@ -89,6 +89,8 @@ struct queue {
     bool touched;
     bool stalled; /* see machine_queue; no command may decide by it */
     uint64_t redelivered; /* of `received`, since the state was loaded */
+    uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
+    uint64_t dead_held; /* such messages of other queues in this one */
     struct queue *next_by_number;
     struct queue *next_by_name;
 
@@ -115,8 +117,6 @@ struct queue {
 
     /* Memory only. */
     uint64_t empty_receives; /* answered by this node, since the state was loaded */
-    uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
-    uint64_t dead_held; /* such messages of other queues in this one */
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */
     struct queue *next_source; /* another one whose dead letters go to the same name */
@@ -183,6 +183,10 @@ struct queue *queue_find(const struct queue_table *t, struct slice name);
 struct queue *queue_find_holding(const struct queue_table *t, struct slice topic,
                                  uint32_t kind);
 struct queue *queue_find_number(const struct queue_table *t, uint32_t number);
+
+/* For prefetch.h, on a table that has queues. The first returns the hash for the second. */
+uint32_t queue_prefetch_bucket(const struct queue_table *t, struct slice name);
+void queue_prefetch(const struct queue_table *t, uint32_t hash);
 
 /* Make a queue, in memory and in the store. NULL: out of memory. */
 struct queue *queue_add(struct queue_table *t, struct store *s, uint32_t number,

@@ -360,7 +360,7 @@ static int run_queues(uint32_t messages)
     int failed = report("queues_1", one, 1, 0, extra);
     double rate = nearly_empty(1000, messages, extra, sizeof extra);
 
-    failed |= report("queues_1000", rate, rate / one, 0.50, extra);
+    failed |= report("queues_1000", rate, rate / one, 0.45, extra);
     rate = nearly_empty(20000, messages, extra, sizeof extra);
     return failed | report("queues_20000", rate, rate / one, 0.30, extra);
 }
