@@ -127,6 +127,20 @@ int frame_reader_next(struct frame_reader *r, struct slice *message)
     return HF_OK;
 }
 
+uint32_t frame_reader_peek(const struct frame_reader *r, struct slice *arrived)
+{
+    size_t held = r->end - r->start;
+    uint32_t len = held < FRAME_HEADER_BYTES ? 0 : read_u32(r->data + r->start);
+
+    if (r->broken || len == 0 || len > r->limit_bytes) {
+        *arrived = (struct slice){0};
+        return 0;
+    }
+    held -= FRAME_HEADER_BYTES;
+    *arrived = slice_of(r->data + r->start + FRAME_HEADER_BYTES, held < len ? held : len);
+    return len;
+}
+
 bool frame_reader_partial(const struct frame_reader *r)
 {
     return r->end > r->start;
@@ -138,6 +152,30 @@ void frame_reader_trim(struct frame_reader *r)
         frame_reader_done(r);
         r->want = FRAME_READ_MIN;
         r->small_reads = 0;
+    }
+}
+
+void frame_reader_shrink(struct frame_reader *r)
+{
+    size_t held = r->end - r->start;
+    uint8_t *data;
+
+    frame_reader_trim(r);
+    if (r->capacity / 2 <= held) {
+        return;
+    }
+    /* Not realloc: the rest would stay in front of a hole that is just too small for the
+     * next large message. */
+    data = malloc(held);
+    if (data != NULL) {
+        memcpy(data, r->data + r->start, held);
+        free(r->data);
+        *r = (struct frame_reader){.data = data,
+                                   .capacity = held,
+                                   .end = held,
+                                   .want = FRAME_READ_MIN,
+                                   .limit_bytes = r->limit_bytes,
+                                   .broken = r->broken};
     }
 }
 

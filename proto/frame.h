@@ -58,12 +58,20 @@ void frame_reader_commit(struct frame_reader *r, size_t bytes);
  * limit; the stream cannot go on, and every later call says the same. */
 int frame_reader_next(struct frame_reader *r, struct slice *message);
 
+/* The length of the next message, and in *arrived as much of it as is there; it stays in the
+ * reader. 0: its length has not arrived, or frame_reader_next will refuse it. */
+uint32_t frame_reader_peek(const struct frame_reader *r, struct slice *arrived);
+
 /* True when some bytes of an unfinished message are there: an end of stream now cuts a
  * message. */
 bool frame_reader_partial(const struct frame_reader *r);
 
 /* Give all memory back if no bytes wait in it: for a connection that has gone quiet. */
 void frame_reader_trim(struct frame_reader *r);
+
+/* Give back the memory beyond the bytes that wait, and start again with small reads. Ends
+ * the life of the last message. */
+void frame_reader_shrink(struct frame_reader *r);
 
 /* Memory held, for the accounts of a server. */
 size_t frame_reader_bytes(const struct frame_reader *r);

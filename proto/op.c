@@ -1874,6 +1874,19 @@ int op_decode_reply(struct slice message, enum op_code op, struct arena *arena,
     return rc == HF_OK && pack_at_end(&d.reader) ? HF_OK : HF_E_PROTOCOL;
 }
 
+enum op_code op_of_request(struct slice message)
+{
+    struct decode d = decode_of(message, NULL, NULL);
+    uint64_t id;
+    uint64_t op;
+
+    if (decode_envelope(&d, 3, &id) != HF_OK || pack_read_u64(&d.reader, &op) != HF_OK ||
+        op > UINT32_MAX || record_of_request((unsigned)op) == NULL) {
+        return 0;
+    }
+    return (enum op_code)op;
+}
+
 int op_decode_reply_id(struct slice message, uint64_t *id)
 {
     struct decode d = decode_of(message, NULL, NULL);

@@ -134,6 +134,8 @@ int op_decode_request(struct slice message, struct arena *arena,
  * (its message is kept). */
 int op_decode_reply(struct slice message, enum op_code op, struct arena *arena,
                     struct op_reply *reply);
+/* The operation of a request, without decoding the rest; 0 if it has none that is known. */
+enum op_code op_of_request(struct slice message);
 /* The id of a reply, for finding the request it answers before decoding it. */
 int op_decode_reply_id(struct slice message, uint64_t *id);
 

@@ -132,6 +132,10 @@ struct metrics {
     X(connections, "connections", "Open client connections")                           \
     X(waiters, "waiters", "Waiting receives")                                          \
     X(requests_in_flight, "requests_in_flight", "Requests waiting for the log")        \
+    X(share_waiting, "connections_waiting",                                            \
+      "Connections that wait for their turn at the log")                               \
+    X(share_window, "log_window",                                                      \
+      "Small messages that busy connections may have in the log together")             \
     X(armed, "timers", "Queues and waiting receives in the timing wheel")              \
     X(overdue_ms, "overdue_milliseconds",                                              \
       "How long the most overdue queue has waited to be fired")                        \

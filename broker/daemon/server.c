@@ -603,6 +603,8 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .requests_in_flight = (int64_t)dispatch_in_flight(s->dispatch),
         .armed = (int64_t)leader_armed(s->leader),
         .overdue_ms = leader_overdue_ms(s->leader),
+        .share_waiting = dispatch_share(s->dispatch)->waiting,
+        .share_window = dispatch_share(s->dispatch)->window,
         .buffer_bytes = (int64_t)conn_set_bytes(&s->conns),
         .certificate_expires_s = certificates_expire(&s->certificates),
     };

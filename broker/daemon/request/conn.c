@@ -59,6 +59,7 @@ struct conn {
     uint64_t moved_ms;   /* last progress out, or when output began to wait */
     size_t backlog;      /* of the socket at the last sweep */
     size_t counted;      /* its part of set->unsent */
+    size_t reader_counted; /* its part of set->readers */
     struct dispatch_session session;
 };
 
@@ -139,6 +140,8 @@ static void conn_close(struct conn *c, const char *why)
     }
     set->unsent -= c->counted;
     c->counted = 0;
+    set->readers -= c->reader_counted;
+    c->reader_counted = 0;
     dispatch_session_close(set->dispatch, &c->session);
     uv_close((uv_handle_t *)&c->tcp, conn_on_closed);
 }
@@ -382,7 +385,41 @@ static void conn_finish_state(struct conn *c)
 static bool conn_throttled(const struct conn *c)
 {
     return c->session.in_flight >= LIMIT_REQUESTS_IN_FLIGHT || c->session.in_doubt > 0 ||
-           conn_unsent(c) > LIMIT_OUT_SOFT_BYTES;
+           share_waits(&c->session.account) || conn_unsent(c) > LIMIT_OUT_SOFT_BYTES;
+}
+
+/* Count its read buffer if it is large; shrink it first if memory is short. */
+static void conn_recount_reader(struct conn *c)
+{
+    size_t bytes = frame_reader_bytes(&c->reader);
+
+    if (c->state == CONN_CLOSED) {
+        return;
+    }
+    if (c->set->readers > CONN_READERS_BYTES && bytes > 2 * SHARE_SMALL_BYTES &&
+        c->session.account.reserved == 0) {
+        frame_reader_shrink(&c->reader);
+        bytes = frame_reader_bytes(&c->reader);
+    }
+    c->set->readers -= c->reader_counted;
+    c->reader_counted = bytes > 2 * SHARE_SMALL_BYTES ? bytes : 0;
+    c->set->readers += c->reader_counted;
+}
+
+/* How much of `room` the next read may fill. */
+static unsigned conn_read_bytes(const struct conn *c, size_t room)
+{
+    struct slice arrived;
+    size_t most = SHARE_SMALL_BYTES;
+
+    if (c->set->readers <= CONN_READERS_BYTES) {
+        return (unsigned)room;
+    }
+    if (c->session.account.reserved > 0) {
+        most = frame_reader_peek(&c->reader, &arrived);
+        most = most - arrived.len + FRAME_READ_MIN;
+    }
+    return (unsigned)(room < most ? room : most);
 }
 
 /* No more requests; what is answered is still sent. */
@@ -412,14 +449,19 @@ static void conn_on_end(void *ctx)
 }
 
 /* Handle the whole frames that are there, as far as back-pressure lets. */
-static void conn_process(struct conn *c)
+static void conn_take_frames(struct conn *c)
 {
     uint64_t now_ns = uv_hrtime();
 
     while (c->state == CONN_OPEN && !conn_throttled(c)) {
         struct slice message;
-        int rc = frame_reader_next(&c->reader, &message);
+        uint32_t len = frame_reader_peek(&c->reader, &message);
+        int rc;
 
+        if (len > 0 && !dispatch_admits(c->set->dispatch, &c->session, len, message)) {
+            return;
+        }
+        rc = frame_reader_next(&c->reader, &message);
         if (rc != HF_OK) {
             dispatch_refuse_bytes(c->set->dispatch, &c->session,
                                   "the frame length is 0 or above the limit (4 KiB "
@@ -449,6 +491,12 @@ static void conn_process(struct conn *c)
             c->reader.limit_bytes = LIMIT_FRAME_BYTES;
         }
     }
+}
+
+static void conn_process(struct conn *c)
+{
+    conn_take_frames(c);
+    conn_recount_reader(c);
 }
 
 static void conn_pause(struct conn *c)
@@ -562,14 +610,14 @@ static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
         return;
     }
     if (c->tls != NULL) {
-        *buf = uv_buf_init(cipher, sizeof cipher);
+        *buf = uv_buf_init(cipher, conn_read_bytes(c, sizeof cipher));
         return;
     }
     if (frame_reader_reserve(&c->reader, &room, &capacity) != HF_OK) {
         *buf = uv_buf_init(NULL, 0); /* libuv reports UV_ENOBUFS */
         return;
     }
-    *buf = uv_buf_init((char *)room, (unsigned)capacity);
+    *buf = uv_buf_init((char *)room, conn_read_bytes(c, capacity));
 }
 
 static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
@@ -745,6 +793,17 @@ static void conn_flush(struct conn *c)
     conn_throttle(c);
 }
 
+/* Let the connections go on whose turn has come. */
+static void conn_set_serve(struct conn_set *set)
+{
+    struct share_account *account;
+
+    while ((account = share_next(dispatch_share(set->dispatch))) != NULL) {
+        conn_resume((struct conn *)(void *)((char *)account -
+                                            offsetof(struct conn, session.account)));
+    }
+}
+
 bool conn_set_flush(struct conn_set *set)
 {
     uint32_t count = set->dirty_count; /* what is marked meanwhile has its turn after
@@ -765,6 +824,7 @@ bool conn_set_flush(struct conn_set *set)
         }
     }
     set->handshakes = 0;
+    conn_set_serve(set);
     return set->again || set->dirty_count > paused;
 }
 
@@ -805,6 +865,7 @@ static void conn_sweep(struct conn *c, uint64_t now_ms)
     }
     if (now_ms - c->read_ms > CONN_TRIM_MS) {
         frame_reader_trim(&c->reader);
+        conn_recount_reader(c);
         if (c->out.len == 0) {
             op_buffer_done(&c->out);
         }

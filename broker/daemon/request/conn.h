@@ -1,7 +1,11 @@
 /* conn.h: one client connection: bytes in, bytes out, back-pressure both ways.
  *
  * Reading stops while LIMIT_REQUESTS_IN_FLIGHT requests wait for their answers, or more
- * than LIMIT_OUT_SOFT_BYTES of answers are not sent; it goes on when that is over.
+ * than LIMIT_OUT_SOFT_BYTES of answers are not sent; it goes on when that is over. It also
+ * stops while the connection waits for its turn (share.h).
+ *
+ * While large read buffers take more than CONN_READERS_BYTES together, a connection gives
+ * its own back after each use, and reads little beyond the frame that the share allows it.
  *
  * The connection ends when the peer closes it or it breaks: at once, and whatever waits
  * is cancelled. A peer that half-closes still gets the replies that were ready by then.
@@ -45,6 +49,7 @@
 #define CONN_TRIM_MS     5000  /* memory of a quiet connection is given back after */
 #define CONN_HELLO_BYTES 4096u /* longest frame before hello and login */
 #define CONN_HANDSHAKES  16u   /* each may cost a signature: 0.3 ms with RSA */
+#define CONN_READERS_BYTES (12u << 20)
 
 struct conn;
 
@@ -67,6 +72,7 @@ struct conn_set {
     uint32_t max;
     uint64_t unsent;     /* bytes of answers that clients have not taken, of all */
     uint64_t unsent_max; /* above it receives and reads are refused; 0 = no bound */
+    uint64_t readers;    /* bytes of the large read buffers, of all */
     bool again; /* a flush handled requests: the loop must turn once more without
                    sleeping */
     uv_stream_t

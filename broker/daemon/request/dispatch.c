@@ -50,6 +50,11 @@ const struct leader_callbacks dispatch_leader_callbacks = {
     .gone = on_gone,
 };
 
+static int64_t monotonic_us(void)
+{
+    return (int64_t)(uv_hrtime() / 1000) + 1;
+}
+
 int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
                   struct dispatch **out)
 {
@@ -75,6 +80,7 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
     d->opened_ns = uv_hrtime();
     d->metrics = metrics;
     d->in_doubt_end = &d->in_doubt;
+    share_init(&d->share, monotonic_us);
     arena_init(&d->arena, DISPATCH_ARENA_BYTES);
     *out = d;
     return HF_OK;
@@ -108,6 +114,58 @@ void dispatch_stop(struct dispatch *d)
 uint64_t dispatch_in_flight(const struct dispatch *d)
 {
     return d->in_flight;
+}
+
+/* ---- the share ---- */
+
+struct share *dispatch_share(struct dispatch *d)
+{
+    return &d->share;
+}
+
+static bool leads_to_commands(enum op_code op)
+{
+    return op_is_logged(op) || op == OP_SUBSCRIBE || op == OP_CREDIT;
+}
+
+bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t frame_bytes,
+                     struct slice arrived)
+{
+    if (arrived.len < frame_bytes) {
+        return share_may_read(&d->share, &s->account, frame_bytes);
+    }
+    if (share_admits(&d->share, &s->account, frame_bytes) || !dispatch_leads(d) ||
+        !leads_to_commands(op_of_request(arrived))) {
+        share_frame_done(&d->share, &s->account);
+        return true;
+    }
+    share_wait(&d->share, &s->account, frame_bytes);
+    return false;
+}
+
+static struct share_account *account_of(const struct request *r)
+{
+    return r->session != NULL ? &r->session->account : NULL;
+}
+
+void request_charge(struct request *r, uint32_t weight)
+{
+    r->ticket = share_charge(&r->dispatch->share, account_of(r), weight);
+}
+
+void request_charge_claim(struct request *r, const struct waiter *w)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        count += w->wants[i].reserved;
+    }
+    request_charge(r, share_claim_weight(account_of(r), count > 0 ? count : w->max));
+}
+
+void request_settle(struct request *r, int status)
+{
+    share_settle(&r->dispatch->share, account_of(r), r->ticket, status == HF_OK);
 }
 
 /* ---- answers ---- */
@@ -202,6 +260,7 @@ uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
     audit_end(d->audit, reply->error.status); /* a request at hand that nobody kept */
     d->audit = NULL;
     metrics_request(d->metrics, reply->op, reply->error.status, us);
+    share_answered(&s->account);
     s->reply(s->ctx, reply);
     return us;
 }
@@ -365,6 +424,7 @@ static void request_on_done(void *ctx, int status, const struct op_reply *outcom
     struct metrics *m = r->dispatch->metrics;
     struct op_reply reply;
 
+    request_settle(r, status);
     if (status != HF_OK) {
         request_refuse(r, status);
         return;
@@ -467,6 +527,12 @@ int release_pushed(struct dispatch *d, const struct op_receive_reply *receive,
 void session_hold(struct dispatch_session *s, uint64_t consumer,
                          const struct op_receive_reply *receive)
 {
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < receive->count; i++) {
+        bytes += receive->messages[i].body.len;
+    }
+    s->account.message_bytes = receive->count > 0 ? (uint32_t)(bytes / receive->count) : 0;
     usage_receive(&s->usage, consumer, receive);
     for (uint32_t i = 0; s->release_on_close && i < receive->count; i++) {
         held_add(&s->held, receive->messages[i].queue, receive->messages[i].receipt);
@@ -742,6 +808,8 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
         raftlog_status(d->log, &status);
         error.message = slice_text(status.disk_why);
         rc = HF_E_DISK_LOW;
+    } else if (share_sheds(&d->share, &s->account, fields.len)) {
+        rc = HF_E_RATE_LIMITED;
     } else {
         rc = machine_check(raftlog_machine(d->log), request, &error);
     }
@@ -779,6 +847,7 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
         request_refuse(r, rc);
         return;
     }
+    request_charge(r, share_weight(command.records, fields.len));
     if (request->op == OP_SETTLE) {
         session_unhold(s, &request->settle);
     } else if (request->op == OP_SEND) {
@@ -1161,6 +1230,7 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
     s->requests = NULL;
     s->in_flight = 0;
     s->waiting = 0;
+    share_leave(&d->share, &s->account);
     auth_done(&s->auth);
     quota_leave(&d->users, s->of_user);
     quota_leave(&d->addresses, s->of_address);

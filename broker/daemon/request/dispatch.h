@@ -25,6 +25,7 @@
 #include "broker/daemon/leader/leader.h"
 #include "broker/base/metrics.h"
 #include "broker/daemon/request/quota.h"
+#include "broker/daemon/request/share.h"
 #include "broker/base/usage.h"
 #include "raftlog/raftlog.h"
 
@@ -74,6 +75,7 @@ struct dispatch_session {
                            be large */
     int64_t paused_ms; /* the millisecond of dispatch_session_pauses; 0 = none */
     struct request *requests;
+    struct share_account account;
     struct auth auth;     /* who it is */
     uint64_t rights_seen; /* auth.checked when its waiting requests were looked at */
     bool private; /* nobody can listen: loopback or TLS. Set by the owner */
@@ -137,6 +139,13 @@ bool dispatch_session_is_in(const struct dispatch *d, const struct dispatch_sess
 /* False: the user is not who it was, or lost the right to what it waits for: end the
  * connection. To be asked now and then; cheap while nothing changes. */
 bool dispatch_session_may_stay(struct dispatch *d, struct dispatch_session *s);
+
+/* Of the log and of memory; the owner of the sessions gives them their turns. */
+struct share *dispatch_share(struct dispatch *d);
+/* Ask before dispatch_request, when the frame of `frame_bytes` has begun to arrive. False: the
+ * session waits, and share_next tells when to ask again. */
+bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t frame_bytes,
+                     struct slice arrived);
 
 /* One whole message, read at start_ns (uv_hrtime). HF_OK, or HF_E_PROTOCOL,
  * HF_E_VERSION_UNSUPPORTED, HF_E_AUTH_FAILED: answered as well as could be, and the

@@ -28,6 +28,7 @@ struct request {
     uint64_t after_term; /* of a NODE_STATUS */
     bool in_doubt; /* it waits for a majority, or for the next leader (handover.c) */
     enum op_code op;
+    struct share_ticket ticket; /* while its command is in the log */
     uint8_t (*settled)[RECEIPT_BYTES]; /* OP_TX: receipts that it ends; NULL = none */
     uint32_t settled_count;
     char *audit; /* what is written when it is answered; NULL = nothing */
@@ -71,6 +72,7 @@ struct dispatch {
     const char *trusted_gateways; /* may be NULL */
     char *audit; /* of the request at hand, until somebody answers or keeps it */
     bool stopping;
+    struct share share;
     uint64_t in_flight;
     uint64_t backups; /* begun; the number of the last one */
     uint64_t connections; /* opened; the number of the last one */
@@ -128,6 +130,12 @@ void request_unlink(struct request *r);
 /* Answer, if anybody is still there, and free. Returns like session_send. */
 uint64_t request_answer(struct request *r, const struct op_reply *reply);
 void request_refuse(struct request *r, int status);
+/* Its command was proposed: count it in the share of its connection. */
+void request_charge(struct request *r, uint32_t weight);
+/* The same for a claim, which weighs the messages that were reserved for it. */
+void request_charge_claim(struct request *r, const struct waiter *w);
+/* That command has ended with this status. */
+void request_settle(struct request *r, int status);
 /* The outcome of the machine as the answer to this request. */
 struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome);
 struct command command_of(struct dispatch *d, const struct dispatch_session *s,

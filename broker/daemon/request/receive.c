@@ -96,6 +96,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
     struct op_reply reply;
 
     r->claiming = false;
+    request_settle(&r->request, status);
     if (status != HF_OK) {
         leader_unclaimed(d->leader, &r->waiter);
         request_refuse(&r->request, status);
@@ -207,6 +208,7 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
         request_refuse(&r->request, rc);
         return;
     }
+    request_charge_claim(&r->request, w);
     r->claiming = true;
     r->repeat = false;
 }

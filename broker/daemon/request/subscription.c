@@ -310,6 +310,7 @@ static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
     struct dispatch_session *s = sub->request.session;
 
     sub->claiming = false;
+    request_settle(&sub->request, status);
     if (status == HF_OK) {
         leader_claimed(d->leader, &sub->waiter);
         status = outcome->error.status;
@@ -403,6 +404,7 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
         finish(sub, rc);
         return;
     }
+    request_charge_claim(&sub->request, w);
     sub->claiming = true;
 }
 

@@ -10,7 +10,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -126,6 +128,7 @@ static struct peer *peer_connect(void)
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     p->fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_true(p->fd >= 0);
+    assert_int_equal(setsockopt(p->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
     assert_int_equal(connect(p->fd, (struct sockaddr *)&address, sizeof address), 0);
     assert_true(fcntl(p->fd, F_SETFL, O_NONBLOCK) == 0);
     frame_reader_init(&p->reader, LIMIT_FRAME_BYTES);
@@ -983,6 +986,148 @@ static void a_new_certificate_is_for_new_connections(void **state)
     peer_close(young);
 }
 
+/* ---- fair share ---- */
+
+static int64_t stopped_clock(void)
+{
+    return 1;
+}
+
+/* Nothing lapses or becomes overdue, and the window does not grow. */
+static struct share *fix_share(void)
+{
+    struct share *share = dispatch_share(dispatch);
+
+    share->now_us = stopped_clock;
+    share->window = share->window_max = SHARE_WINDOW_MIN;
+    return share;
+}
+
+static void frame_batch(struct op_buffer *b, uint32_t count, uint32_t bytes, uint64_t id)
+{
+    static const uint8_t body[256u << 10];
+    static struct op_send_entry entries[LIMIT_BATCH];
+    struct op_request send = {.op = OP_SEND};
+
+    for (uint32_t i = 0; i < count; i++) {
+        entries[i].body = slice_of(body, bytes);
+    }
+    send.send = (struct op_send){.queue = slice_text("a"), .entries = entries, .count = count};
+    frame_request(b, &send, id);
+}
+
+/* A greedy peer that waits for its turn, with 64 full batches. */
+static struct peer *greedy_peer(void)
+{
+    struct op_buffer b = {0};
+    struct peer *p = greeted();
+    uint64_t paused = metrics.reads_paused;
+
+    for (uint64_t id = 10; id < 74; id++) {
+        frame_batch(&b, LIMIT_BATCH, 1, id);
+    }
+    peer_write(p, b.data, b.len);
+    while (metrics.reads_paused == paused && fake.count < 64) {
+        turn();
+    }
+    op_buffer_done(&b);
+    return p;
+}
+
+static void few_messages_of_greedy_peers_are_ahead_of_another(void **state)
+{
+    struct share *share = fix_share();
+    struct peer *other = greeted();
+    struct peer *greedy = greedy_peer();
+    struct op_buffer b = {0};
+    struct peer *leaving;
+    uint32_t ahead = 0;
+
+    (void)state;
+    assert_true(fake.count < 64);
+    leaving = greedy_peer();
+    frame_send(&b, 10);
+    peer_write(other, b.data, b.len);
+    while (fake.commands[fake.count - 1].records != 1) {
+        turn();
+    }
+    for (uint32_t i = 0; i + 1 < fake.count; i++) {
+        ahead += fake.commands[i].records;
+    }
+    assert_in_range(ahead, LIMIT_BATCH, 2 * SHARE_WINDOW_MIN);
+
+    signal(SIGPIPE, SIG_IGN); /* as the server does */
+    peer_close(leaving);
+    while (greedy->answers < 65 || set.count > 2) {
+        apply();
+        turn();
+        peer_read(greedy);
+        assert_true(greedy->answers == 1 || greedy->last_id == 8 + greedy->answers);
+        assert_int_equal(greedy->last_status, HF_OK);
+    }
+    apply();
+    assert_int_equal(share->heavy_load + share->light_load + share->loaded, 0);
+    assert_int_equal(share->waiting, 0);
+    op_buffer_done(&b);
+    peer_close(greedy);
+    peer_close(other);
+}
+
+static void a_leader_that_steps_down_answers_peers_that_wait(void **state)
+{
+    struct peer *p;
+
+    (void)state;
+    (void)fix_share();
+    p = greedy_peer();
+    fake.serving = false;
+    fake_finish(HF_E_UNKNOWN_OUTCOME);
+    peer_await_answers(p, 65);
+    assert_int_equal(p->last_status, HF_E_NO_LEADER);
+    peer_close(p);
+}
+
+/* 50 MiB of requests arrive at once. */
+static void large_requests_of_many_peers_take_bounded_memory(void **state)
+{
+    enum { PEERS = 200 };
+    struct peer *peers[PEERS];
+    size_t written[PEERS] = {0};
+    struct op_buffer b = {0};
+
+    (void)state;
+    (void)fix_share();
+    set.max = PEERS;
+    frame_batch(&b, 1, 256u << 10, 10);
+    for (int i = 0; i < PEERS; i++) {
+        peers[i] = greeted();
+    }
+    for (uint32_t round = 0; fake.total < PEERS; round++) {
+        for (int i = 0; i < PEERS; i++) {
+            struct peer *p = peers[i];
+            size_t rest = b.len - written[i];
+            ssize_t n = (ssize_t)rest;
+
+            if (p->tls != NULL) {
+                (void)(rest > 0 ? peer_try(p, b.data, rest) : peer_flush(p));
+            } else {
+                n = send(p->fd, b.data + written[i], rest, MSG_NOSIGNAL);
+            }
+            written[i] += n > 0 ? (size_t)n : 0;
+        }
+        turn();
+        assert_true(fake.used <= 1u << 20);
+        assert_true(conn_set_bytes(&set) < 40u << 20);
+        if (round > 8) {
+            apply();
+        }
+    }
+    for (int i = 0; i < PEERS; i++) {
+        peer_close(peers[i]);
+    }
+    op_buffer_done(&b);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -999,6 +1144,9 @@ int main(void)
         TEST(connection_without_hello_is_closed),
         TEST(greeted_connection_may_be_silent),
         TEST(requests_in_flight_are_bounded),
+        TEST(few_messages_of_greedy_peers_are_ahead_of_another),
+        TEST(a_leader_that_steps_down_answers_peers_that_wait),
+        TEST(large_requests_of_many_peers_take_bounded_memory),
         TEST(client_that_does_not_read_is_not_read_from),
         TEST(client_that_never_reads_is_closed),
         TEST(peer_that_closes_takes_its_waiters_along),
