@@ -43,7 +43,13 @@ static void cut(struct powered *p)
     }
 }
 
-/* Cut a started cluster again and again under this load. */
+static bool has_bitten(const struct powered *p)
+{
+    return p->figures.sectors > 0 && p->figures.kept > 0;
+}
+
+/* Cut a started cluster again and again under this load. A few cuts may all miss the unsynced
+ * writes; then it goes on. */
 static void cut_under_load(struct powered *p, const struct load_options *options,
                            const char *attributes, unsigned cuts)
 {
@@ -53,7 +59,7 @@ static void cut_under_load(struct powered *p, const struct load_options *options
     cluster_caller(p->c, &k, "power");
     assert_status(queue_create(&k, options->queue, attributes), HF_OK);
     l = load_start(p->c, options);
-    for (unsigned i = 0; i < cuts; i++) {
+    for (unsigned i = 0; i < cuts || (!has_bitten(p) && i < cuts + 40); i++) {
         uint64_t before = load_confirmed(l);
 
         probe_pause((int)(probe_random(&p->random) % 400));
@@ -79,7 +85,7 @@ static void cut_under_load(struct powered *p, const struct load_options *options
         (unsigned long long)p->figures.names, (unsigned long long)p->figures.in_flight,
         (unsigned long long)p->figures.reused);
     load_check(l);
-    assert_true(p->figures.sectors > 0 && p->figures.kept > 0); /* it did cut */
+    assert_true(has_bitten(p));
     if (p->figures.reused == 0 && cuts >= CUTS_DEFAULT) {
         fail_msg("no log segment was used again: is less than 1 GiB free?");
     }
