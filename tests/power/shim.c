@@ -41,7 +41,7 @@
 #include <unistd.h>
 
 #define SECTOR 512u
-#define FILES  256
+#define FILES  2048
 #define FDS    4096
 
 struct record {
