@@ -156,6 +156,19 @@ static void buffered_messages_are_in_digests_and_backups(void **state)
     end(&s);
 }
 
+static void wait_for_log_cut(struct cluster *c, int node)
+{
+    int64_t end_ms = probe_mono_ms() + 60000;
+    struct answer a = {0};
+
+    while (node_status(c, node, false, &a) != HF_OK ||
+           a.reply.node_status.first_index <= 20) {
+        assert_true(probe_mono_ms() < end_ms);
+        probe_pause(20);
+    }
+    answer_done(&a);
+}
+
 static void buffered_messages_survive_crashes_and_reach_snapshots(void **state)
 {
     struct stream s = begin(3);
@@ -163,11 +176,15 @@ static void buffered_messages_survive_crashes_and_reach_snapshots(void **state)
 
     (void)state;
     node_kill(s.cluster, follower);
-    for (int i = 0; i < 4; i++) { /* until the log is cut */
+    for (int i = 0; i < 4; i++) {
         send_more(&s, WAITING);
         ack_oldest(&s, WAITING);
     }
-    cluster_agree_running(s.cluster, 30000);
+    for (int node = 1; node <= 3; node++) {
+        if (node != follower) {
+            wait_for_log_cut(s.cluster, node);
+        }
+    }
     send_more(&s, WAITING);
     node_start(s.cluster, follower);
     cluster_agree(s.cluster);

@@ -64,6 +64,23 @@ static int teardown(void **state)
     return 0;
 }
 
+static struct raftlog_status status_of(struct nodes *n, uint64_t number)
+{
+    struct raftlog_status status;
+
+    raftlog_status(n->node[number].r, &status);
+    return status;
+}
+
+/* Afterwards no node can fill an empty one from its log. */
+static void fill_and_cut(struct nodes *n, uint64_t bytes)
+{
+    nodes_fill(n, bytes);
+    for (uint64_t number = 1; number <= 3; number++) {
+        nodes_wait_ms(n, 60000, status_of(n, number).first_index > 1);
+    }
+}
+
 /* A follower that lacks more than the log holds gets the state, without an election,
  * and while commands go on. */
 static void a_large_state_is_transferred(void **state)
@@ -79,7 +96,7 @@ static void a_large_state_is_transferred(void **state)
     nodes_start_all(n, 3);
     leader = nodes_leader(n);
     follower = nodes_follower(n, leader);
-    nodes_fill(n, 100u << 20);
+    fill_and_cut(n, 100u << 20);
     nodes_stop(n, follower);
     nodes_wipe(n, follower);
     term = nodes_term(n, leader);
@@ -110,18 +127,10 @@ static uint64_t come_back_empty(struct nodes *n)
     n->config.trailing_bytes = 1u << 20;
     nodes_start_all(n, 3);
     follower = nodes_follower(n, nodes_leader(n));
-    nodes_fill(n, 20u << 20);
+    fill_and_cut(n, 20u << 20);
     nodes_stop(n, follower);
     nodes_wipe(n, follower);
     return follower;
-}
-
-static struct raftlog_status status_of(struct nodes *n, uint64_t number)
-{
-    struct raftlog_status status;
-
-    raftlog_status(n->node[number].r, &status);
-    return status;
 }
 
 /* The follower receives the first part of the state while the rest has not been read. */
@@ -187,7 +196,7 @@ static void m03_a_broken_transfer_begins_anew(void **state)
     nodes_start_all(n, 3);
     leader = nodes_leader(n);
     follower = nodes_follower(n, leader);
-    nodes_fill(n, 60u << 20);
+    fill_and_cut(n, 60u << 20);
     nodes_stop(n, follower);
     nodes_wipe(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
@@ -225,7 +234,7 @@ static void a_stopped_follower_begins_anew(void **state)
     nodes_start_all(n, 3);
     leader = nodes_leader(n);
     follower = nodes_follower(n, leader);
-    nodes_fill(n, 60u << 20);
+    fill_and_cut(n, 60u << 20);
     nodes_stop(n, follower);
     nodes_wipe(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
