@@ -127,7 +127,11 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
     } else if (reply.error.status == HF_OK && session_is_full(r->request.session)) {
         /* Its client asks for more than it reads: better given back than held here. */
         release_undelivered(d, &reply.receive);
-        request_refuse(&r->request, HF_E_RATE_LIMITED);
+        reply = reply_begin(d, r->request.id, r->request.op);
+        reply.error.message = slice_text("too many responses are unread on this "
+                                         "connection: read them before receiving more");
+        reply_refuse(d, &reply, HF_E_RATE_LIMITED);
+        request_answer(&r->request, &reply);
         return;
     } else if (reply.error.status == HF_OK) {
         d->metrics->messages_delivered += reply.receive.count;

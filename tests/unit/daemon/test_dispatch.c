@@ -861,6 +861,7 @@ static void messages_for_a_full_session_are_given_back(void **state)
     settle();
     assert_int_equal(clients[0].answers, 1);
     assert_int_equal(clients[0].status, HF_E_RATE_LIMITED);
+    assert_non_null(strstr(clients[0].message, "unread"));
     assert_true(fake.last_settle.undelivered);
     assert_int_equal(fake.queues[0].ready, 3);
 }
