@@ -333,10 +333,14 @@ static const struct tool_flag bench_flags[] = {
     {"window", "N", false,
      "maximum number of messages in flight, from the send to the ack, for "
      "lifecycle and roundtrip"},
-    {"size", "BYTES", false, "body size in bytes; bodies are random (default: 100)"},
+    {"size", "BYTES", false,
+     "body size, such as 64KiB; bodies are random (default: 100)"},
     {"batch", "N", false,
-     "messages per request, 1 to 256, with at most 1 MiB of bodies"},
-    {"inflight", "N", false, "pipelined requests per connection, 1 to 512"},
+     "messages per request, 1 to 256, with at most 1 MiB of bodies (default: 32 for "
+     "lifecycle, 1 for roundtrip)"},
+    {"inflight", "N", false,
+     "pipelined requests per connection, 1 to 512 (default: 16 for lifecycle, 64 for "
+     "roundtrip)"},
     {"gather", NULL, false, "with --batch 1, let the client library combine sends "
                             "into batches"},
     {"duration", "DURATION", false, "how long to measure (default: 10s)"},

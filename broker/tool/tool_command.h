@@ -105,6 +105,7 @@ const char *tool_flag_at(const struct tool *t, const char *name, unsigned n);
  * sound. False: it was complained about; return TOOL_USAGE. */
 bool tool_flag_number(struct tool *t, const char *name, int64_t low, int64_t high,
                       bool *has, int64_t *value);
+bool tool_flag_bytes(struct tool *t, const char *name, int64_t high, int64_t *bytes);
 bool tool_flag_duration(struct tool *t, const char *name, bool *has, int64_t *ms);
 bool tool_flag_time(struct tool *t, const char *name, bool *has, int64_t *ms);
 /* A filter of tags, NULL when it was not given. False: as above. */

@@ -233,6 +233,21 @@ bool tool_flag_number(struct tool *t, const char *name, int64_t low, int64_t hig
     return false;
 }
 
+bool tool_flag_bytes(struct tool *t, const char *name, int64_t high, int64_t *bytes)
+{
+    const char *text = tool_flag(t, name);
+    char room[FORMAT_PASTED];
+    const char *clean = text != NULL ? format_pasted(text, room) : NULL;
+
+    if (text == NULL || unit_read_number(clean, 0, high, bytes) ||
+        unit_read(clean, unit_sizes, high, bytes)) {
+        return true;
+    }
+    (void)tool_usage(t, "--%s %s is not a size from 0 to %lld bytes, such as 100 or 64KiB",
+                     name, text, (long long)high);
+    return false;
+}
+
 bool tool_flag_duration(struct tool *t, const char *name, bool *has, int64_t *ms)
 {
     const char *text = tool_flag(t, name);

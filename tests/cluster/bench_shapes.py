@@ -149,6 +149,11 @@ class Bench(unittest.TestCase):
     def test_the_default_batch_fits_large_bodies(self):
         self.assertEqual(self.bench("--size 262144 --window 8")["batch"], 4)
 
+    def test_sizes_have_units_and_may_exceed_the_default_limit(self):
+        self.assertEqual(self.bench("--size 64KiB --window 8")["size"], 65536)
+        self.assertEqual(self.bench("--size 1MiB --window 2")["size"], 1 << 20)
+        self.assertEqual(self.bench("--size 300k --queues 2 --window 4")["errors"], 0)
+
     def test_round_trips_of_batches_in_groups_end(self):
         self.bench("--queues 3 --groups 2 --batch 5 --window 40")
 

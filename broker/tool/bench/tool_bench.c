@@ -10,6 +10,7 @@
 #include "broker/tool/bench/tool_bench.h"
 
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/bench/tool_queue_set.h"
 #include "broker/tool/bench/tool_summary.h"
 #include "proto/limits.h"
 
@@ -51,7 +52,7 @@ static bool make_queue(struct bench *b, char *name, size_t size, const char *suf
     if (client == NULL) {
         return false;
     }
-    if (hf_queue_create(client, name, NULL, 0, NULL, &error) != HF_OK) {
+    if (queue_set_create_one(client, name, (size_t)b->size, &error) != HF_OK) {
         (void)tool_refused(b->t, name, &error);
         return false;
     }
@@ -837,7 +838,7 @@ static int read_flags(struct tool *t, struct bench *b)
     b->duration_ms = 10000;
     if (!tool_flag_number(t, "producers", 1, THREADS_MAX, &has, &b->producers) ||
         !tool_flag_number(t, "consumers", 1, THREADS_MAX, &has, &b->consumers) ||
-        !tool_flag_number(t, "size", 0, 4 << 20, &has, &b->size) ||
+        !tool_flag_bytes(t, "size", LIMIT_MESSAGE_BYTES, &b->size) ||
         !tool_flag_number(t, "batch", 1, HF_BATCH_MAX, &has, &b->batch) ||
         !tool_flag_number(t, "inflight", 1, LOAD_INFLIGHT_MAX, &has, &b->inflight) ||
         !tool_flag_number(t, "count", 1, 10000000, &has, &b->count) ||

@@ -8,12 +8,14 @@
 #define WORKERS_MAX       64u
 #define QUEUES_PER_WORKER 16u /* fewer are not worth another connection */
 #define NUMBER_DIGITS     6u
+#define USUAL_LIMIT_BYTES 262144u /* the default of max_message_bytes */
 
 struct job {
     const struct tool *t;
     const char *prefix;
     unsigned count;
     bool create;
+    size_t body_bytes;
     atomic_uint next;
     atomic_bool failed; /* the worker that sets it writes the two fields below */
     char failed_queue[QUEUE_SET_NAME_BYTES];
@@ -33,13 +35,24 @@ void queue_set_name(const char *prefix, unsigned number, char *name)
     name[len + NUMBER_DIGITS + 1] = '\0';
 }
 
+int queue_set_create_one(struct hf_client *client, const char *name, size_t body_bytes,
+                         struct hf_error *error)
+{
+    const struct hf_attribute limit = {.name = hf_text("max_message_bytes"),
+                                       .type = HF_INT,
+                                       .integer = (int64_t)body_bytes};
+
+    return hf_queue_create(client, name, &limit, body_bytes > USUAL_LIMIT_BYTES ? 1 : 0,
+                           NULL, error);
+}
+
 static int change_queue(const struct job *job, struct hf_client *client,
                         const char *name, struct hf_error *error)
 {
     int rc;
 
     if (job->create) {
-        return hf_queue_create(client, name, NULL, 0, NULL, error);
+        return queue_set_create_one(client, name, job->body_bytes, error);
     }
     rc = hf_queue_delete(client, name, 1, NULL, error);
     return rc == HF_E_QUEUE_NOT_FOUND ? HF_OK : rc;
@@ -93,9 +106,13 @@ static int run_job(struct tool *t, struct job *job)
 }
 
 int queue_set_create(struct tool *t, const char *prefix, unsigned count,
-                     unsigned *tried)
+                     size_t body_bytes, unsigned *tried)
 {
-    struct job job = {.t = t, .prefix = prefix, .count = count, .create = true};
+    struct job job = {.t = t,
+                      .prefix = prefix,
+                      .count = count,
+                      .create = true,
+                      .body_bytes = body_bytes};
     int code = run_job(t, &job);
     unsigned next = atomic_load(&job.next);
 

@@ -139,7 +139,7 @@ int roundtrip_run(struct bench *b)
     load->queues = (unsigned)b->queues;
     raise_file_limit();
     defer_signals(&signals, &before);
-    code = queue_set_create(b->t, load->queue, load->queues, &tried);
+    code = queue_set_create(b->t, load->queue, load->queues, (size_t)b->size, &tried);
     if (code == TOOL_DONE) {
         code = measure(b, &signals, &caught);
     }
