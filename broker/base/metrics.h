@@ -135,7 +135,7 @@ struct metrics {
     X(share_waiting, "connections_waiting",                                            \
       "Connections that wait for their turn at the log")                               \
     X(share_window, "log_window",                                                      \
-      "Small messages that busy connections may have in the log together")             \
+      "Limit on uncommitted work of busy connections, in messages")             \
     X(armed, "timers", "Queues and waiting receives in the timing wheel")              \
     X(overdue_ms, "overdue_milliseconds",                                              \
       "How long the most overdue queue has waited to be fired")                        \
