@@ -86,9 +86,6 @@ static void cut_under_load(struct powered *p, const struct load_options *options
         (unsigned long long)p->figures.reused);
     load_check(l);
     assert_true(has_bitten(p));
-    if (p->figures.reused == 0 && cuts >= CUTS_DEFAULT) {
-        fail_msg("no log segment was used again: is less than 1 GiB free?");
-    }
     caller_done(&k);
     cluster_agree(p->c);
     cluster_stop(p->c);
@@ -114,6 +111,9 @@ static void power_loss_takes_nothing_confirmed(void **state)
     (void)state;
     powered_start(&p);
     cut_under_load(&p, &options, "lease=5000", cuts_or(CUTS_DEFAULT));
+    if (p.figures.reused == 0) {
+        fail_msg("no log segment was used again: is less than 1 GiB free?");
+    }
 }
 
 /* The delay keeps the write buffer full, so cuts meet checkpoints that wait for it or drain it. */
