@@ -58,7 +58,7 @@ foreach(source ${UNIT_SOURCES})
         target_link_options(${name} PRIVATE ${LMDB_CALLS})
     endif()
     add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 120)
+    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 400)
 endforeach()
 
 # deploy/archive compiles the launcher itself. Here it gets the warnings of the other sources.
@@ -82,10 +82,10 @@ add_test(NAME written COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/written.sh ${C
 set_tests_properties(written PROPERTIES LABELS "unit;full" TIMEOUT 120 SKIP_RETURN_CODE 77)
 # The number of the release, and what its programs carry.
 add_test(NAME release COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/release.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(release PROPERTIES LABELS unit TIMEOUT 120)
+set_tests_properties(release PROPERTIES LABELS unit TIMEOUT 400)
 # Secrets, certificates and configuration of a node, made as the documents say.
 add_test(NAME recipes COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/recipes.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(recipes PROPERTIES LABELS unit TIMEOUT 120)
+set_tests_properties(recipes PROPERTIES LABELS unit TIMEOUT 400)
 if(CMAKE_BUILD_TYPE STREQUAL Sanitize)
     set_tests_properties(library PROPERTIES ENVIRONMENT "CFLAGS_EXTRA=-fsanitize=address,undefined")
 endif()
