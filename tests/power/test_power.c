@@ -4,7 +4,7 @@
  * after the next one has read what that did not sync. Log segments are small here and
  * used again, so that old bytes stand behind the end of the newest one.
  *
- * 12 cuts by default, and 4 with large bodies; HOLDFAST_CUTS=500 for so many of each,
+ * 12 cuts by default, and 4 with large bodies; HOLDFAST_CUTS=500 for 500 of each,
  * HOLDFAST_SEED to repeat a run. */
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"

@@ -36,7 +36,7 @@ struct attempt_probe attempt_index_probe(const struct attempt_index *index,
 uint32_t attempt_index_next(const struct attempt_index *index,
                             struct attempt_probe *probe);
 
-/* HF_E_MEMORY_LOW. HF_E_CORRUPT: no bucket has such a number, or so many records. */
+/* HF_E_MEMORY_LOW. HF_E_CORRUPT: no bucket has such a number, or this many records. */
 int attempt_index_add(struct attempt_index *index, uint32_t queue,
                       const uint8_t *attempt, uint32_t serial);
 

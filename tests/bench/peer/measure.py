@@ -58,7 +58,7 @@ class Meter:
         return stream.readline()
 
     def stop(self) -> None:
-        """The servers stand still meanwhile, so that the removal of the queues is not counted."""
+        """The servers are paused meanwhile, so that the removal of the queues is not counted."""
         self.system.send_signal(signal.SIGSTOP)
         try:
             self.used = [after - before for after, before in zip(self.counters(sync=True), self.used)]
