@@ -16,6 +16,7 @@ static struct {
     int failure;
     unsigned released;
     char answer[1024];
+    char data[1024];
     struct statistics statistics;
     struct wanted wanted;
 } t;
@@ -81,7 +82,8 @@ void beanstalk_answer(struct connection *c, const char *format, ...)
 void beanstalk_answer_data(struct connection *c, struct slice data, const char *format,
                            ...)
 {
-    (void)data;
+    (void)snprintf(t.data, sizeof t.data, "%.*s", (int)data.len,
+                   (const char *)data.data);
     beanstalk_answer(c, "%s", format);
 }
 
@@ -195,12 +197,28 @@ static void an_unknown_job_costs_one_request_beyond_the_own_tubes(void **state)
     assert_int_equal(t.requests, 3);
 }
 
+/* By the cluster's clock, the queue "jobs" was created in 1970. */
+static void a_tube_keeps_its_place_when_it_gets_a_queue(void **state)
+{
+    (void)state;
+    assert_true(beanstalk_wanted_add(&t.wanted, "first"));
+    assert_true(beanstalk_wanted_add(&t.wanted, "jobs"));
+    run("list-tubes", 0, HF_OK);
+    assert_string_equal(t.data, "---\n- default\n- jobs\n- first\n");
+    assert_string_equal(run("pause-tube jobs 0", 1, HF_E_QUEUE_NOT_FOUND), "PAUSED");
+    run("list-tubes", 0, HF_OK);
+    assert_string_equal(t.data, "---\n- default\n- first\n- jobs\n");
+    beanstalk_wanted_remove(&t.wanted, "first");
+    beanstalk_wanted_remove(&t.wanted, "jobs");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_request_that_fails_fails_its_command),
         cmocka_unit_test(a_job_that_the_client_does_not_get_is_released),
         cmocka_unit_test(an_unknown_job_costs_one_request_beyond_the_own_tubes),
+        cmocka_unit_test(a_tube_keeps_its_place_when_it_gets_a_queue),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -157,7 +157,10 @@ void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn 
                          void *ctx)
 {
     struct making *m = call_alloc(&c->call, sizeof *m);
+    char tube[ENCODED_BYTES];
 
+    decode(queue, tube);
+    beanstalk_wanted_lacks_queue(beanstalk_wanted_of(c), tube);
     if (m != NULL) {
         *m = (struct making){c, queue, !slice_equal(queue, slice_text(DEFAULT_TUBE)),
                              done, ctx};

@@ -25,7 +25,7 @@ bool beanstalk_tube_has_jobs(const struct op_queue_info *queue);
 void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
                         struct slice queue, call_reply_fn on_reply);
 
-/* Create the queue of a tube if it is missing; see call_ensure_queue. */
+/* Create the queue of a tube, which a request has found missing; see call_ensure_queue. */
 void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn done,
                          void *ctx);
 /* Like call_try with `c` as the context. If the queue is missing, create it and send the

@@ -14,6 +14,7 @@ struct wanted_tube {
     UT_hash_handle hh;
     unsigned references;
     int64_t since_ms;
+    bool predates_queue;
     char name[];
 };
 
@@ -64,6 +65,22 @@ void beanstalk_wanted_remove(struct wanted *w, const char *tube)
 bool beanstalk_wanted_has(const struct wanted *w, const char *tube)
 {
     return strcmp(tube, DEFAULT_TUBE) == 0 || find(w, tube) != NULL;
+}
+
+void beanstalk_wanted_lacks_queue(struct wanted *w, const char *tube)
+{
+    struct wanted_tube *t = find(w, tube);
+
+    if (t != NULL) {
+        t->predates_queue = true;
+    }
+}
+
+bool beanstalk_wanted_predates_queue(const struct wanted *w, const char *tube)
+{
+    const struct wanted_tube *t = find(w, tube);
+
+    return t != NULL && t->predates_queue;
 }
 
 void beanstalk_wanted_each(const struct wanted *w,

@@ -18,6 +18,11 @@ bool beanstalk_wanted_add(struct wanted *w, const char *tube);
 void beanstalk_wanted_remove(struct wanted *w, const char *tube);
 /* DEFAULT_TUBE is always wanted. */
 bool beanstalk_wanted_has(const struct wanted *w, const char *tube);
+/* Record that the tube has no queue now. Does nothing if the tube is not wanted. */
+void beanstalk_wanted_lacks_queue(struct wanted *w, const char *tube);
+/* Has the tube been wanted since before its queue was created? Comparing the two times would not
+ * tell, because they come from the clocks of different hosts. */
+bool beanstalk_wanted_predates_queue(const struct wanted *w, const char *tube);
 /* Visit the tubes other than DEFAULT_TUBE, oldest first; `since_ms` is Unix time. */
 void beanstalk_wanted_each(const struct wanted *w,
                            void (*visit)(void *ctx, const char *tube, int64_t since_ms),
