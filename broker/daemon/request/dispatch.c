@@ -216,6 +216,14 @@ static int64_t retry_advice(const struct dispatch *d, int status)
 
 /* Turn the answer into a refusal. "Not the leader" becomes what the client can use: the
  * leader's address, or that there is none. */
+/* A full log is the only cause of RateLimited that brings no text of its own. */
+static const char *usual_message(int status)
+{
+    return status == HF_E_RATE_LIMITED
+               ? "requests arrive faster than the cluster can write them to its log: try again later"
+               : status_text(status);
+}
+
 void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
 {
     reply->error.status = status;
@@ -244,7 +252,7 @@ void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
         }
     }
     if (reply->error.message.data == NULL) {
-        reply->error.message = slice_text(status_text(reply->error.status));
+        reply->error.message = slice_text(usual_message(reply->error.status));
     }
     if (reply->error.retry_after_ms == 0) {
         reply->error.retry_after_ms = retry_advice(d, reply->error.status);

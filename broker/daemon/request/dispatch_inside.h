@@ -115,6 +115,7 @@ void session_refuse(struct dispatch *d, struct dispatch_session *s,
                     const struct op_error *error, uint64_t start_ns);
 /* So much waits to be taken that messages are better given back. */
 bool session_is_full(const struct dispatch_session *s);
+#define SESSION_FULL_TEXT "too many responses are unread on this connection: read them before receiving more"
 /* It was handed these: what is to be released when it is closed, and what it uses. */
 void session_hold(struct dispatch_session *s, uint64_t consumer,
                   const struct op_receive_reply *receive);

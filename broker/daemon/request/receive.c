@@ -128,8 +128,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
         /* Its client asks for more than it reads: better given back than held here. */
         release_undelivered(d, &reply.receive);
         reply = reply_begin(d, r->request.id, r->request.op);
-        reply.error.message = slice_text("too many responses are unread on this "
-                                         "connection: read them before receiving more");
+        reply.error.message = slice_text(SESSION_FULL_TEXT);
         reply_refuse(d, &reply, HF_E_RATE_LIMITED);
         request_answer(&r->request, &reply);
         return;

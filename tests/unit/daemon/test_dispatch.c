@@ -336,6 +336,7 @@ static void refused_proposal_is_answered_at_once(void **state)
     send_messages(&clients[0], "a", 1, 5);
     assert_int_equal(clients[0].answers, 1);
     assert_int_equal(clients[0].status, HF_E_RATE_LIMITED);
+    assert_non_null(strstr(clients[0].message, "write them to its log"));
     assert_int_equal(clients[0].session.in_flight, 0);
 }
 

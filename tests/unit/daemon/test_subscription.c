@@ -157,6 +157,7 @@ static void a_full_subscriber_loses_its_subscription(void **state)
     send_messages(&clients[1], "a", 3, 2);
     settle();
     assert_int_equal(clients[0].status, HF_E_RATE_LIMITED);
+    assert_non_null(strstr(clients[0].message, "responses are unread"));
     assert_int_equal(clients[0].pushed, 0);
     settle();
     assert_int_equal(fake.queues[0].ready, 3);
