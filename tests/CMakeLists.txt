@@ -29,6 +29,9 @@ endforeach()
 set(ASKING -O0)
 
 file(GLOB UNIT_SOURCES CONFIGURE_DEPENDS unit/*/test_*.c)
+if(CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$") # they replace the allocator that it tests
+    list(FILTER UNIT_SOURCES EXCLUDE REGEX "/test_heap\\.c$")
+endif()
 foreach(source ${UNIT_SOURCES})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})

@@ -40,7 +40,7 @@ static void memory_stays_until_the_program_is_quiet(void **state)
     uint64_t busy_bytes;
 
     (void)state;
-#if !defined(__GLIBC__) || defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#if !defined(__GLIBC__)
     skip(); /* another allocator */
 #endif
     heap_configure();
