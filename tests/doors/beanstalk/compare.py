@@ -77,6 +77,22 @@ def waits_for(tube):
     return step
 
 
+def begins_reserve(_, connection):
+    connection.socket.sendall(b"reserve\r\n")
+
+
+def times_out(job):
+    """A step that ends when the job's time to run is over. beanstalkd can miss that on a silent connection."""
+
+    def step(speaker, _):
+        end = time.monotonic() + 30
+        while "timeouts: 0" in speaker.say("a", f"stats-job {job}\r\n"):
+            assert time.monotonic() < end, "the job does not time out"
+            time.sleep(0.05)
+
+    return step
+
+
 def sends_no_more(_, connection):
     connection.socket.shutdown(socket.SHUT_WR)
     return connection.file.readline()
@@ -172,7 +188,7 @@ CONVERSATIONS = {
     ],
     "time_to_run_is_over": [
         ("a", "use @ttr\r\n"), ("a", "watch @ttr\r\n"), ("b", "watch @ttr\r\n"), ("a", put("x", ttr=2)), ("a", "reserve\r\n"),
-        ("b", "reserve-with-timeout 5\r\n"), ("a", "touch %1\r\n"), ("b", "delete %1\r\n"),
+        ("b", begins_reserve), ("a", times_out("%1")), ("b", ""), ("a", "touch %1\r\n"), ("b", "delete %1\r\n"),
     ],
     "tubes": [
         ("a", "list-tube-used\r\n"), ("a", "list-tubes-watched\r\n"), ("a", "watch @one\r\n"), ("a", "watch @one\r\n"), ("a", "watch @t+w;o$(2)_\r\n"),
