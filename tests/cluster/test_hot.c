@@ -99,21 +99,6 @@ static void *spin(void *arg)
 }
 
 /* The beginning of its log is gone. */
-static bool log_is_cut(struct cluster *c, int node)
-{
-    struct answer a = {0};
-    int64_t end = probe_mono_ms() + 30000;
-    bool cut = false;
-
-    while (!cut && probe_mono_ms() < end) {
-        cut = node_status(c, node, false, &a) == HF_OK &&
-              a.reply.node_status.first_index > 1;
-        probe_pause(20);
-    }
-    answer_done(&a);
-    return cut;
-}
-
 /* X-02: one consumer gives back what it receives, at once and for ever. The folders
  * stay below a bound, because the log is cut and of receives only so much is
  * remembered; somebody else's messages go through as ever. The short run writes more
@@ -165,7 +150,7 @@ static void x02_a_hot_give_back_loop_is_bounded(void **state)
     assert_true(longest < OTHERS_MS);
     assert_true(most > 0 && most < BOUND);
     for (int i = 1; i <= c->count; i++) {
-        assert_true(log_is_cut(c, i));
+        node_wait_log_cut(c, i, 1);
     }
     assert_true(queue_until(&k, "hot", 5000, queue_ready_is, MESSAGES));
     caller_done(&k);

@@ -156,19 +156,6 @@ static void buffered_messages_are_in_digests_and_backups(void **state)
     end(&s);
 }
 
-static void wait_for_log_cut(struct cluster *c, int node)
-{
-    int64_t end_ms = probe_mono_ms() + 60000;
-    struct answer a = {0};
-
-    while (node_status(c, node, false, &a) != HF_OK ||
-           a.reply.node_status.first_index <= 20) {
-        assert_true(probe_mono_ms() < end_ms);
-        probe_pause(20);
-    }
-    answer_done(&a);
-}
-
 static void buffered_messages_survive_crashes_and_reach_snapshots(void **state)
 {
     struct stream s = begin(3);
@@ -182,7 +169,7 @@ static void buffered_messages_survive_crashes_and_reach_snapshots(void **state)
     }
     for (int node = 1; node <= 3; node++) {
         if (node != follower) {
-            wait_for_log_cut(s.cluster, node);
+            node_wait_log_cut(s.cluster, node, 20);
         }
     }
     send_more(&s, WAITING);

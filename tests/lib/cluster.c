@@ -530,6 +530,22 @@ uint64_t cluster_term(struct cluster *c)
     return term;
 }
 
+void node_wait_log_cut(struct cluster *c, int node, uint64_t index)
+{
+    int64_t end = probe_mono_ms() + 60000;
+    struct answer a = {0};
+
+    while (node_status(c, node, false, &a) != HF_OK ||
+           a.reply.node_status.first_index <= index) {
+        if (probe_mono_ms() > end) {
+            GIVE_UP(c, "node %d did not remove index %llu from its log", node,
+                    (unsigned long long)index);
+        }
+        probe_pause(20);
+    }
+    answer_done(&a);
+}
+
 void node_wait_applied(struct cluster *c, int node, uint64_t index, int timeout_ms)
 {
     int64_t end = probe_mono_ms() + timeout_ms;

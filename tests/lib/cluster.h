@@ -103,6 +103,8 @@ uint64_t cluster_term(struct cluster *c);
 int node_status(struct cluster *c, int node, bool digest, struct answer *a);
 /* Wait until the node has applied at least `index`. */
 void node_wait_applied(struct cluster *c, int node, uint64_t index, int timeout_ms);
+/* Wait until the node has removed the entry `index` from its log. */
+void node_wait_log_cut(struct cluster *c, int node, uint64_t index);
 
 /* Cut or heal what flows between two nodes: both ways, or only from -> to. Needs
  * .relayed. */
