@@ -98,7 +98,6 @@ static void *spin(void *arg)
     return NULL;
 }
 
-/* The beginning of its log is gone. */
 /* X-02: one consumer gives back what it receives, at once and for ever. The folders
  * stay below a bound, because the log is cut and of receives only so much is
  * remembered; somebody else's messages go through as ever. The short run writes more

@@ -214,8 +214,6 @@ static int64_t retry_advice(const struct dispatch *d, int status)
     }
 }
 
-/* Turn the answer into a refusal. "Not the leader" becomes what the client can use: the
- * leader's address, or that there is none. */
 /* A full log is the only cause of RateLimited that brings no text of its own. */
 static const char *usual_message(int status)
 {
@@ -224,6 +222,8 @@ static const char *usual_message(int status)
                : status_text(status);
 }
 
+/* Turn the answer into a refusal. "Not the leader" becomes what the client can use: the
+ * leader's address, or that there is none. */
 void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
 {
     reply->error.status = status;
