@@ -15,6 +15,7 @@ static struct {
     unsigned requests, failing; /* the request of this number fails; 0: none */
     int failure;
     unsigned released;
+    const char *left_after_first_page; /* a wanted tube; then the list has two pages */
     char answer[1024];
     char data[1024];
     struct statistics statistics;
@@ -45,7 +46,17 @@ static void fake_cluster(const struct op_request *request, call_done_fn done, vo
         done(ctx, &(struct op_error){.status = HF_E_MESSAGE_NOT_FOUND}, NULL);
         return;
     }
-    if (request->op == OP_GET || request->op == OP_PEEK || request->op == OP_RECEIVE) {
+    if (request->op == OP_QUEUE_LIST && t.left_after_first_page != NULL) {
+        if (t.requests == 1) {
+            reply.queue_list.queues = &queue;
+            reply.queue_list.count = 1;
+            reply.queue_list.more = true;
+        } else {
+            beanstalk_wanted_remove(&t.wanted, t.left_after_first_page);
+            t.left_after_first_page = NULL;
+        }
+    } else if (request->op == OP_GET || request->op == OP_PEEK ||
+               request->op == OP_RECEIVE) {
         reply.receive = (struct op_receive_reply){.messages = &job, .count = 1};
     } else if (request->op == OP_QUEUE_SHOW || request->op == OP_QUEUE_LIST) {
         reply.queue_list.queues = &queue;
@@ -212,6 +223,16 @@ static void a_tube_keeps_its_place_when_it_gets_a_queue(void **state)
     beanstalk_wanted_remove(&t.wanted, "jobs");
 }
 
+static void a_tube_with_jobs_is_listed_if_its_last_user_leaves_meanwhile(void **state)
+{
+    (void)state;
+    assert_true(beanstalk_wanted_add(&t.wanted, "jobs"));
+    beanstalk_wanted_lacks_queue(&t.wanted, "jobs");
+    t.left_after_first_page = "jobs";
+    run("list-tubes", 0, HF_OK);
+    assert_string_equal(t.data, "---\n- default\n- jobs\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +240,7 @@ int main(void)
         cmocka_unit_test(a_job_that_the_client_does_not_get_is_released),
         cmocka_unit_test(an_unknown_job_costs_one_request_beyond_the_own_tubes),
         cmocka_unit_test(a_tube_keeps_its_place_when_it_gets_a_queue),
+        cmocka_unit_test(a_tube_with_jobs_is_listed_if_its_last_user_leaves_meanwhile),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

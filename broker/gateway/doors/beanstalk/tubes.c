@@ -189,9 +189,11 @@ static void on_listed(void *ctx, const struct op_error *error,
         char tube[LIMIT_QUEUE_NAME + 1];
 
         if (beanstalk_tube_has_jobs(queue) &&
-            beanstalk_tube_of_queue(queue->name, tube) &&
-            !beanstalk_wanted_predates_queue(beanstalk_wanted_of(c), tube)) {
-            add_found(&l->found, tube, queue->created_at);
+            beanstalk_tube_of_queue(queue->name, tube)) {
+            /* Added in any case: the tube may cease to be wanted before the last page. */
+            bool older = beanstalk_wanted_predates_queue(beanstalk_wanted_of(c), tube);
+
+            add_found(&l->found, tube, older ? INT64_MAX : queue->created_at);
         }
         l->after = queue->name;
     }
