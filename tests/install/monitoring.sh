@@ -20,8 +20,10 @@ export HOLDFAST_CLUSTER
 "$build/holdfast" send mail hello >/dev/null
 "$build/holdfast" topic create news >/dev/null
 "$build/holdfast" publish news hello --prepare >/dev/null
-first=${HOLDFAST_CLUSTER%%,*}
-curl -sS "http://${first%:*}:$((${first##*:} + 2))/metrics" >"$work/metrics"
+# Scrape all nodes, as Prometheus does. A follower may not have applied the last command yet.
+for node in ${HOLDFAST_CLUSTER//,/ }; do
+    curl -sS "http://${node%:*}:$((${node##*:} + 2))/metrics"
+done >"$work/metrics"
 names -h "$work/metrics" >"$work/there"
 names -h deploy/monitoring/alerts.yml deploy/monitoring/dashboard.json >"$work/asked"
 missing=$(comm -13 "$work/there" "$work/asked")
