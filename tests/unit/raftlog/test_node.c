@@ -6,6 +6,7 @@
 #include "raftlog/peer/handshake.h"
 #include "raftlog/log/identity.h"
 #include "raftlog/node/transfer.h"
+#include "raftlog/store/store.h"
 #include "tests/lib/nodes.h"
 
 #include <arpa/inet.h>
@@ -777,6 +778,28 @@ static void names_are_resolved(void **state)
     assert_true(nodes_agree(n) != 0);
 }
 
+/* A periodic digest writes the whole write buffer in one turn of the loop, so the buffer is
+ * drained in the seconds before it. With this period, a digest is always that near. */
+static void the_write_buffer_is_drained_before_a_periodic_digest(void **state)
+{
+    struct nodes *n = *state;
+    uint64_t filled;
+
+    n->config.compare_ms = 5000;
+    n->config.checkpoint_ms = 3600000;
+    nodes_start_all(n, 3);
+    nodes_fill(n, 3 * STORE_YOUNG_BYTES);
+    filled = nodes_applied(n, nodes_leader(n));
+    /* Nothing more is logged, so no digest follows that would empty the buffer. */
+    for (uint64_t i = 1; i <= 3; i++) {
+        struct raftlog *r = n->node[i].r;
+
+        nodes_wait(n, nodes_applied(n, i) >= filled);
+        nodes_wait(n, store_buffered_bytes(machine_store(raftlog_machine(r))) <=
+                          STORE_YOUNG_BYTES);
+    }
+}
+
 #define t(f, s) cmocka_unit_test_setup_teardown(f, s, teardown)
 
 /* An argument is a pattern: only tests of such names run. */
@@ -808,6 +831,7 @@ int main(int argc, char **argv)
         t(a_full_disk_stops_the_node, setup_1),
         t(a_failed_log_write_stops_the_node, setup_1),
         t(names_are_resolved, setup_3_named),
+        t(the_write_buffer_is_drained_before_a_periodic_digest, setup_3_calm),
     };
 
     if (argc > 1) {
