@@ -9,6 +9,8 @@
 #define QUEUE_COUNT_MAX 1000000000000ll
 #define QUEUE_RATE_MAX  1000000000ll
 
+#define QUEUE_MESSAGE_BYTES_DEFAULT 262144
+
 /* X(name, number, type, default, low, high, choices, level, help). Numbers are stored:
  * never reused. From this level of the cluster on (raftlog/level.h) it can be set. A
  * queue of before has the default, so the default of an attribute never changes; that of
@@ -22,8 +24,8 @@
       "the longest delay that a message can have")                                     \
     X(on_delay_overflow, 4, ENUM, 0, 0, 2, "refuse|clamp|deliver_now", 1,              \
       "what happens to a message whose delay exceeds max_delay")                       \
-    X(max_message_bytes, 5, BYTES, 262144, 1, LIMIT_MESSAGE_BYTES, "", 1,              \
-      "maximum size of a message's body and attributes")                               \
+    X(max_message_bytes, 5, BYTES, QUEUE_MESSAGE_BYTES_DEFAULT, 1,                     \
+      LIMIT_MESSAGE_BYTES, "", 1, "maximum size of a message's body and attributes")   \
     X(max_messages, 6, COUNT, 0, 0, QUEUE_COUNT_MAX, "", 1,                            \
       "the queue is full when it holds this many messages; 0 = no limit")              \
     X(max_bytes, 7, BYTES, 0, 0, INT64_MAX, "", 1,                                     \

@@ -1,6 +1,8 @@
 /* tool_queue_set.c: see tool_queue_set.h. */
 #include "broker/tool/bench/tool_queue_set.h"
 
+#include "proto/queue_attributes.h"
+
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -8,7 +10,6 @@
 #define WORKERS_MAX       64u
 #define QUEUES_PER_WORKER 16u /* fewer are not worth another connection */
 #define NUMBER_DIGITS     6u
-#define USUAL_LIMIT_BYTES 262144u /* the default of max_message_bytes */
 
 struct job {
     const struct tool *t;
@@ -42,8 +43,9 @@ int queue_set_create_one(struct hf_client *client, const char *name, size_t body
                                        .type = HF_INT,
                                        .integer = (int64_t)body_bytes};
 
-    return hf_queue_create(client, name, &limit, body_bytes > USUAL_LIMIT_BYTES ? 1 : 0,
-                           NULL, error);
+    return hf_queue_create(client, name, &limit,
+                           body_bytes > QUEUE_MESSAGE_BYTES_DEFAULT ? 1 : 0, NULL,
+                           error);
 }
 
 static int change_queue(const struct job *job, struct hf_client *client,
