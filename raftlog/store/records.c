@@ -38,10 +38,10 @@ static bool same_prefix(struct slice a, struct slice b)
 static bool has_queue_prefix(enum store_tree tree, struct slice key)
 {
     static const bool by_queue[STORE_TREES] = {
-        [TREE_READY] = true, [TREE_DUE] = true,       [TREE_PARKED] = true,
-        [TREE_KEY] = true,   [TREE_ONCE] = true,      [TREE_GROUP] = true,
-        [TREE_HEAD] = true,  [TREE_HELD] = true,      [TREE_TAGGED] = true,
-        [TREE_AGE] = true,   [TREE_GROUP_RATE] = true};
+#define X(upper, lower, bytes, is_by_queue) [TREE_##upper] = (is_by_queue),
+        STORE_TREE_MAP(X)
+#undef X
+    };
 
     return by_queue[tree] && key.len >= STORE_PREFIX_BYTES;
 }

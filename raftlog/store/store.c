@@ -48,13 +48,13 @@ struct store_pin {
 };
 
 static const char *const tree_names[STORE_TREES] = {
-#define X(upper, lower, bytes) [TREE_##upper] = #lower,
+#define X(upper, lower, bytes, by_queue) [TREE_##upper] = #lower,
     STORE_TREE_MAP(X)
 #undef X
 };
 
 static const uint32_t sentinel_bytes[STORE_TREES] = {
-#define X(upper, lower, bytes) [TREE_##upper] = (bytes),
+#define X(upper, lower, bytes, by_queue) [TREE_##upper] = (bytes),
     STORE_TREE_MAP(X)
 #undef X
 };

@@ -38,65 +38,67 @@
 
 /* A test builds a program that knows one tree more. */
 #ifdef STORE_TREE_MORE
-#define STORE_TREE_MAP_MORE(X) X(MORE, more, 8)
+#define STORE_TREE_MAP_MORE(X) X(MORE, more, 8, false)
 #else
 #define STORE_TREE_MAP_MORE(X)
 #endif
 
-/* X(name, key bytes of the sentinel). New trees go to the end, before STORE_TREE_MAP_MORE.
+/* X(NAME, name, key bytes of the sentinel, by_queue). New trees go to the end, before
+ * STORE_TREE_MAP_MORE. Set by_queue if keys begin with a queue's number and the message
+ * path reads the tree: lookups then skip LMDB for queues without records there (prefixes.h).
  *
  * Neighbouring releases share a data directory: one that is started on the directory of
  * an older one makes the trees that are missing. An older one leaves trees alone that it
  * does not know, as long as they hold no record but the sentinel; else it refuses. */
 #define STORE_TREE_MAP(X)                                                              \
-    X(META, meta, 1)                                                                   \
-    X(QUEUE, queue, 4)                                                                 \
-    X(QCONF, qconf, 4)                                                                 \
-    X(QNAME, qname, 1)                                                                 \
-    X(MSG, msg, 8)                                                                     \
-    X(BLOB, blob, 10)                                                                  \
-    X(READY, ready, 24)                                                                \
-    X(DUE, due, 21)                                                                    \
-    X(PARKED, parked, 20)                                                              \
-    X(MOVED, moved, 8)                                                                 \
-    X(SESSION, session, 16)                                                            \
-    X(SENT, sent, 16)                                                                  \
-    X(ATTEMPT, attempt, 24)                                                            \
-    X(GONE, gone, 13)                                                                  \
-    X(DEAD, dead, 12)                                                                  \
-    X(KEY, key, 14)                                                                    \
-    X(PLAN, plan, 17)                                                                  \
-    X(ONCE, once, 16)                                                                  \
-    X(ONCE_LOOK, once_look, 24)                                                        \
-    X(RECUR, recur, 5)                                                                 \
-    X(RULE, rule, 8)                                                                   \
-    X(TOPIC, topic, 1)                                                                 \
-    X(TOPICSUB, topicsub, 1)                                                           \
-    X(QUEUESUB, queuesub, 5)                                                           \
-    X(SHARED, shared, 8)                                                               \
-    X(GROUP, group, 5)                                                                 \
-    X(HEAD, head, 24)                                                                  \
-    X(HELD, held, 28)                                                                  \
-    X(TAGGED, tagged, 5)                                                               \
-    X(REDRIVE, redrive, 8)                                                             \
-    X(CONSUMER, consumer, 16)                                                          \
-    X(LENT, lent, 20)                                                                  \
-    X(HOLDER, holder, 8)                                                               \
-    X(PAUSE, pause, 4)                                                                 \
-    X(ACKED, acked, 20)                                                                \
-    X(ACKED_AT, acked_at, 12)                                                          \
-    X(USER, user, 1)                                                                   \
-    X(TOKEN, token, 1)                                                                 \
-    X(THASH, thash, 32)                                                                \
-    X(GRANT, grant, 1)                                                                 \
-    X(AGE, age, 20)                                                                    \
-    X(SIGN_IN, sign_in, 1)                                                             \
-    X(GROUP_RATE, group_rate, 5)                                                       \
-    X(PUSH, push, 1)                                                                   \
+    X(META, meta, 1, false)                                                            \
+    X(QUEUE, queue, 4, false)                                                          \
+    X(QCONF, qconf, 4, false)                                                          \
+    X(QNAME, qname, 1, false)                                                          \
+    X(MSG, msg, 8, false)                                                              \
+    X(BLOB, blob, 10, false)                                                           \
+    X(READY, ready, 24, true)                                                          \
+    X(DUE, due, 21, true)                                                              \
+    X(PARKED, parked, 20, true)                                                        \
+    X(MOVED, moved, 8, false)                                                          \
+    X(SESSION, session, 16, false)                                                     \
+    X(SENT, sent, 16, false)                                                           \
+    X(ATTEMPT, attempt, 24, false)                                                     \
+    X(GONE, gone, 13, false)                                                           \
+    X(DEAD, dead, 12, false)                                                           \
+    X(KEY, key, 14, true)                                                              \
+    X(PLAN, plan, 17, false)                                                           \
+    X(ONCE, once, 16, true)                                                            \
+    X(ONCE_LOOK, once_look, 24, false)                                                 \
+    X(RECUR, recur, 5, false)                                                          \
+    X(RULE, rule, 8, false)                                                            \
+    X(TOPIC, topic, 1, false)                                                          \
+    X(TOPICSUB, topicsub, 1, false)                                                    \
+    X(QUEUESUB, queuesub, 5, false)                                                    \
+    X(SHARED, shared, 8, false)                                                        \
+    X(GROUP, group, 5, true)                                                           \
+    X(HEAD, head, 24, true)                                                            \
+    X(HELD, held, 28, true)                                                            \
+    X(TAGGED, tagged, 5, true)                                                         \
+    X(REDRIVE, redrive, 8, false)                                                      \
+    X(CONSUMER, consumer, 16, false)                                                   \
+    X(LENT, lent, 20, false)                                                           \
+    X(HOLDER, holder, 8, false)                                                        \
+    X(PAUSE, pause, 4, false)                                                          \
+    X(ACKED, acked, 20, false)                                                         \
+    X(ACKED_AT, acked_at, 12, false)                                                   \
+    X(USER, user, 1, false)                                                            \
+    X(TOKEN, token, 1, false)                                                          \
+    X(THASH, thash, 32, false)                                                         \
+    X(GRANT, grant, 1, false)                                                          \
+    X(AGE, age, 20, true)                                                              \
+    X(SIGN_IN, sign_in, 1, false)                                                      \
+    X(GROUP_RATE, group_rate, 5, true)                                                 \
+    X(PUSH, push, 1, false)                                                            \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {
-#define X(upper, lower, bytes) TREE_##upper,
+#define X(upper, lower, bytes, by_queue) TREE_##upper,
     STORE_TREE_MAP(X)
 #undef X
         STORE_TREES
