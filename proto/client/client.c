@@ -376,7 +376,7 @@ static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
         const struct link *l = &c->finder.nodes[owner[i]].link;
 
         if (all[i].revents != 0 && l->state != LINK_CLOSED && l->fd == all[i].fd) {
-            on_readable(c, owner[i], all[i].revents, now_ms);
+            on_readable(c, owner[i], all[i].revents, client_now_ms());
         }
     }
     if (count > 0) {
@@ -436,6 +436,7 @@ static int client_turn(struct hf_client *c, struct pollfd *fds, size_t count,
         if (rc != HF_OK) {
             return rc;
         }
+        now_ms = client_now_ms(); /* a login may have taken long */
     }
     step_calls(c, now_ms);
     return wait_for_links(c, fds, count, c->ended != ended ? 0 : until_ms);

@@ -2,6 +2,7 @@
 #include "proto/client/finder.h"
 
 #include "proto/check.h"
+#include "proto/clock.h"
 #include "proto/host_port.h"
 #include "proto/planted.h"
 
@@ -602,6 +603,14 @@ void finder_resume_logins(struct finder *f, int64_t now_ms)
     }
 }
 
+/* The client neither read nor wrote for this long, so that time is no node's silence. */
+static void extend_deadlines(struct finder *f, int64_t by_ms)
+{
+    for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
+        f->nodes[i].asked_ms += by_ms;
+    }
+}
+
 /* A node that lags may not know of a new user yet: only the leader's word is final. */
 static void on_login(struct finder *f, unsigned node, struct slice message,
                      int64_t now_ms)
@@ -611,6 +620,7 @@ static void on_login(struct finder *f, unsigned node, struct slice message,
     struct op_reply reply;
     char why[FINDER_WHY] = "";
     enum login_result result;
+    int64_t spent_ms;
 
     arena_reset(&f->arena);
     if (op_decode_reply(message, n->login->op, &f->arena, &reply) != HF_OK) {
@@ -621,8 +631,11 @@ static void on_login(struct finder *f, unsigned node, struct slice message,
         finder_lose(f, node, now_ms, status_name(reply.error.status));
         return; /* starting, or busy */
     }
+    /* This may derive a key, which takes seconds on a slow machine. */
     result = login_step(f->login_as, n->login, &reply, &request, why, sizeof why);
-    go_on_login(f, node, result, &request, n->leads, why, now_ms);
+    spent_ms = clock_mono_ms() - now_ms;
+    extend_deadlines(f, spent_ms);
+    go_on_login(f, node, result, &request, n->leads, why, now_ms + spent_ms);
 }
 
 static void on_hello(struct finder *f, unsigned node, const struct op_reply *reply,

@@ -2,6 +2,10 @@
  * those are told who may not. */
 #include "tests/lib/cases.h"
 
+#include "proto/client/finder.h"
+#include "proto/holdfast.h"
+#include "proto/secret.h"
+
 #include <unistd.h>
 
 static const char root_token[] = "0123456789abcdef0123456789abcdef";
@@ -344,6 +348,55 @@ static void users_survive(void **state)
     cluster_agree(c);
 }
 
+/* A slow machine, played by the linker: each key derivation moves this program's clock on. */
+static int64_t derivation_ms;
+static int64_t skipped_ms;
+
+int64_t __real_clock_mono_ms(void);
+int64_t __wrap_clock_mono_ms(void);
+__typeof__(secret_stretch) __real_secret_stretch, __wrap_secret_stretch;
+
+int64_t __wrap_clock_mono_ms(void)
+{
+    return __real_clock_mono_ms() + skipped_ms;
+}
+
+bool __wrap_secret_stretch(struct slice password, struct slice salt, uint32_t iterations,
+                           uint8_t out[SECRET_HASH_BYTES])
+{
+    skipped_ms += derivation_ms;
+    return __real_secret_stretch(password, salt, iterations, out);
+}
+
+static int ping_as(struct cluster *c, const char *user, const char *password)
+{
+    struct hf_options options;
+    struct hf_client *client;
+    int rc;
+
+    hf_options_init(&options);
+    options.user = user;
+    options.password = password;
+    options.timeout_ms = 120000;
+    assert_int_equal(hf_client_open(cluster_addresses(c), &options, &client, NULL), HF_OK);
+    rc = hf_ping(client, NULL);
+    hf_client_close(client);
+    return rc;
+}
+
+static void a_slow_client_learns_why_its_login_fails(void **state)
+{
+    struct cluster *c = *state;
+
+    make_user(c, "slow");
+    derivation_ms = FINDER_HELLO_MS + 1;
+    assert_int_equal(ping_as(c, "slow", "secret"), HF_OK);
+    assert_int_equal(ping_as(c, "slow", "wrong"), HF_E_AUTH_FAILED);
+    /* Each node invents its own salt for an unknown user, so each causes a derivation. */
+    assert_int_equal(ping_as(c, "unknown", "secret"), HF_E_AUTH_FAILED);
+    derivation_ms = 0;
+}
+
 static void administrators_leave_a_trace(void **state)
 {
     struct cluster *c = *state;
@@ -401,6 +454,7 @@ int main(void)
         cluster_unit_test(a_user_has_its_own_limit_of_connections),
         cluster_unit_test(policies_are_for_administrators),
         cluster_unit_test(users_survive),
+        cluster_unit_test(a_slow_client_learns_why_its_login_fails),
         cluster_unit_test(administrators_leave_a_trace),
     };
 
