@@ -174,6 +174,9 @@ class Behind(unittest.TestCase):
 
 
 class AtTheRoot(Behind):
+    # HAProxy must fail three checks during the drain. On a busy machine, they take longer than the default of 5 s.
+    options = "--drain-time", "12s"
+
     def test_urls_and_signatures(self):
         holdfast("queue", "create", "orders:mail")
         for port in PROXIES.values():
