@@ -182,9 +182,16 @@ CONVERSATIONS = {
         ("a", "use @close\r\n"), ("a", put("x")), ("b", "watch @close\r\n"), ("b", "reserve\r\n"), ("b", None),
         ("a", "watch @close\r\n"), ("a", "reserve-with-timeout 5\r\n"), ("a", "stats-job %1\r\n", only("id", "tube", "state", "pri", "ttr", "reserves")),
     ],
-    "deadline_soon": [
-        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=1)), ("a", "reserve\r\n"), ("a", "reserve\r\n"),
-        ("a", put("y", ttr=2)), ("a", "reserve\r\n"), ("a", "reserve\r\n"),
+    # The margin is one second. With both reserves in one write, a slow test does not use it up.
+    "deadline_soon_at_once": [
+        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=1)), *in_one_write("reserve\r\n", "reserve\r\n"),
+    ],
+    "deadline_soon_while_waiting": [
+        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=2)), *in_one_write("reserve\r\n", "reserve\r\n"),
+    ],
+    "a_ready_job_goes_before_deadline_soon": [
+        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=1)), ("a", "reserve\r\n"),
+        ("a", put("y", priority=1)), ("a", "reserve\r\n"),
     ],
     "time_to_run_is_over": [
         ("a", "use @ttr\r\n"), ("a", "watch @ttr\r\n"), ("b", "watch @ttr\r\n"), ("a", put("x", ttr=2)), ("a", "reserve\r\n"),
