@@ -82,6 +82,8 @@ static uint64_t ready_bytes(struct taker *t)
  */
 static void take(struct nodes *n, struct taker *t, const char *file, uint64_t leader)
 {
+    int proposed = n->answered;
+
     t->out = fopen(file, "wb");
     assert_non_null(t->out);
     nodes_wait(n, (t->bytes = ready_bytes(t)) > 0);
@@ -94,12 +96,13 @@ static void take(struct nodes *n, struct taker *t, const char *file, uint64_t le
                                            on_piece, t),
                          HF_OK);
         if (leader != 0) {
-            (void)nodes_propose(n, leader, 100);
+            proposed += nodes_propose(n, leader, 100) == HF_OK;
         }
         nodes_wait(n, t->pieces > pieces);
         assert_int_equal(t->status, HF_OK);
     }
     assert_int_equal(fclose(t->out), 0);
+    nodes_wait(n, n->answered >= proposed); /* nodes_agree cannot see those not yet logged */
 }
 
 static uint64_t digest_now(struct nodes *n, uint64_t node)
