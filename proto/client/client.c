@@ -376,6 +376,7 @@ static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
         const struct link *l = &c->finder.nodes[owner[i]].link;
 
         if (all[i].revents != 0 && l->state != LINK_CLOSED && l->fd == all[i].fd) {
+            /* Not now_ms: a login on an earlier link may have taken seconds. */
             on_readable(c, owner[i], all[i].revents, client_now_ms());
         }
     }
