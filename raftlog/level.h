@@ -56,12 +56,13 @@
  *      a topic holds messages (holding.h): a publish with `route_when_due`; the commands TOPIC_PREPARE,
  *      TOPIC_DECIDE, TOPIC_CHECK, TOPIC_MODIFY and TOPIC_SET
  *      the record of a receive's attempt has a serial number in its key (attempt.h)
+ *   5  release 0.4.0:
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
 /* That this program knows. A release keeps at least the last two. */
 #define LEVEL_LOWEST  1u
-#define LEVEL_HIGHEST 4u
+#define LEVEL_HIGHEST 5u
 
 #endif
