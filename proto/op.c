@@ -957,7 +957,7 @@ static const struct field *record_find(const struct record *record, uint64_t num
     return NULL;
 }
 
-static int decode_missing(struct decode *d, const struct record *record, uint32_t seen,
+static int decode_missing(struct decode *d, const struct record *record, uint64_t seen,
                           uint8_t *base)
 {
     for (uint32_t i = 0; i < record->count; i++) {
@@ -981,11 +981,11 @@ static int decode_missing(struct decode *d, const struct record *record, uint32_
 
 /* One field and its value; a value of nil is the same as no field. */
 static int decode_pair(struct decode *d, const struct record *record, uint32_t *next,
-                       uint32_t *seen, uint8_t *base)
+                       uint64_t *seen, uint8_t *base)
 {
     const struct field *f;
     uint64_t number;
-    uint32_t bit;
+    uint64_t bit;
     int rc;
 
     rc = read_field_number(d, &number);
@@ -1004,7 +1004,7 @@ static int decode_pair(struct decode *d, const struct record *record, uint32_t *
         rc = pack_skip(&d->reader);
         return rc == HF_OK ? rc : refuse_type(d, rc, "", "sound");
     }
-    bit = 1u << (f - record->fields);
+    bit = UINT64_C(1) << (f - record->fields);
     if ((*seen & bit) != 0) {
         return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
                       "appears twice: send each field once");
@@ -1021,7 +1021,7 @@ static int decode_pair(struct decode *d, const struct record *record, uint32_t *
 /* Recursion follows our tables (three levels), never the input. */
 static int decode_record(struct decode *d, const struct record *record, uint8_t *base)
 {
-    uint32_t seen = 0;
+    uint64_t seen = 0;
     uint32_t next = 0;
     uint32_t count;
     int rc;

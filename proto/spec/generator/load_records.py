@@ -6,7 +6,7 @@ from .entry import Entry
 from .limits import Limits
 from .model import Enum, Field, Member, Number, Record
 
-MEMBERS_MAX = 32  # the C decoder keeps one bit for each
+MEMBERS_MAX = 64  # the C decoder keeps one bit for each
 RECORD_KEYS = ("with_error", "section", "intro", "remarks", "c_note", "c_order", "c_extra")
 VALUE_TYPES = ("nil", "bool", "int", "float", "text", "bytes", "array")
 
