@@ -312,6 +312,13 @@
     X(DEAD, 499, "dead", "uint") \
     X(DEAD_HELD, 500, "dead_held", "uint") \
     X(BACKOFF, 550, "backoff", "bool") \
-    X(LAST_TRY, 551, "last_try", "bool")
+    X(LAST_TRY, 551, "last_try", "bool") \
+    X(ISOLATE, 552, "isolate", "bool") \
+    X(SUSPECT, 553, "suspect", "uint") \
+    X(ISOLATION, 554, "isolation", "uint") \
+    X(MAX_RUN, 555, "max_run", "uint") \
+    X(RATE_LIMITED, 556, "rate_limited", "bool") \
+    X(ENSURE, 557, "ensure", "bool") \
+    X(RETRYING, 558, "retrying", "uint")
 
 #endif

@@ -205,6 +205,19 @@ enum settle_kind {
     SETTLE_PARK = 6,
 };
 
+/* How many of a message's latest leases have expired in a row. */
+enum suspicion {
+    SUSPECT_NONE = 0,
+    SUSPECT_FIRST = 1, /* its last lease expired */
+    SUSPECT_REPEATED = 2, /* it was already a suspect when its last lease expired */
+};
+
+/* A worker begins or ends running a suspect alone. */
+enum isolation {
+    ISOLATION_BEGIN = 1,
+    ISOLATION_END = 2,
+};
+
 enum modify_kind {
     MODIFY_CANCEL = 1,
     MODIFY_RESCHEDULE = 2,
@@ -385,6 +398,9 @@ struct op_queue_create {
     /* your own strings to keep with the queue. They have no effect, and are not
      * compared if the queue exists; raw msgpack; 0..LIMIT_LABELS */
     struct slice labels;
+    /* succeed without a change if the queue exists, whatever its attributes. `send`
+     * or `receive` is then enough */
+    bool ensure;
 };
 
 struct op_queue_set {
@@ -575,6 +591,12 @@ struct op_receive {
      * circuit breaker allows, and without runs. Fails with PushTargetChanged if the
      * version is stale */
     uint64_t push_version;
+    /* for workers: mark suspects. The expiry of a suspect's lease counts nothing
+     * until an extend with `isolation` says that it runs alone */
+    bool isolate;
+    /* take at most this many messages of one group, and only one if the queue has a
+     * rate limit or `max_inflight`; absent = no limit; 1..LIMIT_BATCH */
+    uint32_t max_run;
 };
 
 struct op_settle_entry {
@@ -616,6 +638,10 @@ struct op_settle {
      * deliveries. fail: wait for `delay` or as the policy says, whichever is longer.
      * A `delay` is cut to `max_delay`. Ignored with the other kinds */
     bool backoff;
+    /* extend of a suspect: 1 = it now runs alone, so the expiry of its lease counts
+     * as a failure; 2 = it no longer runs alone. Ignored with other kinds and other
+     * messages; 1..2 */
+    enum isolation isolation;
 };
 
 /* PARKED -> READY with counters at 0: one message by id, or the oldest `count`. */
@@ -827,6 +853,8 @@ struct op_subscribe {
      * well; each takes one of `credit`; 0..LIMIT_WATCH_BYTES bytes */
     struct slice watch;
     uint64_t push_version; /* as in RECEIVE. A stale version ends the subscription */
+    bool isolate; /* as in RECEIVE; ignored below cluster level 5 */
+    uint32_t max_run; /* as in RECEIVE; ignored below cluster level 5; 1..LIMIT_BATCH */
 };
 
 struct op_credit {
@@ -1251,6 +1279,9 @@ struct op_topic_check {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
     uint32_t max; /* maximum number of messages; 1..LIMIT_BATCH; default 1 */
     int64_t wait_ms; /* ms to wait if no check is due; 0..LIMIT_WAIT_MS */
+    /* tag filter: take only the prepared messages that match; absent = every
+     * message; 0..LIMIT_FILTER bytes */
+    struct slice filter;
 };
 
 struct op_topic_peek {
@@ -1558,6 +1589,7 @@ struct op_queue_info {
      * came from it */
     uint64_t dead;
     uint64_t dead_held; /* how many of its messages are dead letters of other queues */
+    uint64_t retrying; /* how many of `scheduled` wait for a retry */
 };
 
 struct op_queue_list_reply {
@@ -1708,6 +1740,9 @@ struct op_message {
     struct slice notice;
     /* Unix ms of its last redrive; 0 = never, or before cluster level 4 */
     int64_t redriven_at;
+    /* only in a receive with `isolate`: 1 if its last lease expired, 2 if that
+     * happened at least twice in a row */
+    enum suspicion suspect;
 };
 
 struct op_receive_reply {
@@ -1848,6 +1883,8 @@ struct op_subscribe_reply {
     struct slice ended;
     /* with `push_version`: the message is a probe, whose result PUSH_CONTROL reports */
     bool probe;
+    /* the queue has a `rate` or `group_rate`, so a worker must not prefetch */
+    bool rate_limited;
 };
 
 struct op_backup_reply {

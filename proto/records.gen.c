@@ -13,6 +13,8 @@ _Static_assert(sizeof(enum pause_mode) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum history_range) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum queue_order) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum settle_kind) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum suspicion) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum isolation) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum modify_kind) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum tx_kind) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum redrive_control) == 4, "decoded as KIND_U32");
@@ -37,6 +39,7 @@ static const struct enumeration queue_order_names = {"queue_order",
                                                      "name|ready|leased|scheduled|parked|bytes|oldest_ready|sent|acked|failed"};
 static const struct enumeration settle_kind_names = {"settle_kind",
                                                      "|ack|extend|release|fail|reject|park"};
+static const struct enumeration isolation_names = {"isolation", "|begin|end"};
 static const struct enumeration modify_kind_names = {"modify_kind",
                                                      "|cancel|reschedule|fire_now|set_priority|take"};
 static const struct enumeration tx_kind_names = {"tx_kind",
@@ -51,6 +54,7 @@ static const struct enumeration push_control_names = {"push_control",
 static const struct enumeration decision_names = {"decision", "|commit|rollback"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
+static const struct enumeration suspicion_names = {"suspicion", "none|first|repeated"};
 static const struct enumeration redrive_state_names = {"redrive_state",
                                                        "|running|paused|done|cancelled|failed"};
 static const struct enumeration dependent_kind_names = {"dependent_kind",
@@ -191,6 +195,9 @@ static const struct field op_queue_create_fields[] = {
      .offset = offsetof(struct op_queue_create, labels), .high = LIMIT_LABELS,
      .types = 1u << PACK_NIL | 1u << PACK_TEXT | 1u << PACK_BYTES,
      .meaning = "your own strings to keep with the queue. They have no effect, and are not compared if the queue exists"},
+    {.number = FIELD_ENSURE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_queue_create, ensure), .high = 1,
+     .meaning = "succeed without a change if the queue exists, whatever its attributes. `send` or `receive` is then enough"},
 };
 
 static const struct field op_queue_set_fields[] = {
@@ -458,6 +465,12 @@ static const struct field op_receive_fields[] = {
      .flags = FIELD_ANY | FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_receive, push_version),
      .meaning = "for gateways: receive for this version of the queue's push target, as its circuit breaker allows, and without runs. Fails with PushTargetChanged if the version is stale"},
+    {.number = FIELD_ISOLATE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_receive, isolate), .high = 1,
+     .meaning = "for workers: mark [suspects](semantics.md#suspects). The expiry of a suspect's lease counts nothing until an extend with `isolation` says that it runs alone"},
+    {.number = FIELD_MAX_RUN, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_receive, max_run), .low = 1, .high = LIMIT_BATCH,
+     .meaning = "take at most this many messages of one group, and only one if the queue has a rate limit or `max_inflight`; absent = no limit"},
 };
 
 static const struct field op_settle_entry_fields[] = {
@@ -509,6 +522,10 @@ static const struct field op_settle_fields[] = {
     {.number = FIELD_BACKOFF, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_settle, backoff), .high = 1,
      .meaning = "release without a `delay`: wait as the retry policy says for the number of deliveries. fail: wait for `delay` or as the policy says, whichever is longer. A `delay` is cut to `max_delay`. Ignored with the other kinds"},
+    {.number = FIELD_ISOLATION, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_settle, isolation), .low = 1, .high = 2,
+     .words = "begin|end", .enumeration = &isolation_names,
+     .meaning = "extend of a [suspect](semantics.md#suspects): 1 = it now runs alone, so the expiry of its lease counts as a failure; 2 = it no longer runs alone. Ignored with other kinds and other messages"},
 };
 
 static const struct field op_kick_fields[] = {
@@ -800,6 +817,12 @@ static const struct field op_subscribe_fields[] = {
     {.number = FIELD_PUSH_VERSION, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_subscribe, push_version),
      .meaning = "as in RECEIVE. A stale version ends the subscription"},
+    {.number = FIELD_ISOLATE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_subscribe, isolate), .high = 1,
+     .meaning = "as in RECEIVE; ignored below cluster level 5"},
+    {.number = FIELD_MAX_RUN, .kind = KIND_U32,
+     .offset = offsetof(struct op_subscribe, max_run), .low = 1, .high = LIMIT_BATCH,
+     .meaning = "as in RECEIVE; ignored below cluster level 5"},
 };
 
 static const struct field op_credit_fields[] = {
@@ -1456,6 +1479,9 @@ static const struct field op_topic_check_fields[] = {
     {.number = FIELD_WAIT, .kind = KIND_I64,
      .offset = offsetof(struct op_topic_check, wait_ms), .high = LIMIT_WAIT_MS,
      .meaning = "ms to wait if no check is due"},
+    {.number = FIELD_FILTER, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_check, filter), .high = LIMIT_FILTER,
+     .meaning = "[tag filter](#tag-filters): take only the prepared messages that match; absent = every message"},
 };
 
 static const struct field op_topic_peek_fields[] = {
@@ -2056,6 +2082,9 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_DEAD_HELD, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, dead_held),
      .meaning = "how many of its messages are dead letters of other queues"},
+    {.number = FIELD_RETRYING, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, retrying),
+     .meaning = "how many of `scheduled` wait for a retry"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info);
@@ -2371,6 +2400,10 @@ static const struct field op_message_fields[] = {
      .offset = offsetof(struct op_message, redriven_at), .low = INT64_MIN,
      .high = INT64_MAX,
      .meaning = "Unix ms of its last redrive; 0 = never, or before cluster level 4"},
+    {.number = FIELD_SUSPECT, .kind = KIND_U32,
+     .offset = offsetof(struct op_message, suspect), .high = UINT32_MAX,
+     .enumeration = &suspicion_names,
+     .meaning = "only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row"},
 };
 
 static const struct record op_message_record = RECORD(op_message);
@@ -2691,6 +2724,9 @@ static const struct field op_subscribe_reply_fields[] = {
     {.number = FIELD_PROBE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_subscribe_reply, probe), .high = 1,
      .meaning = "with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"},
+    {.number = FIELD_RATE_LIMITED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_subscribe_reply, rate_limited), .high = 1,
+     .meaning = "the queue has a `rate` or `group_rate`, so a worker must not prefetch"},
 };
 
 static const struct field op_backup_reply_fields[] = {

@@ -53,6 +53,6 @@
     X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false)
 
 /* The highest level that any operation or field needs. */
-#define COMMAND_LEVEL_NEEDED 4u
+#define COMMAND_LEVEL_NEEDED 5u
 
 #endif

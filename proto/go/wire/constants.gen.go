@@ -865,6 +865,50 @@ func (v SettleKind) String() string {
 	return fmt.Sprintf("SettleKind(%d)", uint32(v))
 }
 
+// Suspicion: How many of a message's latest leases have expired in a row.
+type Suspicion uint32
+
+const (
+	// SuspectNone: none.
+	SuspectNone Suspicion = 0
+	// SuspectFirst: its last lease expired.
+	SuspectFirst Suspicion = 1
+	// SuspectRepeated: it was already a suspect when its last lease expired.
+	SuspectRepeated Suspicion = 2
+)
+
+func (v Suspicion) String() string {
+	switch v {
+	case SuspectNone:
+		return "none"
+	case SuspectFirst:
+		return "first"
+	case SuspectRepeated:
+		return "repeated"
+	}
+	return fmt.Sprintf("Suspicion(%d)", uint32(v))
+}
+
+// Isolation: A worker begins or ends running a suspect alone.
+type Isolation uint32
+
+const (
+	// IsolationBegin: begin.
+	IsolationBegin Isolation = 1
+	// IsolationEnd: end.
+	IsolationEnd Isolation = 2
+)
+
+func (v Isolation) String() string {
+	switch v {
+	case IsolationBegin:
+		return "begin"
+	case IsolationEnd:
+		return "end"
+	}
+	return fmt.Sprintf("Isolation(%d)", uint32(v))
+}
+
 // ModifyKind: the values of a field.
 type ModifyKind uint32
 

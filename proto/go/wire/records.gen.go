@@ -374,6 +374,8 @@ type QueueCreateRequest struct {
 	// Labels: your own strings to keep with the queue. They have no effect, and are not compared if the queue
 	// exists.
 	Labels map[string]any
+	// Ensure: succeed without a change if the queue exists, whatever its attributes. send or receive is then enough.
+	Ensure bool
 }
 
 func (r *QueueCreateRequest) encode(e *encoder) {
@@ -388,6 +390,10 @@ func (r *QueueCreateRequest) encode(e *encoder) {
 		e.field(&m, 230)
 		e.values(r.Labels)
 	}
+	if r.Ensure {
+		e.field(&m, 557)
+		e.bool(r.Ensure)
+	}
 	e.endRecord(m)
 }
 
@@ -400,6 +406,8 @@ func (r *QueueCreateRequest) decode(d *decoder) {
 			r.Attributes = d.values()
 		case 230:
 			r.Labels = d.values()
+		case 557:
+			r.Ensure = d.bool()
 		default:
 			d.skip()
 		}
@@ -1038,6 +1046,12 @@ type ReceiveRequest struct {
 	// PushVersion: for gateways: receive for this version of the queue's push target, as its circuit breaker allows,
 	// and without runs. Fails with PushTargetChanged if the version is stale.
 	PushVersion uint64
+	// Isolate: for workers: mark suspects. The expiry of a suspect's lease counts nothing until an extend with
+	// isolation says that it runs alone.
+	Isolate bool
+	// MaxRun: take at most this many messages of one group, and only one if the queue has a rate limit or
+	// max_inflight; absent = no limit.
+	MaxRun uint32
 }
 
 func (r *ReceiveRequest) encode(e *encoder) {
@@ -1088,6 +1102,14 @@ func (r *ReceiveRequest) encode(e *encoder) {
 		e.field(&m, 400)
 		e.uint(r.PushVersion)
 	}
+	if r.Isolate {
+		e.field(&m, 552)
+		e.bool(r.Isolate)
+	}
+	if r.MaxRun != 0 {
+		e.field(&m, 555)
+		e.uint(uint64(r.MaxRun))
+	}
 	e.endRecord(m)
 }
 
@@ -1118,6 +1140,10 @@ func (r *ReceiveRequest) decode(d *decoder) {
 			r.Partial = d.bool()
 		case 400:
 			r.PushVersion = d.uint()
+		case 552:
+			r.Isolate = d.bool()
+		case 555:
+			r.MaxRun = uint32(d.uint())
 		default:
 			d.skip()
 		}
@@ -1189,6 +1215,9 @@ type SettleRequest struct {
 	// Backoff: release without a delay: wait as the retry policy says for the number of deliveries. fail: wait for
 	// delay or as the policy says, whichever is longer. A delay is cut to max_delay. Ignored with the other kinds.
 	Backoff bool
+	// Isolation: extend of a suspect: 1 = it now runs alone, so the expiry of its lease counts as a failure; 2 = it
+	// no longer runs alone. Ignored with other kinds and other messages.
+	Isolation Isolation
 }
 
 func (r *SettleRequest) encode(e *encoder) {
@@ -1211,6 +1240,10 @@ func (r *SettleRequest) encode(e *encoder) {
 		e.field(&m, 550)
 		e.bool(r.Backoff)
 	}
+	if r.Isolation != 0 {
+		e.field(&m, 554)
+		e.uint(uint64(r.Isolation))
+	}
 	e.endRecord(m)
 }
 
@@ -1229,6 +1262,8 @@ func (r *SettleRequest) decode(d *decoder) {
 			r.AnyDelivery = d.bool()
 		case 550:
 			r.Backoff = d.bool()
+		case 554:
+			r.Isolation = Isolation(d.uint())
 		default:
 			d.skip()
 		}
@@ -1970,6 +2005,10 @@ type SubscribeRequest struct {
 	Watch []byte
 	// PushVersion: as in RECEIVE. A stale version ends the subscription.
 	PushVersion uint64
+	// Isolate: as in RECEIVE; ignored below cluster level 5.
+	Isolate bool
+	// MaxRun: as in RECEIVE; ignored below cluster level 5.
+	MaxRun uint32
 }
 
 func (r *SubscribeRequest) encode(e *encoder) {
@@ -2006,6 +2045,14 @@ func (r *SubscribeRequest) encode(e *encoder) {
 		e.field(&m, 400)
 		e.uint(r.PushVersion)
 	}
+	if r.Isolate {
+		e.field(&m, 552)
+		e.bool(r.Isolate)
+	}
+	if r.MaxRun != 0 {
+		e.field(&m, 555)
+		e.uint(uint64(r.MaxRun))
+	}
 	e.endRecord(m)
 }
 
@@ -2030,6 +2077,10 @@ func (r *SubscribeRequest) decode(d *decoder) {
 			r.Watch = d.bytes()
 		case 400:
 			r.PushVersion = d.uint()
+		case 552:
+			r.Isolate = d.bool()
+		case 555:
+			r.MaxRun = uint32(d.uint())
 		default:
 			d.skip()
 		}
@@ -3900,6 +3951,8 @@ type TopicCheckRequest struct {
 	Max uint32
 	// Wait: ms to wait if no check is due.
 	Wait time.Duration
+	// Filter: tag filter: take only the prepared messages that match; absent = every message.
+	Filter string
 }
 
 func (r *TopicCheckRequest) encode(e *encoder) {
@@ -3914,6 +3967,10 @@ func (r *TopicCheckRequest) encode(e *encoder) {
 		e.field(&m, 19)
 		e.duration(r.Wait)
 	}
+	if r.Filter != "" {
+		e.field(&m, 22)
+		e.text(r.Filter)
+	}
 	e.endRecord(m)
 }
 
@@ -3926,6 +3983,8 @@ func (r *TopicCheckRequest) decode(d *decoder) {
 			r.Max = uint32(d.uint())
 		case 19:
 			r.Wait = d.duration()
+		case 22:
+			r.Filter = d.text()
 		default:
 			d.skip()
 		}
@@ -5329,6 +5388,8 @@ type QueueInfo struct {
 	Dead uint64
 	// DeadHeld: how many of its messages are dead letters of other queues.
 	DeadHeld uint64
+	// Retrying: how many of scheduled wait for a retry.
+	Retrying uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -5461,6 +5522,10 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 500)
 		e.uint(r.DeadHeld)
 	}
+	if r.Retrying != 0 {
+		e.field(&m, 558)
+		e.uint(r.Retrying)
+	}
 	e.endRecord(m)
 }
 
@@ -5531,6 +5596,8 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.Dead = d.uint()
 		case 500:
 			r.DeadHeld = d.uint()
+		case 558:
+			r.Retrying = d.uint()
 		default:
 			d.skip()
 		}
@@ -6199,6 +6266,9 @@ type Message struct {
 	Notice map[string]any
 	// RedrivenAt: Unix ms of its last redrive; 0 = never, or before cluster level 4.
 	RedrivenAt time.Time
+	// Suspect: only in a receive with isolate: 1 if its last lease expired, 2 if that happened at least twice in a
+	// row.
+	Suspect Suspicion
 }
 
 func (r *Message) encode(e *encoder) {
@@ -6319,6 +6389,10 @@ func (r *Message) encode(e *encoder) {
 		e.field(&m, 249)
 		e.time(r.RedrivenAt)
 	}
+	if r.Suspect != 0 {
+		e.field(&m, 553)
+		e.uint(uint64(r.Suspect))
+	}
 	e.endRecord(m)
 }
 
@@ -6383,6 +6457,8 @@ func (r *Message) decode(d *decoder) {
 			r.Notice = d.values()
 		case 249:
 			r.RedrivenAt = d.time()
+		case 553:
+			r.Suspect = Suspicion(d.uint())
 		default:
 			d.skip()
 		}
@@ -7161,6 +7237,8 @@ type SubscribeReply struct {
 	Ended []byte
 	// Probe: with push_version: the message is a probe, whose result PUSH_CONTROL reports.
 	Probe bool
+	// RateLimited: the queue has a rate or group_rate, so a worker must not prefetch.
+	RateLimited bool
 }
 
 func (r *SubscribeReply) encode(e *encoder) {
@@ -7181,6 +7259,10 @@ func (r *SubscribeReply) encode(e *encoder) {
 		e.field(&m, 401)
 		e.bool(r.Probe)
 	}
+	if r.RateLimited {
+		e.field(&m, 556)
+		e.bool(r.RateLimited)
+	}
 	e.endRecord(m)
 }
 
@@ -7195,6 +7277,8 @@ func (r *SubscribeReply) decode(d *decoder) {
 			r.Ended = d.bytes()
 		case 401:
 			r.Probe = d.bool()
+		case 556:
+			r.RateLimited = d.bool()
 		default:
 			d.skip()
 		}

@@ -68,6 +68,21 @@ export const SettleKind: {
   readonly PARK: 6;
 };
 
+/** How many of a message's latest leases have expired in a row. */
+export const Suspicion: {
+  readonly NONE: 0;
+  /** its last lease expired */
+  readonly FIRST: 1;
+  /** it was already a suspect when its last lease expired */
+  readonly REPEATED: 2;
+};
+
+/** A worker begins or ends running a suspect alone. */
+export const Isolation: {
+  readonly BEGIN: 1;
+  readonly END: 2;
+};
+
 export const ModifyKind: {
   readonly CANCEL: 1;
   readonly RESCHEDULE: 2;

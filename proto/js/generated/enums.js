@@ -61,6 +61,17 @@ export const SettleKind = Object.freeze({
   PARK: 6,
 });
 
+export const Suspicion = Object.freeze({
+  NONE: 0,
+  FIRST: 1,
+  REPEATED: 2,
+});
+
+export const Isolation = Object.freeze({
+  BEGIN: 1,
+  END: 2,
+});
+
 export const ModifyKind = Object.freeze({
   CANCEL: 1,
   RESCHEDULE: 2,

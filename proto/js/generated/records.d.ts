@@ -132,6 +132,8 @@ export interface QueueCreateInput {
   attributes?: Readonly<Record<string, unknown>>;
   /** your own strings to keep with the queue. They have no effect, and are not compared if the queue exists */
   labels?: Readonly<Record<string, unknown>>;
+  /** succeed without a change if the queue exists, whatever its attributes. `send` or `receive` is then enough */
+  ensure?: boolean;
 }
 
 export interface QueueSetInput {
@@ -324,6 +326,16 @@ export interface ReceiveInput {
    * runs. Fails with PushTargetChanged if the version is stale
    */
   pushVersion?: number | bigint;
+  /**
+   * for workers: mark suspects. The expiry of a suspect's lease counts nothing until an extend with `isolation`
+   * says that it runs alone
+   */
+  isolate?: boolean;
+  /**
+   * take at most this many messages of one group, and only one if the queue has a rate limit or `max_inflight`;
+   * absent = no limit
+   */
+  maxRun?: number | bigint;
 }
 
 export interface SettleEntryInput {
@@ -359,6 +371,11 @@ export interface SettleInput {
    * or as the policy says, whichever is longer. A `delay` is cut to `max_delay`. Ignored with the other kinds
    */
   backoff?: boolean;
+  /**
+   * extend of a suspect: 1 = it now runs alone, so the expiry of its lease counts as a failure; 2 = it no longer
+   * runs alone. Ignored with other kinds and other messages (see `Isolation`)
+   */
+  isolation?: number | bigint;
 }
 
 export interface KickInput {
@@ -958,6 +975,8 @@ export interface TopicCheckInput {
   max?: number | bigint;
   /** ms to wait if no check is due */
   wait?: Duration;
+  /** tag filter: take only the prepared messages that match; absent = every message */
+  filter?: string;
 }
 
 export interface TopicPeekInput {
@@ -1336,6 +1355,8 @@ export interface QueueInfo {
   dead: number;
   /** how many of its messages are dead letters of other queues */
   deadHeld: number;
+  /** how many of `scheduled` wait for a retry */
+  retrying: number;
 }
 
 export interface QueueListReply {
@@ -1540,6 +1561,11 @@ export interface Message {
   notice: Attributes;
   /** Unix ms of its last redrive; 0 = never, or before cluster level 4 */
   redrivenAt?: Date;
+  /**
+   * only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row (see
+   * `Suspicion`)
+   */
+  suspect: number;
 }
 
 export interface ReceiveReply {

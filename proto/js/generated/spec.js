@@ -73,6 +73,7 @@ export const queueCreateRecord = {
   queue: { number: 1, type: "text" },
   attributes: { number: 4, type: "map" },
   labels: { number: 230, type: "map" },
+  ensure: { number: 557, type: "bool" },
 };
 
 /** @type {Table} */
@@ -187,6 +188,8 @@ export const receiveRecord = {
   independent: { number: 261, type: "bool" },
   partial: { number: 370, type: "bool" },
   pushVersion: { number: 400, type: "uint" },
+  isolate: { number: 552, type: "bool" },
+  maxRun: { number: 555, type: "uint" },
 };
 
 /** @type {Table} */
@@ -205,6 +208,7 @@ export const settleRecord = {
   untouched: { number: 222, type: "bool" },
   anyDelivery: { number: 248, type: "bool" },
   backoff: { number: 550, type: "bool" },
+  isolation: { number: 554, type: "uint" },
 };
 
 /** @type {Table} */
@@ -331,6 +335,8 @@ export const subscribeRecord = {
   consumer: { number: 97, type: "text" },
   watch: { number: 280, type: "bytes" },
   pushVersion: { number: 400, type: "uint" },
+  isolate: { number: 552, type: "bool" },
+  maxRun: { number: 555, type: "uint" },
 };
 
 /** @type {Table} */
@@ -667,6 +673,7 @@ export const topicCheckRecord = {
   topic: { number: 45, type: "text" },
   max: { number: 18, type: "uint" },
   wait: { number: 19, type: "duration" },
+  filter: { number: 22, type: "text" },
 };
 
 /** @type {Table} */
@@ -901,6 +908,7 @@ export const queueInfoRecord = {
   rateLimitedGroups: { number: 442, type: "uint" },
   dead: { number: 499, type: "uint" },
   deadHeld: { number: 500, type: "uint" },
+  retrying: { number: 558, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1029,6 +1037,7 @@ export const messageRecord = {
   rank: { number: 127, type: "int", staysAbsent: true },
   notice: { number: 300, type: "map" },
   redrivenAt: { number: 249, type: "time", staysAbsent: true },
+  suspect: { number: 553, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1158,6 +1167,7 @@ export const subscribeReplyRecord = {
   more: { number: 84, type: "bool" },
   ended: { number: 281, type: "bytes" },
   probe: { number: 401, type: "bool" },
+  rateLimited: { number: 556, type: "bool" },
 };
 
 /** @type {Table} */

@@ -80,6 +80,7 @@ def queue_create(
     queue: str,
     attributes: dict[str, Any] | None = None,
     labels: dict[str, Any] | None = None,
+    ensure: bool | None = None,
 ) -> Plan[records.QueueCreateReply]:
     """Create a queue. If it already exists with the same attributes, the response has `existed`. With other attributes
     the request fails with QueueExists, and `element` names the first attribute that differs."""
@@ -89,6 +90,8 @@ def queue_create(
         fields[4] = attributes
     if labels is not None:
         fields[230] = labels
+    if ensure is not None:
+        fields[557] = ensure
     return records.QueueCreateReply.decode((yield Request(Op.QUEUE_CREATE, fields)).fields)
 
 
@@ -331,6 +334,8 @@ def receive(
     independent: bool | None = None,
     partial: bool | None = None,
     push_version: int | None = None,
+    isolate: bool | None = None,
+    max_run: int | None = None,
 ) -> Plan[records.ReceiveReply]:
     """Receive and lease a batch of messages. The response comes when a majority of the nodes has stored the leases.
     With `wait`, it comes when a message is ready or the time is up; other requests on the connection are served
@@ -360,6 +365,10 @@ def receive(
         fields[370] = partial
     if push_version is not None:
         fields[400] = push_version
+    if isolate is not None:
+        fields[552] = isolate
+    if max_run is not None:
+        fields[555] = max_run
     return records.ReceiveReply.decode((yield Request(Op.RECEIVE, fields)).fields)
 
 
@@ -373,6 +382,7 @@ def settle(
     untouched: bool | None = None,
     any_delivery: bool | None = None,
     backoff: bool | None = None,
+    isolation: records.Isolation | None = None,
 ) -> Plan[records.SettleReply]:
     """Ack, fail, release or extend a batch of received messages. All entries have the same `kind`, and each has its own
     result. `queue` is the queue that they were received from. Any client may settle a message, also after a change of
@@ -387,6 +397,8 @@ def settle(
         fields[248] = any_delivery
     if backoff is not None:
         fields[550] = backoff
+    if isolation is not None:
+        fields[554] = isolation
     return records.SettleReply.decode((yield Request(Op.SETTLE, fields)).fields)
 
 
@@ -1521,6 +1533,7 @@ def topic_check(
     topic: str,
     max: int | None = None,
     wait: timedelta | None = None,
+    filter: str | None = None,
 ) -> Plan[records.ReceiveReply]:
     """Take prepared messages whose check is due. Find out what became of each transaction, and answer with
     TOPIC_DECIDE; if you cannot tell, do nothing. Each message is leased for the topic's `check_interval` and then
@@ -1532,6 +1545,8 @@ def topic_check(
         fields[18] = max
     if wait is not None:
         fields[19] = milliseconds(wait)
+    if filter is not None:
+        fields[22] = filter
     return records.ReceiveReply.decode((yield Request(Op.TOPIC_CHECK, fields)).fields)
 
 

@@ -407,6 +407,13 @@ class Field:
     DEAD_HELD: Final = 500
     BACKOFF: Final = 550
     LAST_TRY: Final = 551
+    ISOLATE: Final = 552
+    SUSPECT: Final = 553
+    ISOLATION: Final = 554
+    MAX_RUN: Final = 555
+    RATE_LIMITED: Final = 556
+    ENSURE: Final = 557
+    RETRYING: Final = 558
 
 
 class Limit:

@@ -78,6 +78,21 @@ class SettleKind(OpenEnum):
     PARK = 6
 
 
+class Suspicion(OpenEnum):
+    """How many of a message's latest leases have expired in a row."""
+    NONE = 0
+    FIRST = 1
+    """its last lease expired"""
+    REPEATED = 2
+    """it was already a suspect when its last lease expired"""
+
+
+class Isolation(OpenEnum):
+    """A worker begins or ends running a suspect alone."""
+    BEGIN = 1
+    END = 2
+
+
 class ModifyKind(OpenEnum):
     CANCEL = 1
     RESCHEDULE = 2
@@ -947,6 +962,8 @@ class QueueInfo:
     """its dead letters: parked messages, and those in its dead-letter queue that came from it"""
     dead_held: int
     """how many of its messages are dead letters of other queues"""
+    retrying: int
+    """how many of `scheduled` wait for a retry"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -983,6 +1000,7 @@ class QueueInfo:
             rate_limited_groups=fields.get(442, 0),
             dead=fields.get(499, 0),
             dead_held=fields.get(500, 0),
+            retrying=fields.get(558, 0),
         )
 
 
@@ -1302,6 +1320,8 @@ class Message:
     that is pushed, come with the `topic` and the subscription's `name`"""
     redriven_at: datetime | None
     """Unix ms of its last redrive; 0 = never, or before cluster level 4"""
+    suspect: Suspicion
+    """only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1335,6 +1355,7 @@ class Message:
             rank=fields.get(127),
             notice=fields.get(300, {}),
             redriven_at=to_datetime(fields[249]) if fields.get(249) else None,
+            suspect=Suspicion(fields.get(553, 0)),
         )
 
 
@@ -1676,6 +1697,8 @@ class SubscribeReply:
     """with `watch`: the concatenated receipts of leases that have ended, for any reason. Empty in the first reply"""
     probe: bool
     """with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"""
+    rate_limited: bool
+    """the queue has a `rate` or `group_rate`, so a worker must not prefetch"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1684,6 +1707,7 @@ class SubscribeReply:
             more=fields.get(84, False),
             ended=fields.get(281, b""),
             probe=fields.get(401, False),
+            rate_limited=fields.get(556, False),
         )
 
 

@@ -452,6 +452,61 @@ public final class Wire {
         }
     }
 
+    /** How many of a message's latest leases have expired in a row. */
+    public enum Suspicion {
+        /** None. */
+        NONE(0, "none"),
+        /** Its last lease expired. */
+        FIRST(1, "first"),
+        /** It was already a suspect when its last lease expired. */
+        REPEATED(2, "repeated"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        Suspicion(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static Suspicion of(long number) {
+            return switch ((int) number) {
+                case 0 -> NONE;
+                case 1 -> FIRST;
+                case 2 -> REPEATED;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** A worker begins or ends running a suspect alone. */
+    public enum Isolation {
+        /** Begin. */
+        BEGIN(1, "begin"),
+        /** End. */
+        END(2, "end"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        Isolation(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static Isolation of(long number) {
+            return switch ((int) number) {
+                case 1 -> BEGIN;
+                case 2 -> END;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
     /** The values of a field. */
     public enum ModifyKind {
         /** Cancel. */
@@ -1196,6 +1251,11 @@ public final class Wire {
         public Map<String, Object> labels() { return labels == null ? Map.of() : labels; }
         public QueueCreateRequest labels(Map<String, Object> value) { labels = value; return this; }
 
+        Boolean ensure;
+        /** Succeed without a change if the queue exists, whatever its attributes. send or receive is then enough. */
+        public boolean ensure() { return ensure == null ? false : ensure; }
+        public QueueCreateRequest ensure(boolean value) { ensure = value; return this; }
+
         @Override public int operation() { return 10; }
         @Override public QueueCreateReply newReply() { return new QueueCreateReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1204,10 +1264,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, labels});
+            out.begin(new Object[] {queue, attributes, labels, ensure});
             out.text(1, queue);
             out.values(4, attributes);
             out.values(230, labels);
+            out.bool(557, ensure);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1215,6 +1276,7 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 4 -> attributes = in.values();
                 case 230 -> labels = in.values();
+                case 557 -> ensure = in.bool();
                 default -> in.skip();
             }
         }
@@ -1904,6 +1966,22 @@ public final class Wire {
         public long pushVersion() { return pushVersion == null ? 0 : pushVersion; }
         public ReceiveRequest pushVersion(long value) { pushVersion = value; return this; }
 
+        Boolean isolate;
+        /**
+         * For workers: mark suspects. The expiry of a suspect's lease counts nothing until an extend with
+         * isolation says that it runs alone.
+         */
+        public boolean isolate() { return isolate == null ? false : isolate; }
+        public ReceiveRequest isolate(boolean value) { isolate = value; return this; }
+
+        Long maxRun;
+        /**
+         * Take at most this many messages of one group, and only one if the queue has a rate limit or
+         * max_inflight; absent = no limit.
+         */
+        public long maxRun() { return maxRun == null ? 0 : maxRun; }
+        public ReceiveRequest maxRun(long value) { maxRun = value; return this; }
+
         @Override public int operation() { return 22; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1913,7 +1991,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queues, max, waitTime, lease, attempt, filter, session, whole, consumer,
-                independent, partial, pushVersion});
+                independent, partial, pushVersion, isolate, maxRun});
             out.texts(17, queues);
             out.unsigned(18, max);
             out.duration(19, waitTime);
@@ -1926,6 +2004,8 @@ public final class Wire {
             out.bool(261, independent);
             out.bool(370, partial);
             out.unsigned(400, pushVersion);
+            out.bool(552, isolate);
+            out.unsigned(555, maxRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1942,6 +2022,8 @@ public final class Wire {
                 case 261 -> independent = in.bool();
                 case 370 -> partial = in.bool();
                 case 400 -> pushVersion = in.unsigned();
+                case 552 -> isolate = in.bool();
+                case 555 -> maxRun = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -2031,6 +2113,14 @@ public final class Wire {
         public boolean backoff() { return backoff == null ? false : backoff; }
         public SettleRequest backoff(boolean value) { backoff = value; return this; }
 
+        Long isolation;
+        /**
+         * Extend of a suspect: 1 = it now runs alone, so the expiry of its lease counts as a failure; 2 = it no
+         * longer runs alone. Ignored with other kinds and other messages.
+         */
+        public Isolation isolation() { return Isolation.of(isolation == null ? 0 : isolation); }
+        public SettleRequest isolation(Isolation value) { isolation = value.number(); return this; }
+
         @Override public int operation() { return 23; }
         @Override public SettleReply newReply() { return new SettleReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2039,13 +2129,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, kind, untouched, anyDelivery, backoff});
+            out.begin(new Object[] {queue, entries, kind, untouched, anyDelivery, backoff, isolation});
             out.text(1, queue);
             out.records(2, entries);
             out.unsigned(23, kind);
             out.bool(222, untouched);
             out.bool(248, anyDelivery);
             out.bool(550, backoff);
+            out.unsigned(554, isolation);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2056,6 +2147,7 @@ public final class Wire {
                 case 222 -> untouched = in.bool();
                 case 248 -> anyDelivery = in.bool();
                 case 550 -> backoff = in.bool();
+                case 554 -> isolation = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -2808,6 +2900,16 @@ public final class Wire {
         public long pushVersion() { return pushVersion == null ? 0 : pushVersion; }
         public SubscribeRequest pushVersion(long value) { pushVersion = value; return this; }
 
+        Boolean isolate;
+        /** As in RECEIVE; ignored below cluster level 5. */
+        public boolean isolate() { return isolate == null ? false : isolate; }
+        public SubscribeRequest isolate(boolean value) { isolate = value; return this; }
+
+        Long maxRun;
+        /** As in RECEIVE; ignored below cluster level 5. */
+        public long maxRun() { return maxRun == null ? 0 : maxRun; }
+        public SubscribeRequest maxRun(long value) { maxRun = value; return this; }
+
         @Override public int operation() { return 34; }
         @Override public SubscribeReply newReply() { return new SubscribeReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2816,7 +2918,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, credit, lease, filter, session, attempt, consumer, watch, pushVersion});
+            out.begin(new Object[] {queue, credit, lease, filter, session, attempt, consumer, watch, pushVersion,
+                isolate, maxRun});
             out.text(1, queue);
             out.unsigned(46, credit);
             out.duration(20, lease);
@@ -2826,6 +2929,8 @@ public final class Wire {
             out.text(97, consumer);
             out.bytes(280, watch);
             out.unsigned(400, pushVersion);
+            out.bool(552, isolate);
+            out.unsigned(555, maxRun);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2839,6 +2944,8 @@ public final class Wire {
                 case 97 -> consumer = in.text();
                 case 280 -> watch = in.bytes();
                 case 400 -> pushVersion = in.unsigned();
+                case 552 -> isolate = in.bool();
+                case 555 -> maxRun = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -4798,6 +4905,11 @@ public final class Wire {
         public Duration waitTime() { return waitTime; }
         public TopicCheckRequest waitTime(Duration value) { waitTime = value; return this; }
 
+        String filter;
+        /** Tag filter: take only the prepared messages that match; absent = every message. */
+        public String filter() { return filter == null ? "" : filter; }
+        public TopicCheckRequest filter(String value) { filter = value; return this; }
+
         @Override public int operation() { return 89; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4806,10 +4918,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, max, waitTime});
+            out.begin(new Object[] {topic, max, waitTime, filter});
             out.text(45, topic);
             out.unsigned(18, max);
             out.duration(19, waitTime);
+            out.text(22, filter);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4817,6 +4930,7 @@ public final class Wire {
                 case 45 -> topic = in.text();
                 case 18 -> max = in.unsigned();
                 case 19 -> waitTime = in.duration();
+                case 22 -> filter = in.text();
                 default -> in.skip();
             }
         }
@@ -6181,11 +6295,16 @@ public final class Wire {
         public long deadHeld() { return deadHeld == null ? 0 : deadHeld; }
         public QueueInfo deadHeld(long value) { deadHeld = value; return this; }
 
+        Long retrying;
+        /** How many of scheduled wait for a retry. */
+        public long retrying() { return retrying == null ? 0 : retrying; }
+        public QueueInfo retrying(long value) { retrying = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
-                rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld});
+                rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -6218,6 +6337,7 @@ public final class Wire {
             out.unsigned(442, rateLimitedGroups);
             out.unsigned(499, dead);
             out.unsigned(500, deadHeld);
+            out.unsigned(558, retrying);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6254,6 +6374,7 @@ public final class Wire {
                 case 442 -> rateLimitedGroups = in.unsigned();
                 case 499 -> dead = in.unsigned();
                 case 500 -> deadHeld = in.unsigned();
+                case 558 -> retrying = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -6874,11 +6995,16 @@ public final class Wire {
         public Instant redrivenAt() { return redrivenAt; }
         public Message redrivenAt(Instant value) { redrivenAt = value; return this; }
 
+        Long suspect;
+        /** Only in a receive with isolate: 1 if its last lease expired, 2 if that happened at least twice in a row. */
+        public Suspicion suspect() { return Suspicion.of(suspect == null ? 0 : suspect); }
+        public Message suspect(Suspicion value) { suspect = value.number(); return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, body, attributes, tag, keys, group, priority, receipt, id, state,
                 deliveries, failures, retry, lastTry, sentAt, firstReceivedAt, nextVisibleAt, leasedSince, consumer,
                 lastError, version, topicMessageId, expiresAt, ackedAt, follows, deadLetters, rank, notice,
-                redrivenAt});
+                redrivenAt, suspect});
             out.text(1, queue);
             out.bytes(3, body);
             out.values(4, attributes);
@@ -6908,6 +7034,7 @@ public final class Wire {
             out.signed(127, rank);
             out.values(300, notice);
             out.time(249, redrivenAt);
+            out.unsigned(553, suspect);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6941,6 +7068,7 @@ public final class Wire {
                 case 127 -> rank = in.signed();
                 case 300 -> notice = in.values();
                 case 249 -> redrivenAt = in.time();
+                case 553 -> suspect = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -7534,12 +7662,18 @@ public final class Wire {
         public boolean probe() { return probe == null ? false : probe; }
         public SubscribeReply probe(boolean value) { probe = value; return this; }
 
+        Boolean rateLimited;
+        /** The queue has a rate or group_rate, so a worker must not prefetch. */
+        public boolean rateLimited() { return rateLimited == null ? false : rateLimited; }
+        public SubscribeReply rateLimited(boolean value) { rateLimited = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {messages, more, ended, probe});
+            out.begin(new Object[] {messages, more, ended, probe, rateLimited});
             out.records(89, messages);
             out.bool(84, more);
             out.bytes(281, ended);
             out.bool(401, probe);
+            out.bool(556, rateLimited);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7548,6 +7682,7 @@ public final class Wire {
                 case 84 -> more = in.bool();
                 case 281 -> ended = in.bytes();
                 case 401 -> probe = in.bool();
+                case 556 -> rateLimited = in.bool();
                 default -> in.skip();
             }
         }
