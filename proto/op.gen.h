@@ -401,6 +401,9 @@ struct op_queue_create {
     /* succeed without a change if the queue exists, whatever its attributes. `send`
      * or `receive` is then enough */
     bool ensure;
+    /* internal to the cluster; rejected in a request (with `ensure`: the leader saw
+     * the queue, so do not create it even if it has been deleted since) */
+    bool existed;
 };
 
 struct op_queue_set {
@@ -1533,7 +1536,9 @@ struct op_connection_list_reply {
 };
 
 struct op_queue_create_reply {
-    bool existed; /* the queue already existed with the same attributes */
+    /* the queue already existed: with the same attributes, or with any if `ensure`
+     * was set */
+    bool existed;
 };
 
 struct op_queue_info {

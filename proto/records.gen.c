@@ -198,6 +198,10 @@ static const struct field op_queue_create_fields[] = {
     {.number = FIELD_ENSURE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_queue_create, ensure), .high = 1,
      .meaning = "succeed without a change if the queue exists, whatever its attributes. `send` or `receive` is then enough"},
+    {.number = FIELD_EXISTED, .kind = KIND_BOOL,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_queue_create, existed), .high = 1,
+     .meaning = "internal to the cluster; rejected in a request"},
 };
 
 static const struct field op_queue_set_fields[] = {
@@ -1970,7 +1974,7 @@ static const struct field op_connection_list_reply_fields[] = {
 static const struct field op_queue_create_reply_fields[] = {
     {.number = FIELD_EXISTED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_queue_create_reply, existed), .high = 1,
-     .meaning = "the queue already existed with the same attributes"},
+     .meaning = "the queue already existed: with the same attributes, or with any if `ensure` was set"},
 };
 
 static const struct field op_queue_info_fields[] = {

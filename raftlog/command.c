@@ -51,6 +51,11 @@ static bool tx_sends(const struct op_tx *op)
     return false;
 }
 
+static bool may_create(const struct op_queue_create *op)
+{
+    return !op->existed;
+}
+
 bool command_needs_room(const struct op_request *request)
 {
     switch (request->op) {

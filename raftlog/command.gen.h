@@ -5,7 +5,7 @@
 #define HF_RAFTLOG_COMMAND_GEN_H
 
 #define COMMAND_MAP(X) \
-    X(QUEUE_CREATE, queue_create, 1, true) \
+    X(QUEUE_CREATE, queue_create, 1, may_create(&request->queue_create)) \
     X(QUEUE_SET, queue_set, 1, false) \
     X(QUEUE_DELETE, queue_delete, 1, false) \
     X(QUEUE_PURGE, queue_purge, LIMIT_FIRE, false) \

@@ -57,6 +57,8 @@
  *      TOPIC_DECIDE, TOPIC_CHECK, TOPIC_MODIFY and TOPIC_SET
  *      the record of a receive's attempt has a serial number in its key (attempt.h)
  *   5  release 0.4.0:
+ *      suspects (lease/suspect.h): a receive with `isolate`, an extend with `isolation`
+ *      a receive with `max_run`; a QUEUE_CREATE with `ensure`
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -5,6 +5,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/refuse.h"
+#include "raftlog/machine/lease/suspect.h"
 
 /* So many of the oldest go with one ack when space is short; the rest is a chore. */
 #define DROP_AT_ONCE 4
@@ -257,6 +258,7 @@ static void come_back(struct machine *m, struct queue *q, uint64_t id, struct sl
     slot->since_ms = 0;
     slot->deliveries = 0;
     slot->failures = 0;
+    suspect_clear(slot);
     slot->epoch++;
     slot->version++;
     q->bytes += slot->bytes;

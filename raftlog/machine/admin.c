@@ -21,6 +21,7 @@
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lease/suspect.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,
                             const struct queue_config *wanted, struct op_error *error)
@@ -90,26 +91,34 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
     return q == NULL ? dead_letter_check(m, op->queue, config, error) : HF_OK;
 }
 
+static bool is_ensured(struct machine *m, const struct op_queue_create *op)
+{
+    return op->ensure && (op->existed || queue_find(&m->queues, op->queue) != NULL);
+}
+
 int check_queue_create(struct machine *m, const struct op_queue_create *op,
                        struct op_error *error)
 {
     struct queue_config config;
 
-    return check_create(m, op, &config, error);
+    return is_ensured(m, op) ? HF_OK : check_create(m, op, &config, error);
 }
 
 void apply_queue_create(struct machine *m, const struct apply *a)
 {
     const struct op_queue_create *op = &a->request->queue_create;
     struct queue_config config;
-    struct queue *q;
+    struct queue *q = queue_find(&m->queues, op->queue);
+    const bool ensured = is_ensured(m, op);
 
-    if (check_create(m, op, &config, &a->reply->error) != HF_OK) {
+    if (!ensured && check_create(m, op, &config, &a->reply->error) != HF_OK) {
         return;
     }
-    if (queue_find(&m->queues, op->queue) != NULL) {
+    if (q != NULL) {
+        unused_renew(m, q);
+    }
+    if (ensured || q != NULL) {
         a->reply->queue_create.existed = true;
-        unused_renew(m, queue_find(&m->queues, op->queue));
         return;
     }
     q = queue_add(&m->queues, m->store, m->next_queue, op->queue, &config,
@@ -386,6 +395,7 @@ uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id,
     }
     slot->deliveries = 0;
     slot->failures = 0;
+    suspect_clear(slot);
     slot->flags &= (uint16_t)~SLOT_LAPSED;
     place_put(m, q, id, slot, place);
     return 1;

@@ -91,6 +91,7 @@ struct machine_queue {
     /* The rate limit. Its room grows with time, without the queue being touched. */
     struct bucket_rule rate;
     struct bucket bucket;
+    bool has_rate; /* `rate` or `group_rate` is set */
     uint64_t leased;
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;

@@ -19,6 +19,9 @@
 
 /* ---- slots ---- */
 
+#define MARK_SUSPICION 3u
+#define MARK_EXCUSED   4u
+
 static bool slot_is_fresh(const struct slot *slot)
 {
     return slot->epoch == 0 && slot->deliveries == 0 && slot->failures == 0 &&
@@ -33,7 +36,7 @@ size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
     uint8_t *p;
 
     at[0] = fresh ? 1 : slot->arrival == 0 ? 2 : slot->redriven_ms == 0 ? 3 : 4;
-    at[1] = 0;
+    at[1] = (uint8_t)(slot->suspicion | (slot->excused ? MARK_EXCUSED : 0));
     bytes_put_u16(at + 2, slot->flags);
     bytes_put_u32(at + 4, slot->priority);
     bytes_put_u32(at + 8, slot->bytes);
@@ -76,6 +79,8 @@ int slot_decode(struct slice value, struct slot *slot)
     if (value.len < 20) {
         return HF_E_CORRUPT;
     }
+    slot->suspicion = at[1] & MARK_SUSPICION;
+    slot->excused = (at[1] & MARK_EXCUSED) != 0;
     slot->flags = bytes_get_u16(at + 2);
     slot->priority = bytes_get_u32(at + 4);
     slot->bytes = bytes_get_u32(at + 8);

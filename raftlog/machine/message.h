@@ -31,7 +31,7 @@
  * Slot: the value of an index entry.
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
- *     1  u8 reserved (0)
+ *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h)
  *     2  u16 flags (SLOT_...)
  *     4  u32 priority    8  u32 bytes of body and attributes
  *    12  i64 position    [form 1 ends here, at 20]
@@ -88,6 +88,8 @@ static inline uint32_t rank_priority(uint32_t rank)
 
 struct slot {
     uint16_t flags;
+    uint8_t suspicion; /* enum suspicion */
+    bool excused;
     uint32_t priority;
     uint32_t bytes;
     int64_t position_ms;

@@ -32,6 +32,7 @@
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lease/suspect.h"
 
 int check_modify(struct machine *m, const struct op_modify *op, struct op_error *error)
 {
@@ -237,6 +238,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
     }
     if (c->op->kind == MODIFY_TAKE) {
         slot->flags &= (uint16_t)~SLOT_INDEPENDENT;
+        suspect_on_lease(slot, false);
         place.state = MESSAGE_LEASED;
         place.due_ms =
             lease_claim(c->m, c->q, id, slot, c->actor, c->op->lease.value, 0);

@@ -128,6 +128,11 @@ static inline bool queue_is_holding(const struct queue *q)
     return (q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != 0;
 }
 
+static inline bool queue_has_rate(const struct queue *q)
+{
+    return q->config.value[QUEUE_rate] != 0 || q->config.value[QUEUE_group_rate] != 0;
+}
+
 /* What an error calls it. */
 static inline const char *queue_noun(const struct queue *q)
 {

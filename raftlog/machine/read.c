@@ -51,6 +51,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
                   out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE);
     out->held = out->single && q->leased > 0;
     out->stalled = q->stalled;
+    out->has_rate = queue_has_rate(q);
     out->leased = q->leased;
     out->active = q->active;
 }

@@ -17,6 +17,7 @@
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lease/suspect.h"
 
 int check_receive(struct machine *m, const struct op_receive *op,
                   struct op_error *error)
@@ -141,6 +142,7 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
     if (op->independent && (claim->slot.flags & SLOT_GROUPED) != 0) {
         claim->slot.flags |= SLOT_INDEPENDENT;
     }
+    suspect_on_lease(&claim->slot, op->isolate);
     claim->queue = q;
     place_drop(t->m, q, MESSAGE_READY);
     active_begin(t->m, q, t->consumer);
@@ -179,6 +181,19 @@ static void take_plain(struct taking *t, struct queue *q, uint64_t limit)
     }
 }
 
+/* The rest of a run waits at the consumer. Meanwhile it holds leases and rate that other groups
+ * could use. */
+static uint64_t longest_run(const struct op_receive *op, const struct queue *q)
+{
+    if (q->config.value[QUEUE_max_inflight_per_group] != 1 ||
+        (op->push_version == 0 && op->max_run == 0)) {
+        return UINT64_MAX;
+    }
+    return op->push_version != 0 || queue_has_rate(q) || q->config.value[QUEUE_max_inflight] != 0
+               ? 1
+               : op->max_run;
+}
+
 /* A run of one group: from its head on, as long as what follows passes the filter. */
 static void take_run(struct taking *t, struct queue *q, struct line *line,
                      const struct spot *head, uint64_t limit)
@@ -192,6 +207,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     struct slice value;
     struct group g = {.known = false};
     struct group_room room;
+    const uint64_t longest = longest_run(&t->a->request->receive, q);
     uint64_t rate;
 
     if (line_group(t->m, q, head, copy, &name)) {
@@ -203,11 +219,8 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
         return;
     }
     room = group_room(t->m, q, &g, t->a->request->receive.independent);
-    if (t->a->request->receive.push_version != 0 &&
-        q->config.value[QUEUE_max_inflight_per_group] == 1) {
-        room.count = 1; /* the rest of a run would hold leases that other groups can use */
-    }
     limit = room.count < limit ? room.count : limit;
+    limit = longest < limit ? longest : limit;
     rate = group_rate_room(t->m, q, name);
     limit = rate < limit ? rate : limit;
     while (may_go_on(t) && t->count - begin < limit &&
@@ -339,7 +352,7 @@ static bool follows(const struct claim *claims, const struct op_message *message
 }
 
 static void answer(struct machine *m, const struct claim *claims, uint32_t count,
-                   struct op_receive_reply *reply)
+                   bool isolate, struct op_receive_reply *reply)
 {
     reply->messages = apply_array(m, count, sizeof *reply->messages);
     if (reply->messages == NULL) {
@@ -367,6 +380,7 @@ static void answer(struct machine *m, const struct claim *claims, uint32_t count
         }
         reply->messages[i].receipt = slice_of(receipt, RECEIPT_BYTES);
         reply->messages[i].follows = follows(claims, reply->messages, i);
+        reply->messages[i].suspect = isolate ? c->slot.suspicion : SUSPECT_NONE;
     }
 }
 
@@ -419,7 +433,7 @@ void apply_receive(struct machine *m, const struct apply *a)
                                              (uint64_t)claims[i].deadline_ms);
     }
     if (a->wanted) {
-        answer(m, claims, count, &a->reply->receive);
+        answer(m, claims, count, op->isolate, &a->reply->receive);
         a->reply->receive.probe =
             op->push_version != 0 && count == 1 && breaker_is_probe(m, claims);
         for (uint32_t i = 0; op->push_version != 0 && i < a->reply->receive.count; i++) {
@@ -444,7 +458,7 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, u
         m->chain = machine_mix(m->chain, t.claims[i].id);
     }
     if (a->wanted) {
-        answer(m, t.claims, t.count, &a->reply->receive);
+        answer(m, t.claims, t.count, false, &a->reply->receive);
     }
     for (uint32_t i = 0; i < a->reply->receive.count; i++) {
         a->reply->receive.messages[i].receipt = (struct slice){0};

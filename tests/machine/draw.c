@@ -192,6 +192,8 @@ void draw_receive(struct episode *e, struct op_request *q)
         op->consumer = slice_text("ignored"); /* the command's actor counts */
     }
     op->independent = e->model.level >= 4 && one_in(e, 2);
+    op->isolate = e->model.level >= 5 && one_in(e, 2);
+    op->max_run = e->model.level >= 5 && one_in(e, 3) ? 1 + (uint32_t)below(e, 3) : 0;
     op->wait_ms = one_in(e, 20) ? 1000 : 0; /* is over when it is a command */
     if (one_in(e, 3)) {
         op->lease.set = true;
@@ -288,6 +290,7 @@ static void draw_settle(struct episode *e, struct op_request *q)
         }
     }
     op->any_delivery = e->model.level >= 4 && op->kind <= SETTLE_EXTEND && one_in(e, 3);
+    op->isolation = e->model.level >= 5 ? (enum isolation)below(e, 3) : 0;
     op->undelivered = op->kind == SETTLE_RELEASE && one_in(e, 4);
     op->backoff = e->model.level >= 4 && !op->undelivered && one_in(e, 4);
     op->closed = op->kind == SETTLE_RELEASE && !op->undelivered && one_in(e, 4);
@@ -570,6 +573,8 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         if (e->model.level >= 2 && one_in(e, 4)) {
             q->queue_create.labels = draw_labels(e);
         }
+        q->queue_create.ensure = e->model.level >= 5 && one_in(e, 3);
+        q->queue_create.existed = q->queue_create.ensure && one_in(e, 4);
     } else if (dice < 932 && e->model.level >= 2) {
         draw_policy(e, q, config);
     } else if (dice < 950) {

@@ -110,6 +110,8 @@ struct model_message {
     uint32_t priority, deliveries, failures, epoch, version;
     uint32_t keys; /* one bit each: k0, k1, ... */
     bool retry, lapsed, repeated;
+    int expiries;       /* of its leases in a row, from level 5 on */
+    bool excused;       /* the next one counts no failure */
     bool independent;   /* its last receive was */
     bool ended;         /* its last receipt has given it back, and acks no more */
     bool moved;         /* to a dead-letter queue, or by a redrive */

@@ -111,6 +111,8 @@ static void come_back(struct model *m, struct model_acked *a)
     msg->expires_ms = 0;
     msg->deliveries = 0;
     msg->failures = 0;
+    msg->expiries = 0;
+    msg->excused = false;
     msg->epoch++;
     msg->version++;
     msg->retry = false;

@@ -62,6 +62,8 @@ void model_arrive(struct model *m, struct model_message *msg, int queue)
     msg->expires_ms = 0;
     msg->deliveries = 0;
     msg->failures = 0;
+    msg->expiries = 0;
+    msg->excused = false;
     msg->retry = false;
     msg->lapsed = false;
     msg->repeated = false;
@@ -84,11 +86,12 @@ static void lapse(struct model *m, struct model_message *msg)
     struct model_queue *q = &m->queues[msg->queue];
 
     model_leave(m, msg);
-    msg->failures++;
-    q->failed++;
+    msg->failures += !msg->excused;
+    q->failed += !msg->excused;
+    msg->expiries += m->level >= 5;
     msg->lapsed = true;
     (void)snprintf(msg->error, sizeof msg->error, "lease_expired");
-    if (!model_over(m, msg, model_is_given_up(&q->config, msg), MODEL_USED_UP)) {
+    if (!model_over(m, msg, !msg->excused && model_is_given_up(&q->config, msg), MODEL_USED_UP)) {
         int64_t due_ms = q->config.lease_backoff ? backoff_ends_ms(m, msg) : 0;
 
         msg->retry = due_ms > m->now_ms;

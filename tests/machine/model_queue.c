@@ -115,6 +115,10 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     int64_t overridden = policy_lease(m, op->queue, true, 0);
     struct model_config own = *config;
 
+    if (op->ensure && (i >= 0 || op->existed)) {
+        return model_same_status(m, reply->error.status, HF_OK) &&
+               (reply->queue_create.existed || model_differ(m, "existed is not set"));
+    }
     if (overridden != 0) {
         own.lease = i >= 0 ? m->queues[i].config.lease : overridden;
         config = &own;

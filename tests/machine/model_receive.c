@@ -148,6 +148,7 @@ void model_lease(struct model *m, struct model_message *msg, int64_t lease)
         m->now_ms +
         (lease < q->config.max_lease_total ? lease : q->config.max_lease_total);
     msg->first_deadline_ms = msg->due_ms;
+    msg->excused = false;
     msg->lapsed = false;
     msg->ended = false;
     msg->retry = false;
@@ -203,6 +204,11 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             if (op->push_version != 0 && m->queues[queue].config.per_group == 1) {
                 run.left = 1;
             }
+            if (op->max_run != 0 && q->config.per_group == 1 && run.left > 1) {
+                bool limited = q->config.rate || q->config.group_rate || q->config.max_inflight;
+
+                run.left = limited ? 1 : op->max_run;
+            }
         }
         if (model_is_expired(m, msg)) {
             model_expire(m, msg);
@@ -221,12 +227,18 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
         model_leave(m, msg);
         msg->independent = op->independent && msg->group != 0;
         model_lease(m, msg, lease);
+        msg->excused = op->isolate && msg->expiries > 0;
         model_served(m, msg, &run);
         if (probes) {
             model_push_probed(m, msg, spot);
         }
         if (*n >= got->count) {
             return model_differ(m, "message %llu was not received",
+                                (unsigned long long)msg->id);
+        }
+        if ((int)got->messages[*n].suspect !=
+            (!op->isolate ? 0 : msg->expiries < 2 ? msg->expiries : 2)) {
+            return model_differ(m, "message %llu has the wrong suspicion",
                                 (unsigned long long)msg->id);
         }
         if (!model_check_delivery(m, msg, &got->messages[*n]) ||

@@ -101,6 +101,10 @@ static bool end_attempt(struct model *m, struct model_message *msg,
 
     msg->ended =
         m->level >= 2 && op->kind != SETTLE_EXTEND && !op->undelivered && !op->closed;
+    if (!op->undelivered && !op->closed) {
+        msg->expiries = 0;
+        msg->excused = false;
+    }
     model_leave(m, msg);
     if (e->has_rank) {
         msg->version += e->rank != msg->priority;
@@ -182,7 +186,7 @@ static bool end_attempt(struct model *m, struct model_message *msg,
 }
 
 static bool extend(struct model *m, struct model_message *msg,
-                   const struct op_settle_entry *e, bool any,
+                   const struct op_settle_entry *e, bool any, enum isolation isolation,
                    const struct op_settle_result *got)
 {
     /* With any_delivery the receipt may be an earlier one. A heartbeat has none. */
@@ -215,13 +219,14 @@ static bool extend(struct model *m, struct model_message *msg,
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
     if (due_ms > cap) {
-        if (cap <= m->now_ms || (leased && cap == msg->due_ms)) {
+        if ((cap <= m->now_ms || (leased && cap == msg->due_ms)) && !(leased && isolation)) {
             return expect_settle(m, got, HF_E_LEASE_CAP_REACHED, false, false, false,
                                  msg->state, msg->due_ms);
         }
-        due_ms = cap;
+        due_ms = cap > m->now_ms ? cap : msg->due_ms;
         capped = true;
     }
+    msg->excused = isolation != 0 ? isolation == ISOLATION_END : msg->excused;
     model_leave(m, msg);
     msg->due_ms = due_ms;
     msg->lapsed = false;
@@ -259,7 +264,7 @@ bool model_settle_current(struct model *m, struct model_message *msg,
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_DELETED, 0);
     }
     if (op->kind == SETTLE_EXTEND && e->delay.value > 0) {
-        return extend(m, msg, e, any, got);
+        return extend(m, msg, e, any, msg->expiries > 0 ? op->isolation : 0, got);
     }
     if (any && msg->state == MESSAGE_READY) {
         return expect_settle(m, got, HF_OK, true, false, false, MESSAGE_READY, 0);
@@ -421,6 +426,8 @@ bool model_unpark(struct model *m, struct model_message *msg)
     }
     msg->deliveries = 0;
     msg->failures = 0;
+    msg->expiries = 0;
+    msg->excused = false;
     msg->lapsed = false;
     model_enter(m, msg, MESSAGE_READY);
     return true;

@@ -410,6 +410,14 @@ static int content_needs(const struct asking *q, const struct op_request *r)
     }
 }
 
+bool access_only_ensures(struct machine *m, const struct op_request *r)
+{
+    struct machine_queue q;
+
+    return r->op == OP_QUEUE_CREATE && r->queue_create.ensure &&
+           machine_find_queue(m, r->queue_create.queue, &q) == HF_OK;
+}
+
 int access_check(struct auth *a, struct machine *m, const struct op_request *r,
                  struct arena *arena, struct op_error *error)
 {
@@ -420,6 +428,9 @@ int access_check(struct auth *a, struct machine *m, const struct op_request *r,
     if (r->op == OP_POLICY_LIST && r->policy_list.queue.data != NULL &&
         (auth_rights(a, m, r->policy_list.queue, false) & RIGHT_MANAGE) != 0) {
         return HF_OK;
+    }
+    if (access_only_ensures(m, r)) {
+        return needs(&q, RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, r->queue_create.queue);
     }
     rc = row_needs(&q, rows[r->op].needs, access_target(r));
 

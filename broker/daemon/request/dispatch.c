@@ -893,6 +893,22 @@ static void propose_settle(struct dispatch *d, struct dispatch_session *s,
     propose_anew(d, s, &own, start_ns);
 }
 
+/* An `ensure` of an existing queue needs neither disk space nor the permission to create. So it
+ * must not create the queue if a deletion overtakes it. */
+static void propose_create(struct dispatch *d, struct dispatch_session *s,
+                           const struct op_request *request, struct slice fields,
+                           uint64_t start_ns)
+{
+    struct op_request own = *request;
+
+    own.queue_create.existed = access_only_ensures(raftlog_machine(d->log), request);
+    if (own.queue_create.existed) {
+        propose_anew(d, s, &own, start_ns);
+    } else {
+        propose(d, s, request, fields, start_ns);
+    }
+}
+
 /* A rule with a time zone is proposed with the zone as this node knows it now. What a
  * client says of it does not count. */
 static void propose_recur(struct dispatch *d, struct dispatch_session *s,
@@ -1036,6 +1052,9 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         break;
     case OP_UNSUBSCRIBE:
         subscription_end(d, s, request, start_ns);
+        break;
+    case OP_QUEUE_CREATE:
+        propose_create(d, s, request, fields, start_ns);
         break;
     case OP_RECUR_SET:
         propose_recur(d, s, request, start_ns);

@@ -65,7 +65,9 @@ static struct op_receive receive_of(const struct op_subscribe *op, struct slice 
                                .filter = op->filter,
                                .session = op->session,
                                .attempt = op->attempt,
-                               .push_version = op->push_version};
+                               .push_version = op->push_version,
+                               .isolate = op->isolate,
+                               .max_run = op->max_run};
 }
 
 static bool has_level_4(const struct subscription *sub)
@@ -271,10 +273,13 @@ static void send_messages(struct subscription *sub, const struct op_receive_repl
 {
     struct dispatch *d = dispatch_of(sub);
     struct op_reply reply = reply_begin(d, sub->request.id, OP_SUBSCRIBE);
+    struct machine_queue q;
 
     if (stamp != NULL) {
         reply.stamp = *stamp;
     }
+    reply.subscribe.rate_limited =
+        machine_find_queue(raftlog_machine(d->log), sub->wanted.queue, &q) == HF_OK && q.has_rate;
     reply.subscribe.more = true;
     if (got != NULL) {
         reply.subscribe.messages = got->messages;
@@ -392,6 +397,10 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
     request.receive = receive_of(&sub->wanted, &sub->wanted.queue,
                                  max < sub->credit ? max : sub->credit);
     request.receive.partial = sub->resuming && has_level_4(sub);
+    if (machine_level(raftlog_machine(d->log)) < 5) {
+        request.receive.isolate = false;
+        request.receive.max_run = 0;
+    }
     d->scratch.len = 0;
     rc = op_encode_fields(&request, &d->scratch);
     if (rc == HF_OK) {
@@ -509,6 +518,8 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
     sub->wanted.consumer = keep(sub, &at, op->consumer);
     sub->wanted.lease = op->lease;
     sub->wanted.push_version = op->push_version;
+    sub->wanted.isolate = op->isolate;
+    sub->wanted.max_run = op->max_run;
     sub->credit = op->credit - op->watch.len / RECEIPT_BYTES;
     sub->resuming = op->attempt.data != NULL;
     sub->waiter.wants[0].queue = q.number;

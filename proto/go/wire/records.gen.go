@@ -5297,7 +5297,7 @@ func (r *ConnectionListReply) decode(d *decoder) {
 
 // QueueCreateReply is the protocol's record queue_create_reply.
 type QueueCreateReply struct {
-	// Existed: the queue already existed with the same attributes.
+	// Existed: the queue already existed: with the same attributes, or with any if ensure was set.
 	Existed bool
 }
 

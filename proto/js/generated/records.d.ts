@@ -1286,7 +1286,7 @@ export interface ConnectionListReply {
 }
 
 export interface QueueCreateReply {
-  /** the queue already existed with the same attributes */
+  /** the queue already existed: with the same attributes, or with any if `ensure` was set */
   existed: boolean;
 }
 

@@ -887,7 +887,7 @@ class ConnectionListReply:
 @dataclass(slots=True, kw_only=True)
 class QueueCreateReply:
     existed: bool
-    """the queue already existed with the same attributes"""
+    """the queue already existed: with the same attributes, or with any if `ensure` was set"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:

@@ -7,6 +7,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/refuse.h"
+#include "raftlog/machine/lease/suspect.h"
 
 #include <stdio.h>
 
@@ -278,6 +279,7 @@ static void begin_anew(struct machine *m, struct slot *slot)
     slot->expires_ms = 0;
     slot->deliveries = 0;
     slot->failures = 0;
+    suspect_clear(slot);
     slot->arrival = m->next_id++;
 }
 

@@ -12,6 +12,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lease/suspect.h"
 
 static void locate_gone(struct machine *m, struct queue *q, uint64_t id,
                         struct hold *hold)
@@ -147,6 +148,7 @@ static enum dead_reason given_up(const struct queue *q, const struct slot *slot,
         return DEAD_REJECTED;
     }
     if (end == LEASE_PARKED || end == LEASE_UNDELIVERED || end == LEASE_RECLAIMED ||
+        (end == LEASE_LAPSED && slot->excused) ||
         (end == LEASE_RELEASED && !by_deliveries) || limit == 0 ||
         (int64_t)count < limit) {
         return DEAD_NOT;
@@ -183,8 +185,8 @@ static void count_end(struct queue *q, struct slot *slot, enum lease_end end,
         slot_set_error(slot, reason);
         break;
     case LEASE_LAPSED:
-        slot->failures++;
-        q->failed++;
+        slot->failures += !slot->excused;
+        q->failed += !slot->excused;
         slot->flags |= SLOT_LAPSED;
         slot_set_error(slot, slice_text("lease_expired"));
         break;
@@ -279,10 +281,13 @@ struct place lease_lapse(struct machine *m, struct queue *q, uint64_t id, struct
         int64_t deadline_ms = bytes_get_i64(key.data + 5);
         struct slot failed = *slot;
 
-        failed.failures++;
+        failed.failures += !slot->excused;
         /* The deadline seeds the jitter: it differs from one attempt to the next. */
         delay_ms = policy_delay(m, q, id, &failed, (uint64_t)deadline_ms) -
                    (m->now_ms - deadline_ms);
+    }
+    if (m->level >= 5) {
+        suspect_on_expiry(slot);
     }
     place_drop(m, q, MESSAGE_LEASED);
     return lease_end(m, q, id, slot, LEASE_LAPSED, delay_ms, none, 0);

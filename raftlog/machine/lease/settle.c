@@ -34,6 +34,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/refuse.h"
 
@@ -195,6 +196,9 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
         !s->op->closed) {
         h->slot.flags |= SLOT_GIVEN_BACK;
     }
+    if (!s->op->undelivered && !s->op->closed) {
+        suspect_clear(&h->slot);
+    }
     r->late = h->place.due_ms <= s->m->now_ms;
     place_drop(s->m, s->q, MESSAGE_LEASED);
     consumer_settled(s->m, id, &h->slot);
@@ -252,7 +256,11 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
                      "the lease has ended and the queue is at max_inflight");
         return;
     }
-    if (place.due_ms > cap) {
+    if (place.due_ms > cap && leased && suspect_heeds(&h->slot, s->op->isolation)) {
+        /* Even if the lease cannot grow: a suspect that stayed excused would never fail. */
+        place.due_ms = cap > now ? cap : h->place.due_ms;
+        r->capped = true;
+    } else if (place.due_ms > cap) {
         if (cap <= now || (leased && cap == h->place.due_ms)) {
             (void)refuse_spans(&s->m->arena, &r->error, HF_E_LEASE_CAP_REACHED, "lease",
                                0, s->q->config.value[QUEUE_max_lease_total],
@@ -267,6 +275,7 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     r->late = !leased || h->place.due_ms <= now;
     place_drop(s->m, s->q, h->place.state);
     h->slot.flags &= (uint16_t) ~(SLOT_LAPSED | (backs_off ? SLOT_RETRY : 0));
+    suspect_on_extend(&h->slot, s->op->isolation);
     place_put(s->m, s->q, id, &h->slot, place);
     r->state = MESSAGE_LEASED;
     r->next_visible_at = place.due_ms;

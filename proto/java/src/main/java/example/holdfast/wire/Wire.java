@@ -6113,7 +6113,7 @@ public final class Wire {
     /** The protocol's record queue_create_reply. */
     public static final class QueueCreateReply extends Fields {
         Boolean existed;
-        /** The queue already existed with the same attributes. */
+        /** The queue already existed: with the same attributes, or with any if ensure was set. */
         public boolean existed() { return existed == null ? false : existed; }
         public QueueCreateReply existed(boolean value) { existed = value; return this; }
 

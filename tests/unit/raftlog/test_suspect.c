@@ -1,0 +1,197 @@
+/* test_suspect.c: what the state machine does for workers: suspects, and short runs. */
+#include "tests/unit/raftlog/group_rig.h"
+
+#define LEASE_MS 1000
+
+static int setup_at(void **state, uint32_t level)
+{
+    (void)setup(state);
+    rig_level(*state, level);
+    assert_int_equal(rig_set(*state, "q", "lease", LEASE_MS), HF_OK);
+    return 0;
+}
+
+static int setup_level_4(void **state)
+{
+    return setup_at(state, 4);
+}
+
+static int setup_level_5(void **state)
+{
+    return setup_at(state, 5);
+}
+
+static struct op_receive_reply *receive(struct rig *r, struct op_receive options)
+{
+    struct slice queue = slice_text("q");
+    struct op_request request = {.op = OP_RECEIVE, .receive = options};
+    struct op_reply *reply;
+
+    request.receive.queues = &queue;
+    request.receive.queue_count = 1;
+    reply = rig_apply(r, &request);
+    assert_int_equal(reply->error.status, HF_OK);
+    return &reply->receive;
+}
+
+static struct op_message *take_isolating(struct rig *r)
+{
+    struct op_receive_reply *got = receive(r, (struct op_receive){.max = 1, .isolate = true});
+
+    assert_int_equal(got->count, 1);
+    return got->messages;
+}
+
+static void crash(struct rig *r)
+{
+    r->now_ms += LEASE_MS + 1;
+    (void)rig_fire_due(r);
+    rig_verify(r);
+}
+
+static void settle_with(struct rig *r, const struct op_message *m, struct op_settle settle_op)
+{
+    struct op_settle_entry entry = {.receipt = m->receipt,
+                                    .delay = {settle_op.kind == SETTLE_EXTEND, LEASE_MS}};
+    struct op_request request = {.op = OP_SETTLE, .settle = settle_op};
+
+    request.settle.queue = slice_text("q");
+    request.settle.entries = &entry;
+    request.settle.count = 1;
+    assert_int_equal(rig_apply(r, &request)->settle.results[0].error.status, HF_OK);
+}
+
+static void extend(struct rig *r, const struct op_message *m, enum isolation isolation)
+{
+    settle_with(r, m, (struct op_settle){.kind = SETTLE_EXTEND, .isolation = isolation});
+}
+
+/* Returns the second delivery of a message whose first lease expired. */
+static struct op_message *make_suspect(struct rig *r)
+{
+    put(r, NULL, "a");
+    assert_int_equal(take_isolating(r)->suspect, SUSPECT_NONE);
+    crash(r);
+    return take_isolating(r);
+}
+
+static void expect_next(struct rig *r, enum suspicion suspicion, uint32_t failures)
+{
+    struct op_message *m = take_isolating(r);
+
+    assert_int_equal(m->suspect, suspicion);
+    assert_int_equal(m->failures, failures);
+}
+
+static void a_waiting_suspect_collects_no_failure(void **state)
+{
+    struct rig *r = *state;
+    struct op_message *m;
+
+    assert_int_equal(rig_set(r, "q", "max_failures", 2), HF_OK);
+    m = make_suspect(r);
+    assert_int_equal(m->suspect, SUSPECT_FIRST);
+    extend(r, m, 0);
+    crash(r);
+    expect_next(r, SUSPECT_REPEATED, 1);
+}
+
+static void a_suspect_that_ran_alone_collects_one(void **state)
+{
+    struct op_message *m = make_suspect(*state);
+
+    extend(*state, m, ISOLATION_BEGIN);
+    extend(*state, m, 0);
+    crash(*state);
+    expect_next(*state, SUSPECT_REPEATED, 2);
+}
+
+static void the_end_of_isolation_excuses_it_again(void **state)
+{
+    struct op_message *m = make_suspect(*state);
+
+    extend(*state, m, ISOLATION_BEGIN);
+    extend(*state, m, ISOLATION_END);
+    crash(*state);
+    expect_next(*state, SUSPECT_REPEATED, 1);
+}
+
+static void isolation_begins_at_the_lease_cap_too(void **state)
+{
+    assert_int_equal(rig_set(*state, "q", "max_lease_total", LEASE_MS), HF_OK);
+    extend(*state, make_suspect(*state), ISOLATION_BEGIN);
+    crash(*state);
+    expect_next(*state, SUSPECT_REPEATED, 2);
+}
+
+static void other_consumers_get_no_excuse(void **state)
+{
+    struct op_receive_reply *got;
+
+    (void)make_suspect(*state);
+    crash(*state);
+    (void)take(*state, 1, &got);
+    assert_int_equal(got->messages[0].suspect, SUSPECT_NONE);
+    crash(*state);
+    expect_next(*state, SUSPECT_REPEATED, 2);
+}
+
+static void only_a_consumer_that_ran_it_clears_a_suspect(void **state)
+{
+    struct op_message *m = make_suspect(*state);
+
+    settle_with(*state, m, (struct op_settle){.kind = SETTLE_RELEASE, .undelivered = true});
+    m = take_isolating(*state);
+    assert_int_equal(m->suspect, SUSPECT_FIRST);
+    settle(*state, SETTLE_FAIL, m, 0);
+    expect_next(*state, SUSPECT_NONE, 2);
+}
+
+static void an_expiry_below_level_5_makes_no_suspect(void **state)
+{
+    put(*state, NULL, "a");
+    (void)take(*state, 1, NULL);
+    crash(*state);
+    rig_level(*state, 5);
+    expect_next(*state, SUSPECT_NONE, 1);
+}
+
+static uint32_t longest_run(struct rig *r)
+{
+    struct op_receive_reply *got = receive(r, (struct op_receive){.max = 8, .max_run = 3});
+    uint32_t run = 1;
+
+    while (run < got->count && got->messages[run].follows) {
+        run++;
+    }
+    crash(r);
+    return run;
+}
+
+static void max_run_leaves_room_for_other_groups(void **state)
+{
+    for (int i = 0; i < 16; i++) {
+        put(*state, i < 8 ? "a" : "b", "m");
+    }
+    assert_int_equal(longest_run(*state), 3);
+    assert_int_equal(rig_set(*state, "q", "max_inflight", 8), HF_OK);
+    assert_int_equal(longest_run(*state), 1);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_level_5, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(a_waiting_suspect_collects_no_failure),
+        TEST(a_suspect_that_ran_alone_collects_one),
+        TEST(the_end_of_isolation_excuses_it_again),
+        TEST(isolation_begins_at_the_lease_cap_too),
+        TEST(other_consumers_get_no_excuse),
+        TEST(only_a_consumer_that_ran_it_clears_a_suspect),
+        TEST(max_run_leaves_room_for_other_groups),
+        cmocka_unit_test_setup_teardown(an_expiry_below_level_5_makes_no_suspect, setup_level_4,
+                                        teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
