@@ -1,6 +1,7 @@
 """What a case is given: a queue of its own, the cluster, and drivers."""
 
 import collections
+import copy
 
 from cluster import PATIENCE, Cluster, until
 from driver import Driver
@@ -18,7 +19,8 @@ def case(*needs):
 
 
 class Context:
-    def __init__(self, name, cluster):
+    def __init__(self, name, cluster, lacks):
+        self.lacks = lacks  # the features that the driver does not have
         self.queue, self.cluster, self.network = name, cluster, cluster.network
         self.folder = cluster.folder / name
         self.folder.mkdir()
@@ -36,6 +38,18 @@ class Context:
         variables = {"HOLDFAST_" + name: str(value) for name, value in ({"CLUSTER": addresses} | variables).items()}
         self.drivers.append(Driver(variables, timeout_ms))
         return self.drivers[-1]
+
+    def worker(self, concurrency=1, **options):
+        """Start a driver with a worker. Its `work` is the id of that command."""
+        client = self.driver()
+        client.work = client.start("work", queue=self.queue, concurrency=concurrency, **options)
+        return client
+
+    def sibling(self, suffix):
+        """The same context with another queue, so that several scenarios can share one long wait."""
+        other = copy.copy(self)
+        other.queue += suffix
+        return other
 
     def create(self, suffix="", **attributes):
         """Leases are long by default, so that a lost delivery cannot hide behind an expiry."""
@@ -61,6 +75,10 @@ class Context:
     def stats(self):
         info = self.cluster.call("STATS", queue=self.queue)["queue_infos"][0]
         return collections.defaultdict(int, info)
+
+    def requests(self, op):
+        """The fields of the drivers' requests that name this queue."""
+        return [frame.fields for frame in self.network.requests(op) if frame.fields.get("queue") == self.queue]
 
     def await_stats(self, **expected):
         until(lambda: expected.items() <= {name: self.stats()[name] for name in expected}.items(), str(expected))

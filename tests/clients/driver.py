@@ -5,11 +5,13 @@ import itertools
 import json
 import os
 import queue
+import re
 import shlex
 import subprocess
+import sys
 import threading
 
-from cluster import PATIENCE
+from cluster import PATIENCE, until
 
 
 def message(body, **fields):
@@ -29,12 +31,23 @@ class Driver:
             env=environment | variables,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
         )
         self.ids = itertools.count(1)
         self.lines = collections.defaultdict(queue.Queue)  # by command id or event name
         self.lock = threading.Lock()
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
+        self.log = []
+        threading.Thread(target=self.copy_log, daemon=True).start()
+
+    def copy_log(self):
+        for line in self.process.stderr:
+            self.log.append(line.decode(errors="replace"))
+            sys.stderr.write(self.log[-1])
+
+    def await_log(self, pattern):
+        until(lambda: re.search(pattern, "".join(self.log)), f"{pattern!r} in the log")
 
     def inbox(self, key):
         with self.lock:

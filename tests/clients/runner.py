@@ -15,20 +15,20 @@ from context import CASES, Context
 
 # The features that a driver's language or library does not have.
 LACKS = {
-    "c": {"abort", "ahead", "cancels", "forward", "trace"},
+    "c": {"abandons", "abort", "ahead", "cancels", "environment", "exit", "forward", "serve", "throws", "trace"},
     "python": {"abort"},
     "asyncio": {"fork"},
     "go": {"fork"},
-    "js": {"fork"},
-    "java": {"fork"},
+    "js": {"exit", "fork"},
+    "java": {"exit", "fork"},
 }
 
 
-def run(name, cluster):
+def run(name, cluster, lacks):
     """Returns whether the case passed."""
     cluster.network.reset()
     cluster.heal()
-    context, start = Context(name, cluster), time.monotonic()
+    context, start = Context(name, cluster, lacks), time.monotonic()
     crashes = []  # of a proxy or of a fault in it
     threading.excepthook = lambda crash: crashes.append(crash.exc_value)
     try:
@@ -58,7 +58,7 @@ def main():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))
     cluster = Cluster(folder / "cluster")
     try:
-        failed = [name for name in names if not run(name, cluster)]
+        failed = [name for name in names if not run(name, cluster, lacks)]
     finally:
         cluster.stop()
         shutil.rmtree(folder)

@@ -98,6 +98,17 @@ def tls(t):
     assert t.bodies() == ["a", "b"]
 
 
+@case("environment")
+def values_that_turn_tls_off(t):
+    t.create()
+    clients = [t.driver(TLS=value) for value in ("0", "no", "False", " OFF ")]
+    for client in clients:
+        client.do("stats", queue=t.queue)
+    files = certificate(t, "node", "IP:127.0.0.1")
+    serve_tls(t, t.cluster.nodes, files)
+    assert rejected(t, t.driver(TLS="true"))["status"] == "AuthFailed"  # the system's CAs do not know it
+
+
 @case()
 def tls_name_of_a_learned_address(t):
     t.create()

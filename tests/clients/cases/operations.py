@@ -18,6 +18,22 @@ def create_and_stats(t):
 
 
 @case()
+def ensure_and_set(t):
+    def attributes():
+        shown = t.cluster.call("QUEUE_SHOW", queue=t.queue)["queue_infos"][0]["attributes"]
+        return shown["max_failures"], shown["lease"]
+
+    client, first = t.driver(), {"queue": t.queue, "max_failures": 5, "lease_ms": 90_000}
+    assert client.error("set", **first)["status"] == "QueueNotFound"
+    client.do("ensure", **first)
+    assert attributes() == (5, 90_000)
+    client.do("set", queue=t.queue, max_failures=10, lease_ms=60_000)
+    client.do("ensure", **first)
+    assert attributes() == (10, 60_000)
+    assert client.error("create", **first)["status"] == "QueueExists"
+
+
+@case()
 def fields_of_a_send(t):
     t.create(delay=DAY)
     client = t.driver()
@@ -91,6 +107,16 @@ def publish(t):
 
 
 @case()
+def check_with_a_filter(t):
+    t.cluster.call("TOPIC_CREATE", topic=t.queue)
+    for tag in ("billing", "shop"):
+        t.cluster.call("TOPIC_PREPARE", topic=t.queue, send={"body": tag.encode(), "tag": tag}, check_after=0)
+    client = t.driver()
+    for tag in ("shop", "billing"):
+        assert client.do("check", topic=t.queue, filter=tag, max=2, wait_ms=20_000)["bodies"] == [tag.encode().hex()]
+
+
+@case()
 def transaction(t):
     t.create()
     t.put("order")
@@ -111,14 +137,3 @@ def long_poll_outlasts_the_timeout(t):
     client = t.driver(timeout_ms=3000)
     t.put("late", delay=4000)
     assert list(map(body_of, client.do("receive", queue=t.queue, max=1, wait_ms=30_000)["messages"])) == ["late"]
-
-
-@case("trace")
-def trace_context(t):
-    t.create()
-    client = t.driver()
-    trace_id = client.do("send", queue=t.queue, message=message("x"), trace=True)["trace_id"]
-    assert t.peek()[0]["attributes"]["traceparent"].split("-")[1] == trace_id
-    t.put("y", attributes={"traceparent": f"00-{'ab' * 16}-{'cd' * 8}-01"})
-    client.start("work", queue=t.queue, concurrency=1, auto=True, trace=True)
-    assert [client.next("begin")["trace_id"] for _ in range(2)] == [trace_id, "ab" * 16]

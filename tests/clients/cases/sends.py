@@ -163,6 +163,29 @@ def lost_reply_to_a_prepare(t):
 
 
 @case()
+def session_open_that_arrives_late(t):
+    """The first attempt is delayed in the network, and reaches the leader after its retry."""
+    t.create()
+    t.network.once(lambda p: p.is_request("SESSION_OPEN"), CUT)
+    client = t.driver()
+    client.do("send", queue=t.queue, message=message("a"))
+    t.cluster.call("SESSION_OPEN", **t.network.requests("SESSION_OPEN")[0].fields)
+    client.do("send", queue=t.queue, message=message("b"))
+    assert t.bodies() == ["a", "b"]
+    assert len(t.network.requests("SEND")) == 2, "the late attempt has ended the session"
+
+
+@case()
+def session_with_a_newer_epoch_is_replaced(t):
+    t.create()
+    client = t.driver()
+    client.do("send", queue=t.queue, message=message("a"))
+    t.cluster.call("SESSION_OPEN", session=t.requests("SEND")[0]["session"])
+    client.do("send", queue=t.queue, message=message("b"))
+    assert t.bodies() == ["a", "b"] and "session" in t.requests("SEND")[-1]
+
+
+@case()
 def no_session_left(t):
     t.create()
     t.network.add(lambda p: p.reject("RateLimited") if p.is_request("SESSION_OPEN") else None)

@@ -125,3 +125,32 @@ def sigterm(t):
     assert client.process.wait(PATIENCE) in (0, 128 + signal.SIGTERM)  # the JVM reports the signal
     t.expect_stats(acked_total=1, failed=0, leased=0)
     expect_untouched(t, ["2", "3"])
+
+
+@case("serve")
+def serve_stops_all_its_queues_on_sigterm(t):
+    other = t.sibling("-other")
+    for each in (t, other):
+        each.create()
+        each.put("1", "2", "3")
+    client = t.driver()
+    client.start("serve", workers=[{"queue": t.queue, "concurrency": 1}, {"queue": other.queue, "concurrency": 2}])
+    running = [client.begun() for _ in range(3)]
+    client.process.send_signal(signal.SIGTERM)
+    until(lambda: len(t.network.requests("UNSUBSCRIBE")) == 2, "UNSUBSCRIBE for both queues")
+    for received in running:
+        client.start("finish", receipt=received["receipt"], outcome="ack")
+    assert client.process.wait(PATIENCE) in (0, 128 + signal.SIGTERM)
+    t.expect_stats(acked_total=1, ready=2, failed=0)
+    other.expect_stats(acked_total=2, ready=1, failed=0)
+
+
+@case("serve")
+def serve_ends_with_the_error_of_one_queue(t):
+    client = t.driver()
+    workers = [{"queue": t.create(), "concurrency": 1}, {"queue": t.queue + "-missing", "concurrency": 1}]
+    assert client.error("serve", workers=workers)["status"] == "QueueNotFound"
+    t.put("after")
+    client.do("stats", queue=t.queue)
+    expect_untouched(t, ["after"])
+    close(t, client)

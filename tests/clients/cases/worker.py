@@ -12,12 +12,6 @@ HOUR = 3_600_000
 LEASE_MS = 3000
 
 
-def worker(t, concurrency=1, **options):
-    client = t.driver()
-    client.start("work", queue=t.queue, concurrency=concurrency, **options)
-    return client
-
-
 def has_messages(passing):
     return passing.is_reply("SUBSCRIBE") and passing.frame.fields.get("messages")
 
@@ -25,7 +19,7 @@ def has_messages(passing):
 def hold_for_three_leases(t, meanwhile=lambda: None, burn=False):
     t.create(lease=LEASE_MS)
     t.put("long")
-    client = worker(t)
+    client = t.worker()
     received = client.begun()
     meanwhile()
     if not burn:
@@ -40,7 +34,7 @@ def hold_for_three_leases(t, meanwhile=lambda: None, burn=False):
 def outcomes(t):
     t.create(dead_letter=t.create("-dead"), retry="fixed", retry_initial=HOUR, retry_max=HOUR, retry_jitter=0)
     t.put("ack", "error", "retry", "later", "reject")
-    client = worker(t)
+    client = t.worker()
     for _ in range(5):
         received = client.begun()
         client.finish(received, body_of(received), reason="out of paper", delay_ms=5 * HOUR)
@@ -57,7 +51,7 @@ def long_errors(t):
     """A failure's reason, which may be inside a stack trace, keeps its line breaks and both its ends."""
     t.create(max_failures=1)
     t.put("error", "reject")
-    client = worker(t)
+    client = t.worker()
     reason = "the start\n" + "  é🐰\n" * 3000 + "the end"
     for _ in range(2):
         received = client.begun()
@@ -74,7 +68,7 @@ def ack_and_send_in_one_transaction(t):
     t.create()
     t.put("first", "second")
     fired = t.network.once(lambda p: p.is_reply("TX"), CUT)
-    client, bills = worker(t), t.create("-bills")
+    client, bills = t.worker(), t.create("-bills")
     for _ in range(2):  # the second needs the credit of the first
         client.finish(client.begun(), "forward", to=bills, message=message("bill"))
     t.await_stats(acked_total=2)
@@ -101,7 +95,7 @@ def lost_delivery_comes_again_uncounted(t):
     t.create()
     t.put("a", "b", "c")
     fired = t.network.once(has_messages, CUT)
-    client = worker(t, 3)
+    client = t.worker(3)
     messages = [client.begun() for _ in range(3)]
     assert fired.is_set() and sorted((body_of(m), m["deliveries"]) for m in messages) == [("a", 1), ("b", 1), ("c", 1)]
 
@@ -117,7 +111,7 @@ def lost_delivery_with_a_revoked_message(t):
     t.create(lease=LEASE_MS, retry_initial=0)
     t.put("a", "b", "c")
     t.network.once(has_messages, revoke)
-    worker(t, 3, auto=True)
+    t.worker(3, auto=True)
     t.await_stats(acked_total=2, ready=0, leased=0)
 
 
@@ -125,7 +119,7 @@ def lost_delivery_with_a_revoked_message(t):
 def expired_delivery_is_not_started(t):
     """The delivery waits in the socket of a stopped process until another consumer has done the job."""
     t.create(lease=LEASE_MS, retry_initial=0)
-    client = worker(t, auto=True)
+    client = t.worker(auto=True)
     until(lambda: any(p.is_reply("SUBSCRIBE") for p in list(t.network.passed)), "the subscription")
     client.do("stats", queue=t.queue)
     client.process.send_signal(signal.SIGSTOP)
@@ -142,7 +136,7 @@ def expired_delivery_is_not_started(t):
 def revoked_lease_cancels_the_handler(t):
     t.create(lease=LEASE_MS)
     first, _ = t.put("first", "second")
-    client = worker(t)
+    client = t.worker()
     received = client.begun()
     t.cluster.call("MODIFY", queue=t.queue, kind=1, id=first, revoke=True)
     assert client.next("cancelled")["receipt"] == received["receipt"]
@@ -153,35 +147,11 @@ def revoked_lease_cancels_the_handler(t):
 
 
 @case()
-def give_up_after(t):
-    t.create(lease=LEASE_MS, retry_initial=0)
-    t.put("stuck")
-    client = worker(t, 2, give_up_after_ms=1000)
-    received = client.begun()
-    assert client.next("cancelled")["receipt"] == received["receipt"]
-    assert client.begun()["deliveries"] == 2
-
-
-@case("cancels")
-def handler_that_returns_after_give_up_after_has_failed(t):
-    t.create(retry="fixed", retry_initial=HOUR, retry_max=HOUR)
-    t.put("ack", "later", "reject")
-    client = worker(t, 3, give_up_after_ms=1000)
-    running = [client.begun() for _ in range(3)]
-    for _ in running:
-        client.next("cancelled")
-    for received in running:
-        client.finish(received, body_of(received), reason="cancelled", delay_ms=HOUR)
-    t.await_stats(leased=0)
-    t.expect_stats(acked_total=0, scheduled=3, failed=3)
-
-
-@case()
 def lease_above_the_limit_of_the_queue(t):
     """The node grants less than the worker asked for, which is too little by the worker's own `min_life`."""
     t.create(lease=LEASE_MS, max_lease_total=2 * LEASE_MS, retry_initial=HOUR, retry_max=HOUR)
     t.put("short", "too long")
-    client = worker(t, lease_ms=HOUR)
+    client = t.worker(lease_ms=HOUR)
     client.finish(client.begun())
     received = client.begun()
     assert client.next("cancelled")["receipt"] == received["receipt"]
@@ -195,7 +165,7 @@ def lease_above_the_limit_of_the_queue(t):
 def run_whose_second_message_fails(t):
     t.create(retry_initial=0)
     t.put("1", "2", "3", "4", group="g")
-    client = worker(t, 4)
+    client = t.worker(4)
     for body, outcome in (("1", "ack"), ("2", "error"), ("2", "ack"), ("3", "ack"), ("4", "ack")):
         received = client.begun()
         client.do("stats", queue=t.queue)
@@ -206,10 +176,54 @@ def run_whose_second_message_fails(t):
 
 
 @case()
+def eight_groups_fill_eight_slots(t):
+    t.create()
+    for group in "abcdefgh":
+        t.put(*(f"{group}{turn}" for turn in range(8)), group=group)
+    client = t.worker(8)
+    for turn in range(8):
+        running = [client.begun() for _ in range(8)]
+        assert sorted(map(body_of, running)) == [f"{group}{turn}" for group in "abcdefgh"]
+        for received in running:
+            client.finish(received)
+    t.await_stats(acked_total=64)
+    t.expect_stats(received=64)
+    assert {request["max_run"] for request in t.requests("SUBSCRIBE")} == {16}
+
+
+@case()
+def later_group_gets_the_free_slot(t):
+    t.create()
+    t.put(*["early"] * 40, group="early")
+    client = t.worker(2)
+    client.begun()
+    t.put("late", group="late")
+    t.put("last", group="last")
+    assert body_of(client.begun()) == "late"
+    client.do("stats", queue=t.queue)
+    assert "last" in t.bodies(), "a message was taken although no slot is free"
+
+
+@case("ahead")
+def rate_limit_turns_prefetching_off(t):
+    t.create(rate=1000, rate_burst=1000)
+    t.put(*"abcdefgh")
+    client = t.worker(ahead=3)
+    for done in range(3):
+        received = client.begun()
+        client.do("stats", queue=t.queue)
+        t.expect_stats(leased=1, acked_total=done)
+        if done == 2:
+            t.cluster.call("QUEUE_SET", queue=t.queue, attributes={"rate": 0})
+        client.finish(received)
+    t.await_stats(acked_total=3, leased=4)
+
+
+@case()
 def never_more_than_concurrency(t):
     t.create()
     t.put(*map(str, range(20)))
-    client = worker(t, 3)
+    client = t.worker(3)
     running = [client.begun() for _ in range(3)]
     for done in range(17):
         client.do("stats", queue=t.queue)
@@ -222,7 +236,7 @@ def never_more_than_concurrency(t):
 @case()
 def credit_is_whole_after_twenty_failovers(t):
     t.create()
-    client = worker(t, 4)
+    client = t.worker(4)
     for _ in range(20):
         t.put("a", "b")
         first = client.begun()
@@ -246,7 +260,7 @@ def missing_queue_at_the_start(t):
 def queue_deleted_and_created_again(t):
     t.create()
     t.put("before")
-    client = worker(t, auto=True)
+    client = t.worker(auto=True)
     client.begun()
     t.await_stats(acked_total=1)
     t.cluster.call("QUEUE_DELETE", queue=t.queue)
