@@ -35,6 +35,8 @@ static void write_call(struct hf_client *c, struct client_call *call, unsigned n
 
         left_ms = left_ms < LIMIT_WAIT_MS ? left_ms : LIMIT_WAIT_MS;
         *wait_ms = left_ms > 0 ? left_ms : 0;
+    } else if (call->request.op == OP_SESSION_OPEN) {
+        client_name_session(c, call);
     }
     rc = link_request(link, &call->request);
     if (rc == HF_OK) {

@@ -320,6 +320,9 @@ bool client_number_send(struct hf_client *c, struct client_call *call);
  * often. */
 bool client_renumber_send(struct hf_client *c, struct client_call *call);
 
+/* Before each attempt of the client's own SESSION_OPEN: choose a new id, unless the caller
+ * gave one. An earlier attempt that arrives late would otherwise invalidate the epoch. */
+void client_name_session(struct hf_client *c, struct client_call *call);
 /* Does this rejection of a call mean that the cluster has no session left? */
 bool client_is_out_of_sessions(const struct client_call *call, const struct op_error *error);
 /* The request that closes the session. False: there is none to close. */

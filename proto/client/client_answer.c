@@ -169,12 +169,18 @@ static void on_refusal(struct hf_client *c, struct client_call *call, unsigned n
         }
         return;
     case HF_E_INVALID_ARGUMENT:
-        if (call->numbered && call->doubt &&
-            slice_equal(error->element, slice_text("epoch"))) {
-            end_forgotten(c, call);
-            return;
+        if (!call->numbered || !slice_equal(error->element, slice_text("epoch"))) {
+            break;
         }
-        break;
+        /* A session that the caller named stays with the producer that took it over. */
+        if (!c->session_given && client_renumber_send(c, call)) {
+            client_land(c, call);
+        } else if (call->doubt) {
+            end_forgotten(c, call);
+        } else {
+            end_with(c, call, error);
+        }
+        return;
     case HF_E_DISK_LOW:
         if (call->request.op == OP_BACKUP_READ) { /* it has come to nothing */
             end_with(c, call, error);

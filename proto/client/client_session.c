@@ -30,17 +30,24 @@ static void open_session(struct hf_client *c)
         c->scan_ms = client_now_ms() + FINDER_PACE_MS; /* then it is tried again */
         return;
     }
-    if (!c->session_given) {
-        client_random(c->session);
-    }
     c->session_generation++;
     c->session_state = SESSION_OPENING;
-    memcpy(call->session, c->session, sizeof call->session);
     call->request.session_open.session = slice_of(call->session, sizeof call->session);
     call->read = true; /* nobody waits for its outcome but the sends behind it */
     call->done = on_session;
     call->ctx = c;
     client_begin(c, call);
+}
+
+void client_name_session(struct hf_client *c, struct client_call *call)
+{
+    if (call->done != on_session) {
+        return;
+    }
+    if (!c->session_given) {
+        client_random(c->session);
+    }
+    memcpy(call->session, c->session, sizeof call->session);
 }
 
 /* A limit on the request rate says when it passes, and gets one retry. */

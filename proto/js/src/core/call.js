@@ -80,12 +80,14 @@ export class Call {
    * @param {object} [options]
    * @param {boolean} [options.backsOff] If false, a temporary rejection ends the call, unless it is in doubt.
    * @param {(reply: Reply) => void} [options.onMore] Makes the call a stream, which ends with its connection.
+   * @param {() => void} [options.beforeWrite] May change the request's fields for each attempt.
    */
-  constructor(request, done, deadline, { backsOff = true, onMore } = {}) {
+  constructor(request, done, deadline, { backsOff = true, onMore, beforeWrite } = {}) {
     this.request = request;
     this.done = done;
     this.deadline = deadline;
     this.backsOff = backsOff;
     this.onMore = onMore;
+    this.beforeWrite = beforeWrite;
   }
 }

@@ -131,6 +131,7 @@ export class Dispatcher {
     if (LONG_POLLS.includes(op) && fields.wait > 0) {
       fields.wait = Math.min(fields.wait, Math.max(0, Math.ceil(left - this.timeout)));
     }
+    call.beforeWrite?.();
     try {
       call.requestId = link.send(call.request, (outcome) => this.#answered(call, link, outcome));
       call.link = link;

@@ -3,11 +3,12 @@
 // A send is split into parts, one for each message. Consecutive parts for the same destination share a request, which
 // keeps its number through all attempts. A rejected part is sent again in another request, under a new number.
 
-import { randomBytes } from "node:crypto";
-import { InvalidArgument, NoLeader, SequenceTooOld, Timeout, TooLarge } from "../../generated/errors.js";
+import { randomFillSync } from "node:crypto";
+import { InvalidArgument, NoLeader, Timeout, TooLarge } from "../../generated/errors.js";
 import { Limit, Op } from "../../generated/spec.js";
 import { HoldfastError } from "../error.js";
 import { after, Call, rejection } from "./call.js";
+import { isSessionGone } from "./repeat.js";
 
 /** @import { Done, Outcome, Request } from "./call.js" */
 /**
@@ -201,10 +202,10 @@ export class Producer {
    * @param {HoldfastError} error
    */
   #failed(parts, session, error) {
-    if (this.#session === session && [error, error.cause].some((each) => each instanceof SequenceTooOld)) {
+    if (this.#session === session && [error, error.cause].some(isSessionGone)) {
       this.#session = undefined;
     }
-    if (error instanceof SequenceTooOld) {
+    if (isSessionGone(error)) {
       this.#putBack(parts);
     } else if (parts.length > 1 && (error instanceof InvalidArgument || error instanceof TooLarge)) {
       // One invalid message rejects its whole request. Find it, so that the others do not fail with it.
@@ -243,10 +244,12 @@ export class Producer {
   #open() {
     if (!this.#opening) {
       this.#opening = true;
-      const id = randomBytes(16);
-      const request = { op: Op.SESSION_OPEN, fields: { session: id } };
-      const { deadline } = this.#waiting[0].send;
-      this.#dispatcher.start(new Call(request, (outcome) => this.#opened(id, outcome), deadline, { backsOff: false }));
+      const fields = { session: Buffer.alloc(16) };
+      // Each attempt has its own id. One that arrives late would otherwise invalidate the epoch.
+      const options = { backsOff: false, beforeWrite: () => randomFillSync(fields.session) };
+      /** @type {Done} */
+      const done = (outcome) => this.#opened(fields.session, outcome);
+      this.#dispatcher.start(new Call({ op: Op.SESSION_OPEN, fields }, done, this.#waiting[0].send.deadline, options));
     }
   }
 

@@ -2,7 +2,7 @@
 // because that attempt succeeded, so a rejection stands only if it proves that the first attempt failed too.
 
 import { GoneReason, ModifyKind } from "../../generated/enums.js";
-import { UnknownOutcome } from "../../generated/errors.js";
+import { InvalidArgument, SequenceTooOld, UnknownOutcome } from "../../generated/errors.js";
 import { Op } from "../../generated/spec.js";
 import { decode } from "../codec.js";
 
@@ -18,10 +18,14 @@ const QUERIES = [Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_HISTORY, 
 /** @type {Operation[]} */
 const REMOVALS = [Op.TOPIC_DELETE, Op.TOPIC_UNSUBSCRIBE, Op.RECUR_REMOVE, Op.USER_REMOVE, Op.TOKEN_REVOKE];
 // The node rejects with these without knowing what became of the first attempt.
-const INCONCLUSIVE = ["RateLimited", "DiskLow", "MemoryLow", "AuthFailed", "AccessDenied", "SequenceTooOld"];
+const INCONCLUSIVE = ["RateLimited", "DiskLow", "MemoryLow", "AuthFailed", "AccessDenied"];
 
 /** @param {Operation} op */
 export const isHarmless = (op) => op.kind === "read" || QUERIES.includes(op);
+
+/** @param {unknown} error */
+export const isSessionGone = (error) =>
+  error instanceof SequenceTooOld || (error instanceof InvalidArgument && error.element === "epoch");
 
 /** @param {Error} cause */
 export function unknownOutcome(cause) {
@@ -49,7 +53,7 @@ export function judge(request, error) {
   if (isRemoved(request, error)) {
     return { fields: decode(op.reply, new Map()), clockOffset: 0, repeated: true };
   }
-  if (INCONCLUSIVE.includes(error.status) || error.category === "fatal") {
+  if (INCONCLUSIVE.includes(error.status) || isSessionGone(error) || error.category === "fatal") {
     return unknownOutcome(error);
   }
   // A producer session remembers a success, and no lease outlives its queue.
