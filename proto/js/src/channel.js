@@ -1,5 +1,7 @@
 // The notices between the program's thread and the lease thread. Those that arise together share a `postMessage`.
 
+"use strict";
+
 /** @import { Cancellation, Ending } from "./core/consumer.js" */
 /** @import { Fields } from "./codec.js" */
 /**
@@ -24,7 +26,7 @@
  * @param {(notice: Incoming) => void} receive
  * @returns {(notice: Outgoing) => void}
  */
-export function openChannel(port, receive) {
+function openChannel(port, receive) {
   /** @type {Outgoing[]} */
   const waiting = [];
   port.on("message", (/** @type {Incoming[]} */ notices) => notices.forEach(receive));
@@ -34,3 +36,5 @@ export function openChannel(port, receive) {
     }
   };
 }
+
+module.exports = { openChannel };

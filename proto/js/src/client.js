@@ -1,16 +1,18 @@
-import { publicOperations } from "../generated/spec.js";
-import { Engine } from "./core/engine.js";
-import { LeaseThread } from "./lease-thread.js";
-import { Message } from "./message.js";
-import { Queue } from "./queue.js";
-import { resolveSettings } from "./settings.js";
-import { Topic } from "./topic.js";
-import { invalid } from "./values.js";
+"use strict";
+
+const { publicOperations } = require("../generated/spec.js");
+const { Engine } = require("./core/engine.js");
+const { LeaseThread } = require("./lease-thread.js");
+const { Message } = require("./message.js");
+const { Queue } = require("./queue.js");
+const { resolveSettings } = require("./settings.js");
+const { Topic } = require("./topic.js");
+const { invalid } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */
 
 /** @implements {api.Client} */
-export class Client {
+class Client {
   /** @type {Promise<void> | undefined} */
   #closing;
   #engine;
@@ -53,3 +55,5 @@ export class Client {
     return this.#closing;
   }
 }
+
+module.exports = { Client };

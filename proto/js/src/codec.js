@@ -1,9 +1,11 @@
 // Converts between objects with named fields and the protocol's maps, by the generated tables.
 
-import { isDate, isUint8Array } from "node:util/types";
-import { Packr } from "msgpackr";
-import { InvalidArgument } from "../generated/errors.js";
-import { invalid, milliseconds } from "./values.js";
+"use strict";
+
+const { isDate, isUint8Array } = require("#platform").types;
+const { Packr } = require("#platform").msgpackr;
+const { InvalidArgument } = require("../generated/errors.js");
+const { invalid, milliseconds } = require("./values.js");
 
 /**
  * @typedef {Record<string, any>} Fields
@@ -17,7 +19,7 @@ import { invalid, milliseconds } from "./values.js";
  * @property {() => unknown} [zero] The value of a field that a reply leaves out.
  */
 
-export const msgpack = new Packr({
+const msgpack = new Packr({
   mapsAsObjects: false,
   useRecords: false,
   int64AsType: /** @type {any} */ ("auto"), // msgpackr's types lack this value
@@ -32,7 +34,7 @@ const detach = (value) => (isUint8Array(value) ? Buffer.from(value) : value);
 /** @param {unknown} value */
 const isText = (value) => typeof value === "string";
 /** @param {unknown} value */
-export const isObject = (value) => Object.prototype.toString.call(value) === "[object Object]";
+const isObject = (value) => Object.prototype.toString.call(value) === "[object Object]";
 /** @param {unknown} value */
 const isInteger = (value) =>
   typeof value === "bigint" ? value >= -(2n ** 63n) && value < 2n ** 64n : Number.isSafeInteger(value);
@@ -117,7 +119,7 @@ const TYPES = {
  * @param {Table} table
  * @param {Fields} fields
  */
-export function encode(table, fields) {
+function encode(table, fields) {
   /** @type {Map<number, unknown>} */
   const map = new Map();
   for (const name of Object.keys(fields)) {
@@ -162,7 +164,7 @@ const plans = new WeakMap();
  * @param {Map<number, unknown>} map
  * @returns {Fields}
  */
-export function decode(table, map) {
+function decode(table, map) {
   let plan = plans.get(table);
   if (!plan) {
     plan = planDecoding(table);
@@ -182,3 +184,5 @@ export function decode(table, map) {
   }
   return fields;
 }
+
+module.exports = { msgpack, isObject, encode, decode };

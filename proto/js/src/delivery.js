@@ -1,8 +1,10 @@
 // What a message and its worker know about one delivery.
 
+"use strict";
+
 /** @import { Fields } from "./codec.js" */
 
-export class Delivery {
+class Delivery {
   /** @type {Fields | undefined} The result of the program's own settle. */
   result;
   /** @type {Promise<unknown> | undefined} The program's own settle, while it is under way. It never rejects. */
@@ -32,3 +34,5 @@ export class Delivery {
     this.settling = mine;
   }
 }
+
+module.exports = { Delivery };

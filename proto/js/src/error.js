@@ -1,8 +1,10 @@
+"use strict";
+
 /** @import * as api from "../types/error.js" */
 /** @import { ErrorDetails } from "../generated/records.js" */
 
 /** @implements {api.HoldfastError} */
-export class HoldfastError extends Error {
+class HoldfastError extends Error {
   static code = -1;
   static status = "Unknown";
   static category = "fatal";
@@ -26,3 +28,5 @@ export class HoldfastError extends Error {
     return this.status === HoldfastError.status ? "HoldfastError" : this.status;
   }
 }
+
+module.exports = { HoldfastError };

@@ -1,7 +1,18 @@
 // The public interface. Its types and documentation are in ../types.
 
-export * from "../generated/enums.js";
-export * from "../generated/errors.js";
-export { Client } from "./client.js";
-export { HoldfastError } from "./error.js";
-export { Later, Reject, Retry } from "./verdict.js";
+"use strict";
+
+const { Client } = require("./client.js");
+const { HoldfastError } = require("./error.js");
+const { Later, Reject, Retry } = require("./verdict.js");
+
+// Node.js finds the names for `import` by reading this literal, so it may hold only names and spread requires.
+module.exports = {
+  ...require("../generated/enums.js"),
+  ...require("../generated/errors.js"),
+  Client,
+  HoldfastError,
+  Later,
+  Reject,
+  Retry,
+};

@@ -1,15 +1,17 @@
 // Starts the thread that all workers of a client share, and routes its reports.
 
-import { Worker as Thread } from "node:worker_threads";
-import { Closed, Internal, InvalidArgument } from "../generated/errors.js";
-import { openChannel } from "./channel.js";
-import { describe } from "./values.js";
+"use strict";
+
+const { startThread } = require("#platform");
+const { Closed, Internal, InvalidArgument } = require("../generated/errors.js");
+const { openChannel } = require("./channel.js");
+const { describe } = require("./values.js");
 
 /** @import { Command, Report } from "./channel.js" */
 /** @typedef {{ receive(report: Report): void, stop(): Promise<void> }} Member */
 
-export class LeaseThread {
-  /** @type {{ thread: Thread, send: (command: Command) => void } | undefined} */
+class LeaseThread {
+  /** @type {{ thread: import("node:worker_threads").Worker, send: (command: Command) => void } | undefined} */
   #running;
   /** @type {Map<number, Member>} */
   #workers = new Map();
@@ -54,7 +56,7 @@ export class LeaseThread {
     let thread;
     try {
       // The program's own flags, such as --input-type and --import, do not suit this thread.
-      thread = new Thread(new URL("./thread-main.js", import.meta.url), { workerData: this.#settings, execArgv: [] });
+      thread = startThread({ workerData: this.#settings, execArgv: [] });
     } catch (cause) {
       if (/** @type {Error} */ (cause).name === "DataCloneError") {
         throw new InvalidArgument("a worker needs tls options without functions or a secureContext", { cause });
@@ -79,3 +81,5 @@ export class LeaseThread {
     }
   }
 }
+
+module.exports = { LeaseThread };

@@ -1,12 +1,14 @@
 // A received message, and the calls that settle it.
 
-import { GoneReason, SettleKind, TxKind } from "../generated/enums.js";
-import { Op } from "../generated/spec.js";
-import { rejection } from "./core/call.js";
-import { unknownOutcome } from "./core/repeat.js";
-import { Delivery } from "./delivery.js";
-import { hooked, toEntry } from "./outgoing.js";
-import { invalid, milliseconds, rejectUnknown } from "./values.js";
+"use strict";
+
+const { GoneReason, SettleKind, TxKind } = require("../generated/enums.js");
+const { Op } = require("../generated/spec.js");
+const { rejection } = require("./core/call.js");
+const { unknownOutcome } = require("./core/repeat.js");
+const { Delivery } = require("./delivery.js");
+const { hooked, toEntry } = require("./outgoing.js");
+const { invalid, milliseconds, rejectUnknown } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -16,7 +18,7 @@ import { invalid, milliseconds, rejectUnknown } from "./values.js";
  * @template T
  * @implements {api.Message<T>}
  */
-export class Message {
+class Message {
   #engine;
   #delivery;
   #details;
@@ -153,3 +155,5 @@ export class Message {
     return result;
   }
 }
+
+module.exports = { Message };

@@ -1,8 +1,10 @@
 // Cancelling and rescheduling, for queues and topics.
 
-import { UnknownOutcome } from "../generated/errors.js";
-import { HoldfastError } from "./error.js";
-import { invalid } from "./values.js";
+"use strict";
+
+const { UnknownOutcome } = require("../generated/errors.js");
+const { HoldfastError } = require("./error.js");
+const { invalid } = require("./values.js");
 
 /** @import { Fields } from "./codec.js" */
 
@@ -12,7 +14,7 @@ import { invalid } from "./values.js";
  * @param {number} kind
  * @param {Fields} target
  */
-export async function modify(call, kind, target) {
+async function modify(call, kind, target) {
   if (!target?.key === !target?.id) {
     throw invalid("the target", "an object with either key or id", target);
   }
@@ -35,3 +37,5 @@ export async function modify(call, kind, target) {
   }
   return count;
 }
+
+module.exports = { modify };

@@ -1,4 +1,6 @@
-import {
+"use strict";
+
+const {
   context,
   createTraceState,
   isSpanContextValid,
@@ -6,9 +8,9 @@ import {
   SpanKind,
   SpanStatusCode,
   trace,
-} from "@opentelemetry/api";
-import { describe } from "./values.js";
-import { Later } from "./verdict.js";
+} = require("@opentelemetry/api");
+const { describe } = require("./values.js");
+const { Later } = require("./verdict.js");
 
 /** @import { Span, SpanContext } from "@opentelemetry/api" */
 /** @import { Attributes } from "../types/values.js" */
@@ -74,7 +76,7 @@ async function within(span, action) {
 }
 
 /** @type {typeof import("../types/otel.js").tracing} */
-export function tracing(provider = trace.getTracerProvider()) {
+function tracing(provider = trace.getTracerProvider()) {
   const tracer = provider.getTracer("holdfast-client");
   return {
     sending(destination, messages, send) {
@@ -101,3 +103,5 @@ export function tracing(provider = trace.getTracerProvider()) {
     },
   };
 }
+
+module.exports = { tracing };

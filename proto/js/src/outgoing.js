@@ -1,11 +1,13 @@
 // Messages that are to be sent.
 
-import { isUint8Array } from "node:util/types";
-import { InvalidArgument } from "../generated/errors.js";
-import { sendEntryRecord } from "../generated/spec.js";
-import { encode, isObject, msgpack } from "./codec.js";
-import { HoldfastError } from "./error.js";
-import { describe, invalid } from "./values.js";
+"use strict";
+
+const { isUint8Array } = require("#platform").types;
+const { InvalidArgument } = require("../generated/errors.js");
+const { sendEntryRecord } = require("../generated/spec.js");
+const { encode, isObject, msgpack } = require("./codec.js");
+const { HoldfastError } = require("./error.js");
+const { describe, invalid } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -30,7 +32,7 @@ function stringify(value) {
  * @param {api.Outgoing<unknown>} message
  * @returns {Fields}
  */
-export function toEntry(message) {
+function toEntry(message) {
   if (!isObject(message)) {
     throw invalid("a message", "an object with body or json", message);
   }
@@ -65,7 +67,7 @@ export function toEntry(message) {
  * @param {Fields[]} entries
  * @param {() => Promise<R>} send
  */
-export function hooked({ hooks }, destination, entries, send) {
+function hooked({ hooks }, destination, entries, send) {
   if (!hooks) {
     return send();
   }
@@ -85,7 +87,7 @@ export function hooked({ hooks }, destination, entries, send) {
  * @param {AbortSignal} [signal]
  * @returns {Promise<any[]>}
  */
-export function produce(engine, op, fields, messages, signal) {
+function produce(engine, op, fields, messages, signal) {
   const records = messages.map(toEntry);
   return hooked(engine, "queue" in fields ? fields.queue : fields.topic, records, async () => {
     const entries = records.map((record) => msgpack.pack(encode(sendEntryRecord, record)));
@@ -101,3 +103,5 @@ export function produce(engine, op, fields, messages, signal) {
     return results;
   });
 }
+
+module.exports = { toEntry, hooked, produce };

@@ -1,5 +1,7 @@
-import { Limit } from "../generated/spec.js";
-import { invalid, milliseconds, rejectUnknown } from "./values.js";
+"use strict";
+
+const { Limit } = require("../generated/spec.js");
+const { invalid, milliseconds, rejectUnknown } = require("./values.js");
 
 /** @typedef {ReturnType<typeof resolvePolicy>} Policy */
 
@@ -8,7 +10,7 @@ import { invalid, milliseconds, rejectUnknown } from "./values.js";
  * @param {string} queue
  * @param {Omit<import("../types/index.js").WorkOptions, "onError">} options
  */
-export function resolvePolicy(queue, options) {
+function resolvePolicy(queue, options) {
   const { concurrency = 1, ahead = 0, filter, grace = "20s", giveUpAfter = "12h", ...leaseOptions } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > Limit.CREDIT) {
     throw invalid("concurrency", `an integer from 1 to ${Limit.CREDIT}`, concurrency);
@@ -47,3 +49,5 @@ function resolveLease({ lease, interval, minLife, ...rest }) {
   }
   return { lease: length, intervalShare, minLifeShare };
 }
+
+module.exports = { resolvePolicy };

@@ -1,12 +1,14 @@
-import { randomBytes } from "node:crypto";
-import { ModifyKind, RecurCatchUp, RecurOverlap } from "../generated/enums.js";
-import { durationAttributes, Op } from "../generated/spec.js";
-import { HoldfastError } from "./error.js";
-import { Message } from "./message.js";
-import { modify } from "./modify.js";
-import { produce, toEntry } from "./outgoing.js";
-import { invalid, milliseconds } from "./values.js";
-import { Worker } from "./worker.js";
+"use strict";
+
+const { randomBytes } = require("#platform").crypto;
+const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.js");
+const { durationAttributes, Op } = require("../generated/spec.js");
+const { HoldfastError } = require("./error.js");
+const { Message } = require("./message.js");
+const { modify } = require("./modify.js");
+const { produce, toEntry } = require("./outgoing.js");
+const { invalid, milliseconds } = require("./values.js");
+const { Worker } = require("./worker.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -34,7 +36,7 @@ function choose(values, name, word) {
  * @template T
  * @implements {api.Queue<T>}
  */
-export class Queue {
+class Queue {
   #engine;
   #thread;
 
@@ -153,3 +155,5 @@ export class Queue {
     return (await this.#engine.call({ op, fields: { ...fields, queue: this.name } })).fields;
   }
 }
+
+module.exports = { Queue };

@@ -1,10 +1,12 @@
 // A client's options, completed from the environment. They are plain data, because the lease thread gets a copy.
 
-import { readFileSync } from "node:fs";
-import { hostname } from "node:os";
-import { createSecureContext } from "node:tls";
-import { InvalidArgument } from "../generated/errors.js";
-import { describe, invalid, milliseconds, rejectUnknown } from "./values.js";
+"use strict";
+
+const { readFileSync } = require("#platform").fs;
+const { hostname } = require("#platform").os;
+const { createSecureContext } = require("#platform").tls;
+const { InvalidArgument } = require("../generated/errors.js");
+const { describe, invalid, milliseconds, rejectUnknown } = require("./values.js");
 
 /** @import { ClientOptions } from "../types/index.js" */
 /** @typedef {ReturnType<typeof resolveSettings>} Settings */
@@ -15,7 +17,7 @@ const DEFAULT_PORT = 7400;
 const variable = (name) => process.env[`HOLDFAST_${name}`] || undefined;
 
 /** @param {string} address */
-export function splitAddress(address) {
+function splitAddress(address) {
   const match = /^(?:\[([^\]]+)\]|([^:/\s[\]]+))(?::(\d{1,5}))?$/.exec(address);
   const port = Number(match?.[3] ?? DEFAULT_PORT);
   if (!match || port < 1 || port > 65535) {
@@ -46,7 +48,7 @@ function resolveTls(choice, serverName) {
 }
 
 /** @param {Omit<ClientOptions, "hooks">} options */
-export function resolveSettings(options) {
+function resolveSettings(options) {
   const { cluster, timeout = 10_000, name, user, password, token, tokenFile, tls, tlsServerName, ...rest } = options;
   rejectUnknown(rest);
   const addresses = String(cluster ?? variable("CLUSTER") ?? `127.0.0.1:${DEFAULT_PORT}`).match(/[^\s,]+/g);
@@ -72,3 +74,5 @@ export function resolveSettings(options) {
     tlsServerName: serverName,
   };
 }
+
+module.exports = { splitAddress, resolveSettings };

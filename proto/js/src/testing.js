@@ -1,13 +1,15 @@
-import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
-import { MessageState, ModifyKind } from "../generated/enums.js";
-import { InFlight, InvalidArgument, MessageNotFound, Timeout } from "../generated/errors.js";
-import { Client } from "./client.js";
-import { milliseconds } from "./values.js";
+"use strict";
+
+const { spawn } = require("node:child_process");
+const { mkdtempSync, rmSync } = require("node:fs");
+const { tmpdir } = require("node:os");
+const { join } = require("node:path");
+const { createInterface } = require("node:readline");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { MessageState, ModifyKind } = require("../generated/enums.js");
+const { InFlight, InvalidArgument, MessageNotFound, Timeout } = require("../generated/errors.js");
+const { Client } = require("./client.js");
+const { milliseconds } = require("./values.js");
 
 /** @import * as api from "../types/testing.js" */
 
@@ -75,7 +77,7 @@ async function fireAll({ ops }, queue) {
 }
 
 /** @type {typeof api.startServer} */
-export async function startServer() {
+async function startServer() {
   const { address, kill } = await startNode();
   const client = new Client({ cluster: address, tls: false });
   return {
@@ -108,3 +110,5 @@ export async function startServer() {
     close: () => client.close().finally(kill),
   };
 }
+
+module.exports = { startServer };

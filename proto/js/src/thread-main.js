@@ -1,10 +1,12 @@
 // The program of the lease thread. It has its own connection, so a handler that blocks its event loop keeps its lease.
 
-import { parentPort, workerData } from "node:worker_threads";
-import { openChannel } from "./channel.js";
-import { msgpack } from "./codec.js";
-import { Consumer } from "./core/consumer.js";
-import { Dispatcher } from "./core/dispatcher.js";
+"use strict";
+
+const { parentPort, workerData } = require("node:worker_threads");
+const { openChannel } = require("./channel.js");
+const { msgpack } = require("./codec.js");
+const { Consumer } = require("./core/consumer.js");
+const { Dispatcher } = require("./core/dispatcher.js");
 
 /** @import { Command, Report } from "./channel.js" */
 

@@ -1,7 +1,9 @@
-import { Decision, ModifyKind } from "../generated/enums.js";
-import { Op } from "../generated/spec.js";
-import { modify } from "./modify.js";
-import { hooked, produce, toEntry } from "./outgoing.js";
+"use strict";
+
+const { Decision, ModifyKind } = require("../generated/enums.js");
+const { Op } = require("../generated/spec.js");
+const { modify } = require("./modify.js");
+const { hooked, produce, toEntry } = require("./outgoing.js");
 
 /** @import * as api from "../types/index.js" */
 
@@ -9,7 +11,7 @@ import { hooked, produce, toEntry } from "./outgoing.js";
  * @template T
  * @implements {api.Topic<T>}
  */
-export class Topic {
+class Topic {
   #engine;
 
   /**
@@ -95,3 +97,5 @@ export class Topic {
     return { topicMessageId: result.topicMessageId, count: result.count, duplicate: result.duplicate };
   }
 }
+
+module.exports = { Topic };

@@ -1,7 +1,9 @@
 // Checks and conversions of the caller's values.
 
-import { inspect } from "node:util";
-import { InvalidArgument } from "../generated/errors.js";
+"use strict";
+
+const { inspect } = require("#platform").util;
+const { InvalidArgument } = require("../generated/errors.js");
 
 /** @type {Record<string, number>} */
 const UNITS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -12,7 +14,7 @@ const TERM = /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)\s*/g;
  * @param {string} expected
  * @param {unknown} value
  */
-export function invalid(name, expected, value) {
+function invalid(name, expected, value) {
   const shown = inspect(value, { depth: 0, maxStringLength: 40, maxArrayLength: 3 });
   return new InvalidArgument(`${name} must be ${expected}, not ${shown}`, { details: { element: name } });
 }
@@ -21,7 +23,7 @@ export function invalid(name, expected, value) {
  * @param {unknown} duration
  * @param {string} name
  */
-export function milliseconds(duration, name) {
+function milliseconds(duration, name) {
   if (typeof duration === "number" && Number.isFinite(duration)) {
     return Math.ceil(duration);
   }
@@ -36,18 +38,20 @@ export function milliseconds(duration, name) {
  * Throws if there is an option left over, which is probably misspelled.
  * @param {object} rest
  */
-export function rejectUnknown(rest) {
+function rejectUnknown(rest) {
   for (const name of Object.keys(rest)) {
     throw new InvalidArgument(`unknown option: ${name}`, { details: { element: name } });
   }
 }
 
 /** @param {unknown} error */
-export function describe(error) {
+function describe(error) {
   return error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
 }
 
 /** @param {Uint8Array} bytes */
-export function asBuffer(bytes) {
+function asBuffer(bytes) {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
+
+module.exports = { invalid, milliseconds, rejectUnknown, describe, asBuffer };

@@ -1,8 +1,10 @@
 // How the end of a handler decides what happens to its message.
 
-import { SettleKind } from "../generated/enums.js";
-import { Limit } from "../generated/spec.js";
-import { describe, milliseconds } from "./values.js";
+"use strict";
+
+const { SettleKind } = require("../generated/enums.js");
+const { Limit } = require("../generated/spec.js");
+const { describe, milliseconds } = require("./values.js");
 
 /** @import { Duration } from "../types/values.js" */
 
@@ -30,7 +32,7 @@ function withStack(error) {
   return describe(error) + (frames < 0 ? "" : stack.slice(frames));
 }
 
-export class Retry extends Error {
+class Retry extends Error {
   name = "Retry";
 
   /** @param {Duration} after */
@@ -40,7 +42,7 @@ export class Retry extends Error {
   }
 }
 
-export class Later extends Error {
+class Later extends Error {
   name = "Later";
 
   /** @param {Duration} after */
@@ -50,18 +52,18 @@ export class Later extends Error {
   }
 }
 
-export class Reject extends Error {
+class Reject extends Error {
   name = "Reject";
 }
 
 /** @param {unknown} error */
-export const isDeliberate = (error) => error instanceof Retry || error instanceof Later || error instanceof Reject;
+const isDeliberate = (error) => error instanceof Retry || error instanceof Later || error instanceof Reject;
 
 /**
  * @param {unknown} error What the handler threw.
  * @returns {import("./core/consumer.js").Verdict}
  */
-export function verdictOf(error) {
+function verdictOf(error) {
   if (error instanceof Later) {
     return { kind: SettleKind.RELEASE, delay: error.after };
   }
@@ -73,3 +75,5 @@ export function verdictOf(error) {
   }
   return { kind: SettleKind.FAIL, reason: reasonOf(withStack(error)) };
 }
+
+module.exports = { Retry, Later, Reject, isDeliberate, verdictOf };

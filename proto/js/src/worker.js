@@ -1,14 +1,16 @@
 // The program's half of a worker: it runs the handlers that the lease thread starts.
 
-import { SettleKind } from "../generated/enums.js";
-import { messageRecord } from "../generated/spec.js";
-import { decode, msgpack } from "./codec.js";
-import { rejection } from "./core/call.js";
-import { Delivery } from "./delivery.js";
-import { Message } from "./message.js";
-import { resolvePolicy } from "./policy.js";
-import { asBuffer, invalid } from "./values.js";
-import { isDeliberate, verdictOf } from "./verdict.js";
+"use strict";
+
+const { SettleKind } = require("../generated/enums.js");
+const { messageRecord } = require("../generated/spec.js");
+const { decode, msgpack } = require("./codec.js");
+const { rejection } = require("./core/call.js");
+const { Delivery } = require("./delivery.js");
+const { Message } = require("./message.js");
+const { resolvePolicy } = require("./policy.js");
+const { asBuffer, invalid } = require("./values.js");
+const { isDeliberate, verdictOf } = require("./verdict.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -26,7 +28,7 @@ function logError(error, message) {
 }
 
 /** @implements {api.Worker} */
-export class Worker {
+class Worker {
   /** @type {Map<string, { message: Message<any>, delivery: Delivery }>} By receipt. */
   #running = new Map();
   /** @type {(error?: Error) => void} */
@@ -141,3 +143,5 @@ export class Worker {
     }
   }
 }
+
+module.exports = { Worker };

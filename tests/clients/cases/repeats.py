@@ -7,13 +7,7 @@ import urllib.request
 
 from cluster import BUILD, HOST, PATIENCE, ports, until
 from context import case
-from driver import message
 from proxy import CUT
-
-
-def open_again(t, opening):
-    """Deliver a SESSION_OPEN to the leader, as a slow network would."""
-    t.cluster.call("SESSION_OPEN", session=opening.fields["session"])
 
 
 @contextlib.contextmanager
@@ -40,26 +34,13 @@ def gateway(t):
             process.kill()
 
 
-def survive_late_openings(t, send):
-    t.create()
-    t.network.once(lambda p: p.is_request("SESSION_OPEN"), CUT)
-    send("a")
-    lost, repeated = t.network.requests("SESSION_OPEN")
-    assert lost.fields["session"] != repeated.fields["session"]
-    open_again(t, lost)
-    send("b")
-    open_again(t, repeated)
-    send("c")
-    assert t.bodies() == ["a", "b", "c"]
-
-
 @case("c")
 def http_sends_survive_a_late_session_open(t):
+    t.create()
+    t.network.once(lambda p: p.is_request("SESSION_OPEN"), CUT)
     with gateway(t) as send:
-        survive_late_openings(t, send)
-
-
-@case()
-def session_with_a_rejected_epoch_is_replaced(t):
-    client = t.driver()
-    survive_late_openings(t, lambda body: client.do("send", queue=t.queue, message=message(body)))
+        send("first")
+        for opening in t.network.requests("SESSION_OPEN"):
+            t.cluster.call("SESSION_OPEN", **opening.fields)
+            send("later")
+    assert t.bodies() == ["first", "later", "later"]

@@ -36,17 +36,17 @@ test("the page's test", async (t) => {
 });
 
 test("order timeout", async (t) => {
-  const client = await run(t, ["examples/order-timeout.js"], "order-2 was not paid in time\n", "SIGINT");
+  const client = await run(t, ["examples/order-timeout.mjs"], "order-2 was not paid in time\n", "SIGINT");
   assert.equal((await client.queue("order-timeouts").stats()).scheduled, 0);
 });
 
 test("long job", async (t) => {
-  const client = await run(t, ["examples/long-job.js"], "encoded holiday.mov in delivery 1\n", "SIGTERM");
+  const client = await run(t, ["examples/long-job.mjs"], "encoded holiday.mov in delivery 1\n", "SIGTERM");
   assert.equal((await client.queue("encoded").stats()).ready, 1);
 });
 
 test("outbox", async (t) => {
-  await run(t, ["examples/outbox.js"], "2 messages are ready\n");
+  await run(t, ["examples/outbox.mjs"], "2 messages are ready\n");
 });
 
 test("a program ends after its last worker, without closing its client", async (t) => {

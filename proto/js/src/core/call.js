@@ -1,7 +1,9 @@
 // Requests and their outcomes.
 
-import * as errors from "../../generated/errors.js";
-import { HoldfastError } from "../error.js";
+"use strict";
+
+const errors = require("../../generated/errors.js");
+const { HoldfastError } = require("../error.js");
 
 /** @import { Fields, Table } from "../codec.js" */
 /**
@@ -27,7 +29,7 @@ import { HoldfastError } from "../error.js";
  * @typedef {(outcome: Outcome) => void} Done
  */
 
-export function ignore() {}
+function ignore() {}
 
 const BY_CODE = new Map(Object.values(errors).map((type) => [type.code, type]));
 
@@ -37,7 +39,7 @@ const BY_CODE = new Map(Object.values(errors).map((type) => [type.code, type]));
  * @param {Fields} details
  * @returns {HoldfastError}
  */
-export function rejection(code, details) {
+function rejection(code, details) {
   const type = BY_CODE.get(code) ?? HoldfastError;
   return new type(details.message || `status ${code}`, { code, details });
 }
@@ -47,7 +49,7 @@ export function rejection(code, details) {
  * @param {number} failures
  * @param {HoldfastError} error
  */
-export function backoff(failures, error) {
+function backoff(failures, error) {
   return Math.max(Math.min(250 * 2 ** failures, 5000) * (0.25 + 0.75 * Math.random()), error.retryAfter);
 }
 
@@ -56,12 +58,12 @@ export function backoff(failures, error) {
  * @param {number} delay
  * @param {() => void} action
  */
-export function after(delay, action) {
+function after(delay, action) {
   return setTimeout(action, Math.min(delay, 2 ** 31 - 1));
 }
 
 /** A request with its attempts. `done` runs once, unless the call is abandoned. */
-export class Call {
+class Call {
   /** @type {import("./link.js").Link | undefined} */
   link;
   /** @type {HoldfastError | undefined} */
@@ -91,3 +93,5 @@ export class Call {
     this.beforeWrite = beforeWrite;
   }
 }
+
+module.exports = { ignore, rejection, backoff, after, Call };

@@ -2,13 +2,15 @@
 //
 // A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node.
 
-import { MessageState, SettleKind } from "../../generated/enums.js";
-import { Limit, messageRecord } from "../../generated/spec.js";
-import { decode } from "../codec.js";
-import { HoldfastError } from "../error.js";
-import { after } from "./call.js";
-import { Settler } from "./settler.js";
-import { Subscription } from "./subscription.js";
+"use strict";
+
+const { MessageState, SettleKind } = require("../../generated/enums.js");
+const { Limit, messageRecord } = require("../../generated/spec.js");
+const { decode } = require("../codec.js");
+const { HoldfastError } = require("../error.js");
+const { after } = require("./call.js");
+const { Settler } = require("./settler.js");
+const { Subscription } = require("./subscription.js");
 
 /** @import { Fields } from "../codec.js" */
 /** @import { Outcome, Reply } from "./call.js" */
@@ -45,7 +47,7 @@ const AFTER_CANCEL = 5000; // for how long a stop waits for cancelled handlers
 /** @param {HoldfastError} error */
 const isGone = (error) => ["StaleReceipt", "MessageNotFound", "QueueNotFound"].includes(error.status);
 
-export class Consumer {
+class Consumer {
   /** @type {Map<string, Job>} By receipt. */
   #jobs = new Map();
   /** @type {Job[]} */
@@ -339,3 +341,5 @@ export class Consumer {
     return [...this.#jobs.values()].filter((job) => job.state === state);
   }
 }
+
+module.exports = { Consumer };

@@ -1,12 +1,14 @@
 // Gets each call to the leader, retries it where that is safe, and ends it at its deadline.
 
-import { Closed, InvalidArgument, Timeout, UnknownOutcome } from "../../generated/errors.js";
-import { HoldfastError } from "../error.js";
-import { describe } from "../values.js";
-import { after, backoff } from "./call.js";
-import { Finder } from "./finder.js";
-import { Lost } from "./link.js";
-import { isHarmless, judge, LONG_POLLS, unknownOutcome } from "./repeat.js";
+"use strict";
+
+const { Closed, InvalidArgument, Timeout, UnknownOutcome } = require("../../generated/errors.js");
+const { HoldfastError } = require("../error.js");
+const { describe } = require("../values.js");
+const { after, backoff } = require("./call.js");
+const { Finder } = require("./finder.js");
+const { Lost } = require("./link.js");
+const { isHarmless, judge, LONG_POLLS, unknownOutcome } = require("./repeat.js");
 
 /** @import { Call, Outcome } from "./call.js" */
 /** @import { Link } from "./link.js" */
@@ -16,7 +18,7 @@ const IDLE_TICK = 250;
 const STALL = 500; // a tick that is later than this means that the process, or its event loop, stood still
 const REDIRECTS = ["NotLeader", "NoLeader", "Unavailable"];
 
-export class Dispatcher {
+class Dispatcher {
   /** @type {Set<Call>} In the order of their start, in which they are also written again. */
   #calls = new Set();
   /** @type {NodeJS.Timeout | undefined} */
@@ -270,3 +272,5 @@ export class Dispatcher {
     this.#arm(urgent || !this.finder.leader || this.finder.leader.pinged ? TICK : IDLE_TICK);
   }
 }
+
+module.exports = { Dispatcher };

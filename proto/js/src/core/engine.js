@@ -1,18 +1,20 @@
 // The entrance to the core: calls as promises.
 
-import { SettleKind } from "../../generated/enums.js";
-import { Closed } from "../../generated/errors.js";
-import { Op } from "../../generated/spec.js";
-import { HoldfastError } from "../error.js";
-import { milliseconds } from "../values.js";
-import { Call, ignore } from "./call.js";
-import { Dispatcher } from "./dispatcher.js";
-import { Producer } from "./producer.js";
-import { isHarmless, LONG_POLLS, NUMBERED, unknownOutcome } from "./repeat.js";
+"use strict";
+
+const { SettleKind } = require("../../generated/enums.js");
+const { Closed } = require("../../generated/errors.js");
+const { Op } = require("../../generated/spec.js");
+const { HoldfastError } = require("../error.js");
+const { milliseconds } = require("../values.js");
+const { Call, ignore } = require("./call.js");
+const { Dispatcher } = require("./dispatcher.js");
+const { Producer } = require("./producer.js");
+const { isHarmless, LONG_POLLS, NUMBERED, unknownOutcome } = require("./repeat.js");
 
 /** @import { Done, Reply, Request } from "./call.js" */
 
-export class Engine {
+class Engine {
   #dispatcher;
   #producer;
   #openSends = 0;
@@ -116,3 +118,5 @@ export class Engine {
     }
   }
 }
+
+module.exports = { Engine };

@@ -3,7 +3,9 @@
 // A search asks all known nodes side by side, and believes only a node that says that it leads itself. A silent leader
 // is kept during the search, until another node leads in a higher term.
 
-import {
+"use strict";
+
+const {
   AuthFailed,
   Closed,
   InvalidArgument,
@@ -11,13 +13,13 @@ import {
   ProtocolError,
   Timeout,
   VersionUnsupported,
-} from "../../generated/errors.js";
-import { Op } from "../../generated/spec.js";
-import { HoldfastError } from "../error.js";
-import { describe } from "../values.js";
-import { ignore, rejection } from "./call.js";
-import { Link } from "./link.js";
-import { Login } from "./login.js";
+} = require("../../generated/errors.js");
+const { Op } = require("../../generated/spec.js");
+const { HoldfastError } = require("../error.js");
+const { describe } = require("../values.js");
+const { ignore, rejection } = require("./call.js");
+const { Link } = require("./link.js");
+const { Login } = require("./login.js");
 
 const PING_AFTER = 150; // of silence while a prompt reply is due
 const IDLE_PING_AFTER = 1000; // while only long polls and subscriptions are open
@@ -36,7 +38,7 @@ const MEMBERS_EVERY = 30_000;
 const isRefusal = (problem) =>
   [AuthFailed, InvalidArgument, ProtocolError, VersionUnsupported].some((type) => problem instanceof type);
 
-export class Finder {
+class Finder {
   /** @type {Link | undefined} */
   leader;
   /** @type {Map<string, Link>} */
@@ -274,3 +276,5 @@ export class Finder {
     this.#onChange();
   }
 }
+
+module.exports = { Finder };

@@ -1,8 +1,10 @@
 // The bytes of a connection.
 
-import { ProtocolError, TooLarge } from "../../generated/errors.js";
-import { Limit } from "../../generated/spec.js";
-import { encode, msgpack } from "../codec.js";
+"use strict";
+
+const { ProtocolError, TooLarge } = require("../../generated/errors.js");
+const { Limit } = require("../../generated/spec.js");
+const { encode, msgpack } = require("../codec.js");
 
 const LENGTH_BYTES = 4;
 const ARRAY_16 = 0xdc;
@@ -13,7 +15,7 @@ const ARRAY_16 = 0xdc;
  * @param {import("./call.js").Request} request
  * @returns {Buffer[]}
  */
-export function encodeFrame(id, { op, fields, entries }) {
+function encodeFrame(id, { op, fields, entries }) {
   const map = encode(op.request, fields);
   if (entries) {
     map.set(op.request.entries.number, null);
@@ -33,7 +35,7 @@ export function encodeFrame(id, { op, fields, entries }) {
 }
 
 /** Cuts a stream into messages. The chunks of a long one are joined only when it is complete. */
-export class FrameReader {
+class FrameReader {
   /** @type {Buffer[]} */
   #chunks = [];
   #size = 0;
@@ -66,3 +68,5 @@ export class FrameReader {
     return messages;
   }
 }
+
+module.exports = { encodeFrame, FrameReader };

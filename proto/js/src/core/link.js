@@ -1,20 +1,22 @@
 // One connection to a node, which matches replies to requests.
 
-import { Closed, IoError, ProtocolError } from "../../generated/errors.js";
-import { errorRecord, Op } from "../../generated/spec.js";
-import { decode, msgpack } from "../codec.js";
-import { HoldfastError } from "../error.js";
-import { describe } from "../values.js";
-import { rejection } from "./call.js";
-import { encodeFrame, FrameReader } from "./frames.js";
-import { dial, socketError } from "./socket.js";
+"use strict";
+
+const { Closed, IoError, ProtocolError } = require("../../generated/errors.js");
+const { errorRecord, Op } = require("../../generated/spec.js");
+const { decode, msgpack } = require("../codec.js");
+const { HoldfastError } = require("../error.js");
+const { describe } = require("../values.js");
+const { rejection } = require("./call.js");
+const { encodeFrame, FrameReader } = require("./frames.js");
+const { dial, socketError } = require("./socket.js");
 
 /** @import { Done, Operation, Request } from "./call.js" */
 
 /** The connection ended before the reply came. */
-export class Lost extends Closed {}
+class Lost extends Closed {}
 
-export class Link {
+class Link {
   open = true;
   loggedIn = false;
   /** For how long a reply was awaited and nothing came. The finder counts this. */
@@ -135,3 +137,5 @@ export class Link {
     return { id, outcome: { fields: decode(pending.reply, map), clockOffset: this.#clockOffset } };
   }
 }
+
+module.exports = { Lost, Link };

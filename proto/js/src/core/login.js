@@ -1,12 +1,14 @@
 // The start of a connection: HELLO, then a token or SCRAM-SHA-256 if the node asks for a login.
 
-import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from "node:crypto";
-import { readFile } from "node:fs/promises";
-import { promisify } from "node:util";
-import { AuthFailed, Closed } from "../../generated/errors.js";
-import { Limit, Op } from "../../generated/spec.js";
-import { HoldfastError } from "../error.js";
-import { isPrivate } from "./socket.js";
+"use strict";
+
+const { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } = require("#platform").crypto;
+const { readFile } = require("#platform").fs;
+const { promisify } = require("#platform").util;
+const { AuthFailed, Closed } = require("../../generated/errors.js");
+const { Limit, Op } = require("../../generated/spec.js");
+const { HoldfastError } = require("../error.js");
+const { isPrivate } = require("./socket.js");
 
 /** @import { Fields } from "../codec.js" */
 /** @import { Link } from "./link.js" */
@@ -34,7 +36,7 @@ function ask(link, op, fields) {
  */
 const hmac = (key, data) => createHmac("sha256", key).update(data).digest();
 
-export class Login {
+class Login {
   #settings;
   /** @type {{ parameters: string, key: Promise<Buffer> } | undefined} Kept, because deriving it is slow. */
   #derived;
@@ -55,7 +57,7 @@ export class Login {
       if (!isPrivate(link.socket)) {
         throw new AuthFailed("a token is only sent over TLS or loopback");
       }
-      const text = tokenFile ? await readFile(tokenFile, "utf8") : token;
+      const text = tokenFile ? await promisify(readFile)(tokenFile, "utf8") : token;
       await ask(link, Op.AUTH_TOKEN, { token: Buffer.from(text.split("\n")[0].trim()) });
     } else if (user) {
       await this.#scram(link, user);
@@ -104,3 +106,5 @@ export class Login {
     return this.#derived.key;
   }
 }
+
+module.exports = { Login };

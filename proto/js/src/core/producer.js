@@ -3,12 +3,14 @@
 // A send is split into parts, one for each message. Consecutive parts for the same destination share a request, which
 // keeps its number through all attempts. A rejected part is sent again in another request, under a new number.
 
-import { randomFillSync } from "node:crypto";
-import { InvalidArgument, NoLeader, Timeout, TooLarge } from "../../generated/errors.js";
-import { Limit, Op } from "../../generated/spec.js";
-import { HoldfastError } from "../error.js";
-import { after, Call, rejection } from "./call.js";
-import { isSessionGone } from "./repeat.js";
+"use strict";
+
+const { randomFillSync } = require("#platform").crypto;
+const { InvalidArgument, NoLeader, Timeout, TooLarge } = require("../../generated/errors.js");
+const { Limit, Op } = require("../../generated/spec.js");
+const { HoldfastError } = require("../error.js");
+const { after, Call, rejection } = require("./call.js");
+const { isSessionGone } = require("./repeat.js");
 
 /** @import { Done, Outcome, Request } from "./call.js" */
 /**
@@ -73,7 +75,7 @@ process.on("beforeExit", () => {
   }
 });
 
-export class Producer {
+class Producer {
   /** @type {Part[]} */
   #waiting = [];
   /** @type {Session | undefined} */
@@ -286,3 +288,5 @@ export class Producer {
     }
   }
 }
+
+module.exports = { Producer };

@@ -1,18 +1,20 @@
 // What the rejection of a retry says about an earlier attempt whose reply was lost. The retry may be rejected just
 // because that attempt succeeded, so a rejection stands only if it proves that the first attempt failed too.
 
-import { GoneReason, ModifyKind } from "../../generated/enums.js";
-import { InvalidArgument, SequenceTooOld, UnknownOutcome } from "../../generated/errors.js";
-import { Op } from "../../generated/spec.js";
-import { decode } from "../codec.js";
+"use strict";
+
+const { GoneReason, ModifyKind } = require("../../generated/enums.js");
+const { InvalidArgument, SequenceTooOld, UnknownOutcome } = require("../../generated/errors.js");
+const { Op } = require("../../generated/spec.js");
+const { decode } = require("../codec.js");
 
 /** @import { HoldfastError } from "../error.js" */
 /** @import { Operation, Outcome, Request } from "./call.js" */
 
 /** @type {Operation[]} */
-export const NUMBERED = [Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE];
+const NUMBERED = [Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE];
 /** @type {Operation[]} */
-export const LONG_POLLS = [Op.RECEIVE, Op.TOPIC_CHECK];
+const LONG_POLLS = [Op.RECEIVE, Op.TOPIC_CHECK];
 /** @type {Operation[]} */
 const QUERIES = [Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_HISTORY, Op.QUEUE_SEARCH];
 /** @type {Operation[]} */
@@ -21,14 +23,14 @@ const REMOVALS = [Op.TOPIC_DELETE, Op.TOPIC_UNSUBSCRIBE, Op.RECUR_REMOVE, Op.USE
 const INCONCLUSIVE = ["RateLimited", "DiskLow", "MemoryLow", "AuthFailed", "AccessDenied"];
 
 /** @param {Operation} op */
-export const isHarmless = (op) => op.kind === "read" || QUERIES.includes(op);
+const isHarmless = (op) => op.kind === "read" || QUERIES.includes(op);
 
 /** @param {unknown} error */
-export const isSessionGone = (error) =>
+const isSessionGone = (error) =>
   error instanceof SequenceTooOld || (error instanceof InvalidArgument && error.element === "epoch");
 
 /** @param {Error} cause */
-export function unknownOutcome(cause) {
+function unknownOutcome(cause) {
   return new UnknownOutcome(`the request may or may not have taken effect: ${cause.message}`, { cause });
 }
 
@@ -48,7 +50,7 @@ function isRemoved({ op, fields }, { status, details }) {
  * @param {HoldfastError} error
  * @returns {Outcome}
  */
-export function judge(request, error) {
+function judge(request, error) {
   const { op } = request;
   if (isRemoved(request, error)) {
     return { fields: decode(op.reply, new Map()), clockOffset: 0, repeated: true };
@@ -60,3 +62,5 @@ export function judge(request, error) {
   const stands = NUMBERED.includes(op) || op === Op.RECEIVE || op === Op.HEARTBEAT || error.status === "Unsupported";
   return stands ? error : unknownOutcome(error);
 }
+
+module.exports = { NUMBERED, LONG_POLLS, isHarmless, isSessionGone, unknownOutcome, judge };

@@ -1,13 +1,15 @@
 // Gathers the settles of one queue that are ready together into shared requests.
 
-import { Limit, Op } from "../../generated/spec.js";
-import { HoldfastError } from "../error.js";
-import { Call, rejection } from "./call.js";
+"use strict";
+
+const { Limit, Op } = require("../../generated/spec.js");
+const { HoldfastError } = require("../error.js");
+const { Call, rejection } = require("./call.js");
 
 /** @import { Done, Outcome } from "./call.js" */
 /** @typedef {{ kind: number, untouched: boolean, entry: import("../codec.js").Fields, done: Done }} Settle */
 
-export class Settler {
+class Settler {
   /** @type {Map<string, Settle[]>} */
   #waiting = new Map();
   #dispatcher;
@@ -68,3 +70,5 @@ export class Settler {
     this.#afterReplies();
   }
 }
+
+module.exports = { Settler };

@@ -1,9 +1,13 @@
 // TCP and TLS.
 
-import net from "node:net";
-import tls from "node:tls";
-import { AuthFailed, IoError, ProtocolError } from "../../generated/errors.js";
-import { splitAddress } from "../settings.js";
+"use strict";
+
+const { net, tls } = require("#platform");
+const { AuthFailed, IoError, ProtocolError } = require("../../generated/errors.js");
+const { splitAddress } = require("../settings.js");
+
+/** @import { Socket } from "node:net" */
+/** @import { ConnectionOptions } from "node:tls" */
 
 /**
  * The socket does not keep the process alive. While a call is open, the dispatcher's timer does.
@@ -11,13 +15,13 @@ import { splitAddress } from "../settings.js";
  * @param {import("../settings.js").Settings} settings
  * @param {() => void} onConnect
  */
-export function dial(address, settings, onConnect) {
+function dial(address, settings, onConnect) {
   const target = { ...splitAddress(address), autoSelectFamily: true };
   if (!settings.tls) {
     return net.connect(target, onConnect).setNoDelay().unref();
   }
   const name = settings.tlsServerName ?? settings.tls.servername ?? target.host;
-  /** @type {tls.ConnectionOptions} */
+  /** @type {ConnectionOptions} */
   const options = {
     checkServerIdentity: (_, certificate) => tls.checkServerIdentity(name, certificate),
     ...settings.tls,
@@ -28,10 +32,10 @@ export function dial(address, settings, onConnect) {
 }
 
 /**
- * @param {net.Socket} socket
+ * @param {Socket} socket
  * @param {NodeJS.ErrnoException} cause
  */
-export function socketError(socket, cause) {
+function socketError(socket, cause) {
   if (/wrong version number|packet length too long/.test(cause.message)) {
     return new ProtocolError("this port does not use TLS", { cause });
   }
@@ -43,8 +47,10 @@ export function socketError(socket, cause) {
 
 /**
  * Whether nobody else can read the connection.
- * @param {net.Socket} socket
+ * @param {Socket} socket
  */
-export function isPrivate(socket) {
+function isPrivate(socket) {
   return socket instanceof tls.TLSSocket || /^(::1$|(::ffff:)?127\.)/.test(socket.remoteAddress ?? "");
 }
+
+module.exports = { dial, socketError, isPrivate };

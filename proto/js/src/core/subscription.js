@@ -1,11 +1,13 @@
 // A stream of messages from one queue, which continues across failovers and errors.
 
-import { randomBytes } from "node:crypto";
-import { NotLeader, Timeout } from "../../generated/errors.js";
-import { Op } from "../../generated/spec.js";
-import { HoldfastError } from "../error.js";
-import { after, backoff, Call, ignore } from "./call.js";
-import { Lost } from "./link.js";
+"use strict";
+
+const { randomBytes } = require("#platform").crypto;
+const { NotLeader, Timeout } = require("../../generated/errors.js");
+const { Op } = require("../../generated/spec.js");
+const { HoldfastError } = require("../error.js");
+const { after, backoff, Call, ignore } = require("./call.js");
+const { Lost } = require("./link.js");
 
 /** @import { Fields } from "../codec.js" */
 /** @import { Operation, Outcome, Reply } from "./call.js" */
@@ -20,7 +22,7 @@ import { Lost } from "./link.js";
 /** The messages stay as they came, because the program's thread decodes them. */
 const DELIVERY = { ...Op.SUBSCRIBE.reply, messages: { ...Op.SUBSCRIBE.reply.messages, type: "undecoded" } };
 
-export class Subscription {
+class Subscription {
   /** @type {Call | undefined} */
   #call;
   /** @type {NodeJS.Timeout | undefined} */
@@ -140,3 +142,5 @@ export class Subscription {
     });
   }
 }
+
+module.exports = { Subscription };

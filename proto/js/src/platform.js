@@ -1,0 +1,20 @@
+// What the client needs from outside its package. Modules require this as "#platform", so that a bundler can take
+// platform.mjs instead.
+
+"use strict";
+
+const { join } = require("node:path");
+const { Worker } = require("node:worker_threads");
+
+module.exports = {
+  crypto: require("node:crypto"),
+  fs: require("node:fs"),
+  msgpackr: require("msgpackr"),
+  net: require("node:net"),
+  os: require("node:os"),
+  tls: require("node:tls"),
+  types: require("node:util").types,
+  util: require("node:util"),
+  /** @param {import("node:worker_threads").WorkerOptions} options */
+  startThread: (options) => new Worker(join(__dirname, "thread-main.js"), options),
+};
