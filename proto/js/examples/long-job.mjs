@@ -1,7 +1,7 @@
 // A job that outlasts its lease, and ends by queueing the next step. Stop the program with Ctrl-C.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client } from "holdfast-client";
+import { Client, serve } from "holdfast-client";
 
 /** @param {import("holdfast-client").Message} message */
 async function encode(message) {
@@ -12,10 +12,9 @@ async function encode(message) {
 
 const client = new Client();
 const videos = client.queue("videos");
-await videos.create({ lease: "3s" });
-await client.queue("encoded").create();
+await videos.ensure({ lease: "3s" });
+await client.queue("encoded").ensure();
 await videos.send("holiday.mov");
 
 const worker = videos.work(encode, { concurrency: 4, giveUpAfter: "1h" });
-process.once("SIGTERM", () => client.close()).once("SIGINT", () => client.close());
-await worker.done;
+await serve([worker]);

@@ -1,6 +1,6 @@
 // Cancel each order that is not paid in time. Stop the program with Ctrl-C.
 
-import { Client, InFlight, MessageNotFound } from "holdfast-client";
+import { Client, InFlight, MessageNotFound, serve } from "holdfast-client";
 
 const client = new Client();
 /** @type {import("holdfast-client").Queue<{ order: string }>} */
@@ -26,7 +26,7 @@ async function pay(order) {
   }
 }
 
-await timeouts.create();
+await timeouts.ensure();
 await place("order-1");
 await place("order-2");
 await pay("order-1");
@@ -39,5 +39,4 @@ const worker = timeouts.work((message) => {
     console.log(`${order} was not paid in time`);
   }
 });
-process.once("SIGTERM", () => client.close()).once("SIGINT", () => client.close());
-await worker.done;
+await serve([worker]);

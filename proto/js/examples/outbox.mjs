@@ -34,7 +34,7 @@ async function relay({ crash = false } = {}) {
   }
 }
 
-await welcome.create({ dedupWindow: "1d" }); // longer than the relay can be down
+await welcome.ensure({ dedupWindow: "1d" }); // longer than the relay can be down
 signUp("ann");
 signUp("bob");
 await relay({ crash: true });

@@ -6,33 +6,45 @@
 /** @import { Fields } from "./codec.js" */
 /**
  * @typedef {{ code: number, details: Fields }} PlainError An error in a form that can cross threads.
- * @typedef {{ worker: number } & (
- *   | { type: "start", policy: import("./policy.js").Policy }
+ * @typedef {{ type: "redirect", settings: import("./settings.js").Settings } | { worker: number } & (
+ *   | { type: "start", policy: import("./policy.js").Policy, slots: SharedArrayBuffer }
  *   | { type: "returned", receipt: string, ending: Ending }
+ *   | { type: "responded" }
  *   | { type: "stop" }
  * )} Command To the lease thread.
  * @typedef {{ worker: number } & (
- *   | { type: "run", packedMessages: Uint8Array }
+ *   | { type: "run", packedMessages: Uint8Array, tickets: number[] }
  *   | { type: "cancel", receipt: string, reason: Cancellation }
  *   | { type: "warning", error: PlainError }
- *   | { type: "ended", error?: PlainError }
+ *   | { type: "ended", error?: PlainError | "abandoned" }
  * )} Report From the lease thread.
  */
 
 /**
- * Returns the function that sends a notice.
+ * Returns the function that sends a notice. One that `mayWait` also waits for the immediates that are already queued.
  * @template Incoming, Outgoing
  * @param {import("node:worker_threads").MessagePort | import("node:worker_threads").Worker} port
  * @param {(notice: Incoming) => void} receive
- * @returns {(notice: Outgoing) => void}
+ * @returns {(notice: Outgoing, mayWait?: boolean) => void}
  */
 function openChannel(port, receive) {
   /** @type {Outgoing[]} */
   const waiting = [];
   port.on("message", (/** @type {Incoming[]} */ notices) => notices.forEach(receive));
-  return (notice) => {
-    if (waiting.push(notice) === 1) {
-      process.nextTick(() => port.postMessage(waiting.splice(0)));
+  let urgent = false;
+  const flush = () => {
+    urgent = false;
+    if (waiting.length > 0) {
+      port.postMessage(waiting.splice(0));
+    }
+  };
+  return (notice, mayWait = false) => {
+    waiting.push(notice);
+    if (!mayWait && !urgent) {
+      urgent = true;
+      process.nextTick(flush);
+    } else if (waiting.length === 1) {
+      setImmediate(flush);
     }
   };
 }

@@ -5,6 +5,7 @@ const { Engine } = require("./core/engine.js");
 const { LeaseThread } = require("./lease-thread.js");
 const { Message } = require("./message.js");
 const { Queue } = require("./queue.js");
+const { followTestNodes } = require("./redirect.js");
 const { resolveSettings } = require("./settings.js");
 const { Topic } = require("./topic.js");
 const { invalid } = require("./values.js");
@@ -27,6 +28,10 @@ class Client {
     const settings = resolveSettings(rest);
     this.#engine = new Engine(settings, hooks);
     this.#thread = new LeaseThread(settings);
+    if (!options.cluster) {
+      followTestNodes(this.#engine);
+      followTestNodes(this.#thread);
+    }
     const methods = Object.entries(publicOperations).map(([name, op]) => [
       name,
       async (request = {}) => (await this.#engine.call({ op, fields: { ...request } })).fields,

@@ -29,4 +29,20 @@ class HoldfastError extends Error {
   }
 }
 
-module.exports = { HoldfastError };
+class HandlersAbandoned extends Error {
+  name = "HandlersAbandoned";
+
+  /**
+   * @param {string} queue
+   * @param {number} count
+   */
+  constructor(queue, count) {
+    const handlers = count === 1 ? "its handler is" : `${count} handlers are`;
+    super(
+      `the worker of ${queue} has stopped, because ${handlers} still running long after give_up_after: ` +
+        "restart the process, and make handlers end when message.signal is aborted",
+    );
+  }
+}
+
+module.exports = { HandlersAbandoned, HoldfastError };

@@ -3,7 +3,8 @@
 "use strict";
 
 const { Client } = require("./client.js");
-const { HoldfastError } = require("./error.js");
+const { HandlersAbandoned, HoldfastError } = require("./error.js");
+const { serve } = require("./serve.js");
 const { Later, Reject, Retry } = require("./verdict.js");
 
 // Node.js finds the names for `import` by reading this literal, so it may hold only names and spread requires.
@@ -11,8 +12,10 @@ module.exports = {
   ...require("../generated/enums.js"),
   ...require("../generated/errors.js"),
   Client,
+  HandlersAbandoned,
   HoldfastError,
   Later,
   Reject,
   Retry,
+  serve,
 };

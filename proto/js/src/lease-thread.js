@@ -5,13 +5,29 @@
 const { startThread } = require("#platform");
 const { Closed, Internal, InvalidArgument } = require("../generated/errors.js");
 const { openChannel } = require("./channel.js");
+const { redirected } = require("./redirect.js");
 const { describe } = require("./values.js");
 
 /** @import { Command, Report } from "./channel.js" */
 /** @typedef {{ receive(report: Report): void, stop(): Promise<void> }} Member */
 
+const BUNDLED =
+  "a worker starts a thread from a file of holdfast-client, which a bundle does not have: " +
+  "mark the package as external, as in esbuild's --external:holdfast-client";
+/** The codes of the errors with which a bundle fails to start the thread. */
+const NO_THREAD_FILE = ["ERR_INVALID_URL", "ERR_MODULE_NOT_FOUND", "MODULE_NOT_FOUND"];
+
+/** @param {any} cause */
+function threadError(cause) {
+  if (cause?.name === "DataCloneError") {
+    return new InvalidArgument("a worker needs tls options without functions or a secureContext", { cause });
+  }
+  const bundled = NO_THREAD_FILE.includes(cause?.code) && !cause.requireStack?.length;
+  return new Internal(bundled ? BUNDLED : `the lease thread failed: ${describe(cause)}`, { cause });
+}
+
 class LeaseThread {
-  /** @type {{ thread: import("node:worker_threads").Worker, send: (command: Command) => void } | undefined} */
+  /** @type {{ thread: import("node:worker_threads").Worker, send: LeaseThread["send"] } | undefined} */
   #running;
   /** @type {Map<number, Member>} */
   #workers = new Map();
@@ -27,9 +43,10 @@ class LeaseThread {
   /**
    * Starts a worker, and returns its id. The thread keeps the process alive while it has any.
    * @param {import("./policy.js").Policy} policy
+   * @param {SharedArrayBuffer} slots
    * @param {Member} member
    */
-  add(policy, member) {
+  add(policy, slots, member) {
     if (this.#closed) {
       throw new Closed("the client is closed");
     }
@@ -37,13 +54,23 @@ class LeaseThread {
     this.#running.thread.ref();
     const worker = ++this.#lastId;
     this.#workers.set(worker, member);
-    this.send({ worker, type: "start", policy });
+    this.send({ worker, type: "start", policy, slots });
     return worker;
   }
 
-  /** @param {Command} command */
-  send(command) {
-    this.#running?.send(command);
+  /**
+   * @param {Command} command
+   * @param {boolean} [mayWait]
+   * @returns {void}
+   */
+  send(command, mayWait) {
+    this.#running?.send(command, mayWait);
+  }
+
+  /** @param {string} address */
+  redirect(address) {
+    this.#settings = redirected(this.#settings, address);
+    this.send({ type: "redirect", settings: this.#settings });
   }
 
   async close() {
@@ -58,14 +85,11 @@ class LeaseThread {
       // The program's own flags, such as --input-type and --import, do not suit this thread.
       thread = startThread({ workerData: this.#settings, execArgv: [] });
     } catch (cause) {
-      if (/** @type {Error} */ (cause).name === "DataCloneError") {
-        throw new InvalidArgument("a worker needs tls options without functions or a secureContext", { cause });
-      }
-      throw cause;
+      throw threadError(cause);
     }
     thread.on("error", (cause) => {
       this.#running = undefined;
-      const { code, message } = new Internal(`the lease thread failed: ${describe(cause)}`);
+      const { code, message } = threadError(cause);
       for (const worker of this.#workers.keys()) {
         this.#route({ worker, type: "ended", error: { code, details: { message } } });
       }

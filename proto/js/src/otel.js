@@ -9,8 +9,8 @@ const {
   SpanStatusCode,
   trace,
 } = require("@opentelemetry/api");
-const { describe } = require("./values.js");
-const { Later } = require("./verdict.js");
+const { describe, isError } = require("./values.js");
+const { attempt, findVerdict, Later } = require("./verdict.js");
 
 /** @import { Span, SpanContext } from "@opentelemetry/api" */
 /** @import { Attributes } from "../types/values.js" */
@@ -57,6 +57,14 @@ function labels(operation, destination) {
 }
 
 /**
+ * A subclass that sets no name of its own inherits "Error".
+ * @param {unknown} error
+ */
+function errorType(error) {
+  return isError(error) ? String(error.name === "Error" ? error.constructor.name : error.name) : undefined;
+}
+
+/**
  * @template R
  * @param {Span} span
  * @param {() => Promise<R>} action
@@ -65,8 +73,9 @@ async function within(span, action) {
   try {
     return await context.with(trace.setSpan(context.active(), span), action);
   } catch (error) {
-    if (!(error instanceof Later)) {
-      span.recordException(error instanceof Error ? error : describe(error));
+    if (!(findVerdict(error) instanceof Later)) {
+      attempt(() => span.recordException(isError(error) ? error : describe(error)));
+      span.setAttribute("error.type", attempt(() => errorType(error)) || "_OTHER");
       span.setStatus({ code: SpanStatusCode.ERROR, message: describe(error) });
     }
     throw error;

@@ -5,13 +5,16 @@ const { invalid, milliseconds, rejectUnknown } = require("./values.js");
 
 /** @typedef {ReturnType<typeof resolvePolicy>} Policy */
 
+const MIN_RUN = 16;
+
 /**
  * Validates the options of a worker.
  * @param {string} queue
  * @param {Omit<import("../types/index.js").WorkOptions, "onError">} options
  */
 function resolvePolicy(queue, options) {
-  const { concurrency = 1, ahead = 0, filter, grace = "20s", giveUpAfter = "12h", ...leaseOptions } = options;
+  const { concurrency = 1, ahead = 0, filter, isolateSuspects = true, ...times } = options;
+  const { grace = "20s", giveUpAfter = "12h", ...leaseOptions } = times;
   if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > Limit.CREDIT) {
     throw invalid("concurrency", `an integer from 1 to ${Limit.CREDIT}`, concurrency);
   }
@@ -21,13 +24,23 @@ function resolvePolicy(queue, options) {
   if (filter !== undefined && typeof filter !== "string") {
     throw invalid("filter", "a string", filter);
   }
+  if (typeof isolateSuspects !== "boolean") {
+    throw invalid("isolateSuspects", "a boolean", isolateSuspects);
+  }
+  const limit = milliseconds(giveUpAfter, "giveUpAfter");
+  if (limit <= 0) {
+    throw invalid("giveUpAfter", "at least 1 millisecond", giveUpAfter);
+  }
   return {
     queue,
     filter,
     concurrency,
-    capacity: concurrency + ahead,
+    ahead,
+    isolate: isolateSuspects || undefined,
+    maxRun: Math.min(Limit.BATCH, Math.max(MIN_RUN, 1 + ahead)),
     grace: milliseconds(grace, "grace"),
-    giveUpAfter: milliseconds(giveUpAfter, "giveUpAfter"),
+    giveUpAfter: limit,
+    overdueReason: `the handler exceeded give_up_after (${limit % 1000 === 0 ? `${limit / 1000}s` : `${limit}ms`})`,
     ...resolveLease(leaseOptions),
   };
 }
@@ -40,6 +53,9 @@ function resolveLease({ lease, interval, minLife, ...rest }) {
   rejectUnknown(rest);
   if (lease === undefined && interval === undefined && minLife === undefined) {
     return { lease, intervalShare: 1 / 3, minLifeShare: 1 / 6 };
+  }
+  if (lease === undefined) {
+    throw invalid("lease", `set together with ${interval === undefined ? "minLife" : "interval"}`, lease);
   }
   const length = milliseconds(lease, "lease");
   const intervalShare = milliseconds(interval ?? length / 3, "interval") / length;

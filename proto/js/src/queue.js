@@ -2,6 +2,7 @@
 
 const { randomBytes } = require("#platform").crypto;
 const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.js");
+const { QueueExists } = require("../generated/errors.js");
 const { durationAttributes, Op } = require("../generated/spec.js");
 const { HoldfastError } = require("./error.js");
 const { Message } = require("./message.js");
@@ -15,6 +16,19 @@ const { Worker } = require("./worker.js");
 
 /** @param {string} name */
 const snakeCase = (name) => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+
+/** @param {api.records.QueueAttributes} attributes */
+function queueAttributes(attributes) {
+  if (typeof attributes !== "object" || attributes === null) {
+    throw invalid("the attributes", "an object such as { maxFailures: 5 }", attributes);
+  }
+  const pairs = Object.entries(attributes).map(([name, value]) => {
+    const key = snakeCase(name);
+    const isDuration = durationAttributes.includes(key) && value !== undefined && value !== null;
+    return [key, isDuration ? milliseconds(value, name) : value];
+  });
+  return Object.fromEntries(pairs);
+}
 
 /** @param {api.SendResult} result */
 const sendResult = ({ id, due, duplicate, replaced }) => ({ id, due, duplicate, replaced });
@@ -56,12 +70,24 @@ class Queue {
 
   /** @type {api.Queue<T>["create"]} */
   async create(attributes = {}) {
-    const pairs = Object.entries(attributes).map(([name, value]) => {
-      const key = snakeCase(name);
-      const isDuration = durationAttributes.includes(key) && value !== undefined && value !== null;
-      return [key, isDuration ? milliseconds(value, name) : value];
-    });
-    return !(await this.#call(Op.QUEUE_CREATE, { attributes: Object.fromEntries(pairs) })).existed;
+    return !(await this.#call(Op.QUEUE_CREATE, { attributes: queueAttributes(attributes) })).existed;
+  }
+
+  /** @type {api.Queue<T>["ensure"]} */
+  async ensure(attributes = {}) {
+    try {
+      return !(await this.#call(Op.QUEUE_CREATE, { attributes: queueAttributes(attributes), ensure: true })).existed;
+    } catch (error) {
+      if (error instanceof QueueExists) {
+        return false; // A node of release 0.3.0 ignores `ensure`.
+      }
+      throw error;
+    }
+  }
+
+  /** @type {api.Queue<T>["set"]} */
+  async set(attributes) {
+    await this.#call(Op.QUEUE_SET, { attributes: queueAttributes(attributes) });
   }
 
   async stats() {

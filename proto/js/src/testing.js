@@ -9,6 +9,7 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const { MessageState, ModifyKind } = require("../generated/enums.js");
 const { InFlight, InvalidArgument, MessageNotFound, Timeout } = require("../generated/errors.js");
 const { Client } = require("./client.js");
+const { addTestNode, removeTestNode } = require("./redirect.js");
 const { milliseconds } = require("./values.js");
 
 /** @import * as api from "../types/testing.js" */
@@ -76,38 +77,53 @@ async function fireAll({ ops }, queue) {
   return ids.length;
 }
 
+/**
+ * @param {Client} client
+ * @param {Parameters<api.TestServer["drain"]>} args
+ */
+async function drain(client, ...[name, handler, { timeout = "30s", strict = false, ...options } = {}]) {
+  const deadline = performance.now() + milliseconds(timeout, "timeout");
+  const queue = client.queue(name);
+  /** @type {unknown[]} */
+  const errors = [];
+  /** @type {import("../types/index.js").WorkOptions["onError"]} */
+  const collect = (error, message) => {
+    errors.push(error);
+    return options.onError?.(error, message);
+  };
+  const worker = queue.work(handler, strict ? { ...options, onError: collect } : options);
+  worker.done.catch(() => {}); // awaited below
+  try {
+    while (errors.length === 0) {
+      const { ready, leased, overdue } = await queue.stats();
+      if (ready + leased + overdue === 0) {
+        break;
+      }
+      if (performance.now() > deadline) {
+        throw new Timeout(`${name} still has ${ready} ready and ${leased} leased messages`);
+      }
+      await sleep(POLL);
+    }
+  } finally {
+    await worker.stop();
+  }
+  await worker.done;
+  if (errors.length > 0) {
+    throw errors[0];
+  }
+}
+
 /** @type {typeof api.startServer} */
 async function startServer() {
   const { address, kill } = await startNode();
   const client = new Client({ cluster: address, tls: false });
+  addTestNode(address);
   return {
     address,
     client,
     fireAll: (queue) => fireAll(client, queue),
-
-    async drain(name, handler, { timeout = "30s", ...options } = {}) {
-      const deadline = performance.now() + milliseconds(timeout, "timeout");
-      const queue = client.queue(name);
-      const worker = queue.work(/** @type {import("../types/index.js").Handler} */ (handler), options);
-      worker.done.catch(() => {}); // awaited below
-      try {
-        for (
-          let stats = await queue.stats();
-          stats.ready + stats.leased + stats.overdue > 0;
-          stats = await queue.stats()
-        ) {
-          if (performance.now() > deadline) {
-            throw new Timeout(`${name} still has ${stats.ready} ready and ${stats.leased} leased messages`);
-          }
-          await sleep(POLL);
-        }
-      } finally {
-        await worker.stop();
-      }
-      await worker.done;
-    },
-
-    close: () => client.close().finally(kill),
+    drain: (name, handler, options) => drain(client, name, /** @type {any} */ (handler), options),
+    close: () => client.close().finally(() => kill().finally(() => removeTestNode(address))),
   };
 }
 

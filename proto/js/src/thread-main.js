@@ -2,17 +2,21 @@
 
 "use strict";
 
+const { writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
 const { openChannel } = require("./channel.js");
 const { msgpack } = require("./codec.js");
 const { Consumer } = require("./core/consumer.js");
 const { Dispatcher } = require("./core/dispatcher.js");
+const { Slots } = require("./slots.js");
 
 /** @import { Command, Report } from "./channel.js" */
 
 const dispatcher = new Dispatcher(workerData);
 /** @type {Map<number, Consumer>} */
 const consumers = new Map();
+/** @type {Set<import("./core/isolation.js").Host>} */
+const isolationTurns = new Set();
 /** @type {(report: Report) => void} */
 const report = openChannel(/** @type {import("node:worker_threads").MessagePort} */ (parentPort), obey);
 
@@ -20,21 +24,39 @@ const report = openChannel(/** @type {import("node:worker_threads").MessagePort}
 const plain = (error, message = error.message) => ({ code: error.code, details: { ...error.details, message } });
 
 /**
+ * Writes to stderr directly, because `console` and `onError` need the program's event loop.
+ * @param {import("./policy.js").Policy} policy
+ */
+function logBlocked({ queue, overdueReason }) {
+  const effect = "The worker takes no messages until it returns; restart the process if it does not";
+  try {
+    writeSync(2, `holdfast: worker of ${queue}: ${overdueReason}, and the event loop is blocked. ${effect}.\n`);
+  } catch {
+    // There is nowhere else to report it.
+  }
+}
+
+/**
  * Messages that start together cross threads as one msgpack array, which is much cheaper than cloning objects.
- * @param {number} worker
+ * @param {Command & { type: "start" }} command
  * @returns {import("./core/consumer.js").Executor}
  */
-function remoteExecutor(worker) {
+function remoteExecutor({ worker, policy, slots }) {
   /** @type {Map<number, unknown>[]} */
   const starting = [];
+  /** @type {number[]} */
+  const tickets = [];
   const flush = () => {
     if (starting.length > 0) {
       // A copy, or all of msgpackr's buffer would be cloned.
-      report({ worker, type: "run", packedMessages: new Uint8Array(msgpack.pack(starting.splice(0))) });
+      const packedMessages = new Uint8Array(msgpack.pack(starting.splice(0)));
+      report({ worker, type: "run", packedMessages, tickets: tickets.splice(0) });
     }
   };
   return {
-    run: (message) => {
+    slots: new Slots(slots),
+    run: (message, ticket) => {
+      tickets.push(ticket);
       if (starting.push(message) === 1) {
         process.nextTick(flush);
       }
@@ -44,22 +66,28 @@ function remoteExecutor(worker) {
       report({ worker, type: "cancel", receipt, reason });
     },
     warn: (what, error) => report({ worker, type: "warning", error: plain(error, `${what}: ${error.message}`) }),
+    blocked: () => logBlocked(policy),
     ended: (error) => {
       consumers.delete(worker);
-      report({ worker, type: "ended", error: error && plain(error) });
+      report({ worker, type: "ended", error: typeof error === "object" ? plain(error) : error });
     },
   };
 }
 
 /** @param {Command} command */
 function obey(command) {
+  if (command.type === "redirect") {
+    return dispatcher.redirect(command.settings);
+  }
   const { worker } = command;
   if (command.type === "start") {
-    const consumer = new Consumer(dispatcher, command.policy, remoteExecutor(worker));
+    const consumer = new Consumer(dispatcher, command.policy, remoteExecutor(command), isolationTurns);
     consumers.set(worker, consumer);
     consumer.start();
   } else if (command.type === "returned") {
     consumers.get(worker)?.returned(command.receipt, command.ending);
+  } else if (command.type === "responded") {
+    consumers.get(worker)?.responded();
   } else {
     consumers.get(worker)?.stop();
   }

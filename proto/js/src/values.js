@@ -2,6 +2,7 @@
 
 "use strict";
 
+const { isNativeError } = require("#platform").types;
 const { inspect } = require("#platform").util;
 const { InvalidArgument } = require("../generated/errors.js");
 
@@ -44,9 +45,20 @@ function rejectUnknown(rest) {
   }
 }
 
+/**
+ * Also true for an error of another realm. Under Jest, that is every error of Node.js itself.
+ * @param {unknown} value
+ * @returns {value is Error}
+ */
+const isError = (value) => isNativeError(value) || value instanceof Error;
+
 /** @param {unknown} error */
 function describe(error) {
-  return error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
+  try {
+    return isError(error) ? `${error.name}: ${error.message}` : inspect(error);
+  } catch {
+    return "an error that cannot be converted to text";
+  }
 }
 
 /** @param {Uint8Array} bytes */
@@ -54,4 +66,4 @@ function asBuffer(bytes) {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-module.exports = { invalid, milliseconds, rejectUnknown, describe, asBuffer };
+module.exports = { invalid, milliseconds, rejectUnknown, isError, describe, asBuffer };

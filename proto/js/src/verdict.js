@@ -4,9 +4,11 @@
 
 const { SettleKind } = require("../generated/enums.js");
 const { Limit } = require("../generated/spec.js");
-const { describe, milliseconds } = require("./values.js");
+const { describe, isError, milliseconds } = require("./values.js");
 
 /** @import { Duration } from "../types/values.js" */
+
+const MAX_CAUSES = 32;
 
 // Settles share requests, so an invalid value in one would reject the others too.
 
@@ -23,13 +25,48 @@ function reasonOf(text) {
 }
 
 /**
+ * The error and those inside it, depth first: causes, the errors of an AggregateError, and those of a SuppressedError.
+ * @param {unknown} thrown
+ */
+function unwrap(thrown) {
+  const found = new Set();
+  /** @param {any} error */
+  const visit = (error) => {
+    if (found.has(error) || found.size > MAX_CAUSES) {
+      return;
+    }
+    found.add(error);
+    if (isError(error)) {
+      const { cause, errors, error: last, suppressed } = /** @type {any} */ (error);
+      const inner = [cause, ...(Array.isArray(errors) ? errors : []), ...(suppressed ? [last, suppressed] : [])];
+      inner.filter((each) => each !== undefined).forEach(visit);
+    }
+  };
+  attempt(() => visit(thrown));
+  return [...found];
+}
+
+/**
+ * A handler can throw anything, even an object whose properties throw.
+ * @template R
+ * @param {() => R} inspection
+ */
+function attempt(inspection) {
+  try {
+    return inspection();
+  } catch {
+    return undefined;
+  }
+}
+
+/**
  * `stack` has the name and message of the moment of creation, so only its frames are used.
  * @param {unknown} error
  */
-function withStack(error) {
-  const stack = error instanceof Error && typeof error.stack === "string" ? error.stack : "";
+function withCausesAndStack(error) {
+  const stack = attempt(() => (isError(error) ? String(error.stack) : "")) ?? "";
   const frames = stack.indexOf("\n    at ");
-  return describe(error) + (frames < 0 ? "" : stack.slice(frames));
+  return unwrap(error).map(describe).join("\ncaused by: ") + (frames < 0 ? "" : stack.slice(frames));
 }
 
 class Retry extends Error {
@@ -56,24 +93,33 @@ class Reject extends Error {
   name = "Reject";
 }
 
+/**
+ * @param {unknown} value
+ * @returns {value is Retry | Later | Reject}
+ */
+const isVerdict = (value) =>
+  attempt(() => value instanceof Retry || value instanceof Later || value instanceof Reject) ?? false;
+
 /** @param {unknown} error */
-const isDeliberate = (error) => error instanceof Retry || error instanceof Later || error instanceof Reject;
+const findVerdict = (error) => unwrap(error).find(isVerdict);
 
 /**
  * @param {unknown} error What the handler threw.
  * @returns {import("./core/consumer.js").Verdict}
  */
 function verdictOf(error) {
-  if (error instanceof Later) {
-    return { kind: SettleKind.RELEASE, delay: error.after };
+  const asked = findVerdict(error);
+  if (!asked) {
+    return { kind: SettleKind.FAIL, reason: reasonOf(withCausesAndStack(error)) };
   }
-  if (error instanceof Reject) {
-    return { kind: SettleKind.REJECT, reason: reasonOf(error.message) };
+  if (asked instanceof Later) {
+    return { kind: SettleKind.RELEASE, delay: asked.after };
   }
-  if (error instanceof Retry) {
-    return { kind: SettleKind.FAIL, delay: error.after, reason: reasonOf(error.message) };
-  }
-  return { kind: SettleKind.FAIL, reason: reasonOf(withStack(error)) };
+  const [, ...causes] = unwrap(asked);
+  const reason = reasonOf([attempt(() => String(asked.message)), ...causes.map(describe)].join("\ncaused by: "));
+  return asked instanceof Retry
+    ? { kind: SettleKind.FAIL, delay: asked.after, reason }
+    : { kind: SettleKind.REJECT, reason };
 }
 
-module.exports = { Retry, Later, Reject, isDeliberate, verdictOf };
+module.exports = { Retry, Later, Reject, attempt, findVerdict, isVerdict, verdictOf };

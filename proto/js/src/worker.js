@@ -2,29 +2,50 @@
 
 "use strict";
 
+const { isGeneratorFunction, isGeneratorObject } = require("#platform").types;
 const { SettleKind } = require("../generated/enums.js");
 const { messageRecord } = require("../generated/spec.js");
 const { decode, msgpack } = require("./codec.js");
 const { rejection } = require("./core/call.js");
 const { Delivery } = require("./delivery.js");
+const { HandlersAbandoned } = require("./error.js");
 const { Message } = require("./message.js");
 const { resolvePolicy } = require("./policy.js");
-const { asBuffer, invalid } = require("./values.js");
-const { isDeliberate, verdictOf } = require("./verdict.js");
+const { Progress, Slots } = require("./slots.js");
+const { asBuffer, describe, invalid } = require("./values.js");
+const { findVerdict, isVerdict, verdictOf } = require("./verdict.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
 /** @import { Cancellation } from "./core/consumer.js" */
 
-const CANCELLATIONS = {
-  lost: "its lease was lost",
-  gaveUp: "it ran for longer than giveUpAfter",
-  stopping: "the worker is stopping",
-};
+const QUICK = 1; // The ack of a handler that took fewer milliseconds waits to share a notice with others.
+const GENERATOR = "a generator's code does not run when it is called";
 
 /** @type {NonNullable<api.WorkOptions["onError"]>} */
 function logError(error, message) {
-  console.error(message ? `holdfast: message ${message.id} of ${message.queue}:` : "holdfast:", error);
+  const prefix = message ? `holdfast: message ${message.id} of ${message.queue}:` : "holdfast:";
+  try {
+    console.error(prefix, error);
+  } catch {
+    console.error(prefix, describe(error));
+  }
+}
+
+/** @param {string} text */
+const abortError = (text) => Object.assign(new Error(text), { name: "AbortError" });
+
+/** @param {unknown} result What a handler has returned. */
+function checkResult(result) {
+  if (typeof result !== "object") {
+    return;
+  }
+  if (isVerdict(result)) {
+    throw result;
+  }
+  if (isGeneratorObject(result)) {
+    throw new TypeError(`the handler returned a generator: ${GENERATOR}`);
+  }
 }
 
 /** @implements {api.Worker} */
@@ -38,8 +59,12 @@ class Worker {
     this.#end = resolve;
   });
   done = this.#ended.then((error) => (error ? Promise.reject(error) : undefined));
+  #queuedStarts = 0;
+  #stopping = false;
   #engine;
   #thread;
+  #policy;
+  #slots;
   #handler;
   #onError;
   #id;
@@ -57,17 +82,24 @@ class Worker {
         throw invalid(name, "a function", value);
       }
     }
+    if (isGeneratorFunction(handler)) {
+      throw invalid("handler", `an ordinary or async function (${GENERATOR})`, handler);
+    }
+    this.#policy = resolvePolicy(queue, options);
+    const memory = Slots.allocate(this.#policy.concurrency);
+    this.#slots = new Slots(memory);
     this.#engine = engine;
     this.#thread = thread;
     this.#handler = handler;
     this.#onError = onError;
-    this.#id = thread.add(resolvePolicy(queue, options), {
+    this.#id = thread.add(this.#policy, memory, {
       receive: this.#receive.bind(this),
       stop: () => this.stop(),
     });
   }
 
   async stop() {
+    this.#stopping = true;
     this.#thread.send({ worker: this.#id, type: "stop" });
     await this.#ended;
   }
@@ -75,28 +107,52 @@ class Worker {
   /** @param {import("./channel.js").Report} report */
   #receive(report) {
     if (report.type === "run") {
-      for (const message of msgpack.unpack(asBuffer(report.packedMessages))) {
-        this.#run(decode(messageRecord, message));
+      const messages = msgpack.unpack(asBuffer(report.packedMessages));
+      for (const [index, ticket] of report.tickets.entries()) {
+        // Each has an immediate of its own, so that a handler that blocks has ended before the next one begins.
+        this.#queuedStarts++;
+        setImmediate(this.#run, decode(messageRecord, messages[index]), ticket);
       }
     } else if (report.type === "cancel") {
       this.#cancel(report.receipt, report.reason);
     } else if (report.type === "warning") {
       this.#report(rejection(report.error.code, report.error.details));
     } else {
-      for (const receipt of this.#running.keys()) {
-        this.#cancel(receipt, "stopping");
-      }
-      this.#end(report.error && rejection(report.error.code, report.error.details));
+      this.#finish(report.error);
     }
   }
 
-  /** @param {Fields} fields */
-  async #run(fields) {
+  /** @param {import("./channel.js").PlainError | "abandoned"} [cause] */
+  #finish(cause) {
+    const { queue, concurrency } = this.#policy;
+    const error =
+      cause === "abandoned" ? new HandlersAbandoned(queue, concurrency) : cause && rejection(cause.code, cause.details);
+    this.#stopping = true;
+    for (const receipt of this.#running.keys()) {
+      this.#cancel(receipt, "stopping");
+    }
+    if (error) {
+      this.#report(error);
+    }
+    this.#end(error);
+  }
+
+  /** @type {(fields: Fields, ticket: number) => Promise<void>} */
+  #run = async (fields, ticket) => {
+    this.#queuedStarts--;
+    if (this.#stopping || !this.#slots.change(ticket, Progress.OFFERED, Progress.RUNNING)) {
+      return; // The lease thread takes it back.
+    }
     const delivery = new Delivery();
     const message = new Message(this.#engine, fields, delivery);
     const { receipt } = message;
     const { hooks } = this.#engine;
-    const handle = async () => this.#handler.call(undefined, message);
+    const handle = async () => {
+      const result = await this.#handler.call(undefined, message);
+      checkResult(result);
+      return result;
+    };
+    const begunAt = this.#queuedStarts > 0 ? performance.now() : 0;
     this.#running.set(receipt, { message, delivery });
     /** @type {import("./core/consumer.js").Verdict} */
     let verdict = { kind: SettleKind.ACK };
@@ -104,15 +160,22 @@ class Worker {
       await (hooks ? hooks.handling(message, handle) : handle());
     } catch (error) {
       verdict = verdictOf(error);
-      if (!isDeliberate(error) && !delivery.aborted) {
+      if (!findVerdict(error) && !delivery.aborted) {
         this.#report(error, message);
       }
     }
-    await delivery.settling;
+    if (delivery.settling) {
+      await delivery.settling;
+    }
     this.#running.delete(receipt);
+    const succeeded =
+      verdict.kind === SettleKind.ACK &&
+      !delivery.result &&
+      this.#slots.change(ticket, Progress.RUNNING, Progress.SUCCEEDED);
+    const mayWait = succeeded && this.#queuedStarts > 0 && performance.now() - begunAt < QUICK;
     const ending = delivery.result ? { result: delivery.result } : verdict;
-    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending });
-  }
+    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, mayWait);
+  };
 
   /**
    * @param {string} receipt
@@ -120,12 +183,18 @@ class Worker {
    */
   async #cancel(receipt, reason) {
     const job = this.#running.get(receipt);
+    if (reason === "gaveUp") {
+      const error = abortError(`${this.#policy.overdueReason} and was cancelled; raise giveUpAfter if it needs longer`);
+      this.#thread.send({ worker: this.#id, type: "responded" });
+      job?.delivery.controller.abort(error);
+      return this.#report(error, job?.message); // A handler that blocked the event loop has returned by now.
+    }
     if (reason === "lost") {
       await job?.delivery.settling; // a handler that settles its message ends the lease itself
     }
     if (job && !job.delivery.aborted && !(reason === "lost" && job.delivery.result)) {
-      const error = new Error(`the handler was cancelled: ${CANCELLATIONS[reason]}`);
-      error.name = "AbortError";
+      const why = reason === "lost" ? "its lease was lost" : "the worker is stopping";
+      const error = abortError(`the handler was cancelled: ${why}`);
       job.delivery.controller.abort(error);
       this.#report(error, job.message);
     }

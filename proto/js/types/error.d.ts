@@ -17,3 +17,8 @@ export class HoldfastError extends Error {
   /** All fields of the rejection, such as `low`, `high`, `gone` and `item`. */
   readonly details: Partial<ErrorDetails>;
 }
+
+/** A worker has stopped, because `concurrency` handlers ignored their time limit. Restart the process. */
+export class HandlersAbandoned extends Error {
+  constructor(queue: string, count: number);
+}

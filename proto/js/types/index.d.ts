@@ -5,7 +5,7 @@ import type { Attributes, Duration } from "./values.js";
 
 export * from "../generated/enums.js";
 export * from "../generated/errors.js";
-export { HoldfastError } from "./error.js";
+export { HandlersAbandoned, HoldfastError } from "./error.js";
 export type { Attributes, Duration, records };
 
 export interface ClientOptions {
@@ -123,6 +123,10 @@ export interface Queue<T = unknown> {
   readonly name: string;
   /** Resolves to false if the queue existed, and rejects with `QueueExists` if its attributes differ. */
   create(attributes?: records.QueueAttributes): Promise<boolean>;
+  /** Creates the queue if it is missing, and resolves to whether it did. An existing queue is left as it is. */
+  ensure(attributes?: records.QueueAttributes): Promise<boolean>;
+  /** Changes these attributes of the queue, and keeps the others. */
+  set(attributes: records.QueueAttributes): Promise<void>;
   /** The queue's counters, such as `ready`, `leased` and `scheduled`. */
   stats(): Promise<records.QueueInfo>;
   /** Resolves when a majority of the nodes has stored the message. It is stored once, despite retries. */
@@ -175,8 +179,11 @@ export interface Topic<T = unknown> {
   commit(id: string): Promise<void>;
   /** Discards a prepared message. Throws `AlreadyDecided` if it was committed. */
   rollback(id: string): Promise<void>;
-  /** Gets prepared messages that are still undecided. One that you leave undecided is offered again later. */
-  check(options?: { max?: number; wait?: Duration } & Abortable): Promise<records.Message[]>;
+  /**
+   * Gets prepared messages that are still undecided; with `filter`, only those with one of its tags, as in "a || b".
+   * One that you leave undecided is offered again later.
+   */
+  check(options?: { max?: number; wait?: Duration; filter?: string } & Abortable): Promise<records.Message[]>;
 }
 
 /** The settings of `holdfast push set`. */
@@ -232,30 +239,41 @@ export type Handler<T = unknown> = (message: Message<T>) => unknown;
 export interface WorkOptions {
   /** How many handlers run at a time. Default: 1. */
   concurrency?: number;
-  /** How many further messages are fetched in advance. Default: 0. */
+  /** How many further messages are fetched in advance, unless the queue has a rate limit. Default: 0. */
   ahead?: number;
   /** Only messages with one of these tags, as in "a || b". */
   filter?: string;
   /** For how long a stop lets running handlers continue before it cancels them. Default: 20 s. */
   grace?: Duration;
-  /** A handler that runs for this long is cancelled, and its delivery fails. Default: 12 hours. */
+  /** A handler that runs for this long is cancelled, and its message fails at once. Default: 12 hours. */
   giveUpAfter?: Duration;
+  /** Whether a message whose last lease expired runs alone. Default: true. */
+  isolateSuspects?: boolean;
   /** The length of each lease. Default: the queue's `lease`. */
   lease?: Duration;
   /** A lease is renewed when this plus `minLife` remains. Default: a third of the lease. Needs `lease`. */
   interval?: Duration;
   /** A message with less time left is released, not started. Default: a sixth of the lease. Needs `lease`. */
   minLife?: Duration;
-  /** Gets the errors of handlers, and any trouble that the worker survives. Default: `console.error`. */
+  /** Gets the errors of handlers, any trouble of the worker, and the error that ends it. Default: `console.error`. */
   onError?: (error: unknown, message?: Message) => void;
 }
 
 export interface Worker {
-  /** Resolves when the worker has stopped. Rejects if the queue is missing or the login is refused at the start. */
+  /**
+   * Resolves when the worker has stopped. Rejects if the queue is missing or the login is refused at the start, and
+   * with `HandlersAbandoned`.
+   */
   readonly done: Promise<void>;
   /** Takes no new messages, lets running handlers finish within `grace`, and resolves when the worker has stopped. */
   stop(): Promise<void>;
 }
+
+/**
+ * Waits for workers until SIGTERM, SIGINT or the abort of `signal`, and then stops them gracefully. If one of them ends
+ * with an error, it stops the others and rejects with that error.
+ */
+export function serve(workers: readonly Worker[], options?: { signal?: AbortSignal }): Promise<void>;
 
 /** Throw it in a handler to count a failure, and get the message again after this time. */
 export class Retry extends Error {

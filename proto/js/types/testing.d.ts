@@ -1,7 +1,17 @@
 import type { Client, Duration, Handler, WorkOptions } from "./index.js";
 
-/** Starts a single node with an empty data directory. It runs HOLDFASTD, or else the `holdfastd` on the PATH. */
+/**
+ * Starts a single node with an empty data directory. It runs HOLDFASTD, or else the `holdfastd` on the PATH. Every
+ * client without a `cluster` option uses this node from then on, also if it was created earlier.
+ */
 export function startServer(): Promise<TestServer>;
+
+export interface DrainOptions extends WorkOptions {
+  /** Default: 30 s. */
+  timeout?: Duration;
+  /** Stop at the first error other than `Retry`, `Later` and `Reject`, and reject with it. Default: false. */
+  strict?: boolean;
+}
 
 export interface TestServer {
   /** The node's HOST:PORT. */
@@ -10,8 +20,8 @@ export interface TestServer {
   readonly client: Client;
   /** Makes the queue's scheduled messages ready, including those that wait for a retry. Resolves to their number. */
   fireAll(queue: string): Promise<number>;
-  /** Runs a worker until no message is ready or leased, for at most `timeout` (30 s). One that fails is scheduled. */
-  drain<T = unknown>(queue: string, handler: Handler<T>, options?: WorkOptions & { timeout?: Duration }): Promise<void>;
+  /** Runs a worker until no message is ready or leased. One that fails is scheduled. */
+  drain<T = unknown>(queue: string, handler: Handler<T>, options?: DrainOptions): Promise<void>;
   /** Closes the client, kills the node and deletes its data. */
   close(): Promise<void>;
 }

@@ -8,17 +8,7 @@ import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "
 import { Client, Closed, InvalidArgument, Later, MessageState, QueueExists } from "holdfast-client";
 import { tracing } from "holdfast-client/otel";
 import { startServer } from "holdfast-client/testing";
-
-/** A test with a new node and an empty queue "q". */
-function scenario(name, attributes, body) {
-  test(name, { timeout: 120_000 }, async (t) => {
-    const server = await startServer();
-    t.after(() => server.close());
-    const queue = server.client.queue("q");
-    await queue.create(attributes);
-    await body(queue, server);
-  });
-}
+import { scenario, until } from "./scenario.js";
 
 const naming = (word) => (error) => error instanceof InvalidArgument && error.message.includes(word);
 
@@ -30,6 +20,8 @@ test("mistakes in the client's options are named", () => {
   const queue = new Client({ tls: { checkServerIdentity() {} } }).queue("q");
   assert.throws(() => queue.work(() => {}), naming("tls"));
   assert.throws(() => queue.work(() => {}, { concurrency: "8" }), naming("concurrency"));
+  assert.throws(() => queue.work(() => {}, { giveUpAfter: 0 }), naming("giveUpAfter"));
+  assert.throws(() => queue.work(() => {}, { minLife: 5 }), naming("minLife"));
   assert.throws(() => queue.work(() => {}, { concurency: 8 }), naming("concurency"));
 });
 
@@ -44,6 +36,9 @@ scenario("a mistake in one send is named, and spares the others", {}, async (que
     dedup_id: queue.send("x", { dedup_id: "d" }),
     "attributes.when": queue.send("x", { attributes: { when: new Date() } }),
     attributes: queue.sendJson(1, { attributes: new Map([["a", 1]]) }),
+    "dedupId has 999 bytes": queue.send("x", { dedupId: "d".repeat(999) }),
+    "0 to 60000 ms": queue.receive({ wait: "1d" }),
+    maxFailures: queue.set({ maxFailures: -1 }),
     priority: queue.send("x", { priority: 17 }),
     "either key or id": queue.cancel("order-17"),
   };
@@ -191,4 +186,35 @@ scenario("a queue has a push target", {}, async (queue, { client }) => {
   assert.equal((await client.ops.pushList()).targets[0].attributes.timeout, 5000);
   await queue.removePush();
   assert.deepEqual((await client.ops.pushList()).targets, []);
+});
+
+test("a client without an address uses the test node, whenever it was created", async (t) => {
+  const real = await startServer();
+  t.after(() => real.close());
+  await real.client.queue("q").create();
+  const early = new Client().queue("q");
+  await early.send("before the test");
+  const seen = [];
+  const worker = early.work((message) => seen.push(message.text()), { onError() {} });
+  t.after(() => worker.stop());
+  await until(() => seen.length === 1);
+
+  const server = await startServer();
+  t.after(() => server.close());
+  assert.equal(await early.ensure(), true);
+  await early.send("early");
+  await new Client({ tls: true, token: "for the real cluster" }).queue("q").send("late");
+  await until(() => seen.length === 3);
+  assert.equal(process.env.HOLDFAST_CLUSTER, server.address);
+  const explicit = new Client({ cluster: real.address }).queue("q");
+  assert.deepEqual([(await explicit.stats()).sent, (await server.client.queue("q").stats()).sent], [1, 2]);
+});
+
+scenario("a strict drain reports an unexpected error, and no verdict", { retryInitial: 0 }, async (queue, server) => {
+  await queue.send("x");
+  const fail = () => assert.fail("a bug");
+  await assert.rejects(server.drain("q", fail, { strict: true }), /a bug/);
+  await server.fireAll("q");
+  await server.drain("q", () => Promise.reject(new Later("1h")), { strict: true });
+  assert.equal((await queue.stats()).scheduled, 1);
 });

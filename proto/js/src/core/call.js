@@ -3,6 +3,7 @@
 "use strict";
 
 const errors = require("../../generated/errors.js");
+const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 
 /** @import { Fields, Table } from "../codec.js" */
@@ -34,6 +35,27 @@ function ignore() {}
 const BY_CODE = new Map(Object.values(errors).map((type) => [type.code, type]));
 
 /**
+ * @param {Table} table
+ * @returns {string[]}
+ */
+const durationsOf = (table) =>
+  Object.entries(table).flatMap(([name, { type, record }]) =>
+    record ? durationsOf(record) : type === "duration" ? [name] : [],
+  );
+const DURATIONS = new Set(Object.values(Op).flatMap((op) => durationsOf(op.request)));
+
+/**
+ * The node names an invalid field as the protocol does. This names the option that the caller typed, and its unit.
+ * @param {string} message
+ * @param {string} element
+ */
+function inCallersTerms(message, element) {
+  const path = element.replace(/^entries\[\d+\]\./, "").replace(/_([a-z])/g, (_, letter) => letter.toUpperCase());
+  const isDuration = DURATIONS.has(path.slice(path.lastIndexOf(".") + 1));
+  return message.replace(element, () => path).replace(/must be \d+ to \d+(?=:)/, isDuration ? "$& ms" : "$&");
+}
+
+/**
  * The error for a reply, or an entry of a reply, whose status is not 0.
  * @param {number} code
  * @param {Fields} details
@@ -41,7 +63,9 @@ const BY_CODE = new Map(Object.values(errors).map((type) => [type.code, type]));
  */
 function rejection(code, details) {
   const type = BY_CODE.get(code) ?? HoldfastError;
-  return new type(details.message || `status ${code}`, { code, details });
+  const message = details.message || `status ${code}`;
+  const namesField = type === errors.InvalidArgument && details.element;
+  return new type(namesField ? inCallersTerms(message, details.element) : message, { code, details });
 }
 
 /**

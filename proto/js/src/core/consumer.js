@@ -1,6 +1,7 @@
 // The lease thread's half of a worker: it starts handlers, renews their leases, settles their outcomes, and stops.
 //
-// A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node.
+// A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node. A job
+// that waits behind another of its run takes no place, so that other groups can fill the free slots.
 
 "use strict";
 
@@ -8,7 +9,10 @@ const { MessageState, SettleKind } = require("../../generated/enums.js");
 const { Limit, messageRecord } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
+const { Progress } = require("../slots.js");
 const { after } = require("./call.js");
+const { Isolation } = require("./isolation.js");
+const { Overdue } = require("./overdue.js");
 const { Settler } = require("./settler.js");
 const { Subscription } = require("./subscription.js");
 
@@ -20,28 +24,34 @@ const { Subscription } = require("./subscription.js");
  * @typedef {Verdict | { result: Fields }} Ending `result` is that of a handler that settled its message itself.
  *
  * @typedef {object} Job Its times are those of `performance.now()`.
- * @property {Map<number, unknown>} [undecoded] Until the handler starts.
+ * @property {Map<number, unknown>} [undecoded] Until the handler has begun.
  * @property {Fields} message The fields of `LEASE_FIELDS`.
  * @property {"waiting" | "running" | "settling" | "ended"} state
  * @property {number} lease
  * @property {number} expiresAt
- * @property {number} giveUpAt
+ * @property {number} giveUpAt Infinity until the handler is seen to have begun.
+ * @property {number} ticket For its slot, while it is running.
+ * @property {boolean} following It waits behind another message of its run.
  * @property {boolean} renewing
  * @property {boolean} renewable
  * @property {Job} [follower] The next message of its run.
  * @property {Cancellation} [cancellation]
  *
  * @typedef {object} Executor Runs the handlers on another thread, and reports each to `returned`.
- * @property {(message: Map<number, unknown>) => void} run
+ * @property {import("../slots.js").Slots} slots
+ * @property {(message: Map<number, unknown>, ticket: number) => void} run
  * @property {(receipt: string, reason: Cancellation) => void} cancel
  * @property {(what: string, error: HoldfastError) => void} warn
- * @property {(error?: HoldfastError) => void} ended The worker has stopped, or could not start.
+ * @property {() => void} blocked A handler past its time limit blocks the event loop.
+ * @property {(error?: HoldfastError | "abandoned") => void} ended The worker has stopped, or could not start.
  */
 
 const LEASE_FIELDS = Object.fromEntries(
-  ["id", "receipt", "nextVisibleAt", "leasedSince", "follows"].map((name) => [name, messageRecord[name]]),
+  ["id", "receipt", "nextVisibleAt", "leasedSince", "follows", "suspect"].map((name) => [name, messageRecord[name]]),
 );
 const LEASE_TICK = 100;
+const MIN_TICK = 5;
+const HELD_PER_PLACE = 17; // Bounds the runs from nodes that do not know `maxRun`.
 const AFTER_CANCEL = 5000; // for how long a stop waits for cancelled handlers
 
 /** @param {HoldfastError} error */
@@ -54,59 +64,71 @@ class Consumer {
   #startable = [];
   /** @type {NodeJS.Timeout | undefined} */
   #stopTimer;
-  /** @type {HoldfastError | undefined} */
+  /** @type {HoldfastError | "abandoned" | undefined} */
   #error;
-  #leaseTimer = setInterval(() => this.#watchLeases(), LEASE_TICK);
-  #running = 0;
+  #overdue = new Overdue();
+  #following = 0;
+  #blocked = false;
   #stopping = false;
-  #unsubscribed = false;
   #ended = false;
   #policy;
   #executor;
+  #freeTickets;
+  #leaseTimer;
   #subscription;
   #settler;
+  #isolation;
 
   /**
    * @param {import("./dispatcher.js").Dispatcher} dispatcher
    * @param {import("../policy.js").Policy} policy
    * @param {Executor} executor
+   * @param {Set<import("./isolation.js").Host>} turns
    */
-  constructor(dispatcher, policy, executor) {
-    const { queue, filter, lease } = policy;
+  constructor(dispatcher, policy, executor, turns) {
+    const { queue, filter, lease, isolate, maxRun } = policy;
+    const tick = Math.max(Math.min(policy.giveUpAfter / 20, LEASE_TICK), MIN_TICK);
     this.#policy = policy;
     this.#executor = executor;
+    this.#freeTickets = executor.slots.firstTickets();
+    this.#leaseTimer = setInterval(() => this.#watch(), tick);
     this.#settler = new Settler(dispatcher, queue, () => this.#advance());
     /** @type {import("./subscription.js").Receiver} */
     const receiver = {
-      room: () => policy.capacity - this.#jobs.size,
+      room: () => this.#room(),
       deliver: (reply) => this.#deliver(reply),
+      drained: () => this.#advance(),
       warn: executor.warn,
-      refused: (error) => {
-        this.#error = error;
-        this.stop();
-      },
+      refused: (error) => this.stop(error),
     };
-    this.#subscription = new Subscription(dispatcher, { queue, filter, lease }, receiver);
+    this.#subscription = new Subscription(dispatcher, { queue, filter, lease, isolate, maxRun }, receiver);
+    /** @type {import("./isolation.js").Host} */
+    const host = {
+      isDrained: (suspect, patient) => this.#isDrained(suspect, patient),
+      mark: (suspect, isolation, done) => this.#renew(suspect, isolation, done),
+      start: (suspect) => (this.#stopping || this.#blocked ? undefined : this.#start(suspect)),
+      enqueue: (suspect) => this.#startable.push(suspect),
+      wake: () => setImmediate(() => this.#advance()),
+    };
+    this.#isolation = new Isolation(host, turns);
   }
 
   start() {
     this.#subscription.refill();
   }
 
-  /** Takes no more messages, and cancels the handlers after the grace period. */
-  stop() {
+  /**
+   * Takes no more messages, and cancels the handlers after the grace period.
+   * @param {HoldfastError | "abandoned"} [error] What the worker ends with.
+   */
+  stop(error) {
     if (this.#stopping) {
       return;
     }
     this.#stopping = true;
+    this.#error = error;
     this.#stopTimer = after(this.#policy.grace, () => this.#cancelAll());
-    this.#subscription.stop(() => {
-      this.#unsubscribed = true;
-      for (const job of this.#inState("waiting")) {
-        this.#release(job);
-      }
-      this.#advance();
-    });
+    this.#advance();
   }
 
   /**
@@ -116,20 +138,35 @@ class Consumer {
   returned(receipt, ending) {
     const job = this.#jobs.get(receipt);
     if (job?.state !== "running") {
-      return; // a stop has left it to its lease
+      return this.#overdue.returned(receipt);
     }
-    this.#running--;
+    this.#freeSlot(job);
     if ("result" in ending) {
       this.#settled(job, { fields: ending.result, clockOffset: 0 });
       return this.#advance();
     }
     // A cancelled handler may have returned before its work was done, so its verdict does not count.
-    if (job.cancellation === "gaveUp") {
-      this.#settle(job, { kind: SettleKind.FAIL, reason: "the handler ran for longer than giveUpAfter" });
-    } else {
-      this.#settle(job, job.cancellation ? { kind: SettleKind.RELEASE } : ending);
-    }
+    this.#settle(job, job.cancellation ? { kind: SettleKind.RELEASE } : ending);
     this.#startHandlers();
+  }
+
+  /** The program's thread has received the cancellation of a handler past its time limit. */
+  responded() {
+    this.#overdue.responded();
+  }
+
+  get #holdsBack() {
+    return this.#stopping || this.#blocked || this.#isolation.suspect !== undefined;
+  }
+
+  #room() {
+    if (this.#holdsBack) {
+      return 0;
+    }
+    const capacity = this.#policy.concurrency + (this.#subscription.mayPrefetch ? this.#policy.ahead : 0);
+    const held = this.#jobs.size;
+    const room = Math.min(capacity - (held - this.#following), HELD_PER_PLACE * capacity - held);
+    return this.#isolation.probing ? Math.min(room, 1) : room;
   }
 
   /** @param {Reply} reply */
@@ -149,25 +186,49 @@ class Consumer {
           lease,
           expiresAt,
           giveUpAt: Infinity,
+          ticket: 0,
+          following: false,
           renewing: false,
           renewable: true,
         };
         this.#jobs.set(message.receipt, job);
         if (previous && message.follows) {
           previous.follower = job;
+          job.following = true;
+          this.#following++;
         } else {
-          this.#startable.push(job);
+          this.#admit(job);
         }
       }
       previous = job;
     }
-    this.#startHandlers();
+    this.#advance();
+  }
+
+  /** @param {Job} job Nothing of its run comes before it. */
+  #admit(job) {
+    this.#stopFollowing(job);
+    if (!this.#isolation.claims(job)) {
+      this.#startable.push(job);
+    }
+  }
+
+  /** @param {Job} job */
+  #stopFollowing(job) {
+    if (job.following) {
+      job.following = false;
+      this.#following--;
+    }
   }
 
   #advance() {
+    if (this.#holdsBack) {
+      this.#holdBack();
+      this.#isolation.advance();
+    }
     this.#startHandlers();
     this.#subscription.refill();
-    if (this.#unsubscribed && this.#jobs.size === 0 && !this.#ended) {
+    if (this.#stopping && this.#subscription.drained && this.#jobs.size === 0 && !this.#ended) {
       this.#ended = true;
       clearInterval(this.#leaseTimer);
       clearTimeout(this.#stopTimer);
@@ -175,24 +236,66 @@ class Consumer {
     }
   }
 
-  #startHandlers() {
-    const { concurrency, minLifeShare, giveUpAfter } = this.#policy;
-    while (this.#startable.length > 0 && this.#running < concurrency && !this.#stopping) {
-      const job = this.#startable.shift();
-      if (job?.state !== "waiting" || !job.undecoded) {
-        continue;
-      }
-      const now = performance.now();
-      if (job.expiresAt - now < job.lease * minLifeShare) {
+  /** Ends the stream. Then it releases the unstarted messages, which would otherwise come straight back. */
+  #holdBack() {
+    const kept = this.#stopping || this.#blocked ? undefined : this.#isolation.suspect;
+    if (!kept || !this.#subscription.drained) {
+      this.#subscription.end();
+    }
+    for (const job of this.#jobs.values()) {
+      if (job !== kept && this.#takeBack(job) && this.#subscription.drained) {
         this.#release(job);
-      } else {
-        job.state = "running";
-        job.giveUpAt = now + giveUpAfter;
-        this.#running++;
-        this.#executor.run(job.undecoded);
-        job.undecoded = undefined;
       }
     }
+  }
+
+  /**
+   * Withdraws a job from the program's thread, unless its handler has begun. Returns whether the job is waiting now.
+   * @param {Job} job
+   */
+  #takeBack(job) {
+    if (job.state === "running" && this.#executor.slots.change(job.ticket, Progress.OFFERED, Progress.NONE)) {
+      this.#freeSlot(job);
+      job.state = "waiting";
+      this.#startable.push(job);
+    }
+    return job.state === "waiting";
+  }
+
+  /**
+   * @param {Job} suspect
+   * @param {boolean} patient
+   */
+  #isDrained(suspect, patient) {
+    const mayRemain = (/** @type {Job} */ job) =>
+      job === suspect || (job.state === "running" && !patient && !job.message.suspect);
+    return this.#subscription.drained && this.#freeTickets.length > 0 && [...this.#jobs.values()].every(mayRemain);
+  }
+
+  #startHandlers() {
+    while (this.#startable.length > 0 && this.#freeTickets.length > 0 && !this.#holdsBack) {
+      const job = /** @type {Job} */ (this.#startable.shift());
+      if (job.state === "waiting" && job.expiresAt - performance.now() < job.lease * this.#policy.minLifeShare) {
+        this.#release(job);
+      } else {
+        this.#start(job);
+      }
+    }
+  }
+
+  /** @param {Job} job */
+  #start(job) {
+    if (job.state === "waiting" && job.undecoded) {
+      job.state = "running";
+      job.ticket = /** @type {number} */ (this.#freeTickets.pop());
+      this.#executor.slots.offer(job.ticket);
+      this.#executor.run(job.undecoded, job.ticket);
+    }
+  }
+
+  /** @param {Job} job */
+  #freeSlot(job) {
+    this.#freeTickets.push(this.#executor.slots.nextTicket(job.ticket));
   }
 
   /**
@@ -207,7 +310,7 @@ class Consumer {
    * @param {Job} job
    * @param {Verdict} verdict
    */
-  #settle(job, verdict, untouched = false) {
+  #settle(job, verdict, untouched = false, unstarted = untouched) {
     const { kind, delay, reason } = verdict;
     const { receipt, id } = job.message;
     /** @param {Outcome} outcome */
@@ -215,15 +318,20 @@ class Consumer {
       if (outcome instanceof HoldfastError) {
         const temporary = ["retriable", "unknown"].includes(outcome.category);
         if (temporary && !this.#stopping && performance.now() < job.expiresAt) {
-          return this.#settle(job, verdict, untouched);
+          return this.#settle(job, verdict, untouched, unstarted);
         }
-        if (!(isGone(outcome) && (untouched || job.cancellation))) {
+        // The cluster does not take back a delivery that it has repeated after a lost connection.
+        if (untouched && outcome.status === "StaleReceipt" && outcome.details.messageState === MessageState.LEASED) {
+          return this.#settle(job, verdict, false, true);
+        }
+        if (!(isGone(outcome) && (unstarted || job.cancellation))) {
           this.#executor.warn(`the outcome of message ${id} of ${this.#policy.queue} was not confirmed`, outcome);
         }
       }
       this.#settled(job, outcome);
     };
     job.state = "settling";
+    this.#stopFollowing(job);
     this.#settler.add({ kind, untouched, entry: { receipt, delay, reason }, done });
   }
 
@@ -238,7 +346,7 @@ class Consumer {
     }
     const { state, late } = outcome instanceof HoldfastError ? { state: undefined, late: false } : outcome.fields;
     if (state === MessageState.DELETED && !late) {
-      this.#startable.push(job.follower);
+      this.#admit(job.follower);
     } else if (state === MessageState.READY || state === MessageState.SCHEDULED) {
       this.#forgetRun(job.follower);
     } else {
@@ -260,27 +368,86 @@ class Consumer {
   #drop(job) {
     job.state = "ended";
     this.#jobs.delete(job.message.receipt);
+    this.#stopFollowing(job);
+    this.#isolation.ended(job);
   }
 
-  /** Leases are renewed by receipt: a heartbeat would also keep alive deliveries that never arrived. */
-  #watchLeases() {
+  #watch() {
     const now = performance.now();
-    const dueShare = this.#policy.intervalShare + this.#policy.minLifeShare;
     for (const job of this.#jobs.values()) {
-      if (job.state === "settling") {
-        continue;
+      if (job.state === "running") {
+        this.#watchHandler(job, now);
       }
-      if (now >= job.giveUpAt) {
-        this.#cancel(job, "gaveUp");
-      } else if (now >= job.expiresAt + (job.renewable ? Limit.GRACE_MS : 0)) {
-        this.#lose(job); // a new leader prolongs leases, so an overdue one may be valid until now
-      } else if (job.renewable && !job.renewing && job.expiresAt - now <= job.lease * dueShare) {
-        job.renewing = true;
-        const entry = { receipt: job.message.receipt, delay: job.lease };
-        this.#settler.add({ kind: SettleKind.EXTEND, untouched: false, entry, done: this.#renewed.bind(this, job) });
+      if (job.state === "running" || job.state === "waiting") {
+        this.#watchLease(job, now);
       }
     }
+    const blocked = this.#overdue.blocksEventLoop(now);
+    if (blocked && !this.#blocked) {
+      this.#executor.blocked();
+    }
+    this.#blocked = blocked;
+    if (this.#overdue.abandoned(now) >= this.#policy.concurrency) {
+      this.stop("abandoned");
+    }
     this.#advance();
+  }
+
+  /**
+   * @param {Job} job
+   * @param {number} now
+   */
+  #watchHandler(job, now) {
+    const { receipt } = job.message;
+    const progress = this.#executor.slots.progress(job.ticket);
+    if (progress === Progress.SUCCEEDED) {
+      this.returned(receipt, { kind: SettleKind.ACK }); // A later handler may hold up the notice.
+    } else if (progress === Progress.RUNNING && job.giveUpAt === Infinity) {
+      job.giveUpAt = now + this.#policy.giveUpAfter;
+      job.undecoded = undefined;
+    } else if (now >= job.giveUpAt && job.cancellation !== "stopping") {
+      const lost = job.cancellation === "lost";
+      job.cancellation = "gaveUp";
+      this.#freeSlot(job);
+      this.#overdue.add(receipt, now);
+      this.#executor.cancel(receipt, "gaveUp");
+      if (lost) {
+        this.#drop(job);
+        this.#forgetRun(job.follower);
+      } else {
+        this.#settle(job, { kind: SettleKind.FAIL, reason: this.#policy.overdueReason });
+      }
+    }
+  }
+
+  /**
+   * Leases are renewed by receipt: a heartbeat would also keep alive deliveries that never arrived.
+   * @param {Job} job
+   * @param {number} now
+   */
+  #watchLease(job, now) {
+    const dueShare = this.#policy.intervalShare + this.#policy.minLifeShare;
+    if (now >= job.expiresAt + (job.renewable ? Limit.GRACE_MS : 0)) {
+      this.#lose(job); // a new leader prolongs leases, so an overdue one may be valid until now
+    } else if (job.renewable && !job.renewing && job.expiresAt - now <= job.lease * dueShare) {
+      this.#renew(job);
+    }
+  }
+
+  /**
+   * @param {Job} job
+   * @param {number} [isolation]
+   * @param {() => void} [afterwards]
+   */
+  #renew(job, isolation, afterwards) {
+    /** @param {Outcome} outcome */
+    const done = (outcome) => {
+      this.#renewed(job, outcome);
+      afterwards?.();
+    };
+    const entry = { receipt: job.message.receipt, delay: job.lease };
+    job.renewing = true;
+    this.#settler.add({ kind: SettleKind.EXTEND, untouched: false, isolation, entry, done });
   }
 
   /**
@@ -304,22 +471,12 @@ class Consumer {
 
   /** @param {Job} job */
   #lose(job) {
-    if (job.state === "running") {
-      job.renewable = false;
-      this.#cancel(job, "lost");
-    } else {
+    if (this.#takeBack(job)) {
       this.#forgetRun(job);
-    }
-  }
-
-  /**
-   * @param {Job} job
-   * @param {Cancellation} reason
-   */
-  #cancel(job, reason) {
-    if (!job.cancellation) {
-      job.cancellation = reason;
-      this.#executor.cancel(job.message.receipt, reason);
+    } else if (job.state === "running" && !job.cancellation) {
+      job.renewable = false;
+      job.cancellation = "lost";
+      this.#executor.cancel(job.message.receipt, "lost");
     }
   }
 

@@ -91,6 +91,16 @@ class Dispatcher {
     }
   }
 
+  /**
+   * Goes on with another cluster, as after a failover.
+   * @param {import("../settings.js").Settings} settings
+   */
+  redirect(settings) {
+    this.finder.close();
+    this.finder = new Finder(settings, () => this.#leaderChanged());
+    this.#leaderChanged();
+  }
+
   close() {
     this.#closed = true;
     for (const call of this.#calls) {

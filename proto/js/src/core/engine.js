@@ -3,9 +3,10 @@
 "use strict";
 
 const { SettleKind } = require("../../generated/enums.js");
-const { Closed } = require("../../generated/errors.js");
+const { Closed, Unsupported } = require("../../generated/errors.js");
 const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
+const { redirected } = require("../redirect.js");
 const { milliseconds } = require("../values.js");
 const { Call, ignore } = require("./call.js");
 const { Dispatcher } = require("./dispatcher.js");
@@ -15,9 +16,11 @@ const { isHarmless, LONG_POLLS, NUMBERED, unknownOutcome } = require("./repeat.j
 /** @import { Done, Reply, Request } from "./call.js" */
 
 class Engine {
+  #settings;
   #dispatcher;
   #producer;
   #openSends = 0;
+  #knownLevel = 0;
   #onSendsEnded = ignore;
   #closed = false;
 
@@ -27,6 +30,7 @@ class Engine {
    */
   constructor(settings, hooks) {
     this.hooks = hooks;
+    this.#settings = settings;
     this.#dispatcher = new Dispatcher(settings);
     this.#producer = new Producer(this.#dispatcher);
   }
@@ -52,6 +56,26 @@ class Engine {
       const abandon = numbered ? this.#startSend(request, done) : this.#startCall(request, done);
       signal?.addEventListener("abort", onAbort, { once: true });
     });
+  }
+
+  /**
+   * Call this before sending a field that must not be ignored. An older node skips the fields that it does not know.
+   * @param {number} level
+   * @param {string} feature
+   * @param {AbortSignal} [signal]
+   */
+  async requireLevel(level, feature, signal) {
+    if (this.#knownLevel < level) {
+      this.#knownLevel = (await this.call({ op: Op.NODE_STATUS, fields: {} }, signal)).fields.level;
+    }
+    if (this.#knownLevel < level) {
+      throw new Unsupported(`${feature} needs cluster level ${level}: upgrade all nodes`);
+    }
+  }
+
+  /** @param {string} address */
+  redirect(address) {
+    this.#dispatcher.redirect(redirected(this.#settings, address));
   }
 
   /** Waits for the open sends. Other calls fail. */

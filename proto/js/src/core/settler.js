@@ -7,7 +7,8 @@ const { HoldfastError } = require("../error.js");
 const { Call, rejection } = require("./call.js");
 
 /** @import { Done, Outcome } from "./call.js" */
-/** @typedef {{ kind: number, untouched: boolean, entry: import("../codec.js").Fields, done: Done }} Settle */
+/** @import { Fields } from "../codec.js" */
+/** @typedef {{ kind: number, untouched: boolean, isolation?: number, entry: Fields, done: Done }} Settle */
 
 class Settler {
   /** @type {Map<string, Settle[]>} */
@@ -32,7 +33,7 @@ class Settler {
     if (this.#waiting.size === 0) {
       setImmediate(() => this.#flush());
     }
-    const key = `${settle.kind} ${settle.untouched}`;
+    const key = `${settle.kind} ${settle.untouched} ${settle.isolation}`;
     const group = this.#waiting.get(key) ?? [];
     group.push(settle);
     this.#waiting.set(key, group);
@@ -44,9 +45,10 @@ class Settler {
     for (const group of groups) {
       while (group.length > 0) {
         const batch = group.splice(0, Limit.BATCH);
-        const { kind, untouched } = batch[0];
+        const { kind, untouched, isolation } = batch[0];
         const entries = batch.map(({ entry }) => entry);
-        const request = { op: Op.SETTLE, fields: { queue: this.#queue, kind, entries, untouched: untouched || null } };
+        const fields = { queue: this.#queue, kind, entries, untouched: untouched || null, isolation };
+        const request = { op: Op.SETTLE, fields };
         this.#dispatcher.start(
           new Call(request, (outcome) => this.#answered(batch, outcome), this.#dispatcher.deadline()),
         );

@@ -15,6 +15,7 @@ const { Lost } = require("./link.js");
  * @typedef {object} Receiver
  * @property {() => number} room How many more messages it can hold.
  * @property {(reply: Reply) => void} deliver Takes messages, which use up room.
+ * @property {() => void} drained The stream has ended after `end`.
  * @property {(error: HoldfastError) => void} refused The first attempt failed for a lasting reason. There is no other.
  * @property {(what: string, error: HoldfastError) => void} warn
  */
@@ -27,8 +28,9 @@ class Subscription {
   #call;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
-  /** @type {(() => void) | undefined} */
-  #onEnd;
+  /** The latest reply has shown that the queue has no rate limit. */
+  mayPrefetch = false;
+  #ending = false;
   #confirmed = false;
   #everConfirmed = false;
   #credit = 0; // given, and not yet seen to be used
@@ -54,7 +56,7 @@ class Subscription {
   /** Gives credit for all of the receiver's room, subscribing first if necessary. */
   refill() {
     const credit = this.#receiver.room() - this.#credit;
-    if (credit <= 0 || this.#onEnd || this.#timer) {
+    if (credit <= 0 || this.#ending || this.#timer) {
       return;
     }
     if (!this.#call) {
@@ -72,24 +74,36 @@ class Subscription {
     }
   }
 
-  /**
-   * Ends the stream. Messages may still be delivered until `onEnd` runs.
-   * @param {() => void} onEnd
-   */
-  stop(onEnd) {
-    this.#onEnd = onEnd;
+  /** Whether no message can arrive until the next `refill`. */
+  get drained() {
+    return this.#credit <= 0 && !this.#ending;
+  }
+
+  /** Ends the stream. Messages may still be delivered until it is drained. */
+  end() {
+    if (this.#ending) {
+      return;
+    }
     clearTimeout(this.#timer);
+    this.#timer = undefined;
     const link = this.#call?.link;
     if (!link) {
       if (this.#call) {
         this.#dispatcher.abandon(this.#call);
       }
-      return onEnd();
+      return this.#forgetCall();
     }
+    this.#ending = true;
     if (this.#confirmed) {
       this.#tell(Op.UNSUBSCRIBE, {});
     }
     this.#timer = after(this.#dispatcher.timeout, () => link.fail(new Timeout("no response")));
+  }
+
+  #forgetCall() {
+    this.#call = undefined;
+    this.#confirmed = false;
+    this.#credit = 0;
   }
 
   /**
@@ -102,12 +116,13 @@ class Subscription {
 
   /** @param {Reply} reply */
   #pushed(reply) {
-    if (!this.#confirmed && this.#onEnd) {
+    if (!this.#confirmed && this.#ending) {
       this.#tell(Op.UNSUBSCRIBE, {});
     }
     this.#confirmed = true;
     this.#everConfirmed = true;
     this.#failures = 0;
+    this.mayPrefetch = !reply.fields.rateLimited;
     if (reply.fields.messages.length > 0) {
       this.#attempt++;
       this.#credit -= reply.fields.messages.length;
@@ -119,12 +134,12 @@ class Subscription {
   /** @param {Outcome} outcome */
   #ended(outcome) {
     const wasConfirmed = this.#confirmed;
-    this.#call = undefined;
-    this.#confirmed = false;
-    this.#credit = 0;
-    if (this.#onEnd) {
+    this.#forgetCall();
+    if (this.#ending) {
+      this.#ending = false;
       clearTimeout(this.#timer);
-      return this.#onEnd();
+      this.#timer = undefined;
+      return this.#receiver.drained();
     }
     let pause = 0;
     if (outcome instanceof HoldfastError && !(outcome instanceof Lost || outcome instanceof NotLeader)) {

@@ -1,7 +1,7 @@
 // The conformance driver of the JavaScript client. ../../README.md describes the protocol.
 
 import { createInterface } from "node:readline";
-import { Client, Later, Reject, Retry } from "holdfast-client";
+import { Client, Later, Reject, Retry, serve } from "holdfast-client";
 
 const timeout = Number(process.argv.at(-1));
 const plain = { client: new Client({ timeout }), traceId: () => undefined, inSpan: (action) => action() };
@@ -10,17 +10,22 @@ const received = new Map(); // by receipt
 const orders = new Map(); // for each running handler, the function that takes its `finish` command
 const cancellable = new AbortController();
 let worker;
+let serving; // It stops its workers on SIGTERM by itself.
 
 const emit = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 const bytes = (hex) => Buffer.from(hex, "hex");
 
 async function withTracing() {
-  const { context, trace } = await import("@opentelemetry/api");
+  const { context, SpanStatusCode, trace } = await import("@opentelemetry/api");
   const { AsyncLocalStorageContextManager } = await import("@opentelemetry/context-async-hooks");
   const { BasicTracerProvider } = await import("@opentelemetry/sdk-trace-base");
   const { tracing } = await import("holdfast-client/otel");
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
-  const provider = new BasicTracerProvider();
+  const nothing = async () => {};
+  const onEnd = ({ name, status, attributes }) =>
+    emit({ event: "span", name, error: status.code === SpanStatusCode.ERROR, attributes });
+  const printer = { onEnd, onStart: nothing, forceFlush: nothing, shutdown: nothing };
+  const provider = new BasicTracerProvider({ spanProcessors: [printer] });
   return {
     client: new Client({ timeout, hooks: tracing(provider) }),
     traceId: () => trace.getActiveSpan().spanContext().traceId,
@@ -60,6 +65,35 @@ function describe({ id, receipt, body, attributes, deliveries, failures }) {
 
 const describeError = (error) => ({ status: error.constructor.name, message: error.message, element: error.element });
 
+function fail() {
+  throw new Error("no text");
+}
+
+function revokedProxy() {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  return proxy;
+}
+
+const ODD = [
+  () => null,
+  () => undefined,
+  () => Symbol("odd"),
+  () => Object.create(null),
+  () => Object.defineProperties(new Error(), { stack: { get: fail }, message: { get: fail }, cause: { get: fail } }),
+  () => AbortSignal.abort().reason,
+  () => ((error) => Object.assign(error, { cause: error }))(new Error("its own cause")),
+  revokedProxy,
+];
+
+const THROWN = {
+  error: (order) => new Error(order.reason),
+  retry: (order) => new Retry(order.delay_ms),
+  later: (order) => new Later(order.delay_ms),
+  reject: (order) => new Reject(order.reason),
+  odd: (order) => ODD[order.n % ODD.length](),
+};
+
 async function handle(message, auto, traceId) {
   emit({ event: "begin", message: describe(message), trace_id: traceId() });
   if (auto) {
@@ -69,18 +103,23 @@ async function handle(message, auto, traceId) {
   const order = await new Promise((resolve) => orders.set(message.receipt, resolve));
   const end = performance.now() + (order.burn_ms ?? 0);
   while (performance.now() < end) {}
-  switch (order.outcome) {
-    case "error":
-      throw new Error(order.reason);
-    case "retry":
-      throw new Retry(order.delay_ms);
-    case "later":
-      throw new Later(order.delay_ms);
-    case "reject":
-      throw new Reject(order.reason);
-    case "forward":
-      await message.finish({ send: [{ ...outgoing(order.message), queue: order.to }] });
+  if (order.outcome === "forward") {
+    await message.finish({ send: [{ ...outgoing(order.message), queue: order.to }] });
+  } else if (order.outcome !== "ack") {
+    const cause = THROWN[order.outcome](order);
+    throw order.wrapped ? new Error("outer", { cause: new AggregateError([cause], "inner") }) : cause;
   }
+}
+
+function work(client, command, traceId) {
+  return client.queue(command.queue).work((message) => handle(message, command.auto, traceId), {
+    concurrency: command.concurrency,
+    ahead: command.ahead,
+    lease: command.lease_ms,
+    grace: command.grace_ms,
+    giveUpAfter: command.give_up_after_ms,
+    isolateSuspects: command.isolate_suspects,
+  });
 }
 
 async function flood(queue, { lanes, count }) {
@@ -103,7 +142,9 @@ async function run(command) {
   const { body, ...options } = command.message ? outgoing(command.message) : {};
   switch (command.do) {
     case "create":
-      return void (await queue.create({ maxFailures: command.max_failures, lease: command.lease_ms }));
+    case "ensure":
+    case "set":
+      return void (await queue[command.do]({ maxFailures: command.max_failures, lease: command.lease_ms }));
     case "stats": {
       const { ready, leased, scheduled } = await queue.stats();
       return { ready, leased, scheduled };
@@ -126,6 +167,11 @@ async function run(command) {
     case "prepare":
       await client.topic(command.topic).prepare({ body, ...options });
       return {};
+    case "check": {
+      const { filter, max, wait_ms: wait } = command;
+      const messages = await client.topic(command.topic).check({ filter, max, wait });
+      return { bodies: messages.map((message) => message.body.toString("hex")) };
+    }
     case "flood":
       return flood(queue, command);
     case "receive": {
@@ -149,15 +195,11 @@ async function run(command) {
     case "recur":
       return queue.recur({ body, ...options }, { key: command.key, every: command.every_ms });
     case "work":
-      worker = queue.work((message) => handle(message, command.auto, traceId), {
-        concurrency: command.concurrency,
-        ahead: command.ahead,
-        lease: command.lease_ms,
-        grace: command.grace_ms,
-        giveUpAfter: command.give_up_after_ms,
-        onError: (error) => console.error(String(error)),
-      });
+      worker = work(client, command, traceId);
       return worker.done;
+    case "serve":
+      serving = serve(command.workers.map((each) => work(client, each, traceId)));
+      return serving;
     case "finish":
       return void setImmediate(orders.get(command.receipt), command); // after this command's result
     case "stop":
@@ -180,4 +222,4 @@ lines.on("close", async () => {
   await (await traced)?.client.close();
   process.stdin.destroy();
 });
-process.once("SIGTERM", () => plain.client.close().then(() => lines.close()));
+process.once("SIGTERM", () => (serving ?? plain.client.close()).then(() => lines.close()));

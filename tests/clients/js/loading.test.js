@@ -1,0 +1,91 @@
+// The package in the projects that people have: CommonJS, Jest, TypeScript and bundles.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import { scenario } from "./scenario.js";
+
+const tools = process.env.HOLDFAST_TOOLS;
+const esbuild = createRequire(`${tools}/js-hosts/`)("esbuild");
+// Node.js 18 cannot require an ES module, and has no such flag.
+const LIKE_NODE_18 = process.features.require_module ? ["--no-experimental-require-module"] : [];
+
+/** Writes a CommonJS project. It finds the package in the folder above. */
+function project(folder, files) {
+  mkdirSync(folder);
+  for (const [name, text] of Object.entries({ "package.json": "{}", ...files })) {
+    writeFileSync(`${folder}/${name}`, text);
+  }
+}
+
+/** Returns the output of a program, which must exit with `status`. */
+function node(cwd, args, status = 0) {
+  const result = spawnSync(process.execPath, [...LIKE_NODE_18, ...args], { cwd, encoding: "utf8", timeout: 110_000 });
+  assert.equal(result.status, status, result.stdout + result.stderr);
+  return result.stdout + result.stderr;
+}
+
+test("require and import give the same objects", async () => {
+  for (const name of ["holdfast-client", "holdfast-client/otel", "holdfast-client/testing"]) {
+    const imported = await import(name);
+    for (const [key, value] of Object.entries(createRequire(import.meta.url)(name))) {
+      assert.equal(imported[key], value, key);
+    }
+    node(".", ["-e", `require("${name}")`]);
+  }
+});
+
+test("Jest with its default settings", () => {
+  const suite = `
+    const { readFile } = require("node:fs/promises");
+    const { Client, MessageState } = require("holdfast-client");
+    const { startServer } = require("holdfast-client/testing");
+    const queue = new Client().queue("q");
+    test("a handler", async () => {
+      const server = await startServer();
+      try {
+        await queue.ensure({ maxFailures: 1 });
+        await queue.sendJson({ file: "missing" }, { attributes: { n: 1, raw: new Uint8Array(1) } });
+        await server.drain("q", (message) => readFile(message.json().file), { onError() {} });
+        const { messages } = await server.client.ops.peek({ queue: "q", state: MessageState.PARKED });
+        expect(messages[0].lastError).toMatch(/^Error: ENOENT/);
+        expect(messages[0].attributes).toMatchObject({ n: 1, raw: Buffer.of(0) });
+      } finally {
+        await server.close();
+      }
+    }, 100_000);`;
+  project("jest", { "queue.test.js": suite });
+  node("jest", [`${tools}/js-hosts/node_modules/jest/bin/jest.js`, "--cacheDirectory=cache"]);
+});
+
+test("TypeScript in a CommonJS project", () => {
+  const program = `
+    import { Client, QueueFull } from "holdfast-client";
+    import { startServer } from "holdfast-client/testing";
+    console.log(new Client().queue("q").name, QueueFull.code > 0, typeof startServer);`;
+  project("typescript", { "main.ts": program });
+  const options = ["--strict", "--module", "node16", "--types", "node", "--skipLibCheck", "main.ts"];
+  node("typescript", [`${tools}/js-client/node_modules/typescript/bin/tsc`, ...options]);
+  assert.equal(node("typescript", ["main.js"]), "q true function\n");
+});
+
+for (const [format, outfile] of Object.entries({ cjs: "bundle.cjs", esm: "bundle.mjs" })) {
+  scenario(`a bundle in the format ${format} sends, and says what a worker needs`, {}, async (queue) => {
+    const program = `
+      import { Client } from "holdfast-client";
+      const queue = new Client().queue("q");
+      queue.send("x").then(() => {
+        const worker = queue.work(() => void worker.stop());
+      });`;
+    project(format, { "main.js": program });
+    const options = { entryPoints: [`${format}/main.js`], outfile: `${format}/${outfile}`, format, bundle: true };
+    await esbuild.build({ ...options, platform: "node" });
+    assert.match(node(format, [outfile], 1), /mark the package as external/);
+    await esbuild.build({ ...options, platform: "node", external: ["holdfast-client"] });
+    node(format, [outfile]);
+    const { sent, ackedTotal } = await queue.stats();
+    assert.deepEqual([sent, ackedTotal], [2, 1]);
+  });
+}
