@@ -80,6 +80,8 @@ def _tls_context(choice: ssl.SSLContext | bool | None, server_name: str) -> ssl.
         return None
     try:
         context = ssl.create_default_context(cafile=ca or None)
+        # Python 3.13 sets this flag, which rejects the CAs of clusters that were set up before release 0.4.0.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if certificate:
             context.load_cert_chain(certificate, key or None)
     except OSError as error:

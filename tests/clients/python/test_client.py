@@ -11,19 +11,11 @@ from datetime import datetime, timedelta
 
 import holdfast_client as hf
 import pytest
+from conftest import PATIENCE
 from holdfast_client.otel import Tracing
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-
-PATIENCE = 60
-
-
-@pytest.fixture
-def jobs(holdfast):
-    queue = holdfast.client.queue("jobs")
-    queue.create(retry_initial=timedelta(hours=1))
-    return queue
 
 
 def test_mistakes_are_named_before_anything_is_sent(holdfast):
