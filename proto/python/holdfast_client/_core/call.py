@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from .._error import HoldfastError
 from .._spec import Op
 from .._values import Fields
+from ..errors import InvalidArgument, SequenceTooOld
 
 if TYPE_CHECKING:
     from .link import Link
@@ -53,6 +54,8 @@ class Call:
     deadline: float
     backs_off: bool = True
     """If false, a temporary rejection ends the call, unless an earlier attempt is in doubt."""
+    repeats: bool = True
+    """If false, a lost reply ends the call, even if the operation is safe to repeat."""
     on_more: Callable[[Reply], None] | None = None
     """Makes the call a stream, which ends with its connection."""
     link: "Link | None" = field(default=None, init=False)
@@ -62,6 +65,11 @@ class Call:
     last_error: HoldfastError | None = field(default=None, init=False)
     pausing: bool = field(default=False, init=False)
     abandoned: bool = field(default=False, init=False)
+
+
+def ends_session(error: BaseException | None) -> bool:
+    """Whether the cluster has forgotten the producer session, or has given it a newer epoch."""
+    return isinstance(error, SequenceTooOld) or isinstance(error, InvalidArgument) and error.element == "epoch"
 
 
 def backoff(failures: int, error: HoldfastError) -> float:

@@ -7,7 +7,7 @@ from .._error import HoldfastError
 from .._settings import Settings
 from .._spec import Field, may_repeat
 from ..errors import Closed, InvalidArgument, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
-from .call import LONG_POLLS, Call, Outcome, Reply, backoff
+from .call import LONG_POLLS, Call, Outcome, Reply, backoff, ends_session
 from .finder import Finder
 from .host import Host, Timer
 from .link import Link, Lost
@@ -122,7 +122,7 @@ class Dispatcher:
             self._end(call, outcome)
         elif isinstance(outcome, Lost | UnknownOutcome):
             call.in_doubt = request.op not in HARMLESS
-            if call.abandoned or not may_repeat(request.op, request.fields):
+            if call.abandoned or not call.repeats or not may_repeat(request.op, request.fields):
                 self._give_up(call, outcome)
             elif isinstance(outcome, UnknownOutcome):
                 self._resume_after(call, TICK)
@@ -137,7 +137,9 @@ class Dispatcher:
             if pause is not None:
                 call.rejections, call.last_error = call.rejections + 1, error
                 return self._resume_after(call, pause)
-        self._end(call, judge(call.request, error) if call.in_doubt else error)
+        if not call.in_doubt:
+            return self._end(call, error)
+        self._end(call, unknown(error) if ends_session(error) else judge(call.request, error))
 
     def _resume_after(self, call: Call, pause: float) -> None:
         def resume() -> None:

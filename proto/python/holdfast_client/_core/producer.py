@@ -14,8 +14,9 @@ from typing import Any
 from .. import errors
 from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
-from .call import Call, Done, Outcome, Reply, Request
+from .call import Call, Done, Outcome, Reply, Request, ends_session
 from .dispatcher import Dispatcher
+from .link import Lost
 
 DEADLINE_SPREAD = 0.1  # parts share a request, and so its deadline, only if theirs are this close
 REOPEN_AFTER = 10.0  # for how long sends are unnumbered after the cluster refused a session
@@ -158,9 +159,9 @@ class Producer:
         self._retry_or_fail(rejected)
 
     def _request_failed(self, parts: list[Part], session: Session | None, error: HoldfastError) -> None:
-        if self._session is session and errors.SequenceTooOld in (type(error), type(error.__cause__)):
+        if self._session is session and (ends_session(error) or ends_session(error.__cause__)):
             self._session = None
-        if isinstance(error, errors.SequenceTooOld):
+        if ends_session(error):
             self._put_back(parts)
         elif len(parts) > 1 and isinstance(error, errors.InvalidArgument | errors.TooLarge):
             # One invalid message rejects its whole request. Find it, so that the others do not fail with it.
@@ -196,7 +197,9 @@ class Producer:
             session_id = os.urandom(16)
             request = Request(Op.SESSION_OPEN, {Field.SESSION: session_id})
             deadline = self._waiting[0].send.deadline
-            self._dispatcher.start(Call(request, partial(self._opened, session_id), deadline, backs_off=False))
+            # Each attempt has its own id. Otherwise one that arrives late would end the session of its retry.
+            done = partial(self._opened, session_id)
+            self._dispatcher.start(Call(request, done, deadline, backs_off=False, repeats=False))
 
     def _opened(self, session_id: bytes, outcome: Outcome) -> None:
         self._opening = False
@@ -206,6 +209,8 @@ class Producer:
         else:
             # No message was written yet, so their outcome is certain even if that of the opening is not.
             error = outcome.__cause__ if isinstance(outcome.__cause__, HoldfastError) else outcome
+            if isinstance(error, Lost | errors.UnknownOutcome):
+                return self._schedule()
             if isinstance(error, errors.NoLeader | errors.Timeout):
                 while self._waiting and self._waiting[0].send.deadline <= now:
                     self._waiting.popleft().finish(error)
