@@ -16,7 +16,7 @@ from ._error import HoldfastError
 from ._io import Mailbox
 from ._message import AsyncMessage
 from ._runners import EngineThread, LoopRunner
-from ._verdict import verdict
+from ._verdict import check_handler, check_result, verdict
 from .records import SettleKind
 
 AsyncHandler = Callable[[AsyncMessage], Awaitable[object]]
@@ -26,9 +26,11 @@ async def handle(runner: LoopRunner, handler: AsyncHandler, message: AsyncMessag
     hooks = runner.settings.hooks
     try:
         with hooks.handling(message) if hooks else nullcontext():
-            result = handler(message)
+            result: object = handler(message)
             if inspect.isawaitable(result):
-                await result
+                result = await result
+            if result is not None:
+                check_result(result)
     except Exception as error:
         return verdict(message, error)
     except asyncio.CancelledError as error:
@@ -43,8 +45,7 @@ class TaskWorker:
     """The methods of `Executor` are called on the engine's thread, and everything else on the event loop."""
 
     def __init__(self, runner: LoopRunner, io: EngineThread, policy: Policy, handler: AsyncHandler) -> None:
-        if not callable(handler):
-            raise TypeError("the handler must be an async function")
+        check_handler(handler, asynchronous=True)
         self._runner, self._io, self._handler = runner, io, handler
         self.slots = policy.concurrency
         self._loop = asyncio.get_running_loop()

@@ -14,7 +14,7 @@ from ._core.job import Job, Policy
 from ._error import HoldfastError
 from ._message import Message
 from ._runners import ThreadRunner
-from ._verdict import verdict
+from ._verdict import check_handler, check_result, verdict
 
 Handler = Callable[[Message], object]
 
@@ -23,8 +23,10 @@ def handle(runner: ThreadRunner, handler: Handler, message: Message) -> core.Ver
     hooks = runner.settings.hooks
     try:
         with hooks.handling(message) if hooks else nullcontext():
-            if (result := handler(message)) is not None and inspect.isawaitable(result):
-                raise TypeError("the handler is asynchronous; use AsyncClient")
+            if (result := handler(message)) is not None:
+                check_result(result)
+                if inspect.isawaitable(result):
+                    raise TypeError("the handler is asynchronous; use AsyncClient")
     except BaseException as error:  # even sys.exit() must not end the thread without a verdict
         return verdict(message, error)
     return verdict(message, None)
@@ -92,8 +94,7 @@ class Worker:
     """A worker that runs in the background. As a context manager, it stops and waits at the end of the block."""
 
     def __init__(self, runner: ThreadRunner, policy: Policy, handler: Handler) -> None:
-        if inspect.iscoroutinefunction(handler) or not callable(handler):
-            raise TypeError("the handler must be a plain function; for an async one, use AsyncClient")
+        check_handler(handler, asynchronous=False)
         self._pool = ThreadPool(runner, policy, handler)
         self._pool.io.mailbox.post(self._pool.worker.start)
 

@@ -1,7 +1,10 @@
 """How the end of a handler decides what happens to its message."""
 
+import inspect
 import logging
 import traceback
+from contextlib import suppress
+from functools import partial
 
 from ._core.worker import Verdict
 from ._message import BaseMessage
@@ -10,6 +13,8 @@ from ._values import Duration, milliseconds
 from .records import SettleKind
 
 log = logging.getLogger("holdfast")
+
+GENERATOR = "the handler is a generator, so its code would not run; remove the yield"
 
 
 class Retry(Exception):
@@ -51,15 +56,65 @@ def _reason(text: object) -> str:
     return reason.encode(errors="backslashreplace").decode()
 
 
+def _chain(error: BaseException) -> list[BaseException]:
+    """The error, and those that it wraps as a cause or as members of a group, outermost first."""
+    chain, seen = [error], {id(error)}
+    for outer in chain:
+        for inner in (*(outer.exceptions if isinstance(outer, BaseExceptionGroup) else ()), outer.__cause__):
+            if inner is not None and id(inner) not in seen:
+                seen.add(id(inner))
+                chain.append(inner)
+    return chain
+
+
+def find_verdict(error: BaseException) -> Retry | Later | Reject | None:
+    """The request that an error is or wraps."""
+    return next((inner for inner in _chain(error) if isinstance(inner, Retry | Later | Reject)), None)
+
+
 def _describe(error: BaseException) -> str:
-    """The exception comes first as well, because older clusters keep only the start."""
-    return "".join([*traceback.format_exception_only(error), *traceback.format_exception(error)]).strip()
+    """The exceptions come before the traceback as well, because the middle of a long text is not stored."""
+    outer, *causes = ("".join(traceback.format_exception_only(inner)) for inner in _chain(error))
+    return "".join([outer, *(f"caused by {cause}" for cause in causes), *traceback.format_exception(error)]).strip()
 
 
 def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     if error is None:
         return SettleKind.ACK, {}
-    if isinstance(error, Retry | Later | Reject):
-        return error._verdict
-    log.error("the handler of message %s of %s failed", message.id, message.queue, exc_info=error)
-    return SettleKind.FAIL, {Field.REASON: _reason(_describe(error))}
+    reason = f"{type(error).__name__}, whose text cannot be produced"
+    with suppress(BaseException):  # the error's own methods may raise anything
+        if (request := find_verdict(error)) is not None:
+            return request._verdict
+        reason = _reason(_describe(error))
+    try:
+        log.error("the handler of message %s of %s failed", message.id, message.queue, exc_info=error)
+    except BaseException:
+        with suppress(BaseException):
+            log.error("the handler of message %s of %s failed: %s", message.id, message.queue, reason)
+    return SettleKind.FAIL, {Field.REASON: reason}
+
+
+def check_handler(handler: object, *, asynchronous: bool) -> None:
+    """Reject a handler whose code a call would not run."""
+    if not callable(handler):
+        raise TypeError(f"the handler must be a function, not {type(handler).__name__}")
+    while isinstance(handler, partial):
+        handler = handler.func
+    for function in handler, type(handler).__call__:
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError(GENERATOR)
+        if inspect.iscoroutinefunction(function) and not asynchronous:
+            raise TypeError("the handler must be a plain function; for an async one, use AsyncClient")
+
+
+def check_result(result: object) -> None:
+    """Raise a returned `Retry`, `Later` or `Reject`, and an error for a result which shows that code has not run."""
+    if isinstance(result, Retry | Later | Reject):
+        raise result
+    if isinstance(result, type) and issubclass(result, Retry | Later | Reject):
+        raise result
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(GENERATOR)
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("the handler returned a coroutine that nothing awaits; await it, or use AsyncClient")
