@@ -319,6 +319,7 @@
     X(MAX_RUN, 555, "max_run", "uint") \
     X(RATE_LIMITED, 556, "rate_limited", "bool") \
     X(ENSURE, 557, "ensure", "bool") \
-    X(RETRYING, 558, "retrying", "uint")
+    X(RETRYING, 558, "retrying", "uint") \
+    X(ACCESS, 559, "access", "uint")
 
 #endif

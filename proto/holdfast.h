@@ -289,6 +289,8 @@ HF_API uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
 
 /* Its dead letters: parked messages, and those in its dead-letter queue that came from it. */
 HF_API uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which);
+/* How many of its scheduled messages wait for a retry. */
+HF_API uint64_t hf_queue_retrying(const struct hf_queues *queues, size_t which);
 /* Unix ms when `rate` allows the next delivery; 0 = the queue is not at its rate limit. */
 HF_API int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which);
 /* The total time in ms that the queue has spent at the limit of `rate`. */
@@ -686,6 +688,10 @@ HF_API int hf_schedule_list(struct hf_client *client, const char *queue,
                             const struct hf_due *due, struct hf_bytes cursor,
                             unsigned limit, struct hf_messages **out,
                             struct hf_error *error);
+/* The same for the scheduled messages that wait for a retry. Needs cluster level 5; nodes of earlier
+ * releases list all scheduled messages. */
+HF_API int hf_retry_list(struct hf_client *client, const char *queue, struct hf_bytes cursor,
+                         unsigned limit, struct hf_messages **out, struct hf_error *error);
 
 /* One message by its id, wherever it stands. Of one that a consumer holds counts and
  * times may be missing, and its version is 0 then: a message without keys, whose lease
@@ -831,7 +837,7 @@ struct hf_topic_held {
     uint64_t undecided; /* prepared messages */
     uint64_t parked;    /* of these, past their last check */
     uint64_t bytes;
-    int64_t check_after_ms; /* the settings: see hf_topic_set */
+    int64_t check_after_ms; /* the settings: see hf_topic_configure */
     int64_t check_interval_ms;
     unsigned check_max; /* 0: the node is of release 0.2.0 or earlier */
     uint64_t max_held;
@@ -840,6 +846,12 @@ struct hf_topic_held {
 /* What topics->items[which] holds. */
 HF_API void hf_topic_held(const struct hf_topics *topics, size_t which,
                           struct hf_topic_held *out);
+/* Whether only its publisher may check, decide or cancel a message of topics->items[which]. */
+HF_API int hf_topic_is_restricted(const struct hf_topics *topics, size_t which);
+/* hf_topic_configure without `access`. */
+HF_API int hf_topic_set(struct hf_client *client, const char *topic, const int64_t *check_after,
+                        int64_t check_interval_ms, unsigned check_max, const int64_t *max_held,
+                        struct hf_error *error);
 
 /* ---- recurring messages ---- */
 
@@ -1415,7 +1427,8 @@ enum hf_right {
     HF_RIGHT_SEND = 1,
     HF_RIGHT_RECEIVE = 2, /* and settle, look at messages and counts */
     HF_RIGHT_MANAGE = 4,  /* create, change, delete, purge, pause; schedules, redrives */
-    HF_RIGHT_CLUSTER = 8  /* members and users; of the scope "*" only */
+    HF_RIGHT_CLUSTER = 8, /* members and users; of the scope "*" only */
+    HF_RIGHT_SCHEDULE = 16 /* cancel, reschedule, fire; part of HF_RIGHT_MANAGE */
 };
 
 struct hf_user {
@@ -1502,11 +1515,13 @@ HF_API void hf_grants_free(struct hf_grants *grants);
  * first. check_interval_ms (0 to leave it out): time from one check to the next; 30
  * s at first. check_max (0 to leave it out): checks before a prepared message is
  * parked; 15 at first. max_held (NULL to leave it out): the most timers, and the
- * most prepared messages, that it holds; 0 = no limit, as at first. */
-HF_API int hf_topic_set(struct hf_client *client, const char *topic,
-                        const int64_t *check_after, int64_t check_interval_ms,
-                        unsigned check_max, const int64_t *max_held,
-                        struct hf_error *error);
+ * most prepared messages, that it holds; 0 = no limit, as at first. access (0 to
+ * leave it out): who may check, decide and cancel a message: every user with `send`,
+ * as at first, or only its publisher. */
+HF_API int hf_topic_configure(struct hf_client *client, const char *topic,
+                              const int64_t *check_after, int64_t check_interval_ms,
+                              unsigned check_max, const int64_t *max_held,
+                              unsigned access, struct hf_error *error);
 /* END functions */
 
 #ifdef __cplusplus

@@ -168,6 +168,12 @@ enum decision {
     DECISION_ROLLBACK = 2,
 };
 
+/* Who may check, decide and cancel the messages of a topic. */
+enum topic_access {
+    TOPIC_ACCESS_SHARED = 1, /* every user who may publish */
+    TOPIC_ACCESS_PUBLISHER = 2, /* the user who published the message */
+};
+
 /* What is paused: receiving, sending, or both. */
 enum pause_mode {
     PAUSE_NONE = 0,
@@ -261,6 +267,7 @@ enum right {
     RIGHT_RECEIVE = 2, /* and settle, peek, see counts */
     RIGHT_MANAGE = 4, /* create, change, delete, purge, pause, schedules, redrives */
     RIGHT_CLUSTER = 8, /* members, transfer, users; of the scope "*" only */
+    RIGHT_SCHEDULE = 16, /* cancel, reschedule and fire messages; part of manage */
 };
 
 enum redrive_state {
@@ -544,6 +551,7 @@ struct op_send_entry {
      * stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if
      * `max_message_bytes` is 4 MiB. Ignored for recurring messages; 1..UINT32_MAX */
     uint32_t counted_bytes;
+    struct slice publisher; /* set by the state machine: routing/publisher.h */
 };
 
 struct op_send {
@@ -670,6 +678,9 @@ struct op_peek {
     /* scheduled messages only: due before this time, in Unix ms; must be later than
      * `from`; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms to;
+    /* scheduled messages only: list only those that wait for a retry; needs cluster
+     * level 5 */
+    bool retry;
 };
 
 struct op_stats {
@@ -721,6 +732,7 @@ struct op_modify {
     struct slice consumer;
     /* cancel only: also messages that are ready again after a delivery */
     bool include_returned;
+    struct slice publisher; /* set by the state machine: change only the timers of this user */
 };
 
 /* Messages by id or key, as PEEK shows them. */
@@ -832,6 +844,9 @@ struct op_publish {
     uint32_t count;
     /* choose the subscribers when a message is due, not when it is published */
     bool route_when_due;
+    /* only in the log: the publisher, if the messages are to store it; 1..LIMIT_USER
+     * bytes */
+    struct slice user;
 };
 
 /* The one request with several replies: each has its id, and `more` but the last. */
@@ -1146,7 +1161,9 @@ struct op_grant_set {
     struct slice user;
     /* a name, a prefix followed by `*`, or `*` for all; 1..LIMIT_SCOPE bytes */
     struct slice scope;
-    uint32_t rights; /* sum of the permissions; 0 removes the grant; 0..15 */
+    /* sum of the permissions; 0 removes the grant. `schedule` needs cluster level 5;
+     * 0..31 */
+    uint32_t rights;
 };
 
 struct op_grant_list {
@@ -1269,6 +1286,7 @@ struct op_topic_prepare {
     uint32_t epoch;
     /* with `session`: number of this request, as for SEND; 1..INT64_MAX */
     uint64_t sequence;
+    struct slice user; /* only in the log: the publisher; 1..LIMIT_USER bytes */
 };
 
 struct op_topic_decide {
@@ -1276,6 +1294,8 @@ struct op_topic_decide {
     bool has_id;
     struct message_id id; /* the id that TOPIC_PREPARE returned */
     enum decision kind; /* 1 commit, 2 roll back; 1..2 */
+    /* only in the log: the caller, unless it manages the topic; 1..LIMIT_USER bytes */
+    struct slice user;
 };
 
 struct op_topic_check {
@@ -1285,6 +1305,8 @@ struct op_topic_check {
     /* tag filter: take only the prepared messages that match; absent = every
      * message; 0..LIMIT_FILTER bytes */
     struct slice filter;
+    /* only in the log: the caller, unless it manages the topic; 1..LIMIT_USER bytes */
+    struct slice user;
 };
 
 struct op_topic_peek {
@@ -1325,6 +1347,8 @@ struct op_topic_modify {
     /* with `key`: from the previous response; absent = from the start;
      * 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+    /* only in the log: the caller, unless it manages the topic; 1..LIMIT_USER bytes */
+    struct slice user;
 };
 
 struct op_topic_set {
@@ -1340,6 +1364,9 @@ struct op_topic_set {
     /* the most timers, and the most prepared messages, that it holds; 0 = no limit,
      * as at first; 0..1000000000000 */
     int64_t max_held;
+    /* who may check, decide and cancel a message: every user with `send`, as at
+     * first, or only its publisher; 1..2 */
+    enum topic_access access;
 };
 
 struct op_explain {
@@ -1948,6 +1975,8 @@ struct op_topic_info {
     /* the most timers, and the most prepared messages, that it holds; 0 or absent =
      * no limit */
     int64_t max_held;
+    /* who may check, decide and cancel a message; absent = shared */
+    enum topic_access access;
 };
 
 struct op_topic_list_reply {

@@ -44,7 +44,7 @@ enum op_code {
     (1u << MESSAGE_READY | 1u << MESSAGE_SCHEDULED | 1u << MESSAGE_PARKED |            \
      1u << MESSAGE_ACKED)
 #define OP_WAIT_QUEUE (-1) /* op_receive.wait_ms: use the queue's attribute */
-#define RIGHTS_ALL    15u
+#define RIGHTS_ALL    31u
 
 struct op_request {
     uint64_t id; /* chosen by the client; replies carry it; unique among its requests in

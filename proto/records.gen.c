@@ -9,6 +9,7 @@
 _Static_assert(sizeof(enum message_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum gone_reason) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum decision) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum topic_access) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum pause_mode) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum history_range) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum queue_order) == 4, "decoded as KIND_U32");
@@ -52,6 +53,8 @@ static const struct enumeration recur_overlap_names = {"recur_overlap", "|allow|
 static const struct enumeration push_control_names = {"push_control",
                                                       "|hold|recover|note|stop|resume"};
 static const struct enumeration decision_names = {"decision", "|commit|rollback"};
+static const struct enumeration topic_access_names = {"topic_access",
+                                                      "|shared|publisher"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration suspicion_names = {"suspicion", "none|first|repeated"};
@@ -568,6 +571,9 @@ static const struct field op_peek_fields[] = {
     {.number = FIELD_TO, .kind = KIND_OPTIONAL_MS,
      .offset = offsetof(struct op_peek, to), .high = LIMIT_TIME_MAX_MS,
      .meaning = "scheduled messages only: due before this time, in Unix ms; must be later than `from`"},
+    {.number = FIELD_RETRY, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_peek, retry), .high = 1,
+     .meaning = "scheduled messages only: list only those that wait for a retry; needs cluster level 5"},
 };
 
 static const struct field op_stats_fields[] = {
@@ -790,6 +796,10 @@ static const struct field op_publish_fields[] = {
     {.number = FIELD_ROUTE_WHEN_DUE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_publish, route_when_due), .high = 1,
      .meaning = "choose the subscribers when a message is due, not when it is published"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_publish, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the publisher, if the messages are to store it"},
 };
 
 static const struct field op_subscribe_fields[] = {
@@ -1254,9 +1264,9 @@ static const struct field op_grant_set_fields[] = {
      .meaning = "a name, a prefix followed by `*`, or `*` for all"},
     {.number = FIELD_RIGHTS, .kind = KIND_U32,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_SUM,
-     .offset = offsetof(struct op_grant_set, rights), .high = 15,
-     .words = "send|receive|manage|cluster",
-     .meaning = "sum of the permissions; 0 removes the grant"},
+     .offset = offsetof(struct op_grant_set, rights), .high = 31,
+     .words = "send|receive|manage|cluster|schedule",
+     .meaning = "sum of the permissions; 0 removes the grant. `schedule` needs cluster level 5"},
 };
 
 static const struct field op_grant_list_fields[] = {
@@ -1455,6 +1465,10 @@ static const struct field op_topic_prepare_fields[] = {
      .offset = offsetof(struct op_topic_prepare, sequence), .low = 1,
      .high = INT64_MAX,
      .meaning = "with `session`: number of this request, as for SEND"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_prepare, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the publisher"},
 };
 
 static const struct field op_topic_decide_fields[] = {
@@ -1470,6 +1484,10 @@ static const struct field op_topic_decide_fields[] = {
      .offset = offsetof(struct op_topic_decide, kind), .low = 1, .high = 2,
      .words = "commit|rollback", .enumeration = &decision_names,
      .meaning = "1 commit, 2 roll back"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_decide, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the caller, unless it manages the topic"},
 };
 
 static const struct field op_topic_check_fields[] = {
@@ -1486,6 +1504,10 @@ static const struct field op_topic_check_fields[] = {
     {.number = FIELD_FILTER, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_topic_check, filter), .high = LIMIT_FILTER,
      .meaning = "[tag filter](#tag-filters): take only the prepared messages that match; absent = every message"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_check, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the caller, unless it manages the topic"},
 };
 
 static const struct field op_topic_peek_fields[] = {
@@ -1547,6 +1569,10 @@ static const struct field op_topic_modify_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_topic_modify, cursor), .high = LIMIT_CURSOR,
      .meaning = "with `key`: from the previous response; absent = from the start"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_modify, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the caller, unless it manages the topic"},
 };
 
 static const struct field op_topic_set_fields[] = {
@@ -1568,6 +1594,10 @@ static const struct field op_topic_set_fields[] = {
      .offset = offsetof(struct op_topic_set, max_held),
      .offset_more = offsetof(struct op_topic_set, has_max_held), .high = 1000000000000,
      .meaning = "the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first"},
+    {.number = FIELD_ACCESS, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_set, access), .low = 1, .high = 2,
+     .words = "shared|publisher", .enumeration = &topic_access_names,
+     .meaning = "who may check, decide and cancel a message: every user with `send`, as at first, or only its publisher"},
 };
 
 static const struct field op_explain_fields[] = {
@@ -2845,6 +2875,10 @@ static const struct field op_topic_info_fields[] = {
      .offset = offsetof(struct op_topic_info, max_held), .low = INT64_MIN,
      .high = INT64_MAX,
      .meaning = "the most timers, and the most prepared messages, that it holds; 0 or absent = no limit"},
+    {.number = FIELD_ACCESS, .kind = KIND_U32,
+     .offset = offsetof(struct op_topic_info, access), .high = UINT32_MAX,
+     .enumeration = &topic_access_names,
+     .meaning = "who may check, decide and cancel a message; absent = shared"},
 };
 
 static const struct record op_topic_info_record = RECORD(op_topic_info);
@@ -3084,7 +3118,8 @@ static const struct field op_grant_info_fields[] = {
      .meaning = "a name, a prefix followed by `*`, or `*` for all"},
     {.number = FIELD_RIGHTS, .kind = KIND_U32, .flags = FIELD_SUM | FIELD_IN_JSON,
      .offset = offsetof(struct op_grant_info, rights), .high = UINT32_MAX,
-     .words = "send|receive|manage|cluster", .meaning = "sum of the permissions"},
+     .words = "send|receive|manage|cluster|schedule",
+     .meaning = "sum of the permissions"},
 };
 
 static const struct record op_grant_info_record = RECORD(op_grant_info);

@@ -59,6 +59,11 @@
  *   5  release 0.4.0:
  *      suspects (lease/suspect.h): a receive with `isolate`, an extend with `isolation`
  *      a receive with `max_run`; a QUEUE_CREATE with `ensure`
+ *      the index of messages that wait for a retry (lease/retrying.h)
+ *      a TOPIC_CHECK with `filter`; the publisher of a message, and `access` of a topic (routing/publisher.h)
+ *      the permission `schedule`
+ *      a parked message does not hold back a recurring rule with overlap=skip
+ *      FAILED_RETRY keeps the order of a group
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -175,6 +175,8 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
          offsetof(struct op_queue_info, bytes)},
         {"queue_acked_bytes", "gauge", "Bytes of the acked messages that a queue keeps",
          offsetof(struct op_queue_info, acked_bytes)},
+        {"queue_retrying", "gauge", "Scheduled messages that wait for a retry",
+         offsetof(struct op_queue_info, retrying)},
         {"queue_overdue", "gauge", "Scheduled messages that are due but not yet ready",
          offsetof(struct op_queue_info, overdue)},
         {"queue_sent_total", "counter", "Messages sent to a queue",

@@ -193,7 +193,9 @@ static const struct tool_flag failed_flags[] = {
 };
 
 static const struct tool_flag peek_flags[] = {
-    {"state", "STATE", false, "ready, scheduled, leased, parked or acked (default: ready)"},
+    {"state", "STATE", false,
+     "ready, scheduled, leased, parked or acked; or retrying, the scheduled messages that "
+     "wait for a retry (default: ready)"},
     {"limit", "N", false, "show up to N messages (default: 10)"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
@@ -825,9 +827,10 @@ const struct tool_command tool_commands[] = {
     {"user list", "", 0, 0, "list users", NULL, look_flags, tool_user_list},
     {"user show", "USER", 1, 1, "show a user's permissions and tokens", NULL, look_flags,
      tool_user_show},
-    {"user grant", "USER SCOPE PERMISSION...", 3, 6, "grant permissions to a user",
-     "PERMISSION is send, receive, manage, cluster or all. manage includes send and "
-     "receive. SCOPE is a queue or topic name, a prefix followed by a star "
+    {"user grant", "USER SCOPE PERMISSION...", 3, 7, "grant permissions to a user",
+     "PERMISSION is send, receive, schedule, manage, cluster or all. schedule allows "
+     "cancelling and rescheduling messages. manage includes send, receive and "
+     "schedule. SCOPE is a queue or topic name, a prefix followed by a star "
      "(orders/*), or * for everything. A grant replaces any earlier grant for the "
      "same scope. The cluster permission, which covers nodes and users, requires the "
      "scope *.",

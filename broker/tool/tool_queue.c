@@ -124,6 +124,7 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
     json_object_set_new(json, "displaced",
                         json_integer((json_int_t)hf_queue_displaced(queues, i)));
     json_object_set_new(json, "dead", json_integer((json_int_t)hf_queue_dead(queues, i)));
+    json_object_set_new(json, "retrying", json_integer((json_int_t)hf_queue_retrying(queues, i)));
     json_object_set_new(json, "rate_limited_until",
                         json_integer((json_int_t)hf_queue_rate_limited_until(queues, i)));
     json_object_set_new(json, "rate_limited_ms",
@@ -167,6 +168,10 @@ static void print_counters(const struct hf_queues *queues, size_t i)
            q->purged);
     if (hf_queue_displaced(queues, i) > 0) {
         printf("  displaced by newer messages: %" PRIu64 "\n", hf_queue_displaced(queues, i));
+    }
+    if (hf_queue_retrying(queues, i) > 0) {
+        printf("  waiting for a retry: %" PRIu64 " (see 'holdfast peek --state retrying')\n",
+               hf_queue_retrying(queues, i));
     }
     if (hf_queue_dead(queues, i) > 0) {
         printf("  dead letters: %" PRIu64 " (see 'holdfast failed list')\n", hf_queue_dead(queues, i));

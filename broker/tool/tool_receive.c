@@ -1,6 +1,7 @@
 /* tool_receive.c: receive and peek. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_level.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -239,7 +240,8 @@ void tool_show_peeked(const struct tool *t, const struct hf_messages *messages)
 int tool_peek(struct tool *t)
 {
     const char *state_name = tool_flag(t, "state");
-    int state = state_name != NULL ? format_read_state(state_name) : HF_MESSAGE_READY;
+    bool retrying = state_name != NULL && strcmp(state_name, "retrying") == 0;
+    int state = state_name != NULL && !retrying ? format_read_state(state_name) : HF_MESSAGE_READY;
     struct hf_client *client = tool_client(t);
     unsigned char cursor_bytes[512];
     struct hf_bytes cursor = {NULL, 0};
@@ -253,13 +255,17 @@ int tool_peek(struct tool *t)
     }
     if (state < 0) {
         return tool_usage(t,
-                          "--state %s is not ready, scheduled, leased, parked or acked",
+                          "--state %s is not ready, scheduled, retrying, leased, parked or acked",
                           state_name);
+    }
+    if (retrying && tool_level_is_below(client, 5)) {
+        return tool_usage(t, "--state retrying needs cluster level 5: see 'holdfast cluster status'");
     }
     do {
         unsigned page = limit < 100 ? (unsigned)limit : 100;
 
-        if (hf_peek(client, t->words[0], state, cursor, page, &messages, &error) !=
+        if ((retrying ? hf_retry_list(client, t->words[0], cursor, page, &messages, &error)
+                      : hf_peek(client, t->words[0], state, cursor, page, &messages, &error)) !=
             HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }

@@ -182,6 +182,8 @@ static void add_held(json_t *json, const struct hf_topics *shown)
                         "check_after", (json_int_t)h.check_after_ms, "check_interval",
                         (json_int_t)h.check_interval_ms, "check_max",
                         (json_int_t)h.check_max, "max_held", (json_int_t)h.max_held));
+    json_object_set_new(json, "access",
+                        json_string(hf_topic_is_restricted(shown, 0) ? "publisher" : "shared"));
 }
 
 static void print_held(const struct hf_topics *shown)
@@ -203,6 +205,9 @@ static void print_held(const struct hf_topics *shown)
         format_span(h.check_interval_ms, interval);
         printf("  check_after=%s check_interval=%s check_max=%u max_held=%" PRIu64 "\n",
                after, interval, h.check_max, h.max_held);
+    }
+    if (hf_topic_is_restricted(shown, 0)) {
+        printf("  access=publisher\n");
     }
 }
 

@@ -20,6 +20,7 @@ static const struct {
     unsigned right;
 } rights[] = {{"send", HF_RIGHT_SEND},
               {"receive", HF_RIGHT_RECEIVE},
+              {"schedule", HF_RIGHT_SCHEDULE},
               {"manage", HF_RIGHT_MANAGE},
               {"cluster", HF_RIGHT_CLUSTER}};
 
@@ -481,7 +482,7 @@ int tool_user_grant(struct tool *t)
                     (strcmp(t->words[1], "*") == 0 ? HF_RIGHT_CLUSTER : 0);
         }
         if (right == 0) {
-            return tool_usage(t, "'%s' is not send, receive, manage, cluster or all",
+            return tool_usage(t, "'%s' is not send, receive, schedule, manage, cluster or all",
                               t->words[i]);
         }
         sum |= right;

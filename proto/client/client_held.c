@@ -158,3 +158,19 @@ void hf_topic_held(const struct hf_topics *topics, size_t which,
                                   .check_max = info->check_max,
                                   .max_held = (uint64_t)info->max_held};
 }
+
+int hf_topic_is_restricted(const struct hf_topics *topics, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)topics;
+
+    return which < topics->count &&
+           kept->reply.topic_list.topics[which].access == TOPIC_ACCESS_PUBLISHER;
+}
+
+int hf_topic_set(struct hf_client *client, const char *topic, const int64_t *check_after,
+                 int64_t check_interval_ms, unsigned check_max, const int64_t *max_held,
+                 struct hf_error *error)
+{
+    return hf_topic_configure(client, topic, check_after, check_interval_ms, check_max, max_held, 0,
+                              error);
+}

@@ -373,9 +373,10 @@ int hf_push_remove(struct hf_client *client, const char *queue, int *existed,
     return rc;
 }
 
-int hf_topic_set(struct hf_client *client, const char *topic,
-                 const int64_t *check_after, int64_t check_interval_ms,
-                 unsigned check_max, const int64_t *max_held, struct hf_error *error)
+int hf_topic_configure(struct hf_client *client, const char *topic,
+                       const int64_t *check_after, int64_t check_interval_ms,
+                       unsigned check_max, const int64_t *max_held, unsigned access,
+                       struct hf_error *error)
 {
     struct client_call *call;
     struct op_reply reply;
@@ -399,6 +400,7 @@ int hf_topic_set(struct hf_client *client, const char *topic,
         call->request.topic_set.max_held = *max_held;
         call->request.topic_set.has_max_held = true;
     }
+    call->request.topic_set.access = (enum topic_access)access;
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }

@@ -477,6 +477,11 @@ uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which)
     return info->dead > info->parked ? info->dead : info->parked; /* 0.2.0 has no `dead` */
 }
 
+uint64_t hf_queue_retrying(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->retrying;
+}
+
 int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which)
 {
     return info_of(queues, which)->rate_limited_until;

@@ -231,7 +231,7 @@ static int look(struct hf_client *c, struct client_call *call, struct hf_message
 }
 
 static int peek(struct hf_client *c, const char *queue, enum message_state state,
-                const struct hf_due *due, struct hf_bytes cursor, unsigned limit,
+                bool retry, const struct hf_due *due, struct hf_bytes cursor, unsigned limit,
                 struct hf_messages **out, struct hf_error *error)
 {
     struct client_call *call = client_call_new(OP_PEEK);
@@ -243,6 +243,7 @@ static int peek(struct hf_client *c, const char *queue, enum message_state state
     op = &call->request.peek;
     op->queue = slice_text(queue);
     op->state = state;
+    op->retry = retry;
     op->cursor = client_slice(cursor);
     op->limit = limit;
     if (due != NULL) {
@@ -264,7 +265,7 @@ int hf_peek(struct hf_client *c, const char *queue, int state, struct hf_bytes c
         return client_error(error, HF_E_INVALID_ARGUMENT,
                             "unknown message state");
     }
-    return peek(c, queue, (enum message_state)state, NULL, cursor, limit, out, error);
+    return peek(c, queue, (enum message_state)state, false, NULL, cursor, limit, out, error);
 }
 
 int hf_schedule_list(struct hf_client *c, const char *queue, const struct hf_due *due,
@@ -276,7 +277,16 @@ int hf_schedule_list(struct hf_client *c, const char *queue, const struct hf_due
     if (rc != HF_OK) {
         return rc;
     }
-    return peek(c, queue, MESSAGE_SCHEDULED, due, cursor, limit, out, error);
+    return peek(c, queue, MESSAGE_SCHEDULED, false, due, cursor, limit, out, error);
+}
+
+int hf_retry_list(struct hf_client *c, const char *queue, struct hf_bytes cursor, unsigned limit,
+                  struct hf_messages **out, struct hf_error *error)
+{
+    int rc = client_check_name(queue, error);
+
+    return rc != HF_OK ? rc
+                       : peek(c, queue, MESSAGE_SCHEDULED, true, NULL, cursor, limit, out, error);
 }
 
 int hf_get(struct hf_client *c, const char *queue, struct hf_id id,

@@ -21,6 +21,7 @@
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/lease/retrying.h"
 
 #define ANY UINT32_MAX
 
@@ -29,7 +30,7 @@ static const struct {
     uint32_t key_min, key_max, value_min, value_max;
 } lengths[STORE_TREES] = {
     [TREE_META] = {1, 2 + LIMIT_PATTERN, 4, ANY},
-    [TREE_QUEUE] = {4, 4, QUEUE_HOT_BYTES, QUEUE_HOT_RATE_BYTES},
+    [TREE_QUEUE] = {4, 4, QUEUE_HOT_BYTES, QUEUE_HOT_BYTES_MAX},
     [TREE_QCONF] = {4, 4, 2, ANY},
     [TREE_QNAME] = {1, LIMIT_QUEUE_NAME, 4, 4},
     [TREE_MSG] = {8, 8, 48, ANY},
@@ -74,6 +75,8 @@ static const struct {
     [TREE_GROUP_RATE] = {5 + 1, GROUP_RATE_TIMER_BYTES + LIMIT_GROUP, 1,
                          GROUP_RATE_RECORD_BYTES},
     [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
+    [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETRYING_KEY_BYTES, 8, 8},
+    [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
     [TREE_AGE] = {AGE_KEY_BYTES, AGE_KEY_BYTES, 4, 4},
     [TREE_SIGN_IN] = {1 + 1 + USER_HASH_BYTES, LIMIT_USER + 1 + USER_HASH_BYTES,
                       SIGN_IN_RECORD_BYTES, SIGN_IN_RECORD_BYTES},
@@ -161,10 +164,11 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_ACKED:
         return is_time(key.data + 4) && is_slot(value);
     case TREE_QUEUE:
-        return value.len == QUEUE_HOT_BYTES || value.len == QUEUE_HOT_RATE_BYTES;
+        return queue_is_hot_length(value.len);
     case TREE_GROUP_RATE:
         return group_rate_is_sound(key, value);
     case TREE_AGE:
+    case TREE_RETRYING:
         return is_time(key.data + 4);
     case TREE_DUE:
         return due_is_sound(key, value);
@@ -176,6 +180,7 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_KEY:
         return is_prefixed(key, 8);
     case TREE_TAGGED:
+    case TREE_CHECKS:
         return is_prefixed(key, 20) && (value.len == 1 || value.len == 8);
     case TREE_PLAN:
         return key.data[12] < PLAN_UNITS;

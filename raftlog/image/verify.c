@@ -17,6 +17,7 @@
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/routing/publisher.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -40,6 +41,7 @@ struct seen {
     bool original;       /* stands in no queue */
     bool grouped;
     bool tagged;
+    bool has_publisher;
     uint32_t references; /* copies of it */
     uint32_t shared;     /* as stored */
     uint32_t keys;    /* in its record */
@@ -58,6 +60,7 @@ struct tally {
     uint64_t heads, group_count;
     uint64_t ranked, aged; /* messages that belong in `age`, and its records */
     uint64_t acked, acked_bytes;
+    uint64_t retrying; /* records of the current floor */
 };
 
 struct verify {
@@ -74,6 +77,7 @@ struct verify {
     uint64_t pauses;
     uint64_t sessions;
     uint64_t consumers;
+    uint64_t published_ready, checks; /* prepared messages that belong in `checks`; its records */
     uint64_t acked, acked_at;      /* two counts of one */
     uint64_t tagged_first, tagged; /* two counts of one */
     uint64_t users, tokens, token_hashes, grants; /* as they are stored */
@@ -166,6 +170,7 @@ static int see_message(void *ctx, struct slice key, struct slice value)
     seen->copy = message.original != 0;
     seen->grouped = message.grouped;
     seen->tagged = message.field[FIELD_TAG].data != NULL && !message.is_original;
+    seen->has_publisher = message.field[FIELD_PUBLISHER].data != NULL;
     seen->original = message.is_original;
     if (seen->copy) {
         struct seen *original = find_seen(v, message.original);
@@ -218,6 +223,8 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
         return wrong(v, "slot and record of message %llu differ in SLOT_TAGGED",
                      (unsigned long long)id);
     }
+    v->published_ready +=
+        state == MESSAGE_READY && seen->has_publisher && (q->flags & QUEUE_PREPARED) != 0;
     v->tagged_first += state == MESSAGE_READY && seen->tagged && !seen->grouped;
     if (((slot.flags & SLOT_GROUPED) != 0) != seen->grouped) {
         return wrong(v, "slot and record of message %llu differ in SLOT_GROUPED",
@@ -318,6 +325,46 @@ static int see_age(void *ctx, struct slice key, struct slice value)
     }
     t->aged++;
     return HF_OK;
+}
+
+static int see_retrying(void *ctx, struct slice key, struct slice value)
+{
+    struct verify *v = ctx;
+    uint64_t id = bytes_get_u64(key.data + 12);
+    const struct queue *q;
+    struct tally *t = tally_of(v, bytes_get_u32(key.data), &q);
+    uint8_t at[DUE_KEY_BYTES];
+    struct slice entry;
+
+    if (t != NULL && (q->flags & QUEUE_SWEEPING) != 0 && bytes_get_u64(value.data) != q->floor_id) {
+        return HF_OK;
+    }
+    if (t == NULL || (find_seen(v, id)->slot_flags & SLOT_RETRY) == 0 ||
+        !store_get(v->m->store, TREE_DUE,
+                   due_key(at, q->number, LANE_SCHEDULED, bytes_get_i64(key.data + 4), id),
+                   &entry)) {
+        return wrong(v, "message %llu is listed as a retry, but waits for none",
+                     (unsigned long long)id);
+    }
+    t->retrying++;
+    return HF_OK;
+}
+
+static int see_check(void *ctx, struct slice key, struct slice value)
+{
+    struct verify *v = ctx;
+    const uint8_t *end = key.data + key.len;
+    uint64_t id = bytes_get_u64(end - 8);
+    uint8_t at[READY_KEY_BYTES];
+
+    v->checks++;
+    return store_get(v->m->store, TREE_READY,
+                     ready_key(at, bytes_get_u32(key.data), bytes_get_u32(end - 20),
+                               bytes_get_i64(end - 16), id),
+                     &value) &&
+                   publisher_admits(v->m, slice_of(key.data + 5, key.data[4]), id)
+               ? HF_OK
+               : wrong(v, "the check of message %llu is left over", (unsigned long long)id);
 }
 
 static int see_parked(void *ctx, struct slice key, struct slice value)
@@ -795,6 +842,10 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
                      (unsigned long long)t->scheduled, (unsigned long long)t->parked,
                      (unsigned long long)t->bytes);
     }
+    if (q->retrying != t->retrying) {
+        return wrong(v, "queue %u counts %llu retries, but lists %llu", q->number,
+                     (unsigned long long)q->retrying, (unsigned long long)t->retrying);
+    }
     if (q->acked != t->acked || q->acked_bytes != t->acked_bytes) {
         return wrong(v, "queue %u counts %llu acked messages of %llu bytes, it has %llu, "
                      "%llu", q->number, (unsigned long long)q->acked,
@@ -954,6 +1005,7 @@ static int read_all(struct verify *v)
         {TREE_USER, see_user}, {TREE_TOKEN, see_token}, {TREE_THASH, see_thash}, {TREE_GRANT, see_grant},
         {TREE_KEY, see_key}, {TREE_AGE, see_age}, {TREE_SIGN_IN, see_sign_in},
         {TREE_HOLDER, see_holder}, {TREE_CONSUMER, see_consumer},
+        {TREE_RETRYING, see_retrying}, {TREE_CHECKS, see_check},
     };
 
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
@@ -962,6 +1014,10 @@ static int read_all(struct verify *v)
         if (rc != HF_OK) {
             return rc;
         }
+    }
+    if (v->checks != v->published_ready) {
+        return wrong(v, "%llu checks are due, but %llu are found by publisher",
+                     (unsigned long long)v->published_ready, (unsigned long long)v->checks);
     }
     return compare(v);
 }

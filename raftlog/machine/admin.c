@@ -256,6 +256,7 @@ static uint64_t raise_floor(struct machine *m, struct queue *q, uint64_t floor_i
     q->ready = 0;
     q->leased = 0;
     q->scheduled = 0;
+    q->retrying = 0;
     q->parked = 0;
     q->bytes = 0;
     q->grouped = 0;

@@ -29,8 +29,9 @@ void admin_configure(struct machine *m, struct queue *q, const struct queue_conf
 /* Delete a queue; `q` may be freed. Returns how many messages it had. */
 uint64_t admin_delete(struct machine *m, struct queue *q);
 
-/* Lease up to `max` ready messages of a holding queue, and answer with them, without receipts. */
-void receive_checks(struct machine *m, const struct apply *a, struct queue *q, uint32_t max);
+/* Lease the ready messages of a holding queue that a TOPIC_CHECK asks for, and answer with them,
+ * without receipts. `publisher`, if present, limits them to that user's. */
+void receive_checks(struct machine *m, const struct apply *a, struct queue *q, struct slice publisher);
 
 /* Make the parked message under the cursor ready, with its counters at 0. Returns 1, or 0 if
  * it has expired instead. */

@@ -136,8 +136,13 @@ uint64_t machine_leased_message(struct machine *m, uint32_t queue, struct slice 
 int machine_find_queue(struct machine *m, struct slice name, struct machine_queue *out);
 /* The queue that a TOPIC_CHECK waits on. False: the topic has none; a logged check creates it. */
 bool machine_find_checks(struct machine *m, struct slice topic, struct machine_queue *out);
+/* Whether the topic has `access = publisher`. In the next two, `user` is then the caller whose
+ * messages count, or absent for all: see routing/publisher.h. */
+bool machine_topic_is_restricted(struct machine *m, struct slice topic);
+/* False if none of the due checks in this queue is for the user. */
+bool machine_may_check(struct machine *m, uint32_t queue, struct slice user, struct slice filter);
 /* Does the topic hold a timer with this key? */
-bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key);
+bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key, struct slice user);
 /* Timers and committed messages that matched no queue since the last call. */
 uint64_t machine_take_unrouted(struct machine *m);
 /* Each topic that has ever held a message, with its name and what it holds. Reads memory only. */
@@ -226,7 +231,7 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
                         struct arena *arena, struct op_reply *reply);
 /* The cancels that carry out a TOPIC_RECALL, in `arena`: none, or up to LIMIT_BATCH. On error,
  * returns the status and fills `error`. */
-int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
+int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, struct slice user,
                            struct arena *arena, struct op_tx *tx, struct op_error *error);
 void machine_topic_peek(struct machine *m, const struct op_topic_peek *op,
                         struct arena *arena, struct op_reply *reply);
@@ -309,10 +314,11 @@ uint32_t machine_rights(struct machine *m, struct slice user, struct slice name,
                         bool beginning);
 /* Sum of enum right in the user's grant on exactly this scope; 0 if there is none. */
 uint32_t machine_grant(struct machine *m, struct slice user, struct slice scope);
-/* `manage` includes `send` and `receive`. */
+/* `manage` includes `send`, `receive` and `schedule`. */
 static inline uint32_t machine_rights_implied(uint32_t rights)
 {
-    return (rights & RIGHT_MANAGE) != 0 ? rights | RIGHT_SEND | RIGHT_RECEIVE : rights;
+    return (rights & RIGHT_MANAGE) != 0 ? rights | RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE
+                                        : rights;
 }
 /* Does the user have a permission on any name that begins with `prefix`? */
 bool machine_grants_reach(struct machine *m, struct slice user, struct slice prefix);

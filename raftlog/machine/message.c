@@ -172,6 +172,7 @@ static void entry_fields(const struct op_send_entry *e, uint8_t ttl[8],
     out[FIELD_GROUP] = e->group;
     out[FIELD_DEDUP_ID] = e->dedup_id;
     out[FIELD_RETRY] = e->retry;
+    out[FIELD_PUBLISHER] = e->publisher;
     out[FIELD_TTL] = (struct slice){NULL, 0};
     if (e->ttl.set) {
         bytes_put_i64(ttl, e->ttl.value);

@@ -57,7 +57,8 @@ enum message_field {
     FIELD_DEDUP_ID = 5,
     FIELD_RETRY = 6,
     FIELD_TTL = 7, /* i64 */
-    FIELDS = 8
+    FIELD_PUBLISHER = 8, /* from level 5 on: routing/publisher.h */
+    FIELDS = 9
 };
 
 #define SLOT_CUT   1u /* the payload is in parts */

@@ -33,6 +33,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/routing/publisher.h"
 
 int check_modify(struct machine *m, const struct op_modify *op, struct op_error *error)
 {
@@ -279,6 +280,9 @@ static int change_one(struct change *c, struct message_id id,
     enum message_state before;
     int rc = lookup_message(c->m, c->q, id, &c->m->arena, &found, error);
 
+    if (rc == HF_OK && !publisher_admits(c->m, c->op->publisher, id.low)) {
+        return publisher_refuse(c->m, error);
+    }
     if (rc == HF_OK && c->op->revoke && !found.exact) {
         lookup_lease(c->m, c->q, id.low, &found);
     }

@@ -14,6 +14,8 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/once.h"
+#include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/routing/publisher.h"
 
 #define MOVED_BYTES 28u
 
@@ -135,6 +137,9 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
                 tags_put(m, q->number, id, slot->priority, slot->position_ms);
             }
             age_put(m, q, id, slot);
+            if ((q->flags & QUEUE_PREPARED) != 0) {
+                publisher_file(m, q, id, slot);
+            }
         } /* else group_enter writes it */
         queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(q, slot->position_ms));
         queue_touch(&m->queues, q);
@@ -148,6 +153,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
     case MESSAGE_SCHEDULED:
         due_put(m, q, LANE_SCHEDULED, place.due_ms, id, value);
         plan_add(m, q, place.due_ms);
+        retrying_enter(m, q, id, slot, place.due_ms);
         break;
     default:
         store_put(m->store, TREE_PARKED,
@@ -171,6 +177,9 @@ static void unfile(struct machine *m, const struct queue *q, uint64_t id,
         tags_remove(m, q->number, id, slot->priority, slot->position_ms);
     }
     age_remove(m, q, id, slot);
+    if ((q->flags & QUEUE_PREPARED) != 0) {
+        publisher_unfile(m, q, id, slot);
+    }
 }
 
 void place_drop(struct machine *m, struct queue *q, enum message_state state)
@@ -191,7 +200,12 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         unfile(m, q, bytes_get_u64(key.data + key.len - 8), &filed);
     }
     if (state == MESSAGE_SCHEDULED && store_here(m->store, TREE_DUE, &key, &value)) {
-        plan_remove(m, q, bytes_get_i64(key.data + 5));
+        const int64_t due_ms = bytes_get_i64(key.data + 5);
+
+        if (value.len >= 20 && (bytes_get_u16(value.data + 2) & SLOT_RETRY) != 0) {
+            retrying_leave(m, q, bytes_get_u64(key.data + 13), due_ms);
+        }
+        plan_remove(m, q, due_ms);
     }
     if (state == MESSAGE_LEASED && m->on_lease != NULL &&
         store_here(m->store, TREE_DUE, &key, &value)) {

@@ -562,7 +562,7 @@ static int load_one(struct queue_table *t, struct store *s, uint32_t number,
     uint8_t key[4];
     int rc;
 
-    if (hot.len != QUEUE_HOT_BYTES && hot.len != QUEUE_HOT_RATE_BYTES) {
+    if (!queue_is_hot_length(hot.len)) {
         return HF_E_CORRUPT;
     }
     q = calloc(1, sizeof *q);
@@ -571,7 +571,8 @@ static int load_one(struct queue_table *t, struct store *s, uint32_t number,
     }
     q->number = number;
     hot_decode(q, hot.data);
-    if ((hot.len == QUEUE_HOT_RATE_BYTES && !rate_decode(&q->rate, hot.data)) ||
+    q->retrying = hot.len == QUEUE_HOT_BYTES_MAX ? bytes_get_u64(hot.data + 312) : 0;
+    if ((hot.len >= QUEUE_HOT_RATE_BYTES && !rate_decode(&q->rate, hot.data)) ||
         !store_get(s, TREE_QCONF, number_key(key, number), &config)) {
         queue_free(q);
         return HF_E_CORRUPT;
@@ -801,14 +802,17 @@ void queue_table_flush_some(struct queue_table *t, struct store *s, size_t count
     for (; count > 0 && list->count > 0; count--) {
         struct queue *q = queue_find_number(t, list->numbers[--list->count]);
         uint8_t key[4];
-        uint8_t hot[QUEUE_HOT_RATE_BYTES];
+        uint8_t hot[QUEUE_HOT_BYTES_MAX];
+        size_t len;
 
         if (q == NULL || !q->dirty) {
             continue;
         }
         hot_encode(q, hot);
+        len = rate_encode(&q->rate, hot);
+        bytes_put_u64(hot + 312, q->retrying);
         store_put(s, TREE_QUEUE, number_key(key, q->number),
-                  slice_of(hot, rate_encode(&q->rate, hot)));
+                  slice_of(hot, q->retrying != 0 ? QUEUE_HOT_BYTES_MAX : len));
         q->dirty = false;
     }
 }

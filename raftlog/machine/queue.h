@@ -5,7 +5,8 @@
  * below). The table mirrors all of it in memory; a hot record that changed is written
  * once per commit.
  *
- * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4):
+ * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
+ * messages wait for a retry (level 5):
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -22,6 +23,7 @@
  *   240  i64 position   248  u64 id: the cursor of lease/stranded.h (level 4; else 0)
  *   256  i64 last delivery   264  i64 credit   272  i64 at the limit since   280  u64 ms at it
  *   288  i64 first timer of a group   296  u64 waiting groups   304  u32 generation   308  zero
+ *   312  u64 scheduled messages that wait for a retry (lease/retrying.h)
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -59,9 +61,16 @@ enum lane {
 #define QUEUE_AGE_INDEXED 8u /* its index by age is complete, or a sweep completes it (age.h) */
 #define QUEUE_TIMERS   0x10000u /* it holds the timers of a topic (routing/holding.h) */
 #define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */
+#define QUEUE_PUBLISHER_ONLY 0x40000u /* of the latter: routing/publisher.h */
 
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
+#define QUEUE_HOT_BYTES_MAX  320u
+
+static inline bool queue_is_hot_length(size_t len)
+{
+    return len == QUEUE_HOT_BYTES || len == QUEUE_HOT_RATE_BYTES || len == QUEUE_HOT_BYTES_MAX;
+}
 
 /* lease/rate.h and lease/group_rate.h */
 struct queue_rate {
@@ -101,6 +110,7 @@ struct queue {
     uint64_t floor_id;
     uint64_t grouped, heads, turn, plain_turn, groups; /* group.h */
     uint64_t acked_bytes;
+    uint64_t retrying; /* lease/retrying.h */
     uint64_t displaced; /* displace.h */
     int64_t old_delay_until_ms; /* lease/group_delay.h */
     uint64_t active; /* lease/active.h */

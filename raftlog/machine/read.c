@@ -19,6 +19,7 @@
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/unused.h"
 #include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lease/retrying.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
@@ -242,6 +243,7 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     info->ready = q->ready;
     info->leased = q->leased;
     info->scheduled = q->scheduled;
+    info->retrying = q->retrying;
     info->parked = q->parked;
     info->dead = q->parked + q->dead_away;
     info->dead_held = q->dead_held;
@@ -557,6 +559,27 @@ static int peek_one(struct machine *m, const struct queue *q, enum message_state
     return read_message(m, q, id, &slot, place, arena, out);
 }
 
+/* The entry after `after`, under the cursor. */
+static bool peek_next(struct machine *m, const struct queue *q, const struct op_peek *op,
+                      const struct range *r, const uint8_t *after, struct slice *key,
+                      struct slice *value)
+{
+    uint8_t from[DUE_KEY_BYTES];
+
+    return op->retry ? retrying_seek(m, q,
+                                     due_key(from, q->number, LANE_SCHEDULED,
+                                             bytes_get_i64(after + 5), bytes_get_u64(after + 13) + 1),
+                                     key, value)
+                     : store_next(m->store, r->tree, key, value);
+}
+
+static bool is_retry(struct slice value)
+{
+    struct slot slot;
+
+    return slot_decode(value, &slot) != HF_OK || (slot.flags & SLOT_RETRY) != 0;
+}
+
 static void peek_range(struct machine *m, const struct queue *q,
                        const struct op_peek *op, const struct range *r,
                        struct slice cursor, struct arena *arena, struct op_reply *reply)
@@ -573,13 +596,14 @@ static void peek_range(struct machine *m, const struct queue *q,
 
     if (cursor.data != NULL) {
         start = cursor;
-    } else if (r->from_ms != 0) {
+    } else if (r->from_ms != 0 || op->retry) {
         start = due_key(from, q->number, LANE_SCHEDULED, r->from_ms, 0);
     }
     memcpy(last, r->prefix, r->prefix_len);
-    more = store_seek(m->store, r->tree, start, &key, &value);
+    more = op->retry ? retrying_seek(m, q, start, &key, &value)
+                     : store_seek(m->store, r->tree, start, &key, &value);
     if (more && cursor.data != NULL && slice_equal(key, cursor)) {
-        more = store_next(m->store, r->tree, &key, &value);
+        more = peek_next(m, q, op, r, cursor.data, &key, &value);
     }
     while (more && in_range(r, key)) {
         uint64_t id = bytes_get_u64(key.data + r->key_len - 8);
@@ -588,7 +612,7 @@ static void peek_range(struct machine *m, const struct queue *q,
             page_ends(reply, arena, last, r->key_len);
             return;
         }
-        if (is_purged(q, id, value)) {
+        if (is_purged(q, id, value) || (op->retry && !is_retry(value))) {
             skipped++;
         } else {
             int rc = peek_one(m, q, op->state, key, value, arena,
@@ -604,7 +628,7 @@ static void peek_range(struct machine *m, const struct queue *q,
             }
         }
         memcpy(last, key.data, r->key_len);
-        more = store_next(m->store, r->tree, &key, &value);
+        more = peek_next(m, q, op, r, last, &key, &value);
     }
 }
 
@@ -656,6 +680,11 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
                      "only SCHEDULED messages have a due time to select by");
         return;
     }
+    if (op->retry && (op->state != MESSAGE_SCHEDULED || m->level < 5)) {
+        (void)refuse(arena, &reply->error, m->level < 5 ? HF_E_UNSUPPORTED : HF_E_INVALID_ARGUMENT,
+                     "retry", "listing retries needs the state scheduled, and cluster level 5");
+        return;
+    }
     r.from_ms = op->from.set ? op->from.value : 0;
     r.to_ms = op->to.set ? op->to.value : INT64_MAX;
     if (op->state == MESSAGE_READY) {
@@ -688,7 +717,7 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
         peek_range(m, q, op, &grouped, none, arena, reply); /* group after group */
     }
     if (reply->error.status == HF_OK && op->cursor.data == NULL &&
-        reply->receive.cursor.data == NULL && !op->from.set && !op->to.set) {
+        reply->receive.cursor.data == NULL && !op->from.set && !op->to.set && !op->retry) {
         expect_counted(m, q, op->state, reply->receive.count);
     }
 }

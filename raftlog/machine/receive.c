@@ -18,6 +18,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/routing/publisher.h"
 
 int check_receive(struct machine *m, const struct op_receive *op,
                   struct op_error *error)
@@ -443,9 +444,12 @@ void apply_receive(struct machine *m, const struct apply *a)
     }
 }
 
-void receive_checks(struct machine *m, const struct apply *a, struct queue *q, uint32_t max)
+void receive_checks(struct machine *m, const struct apply *a, struct queue *q, struct slice publisher)
 {
-    const struct op_request plain = {.op = OP_RECEIVE};
+    const struct slice filter = a->request->topic_check.filter;
+    const uint32_t max = a->request->topic_check.max;
+    const struct op_request plain = {.op = OP_RECEIVE, .receive.filter = filter};
+    struct spot next;
     const struct apply receive = {.command = a->command, .request = &plain};
     struct taking t = {.m = m, .a = &receive, .capacity = max};
 
@@ -453,7 +457,13 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, u
     if (t.claims == NULL) {
         return;
     }
-    take(&t, q);
+    if (publisher.data == NULL) {
+        take(&t, q);
+    }
+    while (publisher.data != NULL && may_go_on(&t) &&
+           publisher_first_check(m, q, publisher, filter, &next) &&
+           take_spot(&t, q, NULL, &next, 1)) {
+    }
     for (uint32_t i = 0; i < t.count; i++) {
         m->chain = machine_mix(m->chain, t.claims[i].id);
     }

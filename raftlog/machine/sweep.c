@@ -20,6 +20,7 @@ enum phase {
     PHASE_HELD,
     PHASE_GROUP,
     PHASE_ACKED,
+    PHASE_RETRYING,
     PHASES
 };
 
@@ -31,7 +32,7 @@ static const struct {
     [PHASE_DUE] = {TREE_DUE, 0},     [PHASE_PARKED] = {TREE_PARKED, 0},
     [PHASE_HEAD] = {TREE_HEAD, 0},   [PHASE_HEAD_TAG] = {TREE_TAGGED, GROUPED_BIT},
     [PHASE_HELD] = {TREE_HELD, 0},   [PHASE_GROUP] = {TREE_GROUP, 0},
-    [PHASE_ACKED] = {TREE_ACKED, 0},
+    [PHASE_ACKED] = {TREE_ACKED, 0}, [PHASE_RETRYING] = {TREE_RETRYING, 0},
 };
 
 #define WALK_KEY_MAX (GROUP_KEY_MAX + 1u)
@@ -166,6 +167,7 @@ static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase pha
     case PHASE_HEAD:
     case PHASE_HEAD_TAG:
     case PHASE_HELD:
+    case PHASE_RETRYING:
         if (value.len >= 8 && bytes_get_u64(value.data) != q->floor_id) {
             store_drop(m->store, phases[phase].tree);
         }

@@ -95,6 +95,8 @@
     X(SIGN_IN, sign_in, 1, false)                                                      \
     X(GROUP_RATE, group_rate, 5, true)                                                 \
     X(PUSH, push, 1, false)                                                            \
+    X(RETRYING, retrying, 20, false)                                                   \
+    X(CHECKS, checks, 5, false)                                                        \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

@@ -29,6 +29,12 @@ static struct message_id draw_id(struct episode *e, uint32_t queue)
     return id;
 }
 
+static struct slice draw_caller(struct episode *e)
+{
+    return e->model.level < 5 || one_in(e, 4) ? (struct slice){0}
+                                              : slice_text(one_in(e, 3) ? "bob" : "ann");
+}
+
 static void draw_prepare(struct episode *e, struct slice topic, struct op_request *q)
 {
     struct op_request send = {.op = OP_SEND};
@@ -41,6 +47,7 @@ static void draw_prepare(struct episode *e, struct slice topic, struct op_reques
     q->topic_prepare = (struct op_topic_prepare){
         .topic = topic,
         .send = send.send.entries,
+        .user = draw_caller(e),
         .check_after = {one_in(e, 2), one_in(e, 2) ? 0 : (int64_t)below(e, 5000)},
         .session = send.send.session,
         .epoch = send.send.epoch,
@@ -55,6 +62,7 @@ static void draw_modify(struct episode *e, int topic, struct op_request *q)
     q->op = OP_TOPIC_MODIFY;
     op->topic = slice_text(names[topic]);
     op->kind = (enum modify_kind)(1 + below(e, 3));
+    op->user = draw_caller(e);
     op->has_id = one_in(e, 2);
     if (op->has_id) {
         op->id = draw_id(e, e->model.topics[topic].holder[0]);
@@ -79,6 +87,7 @@ static void draw_set(struct episode *e, struct slice topic, struct op_request *q
         .check_after = {one_in(e, 2), (int64_t)below(e, 3000)},
         .check_interval_ms = one_in(e, 2) ? 1000 + (int64_t)below(e, 3000) : 0,
         .check_max = (uint32_t)below(e, 4),
+        .access = e->model.level >= 5 ? (enum topic_access)below(e, 3) : 0,
         .has_max_held = one_in(e, 3),
         .max_held = one_in(e, 2) ? 0 : (int64_t)below(e, 10)};
 }
@@ -96,6 +105,7 @@ void draw_held(struct episode *e, struct op_request *q)
         draw_publish(e, q);
         q->publish.topic = name;
         q->publish.route_when_due = true;
+        q->publish.user = draw_caller(e);
         q->publish.entries->dedup_id =
             one_in(e, 4) ? slice_text("d0") : (struct slice){0};
         if (one_in(e, 2)) { /* it stays long enough to be changed */
@@ -112,6 +122,7 @@ void draw_held(struct episode *e, struct op_request *q)
         q->topic_decide = (struct op_topic_decide){
             .topic = name,
             .has_id = true,
+            .user = draw_caller(e),
             .id = draw_id(e, t->holder[1]),
             .kind = one_in(e, 3) ? DECISION_ROLLBACK : DECISION_COMMIT};
     } else if (dice < 96) {
@@ -119,6 +130,10 @@ void draw_held(struct episode *e, struct op_request *q)
         q->topic_check = (struct op_topic_check){.topic = name,
                                                  .max = 1 + (uint32_t)below(e, 4),
                                                  .wait_ms = one_in(e, 2) ? 1000 : 0};
+        q->topic_check.user = draw_caller(e);
+        if (e->model.level >= 5 && one_in(e, 3)) {
+            q->topic_check.filter = draw_filter(e);
+        }
     } else {
         draw_set(e, name, q);
     }

@@ -111,6 +111,7 @@ struct model_message {
     uint32_t keys; /* one bit each: k0, k1, ... */
     bool retry, lapsed, repeated;
     int expiries;       /* of its leases in a row, from level 5 on */
+    bool listed;        /* it became scheduled at level 5 or later */
     bool excused;       /* the next one counts no failure */
     bool independent;   /* its last receive was */
     bool ended;         /* its last receipt has given it back, and acks no more */
@@ -282,6 +283,7 @@ struct model_topic {
     int64_t check_interval_ms; /* 0 = never set */
     uint32_t check_max;        /* the same */
     uint64_t max_held;
+    bool restricted; /* access = publisher */
 };
 
 /* A message that a topic holds, or held. */

@@ -132,6 +132,11 @@ void draw_failed(struct episode *e, struct op_request *q)
 
 static bool change(struct model *m, int queue, struct model_message *msg, bool retries)
 {
+    const struct model_config *c = &m->queues[queue].config;
+    const bool ordered = m->level >= 5 && msg->group != 0;
+    const int64_t failed_ms = msg->letters[0].at_ms;
+    const int64_t old_ms = msg->first_due_ms < failed_ms ? msg->first_due_ms : failed_ms;
+
     if (msg->state == MESSAGE_LEASED) {
         return false;
     }
@@ -141,6 +146,10 @@ static bool change(struct model *m, int queue, struct model_message *msg, bool r
         return true;
     }
     if (msg->queue == queue) {
+        if (ordered && c->retention != 0 && c->dead_letter[0] != '\0' && c->on_group_dead == 0) {
+            msg->version += msg->position_ms != m->now_ms;
+            msg->position_ms = m->now_ms;
+        }
         return model_unpark(m, msg);
     }
     if (model_paused(m, queue, PAUSE_SEND) || model_is_full(m, queue, msg->bytes) ||
@@ -150,7 +159,7 @@ static bool change(struct model *m, int queue, struct model_message *msg, bool r
     model_leave(m, msg);
     msg->epoch++;
     msg->redriven_ms = m->now_ms;
-    model_arrive(m, msg, queue);
+    model_arrive_at(m, msg, queue, ordered && c->retention == 0 ? old_ms : m->now_ms);
     return true;
 }
 

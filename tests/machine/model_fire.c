@@ -52,12 +52,17 @@ bool model_give_up(struct model *m, struct model_message *msg, enum model_cause 
 
 void model_arrive(struct model *m, struct model_message *msg, int queue)
 {
+    model_arrive_at(m, msg, queue, m->now_ms);
+}
+
+void model_arrive_at(struct model *m, struct model_message *msg, int queue, int64_t position_ms)
+{
     model_remember(m, msg->id, GONE_DEAD_LETTERED, m->queues[queue].number);
     msg->arrival = m->next_id++; /* arrivals are numbered with the messages */
     msg->moved = true;
     msg->due_ms = 0;
     msg->queue = queue;
-    msg->position_ms = m->now_ms;
+    msg->position_ms = position_ms;
     msg->first_received_ms = 0;
     msg->expires_ms = 0;
     msg->deliveries = 0;

@@ -136,6 +136,7 @@ void model_enter(struct model *m, struct model_message *msg, enum message_state 
                         first_in(m, msg->queue, msg->group, MESSAGE_LEASED) != NULL);
     }
     msg->state = state;
+    msg->listed = m->level >= 5;
     msg->stranded = msg->stranded && state == MESSAGE_PARKED;
     model_group_review(m, msg->queue, msg->group);
 }

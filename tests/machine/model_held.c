@@ -55,7 +55,7 @@ static struct model_held *add(struct model *m, const struct op_send_entry *e)
 
     struct slice *const parts[] = {
         &h->entry.body,  &h->entry.attributes, &h->entry.tag,     &h->entry.keys,
-        &h->entry.group, &h->entry.retry,      &h->entry.dedup_id};
+        &h->entry.group, &h->entry.retry,      &h->entry.dedup_id, &h->entry.publisher};
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         size += parts[i]->len;
@@ -197,15 +197,35 @@ static uint32_t rank_of(const struct model_held *h)
 }
 
 /* The first in a state whose time has come: by priority if it is ready, then by time. */
-static struct model_held *first(struct model *m, uint32_t queue,
-                                enum message_state state)
+static bool may_act(const struct model_topic *t, const struct model_held *h, struct slice user)
 {
+    return !t->restricted || user.data == NULL || slice_equal(user, h->entry.publisher);
+}
+
+static bool is_offered(const struct model_topic *t, const struct model_held *h,
+                       const struct op_topic_check *op)
+{
+    int tag = MODEL_TAGS - 1;
+
+    while (tag > 0 && !slice_equal(h->entry.tag, slice_text(model_tags[tag]))) {
+        tag--;
+    }
+    return may_act(t, h, op->user) && (model_filter_of(op->filter)->tags & 1u << tag) != 0;
+}
+
+/* `check` is NULL for a timer. */
+static struct model_held *first(struct model *m, const struct model_topic *t,
+                                const struct op_topic_check *check)
+{
+    const uint32_t queue = t->holder[check != NULL];
+    const enum message_state state = check != NULL ? MESSAGE_READY : MESSAGE_SCHEDULED;
     struct model_held *best = NULL;
 
     for (uint32_t i = 0; i < m->held_count; i++) {
         struct model_held *h = &m->held[i];
 
-        if (h->queue != queue || h->state != state || h->position_ms > m->now_ms) {
+        if (h->queue != queue || h->state != state || h->position_ms > m->now_ms ||
+            (check != NULL && !is_offered(t, h, check))) {
             continue;
         }
         if (best == NULL || (state == MESSAGE_READY && rank_of(h) != rank_of(best)
@@ -221,7 +241,7 @@ static void fire_timers(struct model *m, struct model_topic *t)
 {
     struct model_held *h;
 
-    while ((h = first(m, t->holder[0], MESSAGE_SCHEDULED)) != NULL) {
+    while ((h = first(m, t, NULL)) != NULL) {
         (void)route(m, t, h);
     }
 }
@@ -272,7 +292,10 @@ static bool prepare(struct model *m, struct model_topic *t,
             (uint64_t)known->entries[0].sent_ms << 16, known->entries[0].id};
         wanted.duplicate = true;
     } else if (status == HF_OK) {
-        status = hold(m, t, true, op->send, m->now_ms + after_ms, &wanted);
+        struct op_send_entry entry = *op->send;
+
+        entry.publisher = op->user;
+        status = hold(m, t, true, &entry, m->now_ms + after_ms, &wanted);
         if (s != NULL) {
             s->used_ms = m->now_ms;
         }
@@ -321,6 +344,9 @@ static bool decide(struct model *m, struct model_topic *t,
                (reply->error.gone == gone ||
                 model_differ(m, "gone should be %d", (int)gone));
     }
+    if (!already && !may_act(t, h, op->user)) {
+        return model_same_status(m, reply->error.status, HF_E_ACCESS_DENIED);
+    }
     if (!already && op->kind == DECISION_COMMIT) {
         queues = route(m, t, h);
     } else if (!already) {
@@ -350,11 +376,14 @@ static bool shows(struct model *m, const struct model_held *h,
 static bool check(struct model *m, struct model_topic *t,
                   const struct op_topic_check *op, const struct op_reply *reply)
 {
-    uint32_t queue = holder(m, t, true);
     struct model_held *h;
     uint32_t n = 0;
 
-    for (; n < op->max && (h = first(m, queue, MESSAGE_READY)) != NULL; n++) {
+    if (model_filter_of(op->filter)->refused) {
+        return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
+    (void)holder(m, t, true);
+    for (; n < op->max && (h = first(m, t, op)) != NULL; n++) {
         h->state = MESSAGE_LEASED;
         h->due_ms =
             m->now_ms + (t->check_interval_ms != 0 ? t->check_interval_ms : 30000);
@@ -390,8 +419,10 @@ static bool modify(struct model *m, struct model_topic *t,
         if (!is_in(h, t->holder[0]) || !is_named(h, op)) {
             continue;
         }
-        if (op->if_version != 0 && op->if_version != h->version + 1u) {
-            status = HF_E_VERSION_MISMATCH;
+        if (!may_act(t, h, op->user) || (op->if_version != 0 && op->if_version != h->version + 1u)) {
+            if (status == HF_E_MESSAGE_NOT_FOUND) {
+                status = may_act(t, h, op->user) ? HF_E_VERSION_MISMATCH : HF_E_ACCESS_DENIED;
+            }
             continue;
         }
         count++;
@@ -419,6 +450,7 @@ static bool set(struct model *m, struct model_topic *t, const struct op_topic_se
         (void)holder(m, t, false);
         t->max_held = (uint64_t)op->max_held;
     }
+    t->restricted = op->access != 0 ? op->access == TOPIC_ACCESS_PUBLISHER : t->restricted;
     t->check_after = op->check_after.set ? op->check_after : t->check_after;
     t->check_interval_ms =
         op->check_interval_ms != 0 ? op->check_interval_ms : t->check_interval_ms;

@@ -258,6 +258,7 @@ bool model_tx(struct model *m, const struct op_tx *op, const struct op_reply *re
 
 /* The queue is another one's now: everything of its life before is forgotten. */
 void model_arrive(struct model *m, struct model_message *msg, int queue);
+void model_arrive_at(struct model *m, struct model_message *msg, int queue, int64_t position_ms);
 
 bool model_topic(struct model *m, const struct op_request *q,
                  const struct op_reply *reply);

@@ -312,7 +312,17 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
     const struct model_queue *q = &m->queues[queue];
     uint64_t acked;
     uint64_t bytes;
+    uint64_t retrying = 0;
 
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct model_message *msg = &m->messages[i];
+
+        retrying += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry && msg->listed;
+    }
+    if (info->retrying != retrying) {
+        return model_differ(m, "%s counts %llu retries, should be %llu", q->name,
+                            (unsigned long long)info->retrying, (unsigned long long)retrying);
+    }
     if (info->ready != model_count_state(m, queue, MESSAGE_READY) ||
         info->leased != model_count_state(m, queue, MESSAGE_LEASED) ||
         info->scheduled != model_count_state(m, queue, MESSAGE_SCHEDULED) ||

@@ -250,7 +250,8 @@ static bool is_there(struct model *m, const struct model_recur *r)
 {
     const struct model_message *msg = model_find(m, r->last_id);
 
-    return r->last_id != 0 && msg != NULL && msg->queue == r->queue;
+    return r->last_id != 0 && msg != NULL && msg->queue == r->queue &&
+           (msg->state != MESSAGE_PARKED || m->level < 5);
 }
 
 static void fire_one(struct model *m, struct model_recur *r)

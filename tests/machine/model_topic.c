@@ -252,7 +252,10 @@ bool model_publish(struct model *m, const struct op_publish *op,
         return model_differ(m, "%u results for %u entries", got->count, op->count);
     }
     for (uint32_t i = 0; i < op->count; i++) {
-        if (!(op->route_when_due ? model_hold_timer : publish_one)(m, t, &op->entries[i], &got->results[i], &accepted)) {
+        struct op_send_entry entry = op->entries[i];
+
+        entry.publisher = op->user;
+        if (!(op->route_when_due ? model_hold_timer : publish_one)(m, t, &entry, &got->results[i], &accepted)) {
             return false;
         }
     }

@@ -41,6 +41,8 @@ static const char *right_name(uint32_t right)
         return "receive";
     case RIGHT_MANAGE:
         return "manage";
+    case RIGHT_SCHEDULE:
+        return "schedule";
     default:
         return "cluster";
     }
@@ -69,7 +71,7 @@ static int deny(const struct asking *q, uint32_t right, struct slice name,
                 bool beginning)
 {
     char scope[LIMIT_SCOPE + 2];
-    char words[sizeof " send receive manage cluster"] = "";
+    char words[sizeof " send receive manage cluster schedule"] = "";
     size_t len = 0;
     uint32_t rights;
 
@@ -77,7 +79,7 @@ static int deny(const struct asking *q, uint32_t right, struct slice name,
                    beginning ? "*" : "");
     rights =
         right | machine_grant(q->machine, slice_text(q->auth->user), slice_text(scope));
-    for (uint32_t one = RIGHT_SEND; one <= RIGHT_CLUSTER; one <<= 1) {
+    for (uint32_t one = RIGHT_SEND; one <= RIGHT_SCHEDULE; one <<= 1) {
         if ((rights & one) != 0) {
             len += (size_t)snprintf(words + len, sizeof words - len, " %s",
                                     right_name(one));
@@ -146,7 +148,7 @@ static int tx_needs(const struct asking *q, const struct op_tx *tx)
     for (uint32_t i = 0; i < tx->count; i++) {
         const struct op_tx_item *item = &tx->items[i];
         uint32_t right = item->send != NULL     ? RIGHT_SEND
-                         : item->cancel != NULL ? RIGHT_MANAGE
+                         : item->cancel != NULL ? RIGHT_SCHEDULE
                                                 : RIGHT_RECEIVE;
         int rc = needs(q, right, item->queue);
 
@@ -371,7 +373,11 @@ static int content_needs(const struct asking *q, const struct op_request *r)
     case OP_TOPIC_MODIFY:
         return r->topic_modify.kind == MODIFY_CANCEL
                    ? HF_OK
-                   : needs(q, RIGHT_MANAGE, r->topic_modify.topic);
+                   : needs(q, RIGHT_SCHEDULE, r->topic_modify.topic);
+    case OP_MODIFY:
+        return r->modify.kind == MODIFY_SET_PRIORITY || r->modify.kind == MODIFY_TAKE
+                   ? needs(q, RIGHT_MANAGE, r->modify.queue)
+                   : HF_OK;
     case OP_POLICY_SET:
         return attributes_need(q, r->policy_set.attributes);
     case OP_QUEUE_HISTORY:

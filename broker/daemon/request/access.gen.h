@@ -15,24 +15,24 @@
     [OP_CONNECTION_CLOSE] = {.needs = RIGHT_CLUSTER, .number = OF(connection_close.connection)}, \
     [OP_QUEUE_CREATE] = {.needs = RIGHT_MANAGE, .name = OF(queue_create.queue)}, \
     [OP_QUEUE_SET] = {.needs = RIGHT_MANAGE, .name = OF(queue_set.queue)}, \
-    [OP_QUEUE_SHOW] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, .name = OF(queue_show.queue)}, \
+    [OP_QUEUE_SHOW] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE, .name = OF(queue_show.queue)}, \
     [OP_QUEUE_LIST] = {.needs = PREFIX, .name = OF(queue_list.prefix)}, \
     [OP_QUEUE_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(queue_delete.queue)}, \
     [OP_QUEUE_PURGE] = {.needs = RIGHT_MANAGE, .name = OF(queue_purge.queue)}, \
     [OP_PAUSE] = {.needs = RIGHT_MANAGE, .name = OF(pause.queue)}, \
-    [OP_QUEUE_HISTORY] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE | OR_ALL, .name = OF(queue_history.queue)}, \
+    [OP_QUEUE_HISTORY] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE | OR_ALL, .name = OF(queue_history.queue)}, \
     [OP_QUEUE_SEARCH] = {.needs = PREFIX, .name = OF(queue_search.prefix)}, \
-    [OP_QUEUE_CONTENTS] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, .name = OF(queue_contents.queue)}, \
+    [OP_QUEUE_CONTENTS] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE, .name = OF(queue_contents.queue)}, \
     [OP_SESSION_OPEN] = {.needs = ANYBODY}, \
     [OP_SEND] = {.needs = RIGHT_SEND, .name = OF(send.queue)}, \
     [OP_RECEIVE] = {.needs = ANYBODY}, \
     [OP_SETTLE] = {.needs = RIGHT_RECEIVE, .name = OF(settle.queue)}, \
     [OP_KICK] = {.needs = RIGHT_MANAGE, .name = OF(kick.queue)}, \
     [OP_PEEK] = {.needs = RIGHT_RECEIVE, .name = OF(peek.queue)}, \
-    [OP_STATS] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE | OR_ALL, .name = OF(stats.queue)}, \
-    [OP_MODIFY] = {.needs = RIGHT_MANAGE, .name = OF(modify.queue)}, \
+    [OP_STATS] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE | OR_ALL, .name = OF(stats.queue)}, \
+    [OP_MODIFY] = {.needs = RIGHT_SCHEDULE, .name = OF(modify.queue)}, \
     [OP_GET] = {.needs = RIGHT_RECEIVE, .name = OF(get.queue)}, \
-    [OP_SCHEDULE_COUNT] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, .name = OF(schedule_count.queue)}, \
+    [OP_SCHEDULE_COUNT] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE, .name = OF(schedule_count.queue)}, \
     [OP_TX] = {.needs = ANYBODY}, \
     [OP_HEARTBEAT] = {.needs = ANYBODY}, \
     [OP_REPLAY] = {.needs = RIGHT_MANAGE, .name = OF(replay.queue)}, \
@@ -51,7 +51,7 @@
     [OP_BACKUP_READ] = {.needs = RIGHT_CLUSTER}, \
     [OP_TOPIC_CREATE] = {.needs = RIGHT_MANAGE, .name = OF(topic_create.topic)}, \
     [OP_TOPIC_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(topic_delete.topic)}, \
-    [OP_TOPIC_SHOW] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, .name = OF(topic_show.topic)}, \
+    [OP_TOPIC_SHOW] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE, .name = OF(topic_show.topic)}, \
     [OP_TOPIC_LIST] = {.needs = PREFIX, .name = OF(topic_list.prefix)}, \
     [OP_TOPIC_SUBSCRIBE] = {.needs = RIGHT_MANAGE, .name = OF(topic_subscribe.topic)}, \
     [OP_TOPIC_UNSUBSCRIBE] = {.needs = ANYBODY, .name = OF(topic_unsubscribe.topic)}, \
@@ -87,7 +87,7 @@
     [OP_TOPIC_DECIDE] = {.needs = RIGHT_SEND, .name = OF(topic_decide.topic)}, \
     [OP_TOPIC_CHECK] = {.needs = RIGHT_SEND, .name = OF(topic_check.topic)}, \
     [OP_TOPIC_PEEK] = {.needs = RIGHT_MANAGE, .name = OF(topic_peek.topic)}, \
-    [OP_TOPIC_MODIFY] = {.needs = RIGHT_SEND, .name = OF(topic_modify.topic)}, \
+    [OP_TOPIC_MODIFY] = {.needs = RIGHT_SEND | RIGHT_SCHEDULE, .name = OF(topic_modify.topic)}, \
     [OP_TOPIC_SET] = {.needs = RIGHT_MANAGE, .name = OF(topic_set.topic)}, \
     [OP_EXPLAIN] = {.needs = RIGHT_RECEIVE, .name = OF(explain.queue)}, \
     [OP_FAILED_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(failed_list.queue)}, \

@@ -87,11 +87,11 @@ static void put_attributes(struct words *w, struct slice attributes)
 
 static void put_grant(struct words *w, const struct op_grant_set *grant)
 {
-    static const char *const names[] = {"send", "receive", "manage", "cluster"};
+    static const char *const names[] = {"send", "receive", "manage", "cluster", "schedule"};
 
     put_bytes(w, grant->scope);
     put(w, ":");
-    for (unsigned i = 0; i < 4; i++) {
+    for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
         if ((grant->rights >> i & 1u) != 0) {
             next(w, names[i]);
         }

@@ -1086,6 +1086,21 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     }
 }
 
+/* Replace `fields` by those of a changed request. They live as long as the request at hand. */
+static int encode_again(struct dispatch *d, const struct op_request *request, struct slice *fields)
+{
+    const void *copy;
+
+    d->scratch.len = 0;
+    if (op_encode_fields(request, &d->scratch) != HF_OK) {
+        op_buffer_done(&d->scratch);
+        return HF_E_MEMORY_LOW;
+    }
+    copy = arena_copy(&d->arena, d->scratch.data, d->scratch.len);
+    *fields = slice_of(copy, d->scratch.len);
+    return copy != NULL ? HF_OK : HF_E_MEMORY_LOW;
+}
+
 /* What this program does not know must not reach the log: a later one would heed it when
  * it applies that log again, and decide otherwise than the nodes of today. So the request
  * becomes what was decoded of it. */
@@ -1100,14 +1115,7 @@ static int log_only_what_is_known(struct dispatch *d, struct op_request *request
     if (!request->skipped || !op_is_logged(op)) {
         return HF_OK;
     }
-    d->scratch.len = 0;
-    rc = op_encode_fields(request, &d->scratch);
-    if (rc == HF_OK) {
-        const void *copy = arena_copy(&d->arena, d->scratch.data, d->scratch.len);
-
-        rc = copy == NULL ? HF_E_MEMORY_LOW : HF_OK;
-        *fields = slice_of(copy, d->scratch.len);
-    }
+    rc = encode_again(d, request, fields);
     if (rc == HF_OK) {
         rc = op_decode_fields(*fields, op, &d->arena, request, error);
     }
@@ -1117,13 +1125,44 @@ static int log_only_what_is_known(struct dispatch *d, struct op_request *request
     return rc;
 }
 
+/* Requests about the messages of a topic name their caller: see routing/publisher.h. */
+static int log_with_caller(struct dispatch *d, struct dispatch_session *s,
+                           struct op_request *request, struct slice *fields)
+{
+    struct slice user;
+
+    switch (request->op) {
+    case OP_PUBLISH:
+        user = request->publish.user =
+            request->publish.route_when_due ||
+                    machine_topic_is_restricted(raftlog_machine(d->log), request->publish.topic)
+                ? gate_publisher(d, s)
+                : (struct slice){0};
+        break;
+    case OP_TOPIC_PREPARE:
+        user = request->topic_prepare.user = gate_publisher(d, s);
+        break;
+    case OP_TOPIC_CHECK:
+        user = request->topic_check.user = gate_producer(d, s, request->topic_check.topic);
+        break;
+    case OP_TOPIC_DECIDE:
+        user = request->topic_decide.user = gate_producer(d, s, request->topic_decide.topic);
+        break;
+    case OP_TOPIC_MODIFY:
+        user = request->topic_modify.user = gate_producer(d, s, request->topic_modify.topic);
+        break;
+    default:
+        return HF_OK;
+    }
+    return user.data != NULL ? encode_again(d, request, fields) : HF_OK;
+}
+
 /* The name of a consumer is logged as the actor of its command, which every level has. Take it
  * out of `fields`; the request keeps it. */
 static int log_without_consumer(struct dispatch *d, const struct op_request *request,
                                 struct slice *fields)
 {
     struct op_request own;
-    const void *copy;
 
     if (request->op == OP_RECEIVE && request->receive.consumer.data != NULL) {
         own = *request;
@@ -1134,14 +1173,7 @@ static int log_without_consumer(struct dispatch *d, const struct op_request *req
     } else {
         return HF_OK;
     }
-    d->scratch.len = 0;
-    if (op_encode_fields(&own, &d->scratch) != HF_OK) {
-        op_buffer_done(&d->scratch);
-        return HF_E_MEMORY_LOW;
-    }
-    copy = arena_copy(&d->arena, d->scratch.data, d->scratch.len);
-    *fields = slice_of(copy, d->scratch.len);
-    return copy != NULL ? HF_OK : HF_E_MEMORY_LOW;
+    return encode_again(d, &own, fields);
 }
 
 int dispatch_request(struct dispatch *d, struct dispatch_session *s,
@@ -1173,7 +1205,9 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
     }
     if (rc == HF_OK) {
         rc = gate_pass(d, s, &request, start_ns, &answered);
-        if (!answered) {
+        if (!answered && log_with_caller(d, s, &request, &fields) != HF_OK) {
+            session_refuse(d, s, &request, HF_E_MEMORY_LOW, NULL, start_ns);
+        } else if (!answered) {
             route(d, s, &request, fields, start_ns);
         }
         return rc;

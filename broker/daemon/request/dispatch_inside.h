@@ -53,6 +53,7 @@ struct receive {
     uint64_t push_version;
     struct slice filter; /* behind the fields; absent: every message */
     struct slice topic; /* of a TOPIC_CHECK, behind the fields; else absent */
+    struct slice user;  /* the same */
     struct slice consumer; /* behind the fields; empty: the actor of the session */
     uint32_t fields_len;
     uint8_t fields[];
@@ -286,6 +287,11 @@ int gate_pass(struct dispatch *d, struct dispatch_session *s,
               const struct op_request *request, uint64_t start_ns, bool *answered);
 /* The user to whose names the session's lists are limited; absent: it sees everything. */
 struct slice gate_viewer(const struct dispatch *d, const struct dispatch_session *s);
+/* The user that a topic records as a message's publisher. Absent for the root token, without
+ * authentication, and below level 5. */
+struct slice gate_publisher(const struct dispatch *d, const struct dispatch_session *s);
+/* The same, but also absent if the user manages the topic and so may act on all its messages. */
+struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s, struct slice topic);
 /* Prepare the audit lines of the request at hand, if it has any; its answer writes them. */
 void gate_audit(struct dispatch *d, const struct dispatch_session *s,
                 const struct op_request *request);

@@ -209,6 +209,21 @@ struct slice gate_viewer(const struct dispatch *d, const struct dispatch_session
     return slice_text(s->auth.known ? s->auth.user : "");
 }
 
+struct slice gate_publisher(const struct dispatch *d, const struct dispatch_session *s)
+{
+    return machine_level(raftlog_machine(d->log)) >= 5 ? gate_viewer(d, s) : (struct slice){0};
+}
+
+struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s, struct slice topic)
+{
+    struct slice user = gate_publisher(d, s);
+
+    return user.data != NULL &&
+                   (auth_rights(&s->auth, raftlog_machine(d->log), topic, false) & RIGHT_MANAGE) == 0
+               ? user
+               : (struct slice){0};
+}
+
 bool gate_knows_no_users(const struct dispatch *d)
 {
     struct raftlog_status status;

@@ -75,19 +75,21 @@ void recall_begin(struct dispatch *d, struct dispatch_session *s,
     struct op_request tx = {.op = OP_TX};
     struct op_error error = {0};
     struct request *r;
+    const struct slice user = gate_producer(d, s, op->topic);
     int rc =
-        machine_recall_cancels(raftlog_machine(d->log), op, &d->arena, &tx.tx, &error);
+        machine_recall_cancels(raftlog_machine(d->log), op, user, &d->arena, &tx.tx, &error);
 
     if (rc != HF_OK) {
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
-    if (machine_holds_timer(raftlog_machine(d->log), op->topic, op->key)) {
+    if (machine_holds_timer(raftlog_machine(d->log), op->topic, op->key, user)) {
         done = tx.tx.count > 0 ? on_timers_cancelled_first : on_timers_cancelled;
         tx = (struct op_request){.op = OP_TOPIC_MODIFY,
                                  .topic_modify = {.topic = op->topic,
                                                   .kind = MODIFY_CANCEL,
-                                                  .key = op->key}};
+                                                  .key = op->key,
+                                                  .user = user}};
     } else if (tx.tx.count == 0) {
         (void)session_send(d, s, &nothing, start_ns);
         return;

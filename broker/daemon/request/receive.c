@@ -175,6 +175,8 @@ static bool receive_could_take(struct dispatch *d, const struct receive *r)
     for (uint32_t i = 0; i < r->waiter.want_count; i++) {
         if (machine_may_receive(raftlog_machine(d->log), r->waiter.wants[i].queue,
                                 r->filter, r->whole) &&
+            machine_may_check(raftlog_machine(d->log), r->waiter.wants[i].queue, r->user,
+                              r->filter) &&
             machine_may_push(raftlog_machine(d->log), r->waiter.wants[i].queue,
                              r->push_version)) {
             return true;
@@ -407,7 +409,7 @@ void receive_begin_check(struct dispatch *d, struct dispatch_session *s,
         rc = machine_check(raftlog_machine(d->log), request, &error);
     }
     if (rc == HF_OK) {
-        r = calloc(1, sizeof *r + fields.len + op->topic.len);
+        r = calloc(1, sizeof *r + fields.len + op->topic.len + op->filter.len + op->user.len);
     }
     if (r == NULL) {
         session_refuse(d, s, request, rc != HF_OK ? rc : HF_E_MEMORY_LOW, &error, start_ns);
@@ -415,6 +417,9 @@ void receive_begin_check(struct dispatch *d, struct dispatch_session *s,
     }
     r->fields_len = receive_keep(r->fields, fields).len;
     r->topic = receive_keep(r->fields + fields.len, op->topic);
+    r->filter = receive_keep(r->fields + fields.len + op->topic.len, op->filter);
+    r->user = receive_keep(r->fields + fields.len + op->topic.len + op->filter.len, op->user);
+    r->waiter.filters = op->filter.data != NULL || op->user.data != NULL;
     r->waiter.max = op->max;
     request_begin(d, s, &r->request, request->id, OP_TOPIC_CHECK, start_ns);
     if (receive_resolve_check(d, r)) {

@@ -6,14 +6,25 @@
 
 #include <string.h>
 
+static json_t *access_word(json_int_t access)
+{
+    return json_string(access == TOPIC_ACCESS_PUBLISHER ? "publisher" : "shared");
+}
+
+static json_t *duration(json_int_t ms)
+{
+    return definitions_duration(ms);
+}
+
 static const struct setting {
     const char *name;
     json_int_t usual;
-    bool is_duration;
-} settings[] = {{"check_after", LIMIT_CHECK_AFTER_DEFAULT_MS, true},
-                {"check_interval", LIMIT_CHECK_INTERVAL_DEFAULT_MS, true},
-                {"check_max", LIMIT_CHECKS_DEFAULT, false},
-                {"max_held", 0, false}};
+    json_t *(*to_json)(json_int_t value);
+} settings[] = {{"check_after", LIMIT_CHECK_AFTER_DEFAULT_MS, duration},
+                {"check_interval", LIMIT_CHECK_INTERVAL_DEFAULT_MS, duration},
+                {"check_max", LIMIT_CHECKS_DEFAULT, json_integer},
+                {"max_held", 0, json_integer},
+                {"access", 0, access_word}};
 
 #define SETTINGS (sizeof settings / sizeof settings[0])
 
@@ -24,10 +35,7 @@ static json_t *canonical_topic(const char *name, const json_int_t values[SETTING
 
     for (size_t i = 0; i < SETTINGS; i++) {
         if (values[i] != settings[i].usual) {
-            json_object_set_new(topic, settings[i].name,
-                                settings[i].is_duration
-                                    ? definitions_duration(values[i])
-                                    : json_integer(values[i]));
+            json_object_set_new(topic, settings[i].name, settings[i].to_json(values[i]));
         }
     }
     return topic;
@@ -111,7 +119,7 @@ static json_t *set_fields(const char *name, json_t *before, json_t *after)
         if (value != NULL ? !json_equal(old, value) : old != NULL) {
             json_object_set_new(fields, settings[i].name,
                                 value != NULL ? json_incref(value)
-                                              : json_integer(settings[i].usual));
+                                              : settings[i].to_json(settings[i].usual));
         }
     }
     return fields;
@@ -124,7 +132,8 @@ static json_t *canonical_of_set(const char *name, const struct op_topic_set *set
         set->check_interval_ms != 0 ? set->check_interval_ms
                                     : LIMIT_CHECK_INTERVAL_DEFAULT_MS,
         set->check_max != 0 ? set->check_max : LIMIT_CHECKS_DEFAULT,
-        (json_int_t)set->max_held};
+        (json_int_t)set->max_held,
+        set->access == TOPIC_ACCESS_PUBLISHER ? TOPIC_ACCESS_PUBLISHER : 0};
 
     return canonical_topic(name, values);
 }
@@ -212,7 +221,7 @@ const struct kind kind_topic = {
     .section = "topics",
     .keys = {"name"},
     .fields =
-        "name, check_after, check_interval, check_max, max_held, subscriptions, labels",
+        "name, check_after, check_interval, check_max, max_held, access, subscriptions, labels",
     .fetch = fetch_topics,
     .read = read_topic,
     .plan = plan_topic,

@@ -725,6 +725,26 @@ func (v Decision) String() string {
 	return fmt.Sprintf("Decision(%d)", uint32(v))
 }
 
+// TopicAccess: Who may check, decide and cancel the messages of a topic.
+type TopicAccess uint32
+
+const (
+	// TopicAccessShared: every user who may publish.
+	TopicAccessShared TopicAccess = 1
+	// TopicAccessPublisher: the user who published the message.
+	TopicAccessPublisher TopicAccess = 2
+)
+
+func (v TopicAccess) String() string {
+	switch v {
+	case TopicAccessShared:
+		return "shared"
+	case TopicAccessPublisher:
+		return "publisher"
+	}
+	return fmt.Sprintf("TopicAccess(%d)", uint32(v))
+}
+
 // PauseMode: What is paused: receiving, sending, or both.
 type PauseMode uint32
 
@@ -1065,6 +1085,8 @@ const (
 	RightManage Right = 4
 	// RightCluster: members, transfer, users; of the scope "*" only.
 	RightCluster Right = 8
+	// RightSchedule: cancel, reschedule and fire messages; part of manage.
+	RightSchedule Right = 16
 )
 
 func (v Right) String() string {
@@ -1077,6 +1099,8 @@ func (v Right) String() string {
 		return "manage"
 	case RightCluster:
 		return "cluster"
+	case RightSchedule:
+		return "schedule"
 	}
 	return fmt.Sprintf("Right(%d)", uint32(v))
 }

@@ -1324,6 +1324,8 @@ type PeekRequest struct {
 	From time.Time
 	// To: scheduled messages only: due before this time, in Unix ms; must be later than from.
 	To time.Time
+	// Retry: scheduled messages only: list only those that wait for a retry; needs cluster level 5.
+	Retry bool
 }
 
 func (r *PeekRequest) encode(e *encoder) {
@@ -1350,6 +1352,10 @@ func (r *PeekRequest) encode(e *encoder) {
 		e.field(&m, 44)
 		e.time(r.To)
 	}
+	if r.Retry {
+		e.field(&m, 92)
+		e.bool(r.Retry)
+	}
 	e.endRecord(m)
 }
 
@@ -1368,6 +1374,8 @@ func (r *PeekRequest) decode(d *decoder) {
 			r.From = d.time()
 		case 44:
 			r.To = d.time()
+		case 92:
+			r.Retry = d.bool()
 		default:
 			d.skip()
 		}
@@ -3339,7 +3347,7 @@ type GrantSetRequest struct {
 	User string
 	// Scope: a name, a prefix followed by *, or * for all.
 	Scope string
-	// Rights: sum of the permissions; 0 removes the grant.
+	// Rights: sum of the permissions; 0 removes the grant. schedule needs cluster level 5.
 	Rights uint32
 }
 
@@ -4161,6 +4169,8 @@ type TopicSetRequest struct {
 	CheckMax uint32
 	// MaxHeld: the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first.
 	MaxHeld *int64
+	// Access: who may check, decide and cancel a message: every user with send, as at first, or only its publisher.
+	Access TopicAccess
 }
 
 func (r *TopicSetRequest) encode(e *encoder) {
@@ -4183,6 +4193,10 @@ func (r *TopicSetRequest) encode(e *encoder) {
 		e.field(&m, 454)
 		e.int(*r.MaxHeld)
 	}
+	if r.Access != 0 {
+		e.field(&m, 559)
+		e.uint(uint64(r.Access))
+	}
 	e.endRecord(m)
 }
 
@@ -4199,6 +4213,8 @@ func (r *TopicSetRequest) decode(d *decoder) {
 			r.CheckMax = uint32(d.uint())
 		case 454:
 			r.MaxHeld = Ptr(d.int())
+		case 559:
+			r.Access = TopicAccess(d.uint())
 		default:
 			d.skip()
 		}
@@ -7517,6 +7533,8 @@ type TopicInfo struct {
 	CheckMax uint32
 	// MaxHeld: the most timers, and the most prepared messages, that it holds; 0 or absent = no limit.
 	MaxHeld int64
+	// Access: who may check, decide and cancel a message; absent = shared.
+	Access TopicAccess
 }
 
 func (r *TopicInfo) encode(e *encoder) {
@@ -7581,6 +7599,10 @@ func (r *TopicInfo) encode(e *encoder) {
 		e.field(&m, 454)
 		e.int(r.MaxHeld)
 	}
+	if r.Access != 0 {
+		e.field(&m, 559)
+		e.uint(uint64(r.Access))
+	}
 	e.endRecord(m)
 }
 
@@ -7617,6 +7639,8 @@ func (r *TopicInfo) decode(d *decoder) {
 			r.CheckMax = uint32(d.uint())
 		case 454:
 			r.MaxHeld = d.int()
+		case 559:
+			r.Access = TopicAccess(d.uint())
 		default:
 			d.skip()
 		}

@@ -30,6 +30,14 @@ export const Decision: {
   readonly ROLLBACK: 2;
 };
 
+/** Who may check, decide and cancel the messages of a topic. */
+export const TopicAccess: {
+  /** every user who may publish */
+  readonly SHARED: 1;
+  /** the user who published the message */
+  readonly PUBLISHER: 2;
+};
+
 /** What is paused: receiving, sending, or both. */
 export const PauseMode: {
   readonly NONE: 0;
@@ -130,6 +138,8 @@ export const Right: {
   readonly MANAGE: 4;
   /** members, transfer, users; of the scope "*" only */
   readonly CLUSTER: 8;
+  /** cancel, reschedule and fire messages; part of manage */
+  readonly SCHEDULE: 16;
 };
 
 export const RedriveState: {

@@ -28,6 +28,11 @@ const Decision = Object.freeze({
   ROLLBACK: 2,
 });
 
+const TopicAccess = Object.freeze({
+  SHARED: 1,
+  PUBLISHER: 2,
+});
+
 const PauseMode = Object.freeze({
   NONE: 0,
   RECEIVE: 1,
@@ -115,6 +120,7 @@ const Right = Object.freeze({
   RECEIVE: 2,
   MANAGE: 4,
   CLUSTER: 8,
+  SCHEDULE: 16,
 });
 
 const RedriveState = Object.freeze({
@@ -158,6 +164,7 @@ module.exports = {
   MessageState,
   GoneReason,
   Decision,
+  TopicAccess,
   PauseMode,
   HistoryRange,
   QueueOrder,

@@ -400,6 +400,8 @@ export interface PeekInput {
   from?: Date;
   /** scheduled messages only: due before this time, in Unix ms; must be later than `from` */
   to?: Date;
+  /** scheduled messages only: list only those that wait for a retry; needs cluster level 5 */
+  retry?: boolean;
 }
 
 export interface StatsInput {
@@ -827,7 +829,7 @@ export interface GrantSetInput {
   user: string;
   /** a name, a prefix followed by `*`, or `*` for all */
   scope: string;
-  /** sum of the permissions; 0 removes the grant */
+  /** sum of the permissions; 0 removes the grant. `schedule` needs cluster level 5 */
   rights: number | bigint;
 }
 
@@ -1028,6 +1030,11 @@ export interface TopicSetInput {
   checkMax?: number | bigint;
   /** the most timers, and the most prepared messages, that it holds; 0 = no limit, as at first */
   maxHeld?: number | bigint;
+  /**
+   * who may check, decide and cancel a message: every user with `send`, as at first, or only its publisher (see
+   * `TopicAccess`)
+   */
+  access?: number | bigint;
 }
 
 export interface ExplainInput {
@@ -1828,6 +1835,8 @@ export interface TopicInfo {
   checkMax: number;
   /** the most timers, and the most prepared messages, that it holds; 0 or absent = no limit */
   maxHeld: number;
+  /** who may check, decide and cancel a message; absent = shared (see `TopicAccess`) */
+  access: number;
 }
 
 export interface TopicListReply {

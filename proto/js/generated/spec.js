@@ -228,6 +228,7 @@ const peekRecord = {
   limit: { number: 31, type: "uint" },
   from: { number: 43, type: "time", staysAbsent: true },
   to: { number: 44, type: "time", staysAbsent: true },
+  retry: { number: 92, type: "bool" },
 };
 
 /** @type {Table} */
@@ -709,6 +710,7 @@ const topicSetRecord = {
   checkInterval: { number: 452, type: "duration" },
   checkMax: { number: 453, type: "uint" },
   maxHeld: { number: 454, type: "int", staysAbsent: true },
+  access: { number: 559, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1221,6 +1223,7 @@ const topicInfoRecord = {
   checkInterval: { number: 452, type: "duration" },
   checkMax: { number: 453, type: "uint" },
   maxHeld: { number: 454, type: "int" },
+  access: { number: 559, type: "uint" },
 };
 
 /** @type {Table} */

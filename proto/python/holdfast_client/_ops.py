@@ -430,6 +430,7 @@ def peek(
     limit: int | None = None,
     from_: datetime | None = None,
     to: datetime | None = None,
+    retry: bool | None = None,
 ) -> Plan[records.ReceiveReply]:
     """List messages without receiving them. Nothing is leased or counted. Scheduled messages are ordered by due time,
     and the others in delivery order. The state `acked` is rejected if acked messages are not kept. A page holds at most
@@ -446,6 +447,8 @@ def peek(
         fields[43] = unix_ms(from_)
     if to is not None:
         fields[44] = unix_ms(to)
+    if retry is not None:
+        fields[92] = retry
     return records.ReceiveReply.decode((yield Request(Op.PEEK, fields)).fields)
 
 
@@ -1629,6 +1632,7 @@ def topic_set(
     check_interval: timedelta | None = None,
     check_max: int | None = None,
     max_held: int | None = None,
+    access: records.TopicAccess | None = None,
 ) -> Plan[None]:
     """Change the settings of a topic. A setting that is absent stays as it is."""
     fields: Fields = {}
@@ -1641,6 +1645,8 @@ def topic_set(
         fields[453] = check_max
     if max_held is not None:
         fields[454] = max_held
+    if access is not None:
+        fields[559] = access
     yield Request(Op.TOPIC_SET, fields)
 
 

@@ -414,6 +414,7 @@ class Field:
     RATE_LIMITED: Final = 556
     ENSURE: Final = 557
     RETRYING: Final = 558
+    ACCESS: Final = 559
 
 
 class Limit:

@@ -40,6 +40,14 @@ class Decision(OpenEnum):
     ROLLBACK = 2
 
 
+class TopicAccess(OpenEnum):
+    """Who may check, decide and cancel the messages of a topic."""
+    SHARED = 1
+    """every user who may publish"""
+    PUBLISHER = 2
+    """the user who published the message"""
+
+
 class PauseMode(OpenEnum):
     """What is paused: receiving, sending, or both."""
     NONE = 0
@@ -140,6 +148,8 @@ class Right(OpenEnum):
     """create, change, delete, purge, pause, schedules, redrives"""
     CLUSTER = 8
     """members, transfer, users; of the scope '*' only"""
+    SCHEDULE = 16
+    """cancel, reschedule and fire messages; part of manage"""
 
 
 class RedriveState(OpenEnum):
@@ -1827,6 +1837,8 @@ class TopicInfo:
     """checks before a prepared message is parked"""
     max_held: int
     """the most timers, and the most prepared messages, that it holds; 0 or absent = no limit"""
+    access: TopicAccess
+    """who may check, decide and cancel a message; absent = shared"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1846,6 +1858,7 @@ class TopicInfo:
             check_interval=timedelta(milliseconds=fields.get(452, 0)),
             check_max=fields.get(453, 0),
             max_held=fields.get(454, 0),
+            access=TopicAccess(fields.get(559, 0)),
         )
 
 

@@ -65,7 +65,7 @@ def definition(op: Operation, function: Function, command: Command) -> str:
     text += "    if (!tool_plain_read(t, in) || tool_client(t) == NULL) {\n        return TOOL_USAGE;\n    }\n"
     values = [value(index, member) for index, member in enumerate(function.parameters)]
     values += [f"&out_{member.name}" for member in function.returns]
-    text += fill(f"    if (hf_{name}(", ["tool_client(t)", *values, "&error"], ") != HF_OK) {")
+    text += fill(f"    if ({function.c_name}(", ["tool_client(t)", *values, "&error"], ") != HF_OK) {")
     text += "        return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);\n    }\n"
     text += "    const struct tool_plain_result out[] = {\n"
     for member in function.returns:

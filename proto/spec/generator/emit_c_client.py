@@ -74,7 +74,7 @@ def assignment(op: Operation, member: Member) -> str:
 
 
 def definition(op: Operation, function: Function) -> str:
-    text = signature(f"int hf_{op.name.lower()}", function, ")")
+    text = signature(f"int {function.c_name}", function, ")")
     text += "{\n    struct client_call *call;\n    struct op_reply reply;\n    int rc;\n\n"
     for member in function.parameters:
         if member.required and member.is_name:
@@ -100,14 +100,14 @@ def declaration(op: Operation, function: Function) -> str:
             absent = "NULL" if "*" in PUBLIC_TYPES[kind(member)] else str(member.default.value if member.default else 0)
             notes.append(f"{member.c_member} ({absent} to leave it out): {member.doc}.")
     notes += [f"*{result_name(function, member)} (may be NULL): {member.doc}." for member in function.returns]
-    return comment(" ".join(notes)) + signature(f"HF_API int hf_{op.name.lower()}", function, ");")
+    return comment(" ".join(notes)) + signature(f"HF_API int {function.c_name}", function, ");")
 
 
 def emit(spec: Spec, header: str) -> list[Output]:
     """`header` is holdfast.h. A function that it declares by hand, beside related ones, is not declared again."""
     by_hand = re.sub(r"BEGIN functions.*END functions", "", header, flags=re.DOTALL)
     plain = [(op, op.function) for op in spec.operations if op.function]
-    declarations = [declaration(op, f) for op, f in plain if f"HF_API int hf_{op.name.lower()}(" not in by_hand]
+    declarations = [declaration(op, f) for op, f in plain if f"HF_API int {f.c_name}(" not in by_hand]
     return [
         c_file(
             "proto/client/client_operations.gen.c",

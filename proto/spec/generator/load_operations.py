@@ -10,7 +10,7 @@ from .model import Condition, Log, Member, Number, Operation, Permission, Record
 
 OPERATION_MAX = 127
 KINDS = ("logged", "read", "other")
-PERMISSIONS = ("send", "receive", "manage", "cluster", "prefix", "none")
+PERMISSIONS = ("send", "receive", "schedule", "manage", "cluster", "prefix", "none")
 
 
 def members_of(record: Record | None) -> dict[str, Member]:
@@ -76,7 +76,7 @@ def load_permission(entry: Entry, request: Record | None) -> Permission:
     needs = tuple(entry.one_of("permission", name, PERMISSIONS) for name in entry.strings("permission"))
     if not needs:
         entry.fail(f"'permission' is missing: use one of {', '.join(PERMISSIONS)}")
-    if len(needs) > 1 and not set(needs) <= {"send", "receive", "manage"}:
+    if len(needs) > 1 and not set(needs) <= {"send", "receive", "schedule", "manage"}:
         entry.fail("a list in 'permission' may only combine send, receive and manage")
     name = entry.text("target")
     target = entry.look_up("request field", name, members_of(request)) if name else None

@@ -23,7 +23,7 @@ def load_function(entry: Entry, request: Record | None, reply: Record | None) ->
                 f"a generated function cannot return '{member.name}' ({member.type}): "
                 "list the other fields in 'returns', or write it by hand"
             )
-    return Function(parameters, returns)
+    return Function("hf_" + entry.get("c_function", str, entry.path.lower()), parameters, returns)
 
 
 def is_word(member: Member) -> bool:

@@ -153,6 +153,7 @@ class Log:
 class Function:
     """A client function that sends one request and hands out numbers from its reply."""
 
+    c_name: str
     parameters: tuple[Member, ...]
     returns: tuple[Member, ...]
 

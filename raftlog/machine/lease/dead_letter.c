@@ -270,10 +270,10 @@ uint32_t dead_letter_forget(struct machine *m, uint64_t id)
 
 /* As if it had just come: nothing that it went through before counts here. Its last
  * consumer and error stay visible. */
-static void begin_anew(struct machine *m, struct slot *slot)
+static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms)
 {
     slot->flags &= (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED);
-    slot->position_ms = m->now_ms;
+    slot->position_ms = position_ms;
     slot->first_received_ms = 0;
     slot->since_ms = 0;
     slot->expires_ms = 0;
@@ -303,12 +303,12 @@ static void leave(struct machine *m, struct queue *q, const struct queue *to, ui
 
 /* Out of one queue and into another, as if it had just come. */
 static void carry(struct machine *m, struct queue *q, struct queue *to, uint64_t id,
-                  struct slot *slot)
+                  struct slot *slot, int64_t position_ms)
 {
     const struct place ready = {.state = MESSAGE_READY};
 
     leave(m, q, to, id, slot);
-    begin_anew(m, slot);
+    begin_anew(m, slot, position_ms);
     to->bytes += slot->bytes;
     place_put(m, to, id, slot, ready);
     gone_moved(m, id, to->number);
@@ -318,7 +318,7 @@ void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint6
                      struct slot *slot, enum dead_reason reason)
 {
     remember(m, q, id, slot, reason);
-    carry(m, q, to, id, slot);
+    carry(m, q, to, id, slot, m->now_ms);
 }
 
 bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
@@ -340,7 +340,7 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
 }
 
 void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
-                       uint64_t id, struct slot *slot)
+                       uint64_t id, struct slot *slot, int64_t position_ms)
 {
     CHECK(q != to);
     CHECK(!queue_is_full(to, slot->bytes));
@@ -348,7 +348,7 @@ void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
     if (m->level >= 4) {
         slot->redriven_ms = m->now_ms;
     }
-    carry(m, q, to, id, slot);
+    carry(m, q, to, id, slot, position_ms);
 }
 
 struct queue *dead_letter_untouched(struct machine *m, const struct queue *q,

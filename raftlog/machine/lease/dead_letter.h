@@ -61,10 +61,10 @@ void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint6
                      struct slot *slot, enum dead_reason reason);
 
 /* Bring a message whose entry was dropped to another queue that has room for it
- * (redrive.h): a new arrival there, with its history, and receipts from before are
+ * (redrive.h): a new arrival there at `position_ms`, with its history, and receipts from before are
  * stale. */
 void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
-                       uint64_t id, struct slot *slot);
+                       uint64_t id, struct slot *slot, int64_t position_ms);
 
 /* The same for one that goes on as it was: its time, order, counts and ttl stay. */
 void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,

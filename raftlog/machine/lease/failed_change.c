@@ -26,9 +26,38 @@ struct selection {
 /* Retry or delete the message under the cursor. Returns NULL, or why it was skipped. */
 typedef const char *change_fn(struct machine *m, struct queue *q, struct failed *f);
 
+/* The failed messages of a group must return in order, whether they were parked or moved to the
+ * dead-letter queue. Normally each takes its old position. But retention counts from the position,
+ * and must start again for a message that was moved; so in a queue with retention all go to the
+ * back, where their ids order them. Parked messages that block their group stay in front. */
+static int64_t retry_position_ms(struct machine *m, const struct queue *q, const struct failed *f)
+{
+    const bool parked = f->holder == q;
+    const int64_t *value = q->config.value;
+    struct message message;
+
+    if (m->level < 5 || (f->slot.flags & SLOT_GROUPED) == 0) {
+        return parked ? f->slot.position_ms : m->now_ms;
+    }
+    if (parked) {
+        return value[QUEUE_retention] != 0 && value[QUEUE_dead_letter] != 0 &&
+                       value[QUEUE_on_group_dead] == GROUP_CONTINUES
+                   ? m->now_ms
+                   : f->slot.position_ms;
+    }
+    if (value[QUEUE_retention] != 0 || !message_peek(m->store, f->id, &message)) {
+        return m->now_ms;
+    }
+    return message.position_ms < f->at_ms ? message.position_ms : f->at_ms; /* if fired early */
+}
+
 static const char *retry(struct machine *m, struct queue *q, struct failed *f)
 {
+    const int64_t position_ms = retry_position_ms(m, q, f);
+
     if (f->holder == q) {
+        f->slot.version += position_ms != f->slot.position_ms; /* so `moved` tells its place */
+        f->slot.position_ms = position_ms;
         return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
     }
     if (pause_holds(m, q, PAUSE_SEND)) {
@@ -41,7 +70,7 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
         return "the queue is full";
     }
     place_drop(m, f->holder, f->place.state);
-    dead_letter_bring(m, f->holder, q, f->id, &f->slot);
+    dead_letter_bring(m, f->holder, q, f->id, &f->slot, position_ms);
     return NULL;
 }
 

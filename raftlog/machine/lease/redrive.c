@@ -507,7 +507,7 @@ static void bring(struct machine *m, const struct redrive *r, struct queue *q,
     if (r->whole) {
         dead_letter_carry(m, q, to, next->id, slot, place);
     } else {
-        dead_letter_bring(m, q, to, next->id, slot);
+        dead_letter_bring(m, q, to, next->id, slot, m->now_ms);
     }
 }
 

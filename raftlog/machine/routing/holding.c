@@ -101,6 +101,7 @@ void holding_describe(const struct machine *m, struct op_topic_info *info)
         info->check_interval_ms = q->config.value[QUEUE_lease];
         info->check_max = (uint32_t)q->config.value[QUEUE_max_failures];
         info->max_held = q->config.value[QUEUE_max_messages];
+        info->access = (q->flags & QUEUE_PUBLISHER_ONLY) != 0 ? TOPIC_ACCESS_PUBLISHER : 0;
     }
 }
 
@@ -155,6 +156,12 @@ static void configure(struct machine *m, const struct apply *a, uint32_t kind)
     }
     if (kind == QUEUE_PREPARED && op->check_max != 0) {
         config.value[QUEUE_max_failures] = op->check_max;
+    }
+    if (kind == QUEUE_PREPARED && op->access != 0) {
+        q->flags &= ~QUEUE_PUBLISHER_ONLY;
+        q->flags |= op->access == TOPIC_ACCESS_PUBLISHER ? QUEUE_PUBLISHER_ONLY : 0;
+        queue_changed(&m->queues, q);
+        queue_touch(&m->queues, q); /* waiting checks may get more */
     }
     admin_configure(m, q, &config);
 }

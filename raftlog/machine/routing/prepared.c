@@ -8,6 +8,8 @@
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/session.h"
+#include "raftlog/machine/routing/filter.h"
+#include "raftlog/machine/routing/publisher.h"
 
 int check_topic_prepare(struct machine *m, const struct op_topic_prepare *op,
                         struct op_error *error)
@@ -35,6 +37,7 @@ static void prepare(struct machine *m, const struct apply *a,
     q = holding_open(m, op->topic, QUEUE_PREPARED, a->command->random);
     if (q != NULL && publish_audience(m, op->topic, &audience)) {
         e.delay = op->check_after;
+        e.publisher = op->user;
         publish_hold(m, q, &audience, &e, result);
     }
 }
@@ -75,7 +78,9 @@ void apply_topic_prepare(struct machine *m, const struct apply *a)
 int check_topic_check(struct machine *m, const struct op_topic_check *op,
                       struct op_error *error)
 {
-    return holding_check(m, op->topic, QUEUE_PREPARED, error);
+    int rc = holding_check(m, op->topic, QUEUE_PREPARED, error);
+
+    return rc == HF_OK ? filter_check(&m->arena, op->filter, error) : rc;
 }
 
 void apply_topic_check(struct machine *m, const struct apply *a)
@@ -88,7 +93,7 @@ void apply_topic_check(struct machine *m, const struct apply *a)
     }
     q = holding_open(m, op->topic, QUEUE_PREPARED, a->command->random);
     if (q != NULL) {
-        receive_checks(m, a, q, op->max);
+        receive_checks(m, a, q, publisher_limit(m, op->topic, op->user));
     }
 }
 
@@ -167,6 +172,10 @@ void apply_topic_decide(struct machine *m, const struct apply *a)
     }
     if (!found.exact) {
         store_fail(m->store, HF_E_CORRUPT); /* every check has a `moved` record */
+        return;
+    }
+    if (!publisher_admits(m, publisher_limit(m, op->topic, op->user), op->id.low)) {
+        (void)publisher_refuse(m, &a->reply->error);
         return;
     }
     place_drop(m, q, found.place.state);

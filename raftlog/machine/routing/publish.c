@@ -386,11 +386,13 @@ void apply_publish(struct machine *m, const struct apply *a)
     reply->count = op->count;
     for (uint32_t i = 0; i < op->count; i++) {
         struct op_publish_result *r = &reply->results[i];
+        struct op_send_entry e = op->entries[i];
 
+        e.publisher = op->user;
         if (timers != NULL) {
-            hold_one(m, timers, &audience, &op->entries[i], r);
+            hold_one(m, timers, &audience, &e, r);
         } else {
-            publish_one(m, op->topic, audience.subs, audience.count, &op->entries[i], r);
+            publish_one(m, op->topic, audience.subs, audience.count, &e, r);
             topic.published += r->error.status == HF_OK;
             topic.unrouted += m->level >= 2 && r->error.status == HF_OK && r->queues == 0;
         }

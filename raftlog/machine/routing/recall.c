@@ -7,10 +7,12 @@
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/routing/topic.h"
+#include "raftlog/machine/routing/publisher.h"
 
 struct recall {
     struct machine *m;
     struct slice key;
+    struct slice limit; /* publisher.h */
     struct op_tx *tx;
     struct op_cancel *cancels;
     uint64_t publishes[LIMIT_BATCH]; /* of each cancel */
@@ -60,7 +62,8 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
         struct op_cancel *cancel = &r->cancels[r->tx->count];
         uint64_t publish = publish_of(r->m, q, id, &cancel->id);
 
-        if (publish != 0 && (!shared || was_found(r, publish))) {
+        if (publish != 0 && (!shared || was_found(r, publish)) &&
+            publisher_admits(r->m, r->limit, id)) {
             cancel->has_id = true;
             r->publishes[r->tx->count] = publish;
             r->tx->items[r->tx->count++] =
@@ -71,12 +74,13 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
     }
 }
 
-int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
+int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, struct slice user,
                            struct arena *arena, struct op_tx *tx,
                            struct op_error *error)
 {
     struct topic_subscription subscriptions[LIMIT_SUBSCRIPTIONS];
-    struct recall r = {.m = m, .key = op->key, .tx = tx};
+    struct recall r = {
+        .m = m, .key = op->key, .limit = publisher_limit(m, op->topic, user), .tx = tx};
     struct topic topic;
     uint32_t count;
 

@@ -5,10 +5,9 @@
 #include "raftlog/machine/routing/filter.h"
 
 #define SPOT_BYTES 20u
-#define KEY_MAX    (4u + 1u + LIMIT_TAG + SPOT_BYTES)
 
-static struct slice tag_key(uint8_t key[KEY_MAX], uint32_t queue, struct slice tag,
-                            uint32_t priority, int64_t at, uint64_t id)
+struct slice tags_key(uint8_t key[TAGS_KEY_MAX], uint32_t queue, struct slice tag,
+                      uint32_t priority, int64_t at, uint64_t id)
 {
     uint8_t *end = key + 5 + tag.len;
 
@@ -22,7 +21,7 @@ static struct slice tag_key(uint8_t key[KEY_MAX], uint32_t queue, struct slice t
 }
 
 /* The key of a message, by the tag in its record. False: it has none. */
-static bool key_of(struct machine *m, uint8_t key[KEY_MAX], uint32_t queue, uint64_t id,
+static bool key_of(struct machine *m, uint8_t key[TAGS_KEY_MAX], uint32_t queue, uint64_t id,
                    uint32_t priority, int64_t at, struct slice *out)
 {
     uint8_t copy[LIMIT_TAG];
@@ -35,7 +34,7 @@ static bool key_of(struct machine *m, uint8_t key[KEY_MAX], uint32_t queue, uint
     if (tag.data == NULL) {
         return false;
     }
-    *out = tag_key(key, queue, tag, priority, at, id);
+    *out = tags_key(key, queue, tag, priority, at, id);
     return true;
 }
 
@@ -43,7 +42,7 @@ void tags_put(struct machine *m, uint32_t queue, uint64_t id, uint32_t priority,
               int64_t position_ms)
 {
     static const uint8_t nothing[1];
-    uint8_t key[KEY_MAX];
+    uint8_t key[TAGS_KEY_MAX];
     struct slice k;
 
     if (key_of(m, key, queue, id, priority, position_ms, &k)) {
@@ -54,7 +53,7 @@ void tags_put(struct machine *m, uint32_t queue, uint64_t id, uint32_t priority,
 void tags_remove(struct machine *m, uint32_t queue, uint64_t id, uint32_t priority,
                  int64_t position_ms)
 {
-    uint8_t key[KEY_MAX];
+    uint8_t key[TAGS_KEY_MAX];
     struct slice k;
 
     if (key_of(m, key, queue, id, priority, position_ms, &k)) {
@@ -64,7 +63,7 @@ void tags_remove(struct machine *m, uint32_t queue, uint64_t id, uint32_t priori
 
 void tags_put_head(struct machine *m, const struct queue *q, const struct group *g)
 {
-    uint8_t key[KEY_MAX];
+    uint8_t key[TAGS_KEY_MAX];
     uint8_t floor[8];
     struct slice k;
 
@@ -83,24 +82,23 @@ void tags_remove_head(struct machine *m, const struct queue *q, const struct gro
 void tags_drop_head(struct machine *m, const struct queue *q, struct slice tag,
                     const struct spot *head)
 {
-    uint8_t key[KEY_MAX];
+    uint8_t key[TAGS_KEY_MAX];
 
     (void)store_delete(
         m->store, TREE_TAGGED,
-        tag_key(key, q->number | GROUPED_BIT, tag, head->priority, head->at, head->id));
+        tags_key(key, q->number | GROUPED_BIT, tag, head->priority, head->at, head->id));
 }
 
-struct spot tags_first(struct machine *m, uint32_t queue, struct slice tag, bool heads,
-                       uint32_t priority)
+struct spot tags_seek(struct machine *m, enum store_tree tree, uint32_t queue, struct slice tag,
+                      const struct spot *start)
 {
-    struct spot one = {.is_head = heads};
-    uint8_t from[KEY_MAX];
-    struct slice wanted =
-        tag_key(from, heads ? queue | GROUPED_BIT : queue, tag, priority, 0, 0);
+    struct spot one = {.is_head = (queue & GROUPED_BIT) != 0};
+    uint8_t from[TAGS_KEY_MAX];
+    struct slice wanted = tags_key(from, queue, tag, start->priority, start->at, start->id);
     struct slice key;
     struct slice value;
 
-    if (store_seek(m->store, TREE_TAGGED, wanted, &key, &value) &&
+    if (store_seek(m->store, tree, wanted, &key, &value) &&
         key.len == wanted.len && memcmp(key.data, from, key.len - SPOT_BYTES) == 0) {
         const uint8_t *at = key.data + key.len - SPOT_BYTES;
 
@@ -110,6 +108,13 @@ struct spot tags_first(struct machine *m, uint32_t queue, struct slice tag, bool
         one.id = bytes_get_u64(at + 12);
     }
     return one;
+}
+
+struct spot tags_first(struct machine *m, uint32_t queue, struct slice tag, bool heads,
+                       uint32_t priority)
+{
+    return tags_seek(m, TREE_TAGGED, heads ? queue | GROUPED_BIT : queue, tag,
+                     &(struct spot){.priority = priority});
 }
 
 bool tags_any(struct machine *m, uint32_t queue, struct slice filter)

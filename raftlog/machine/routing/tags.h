@@ -19,6 +19,15 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/line.h"
 
+#define TAGS_KEY_MAX (4u + 1u + LIMIT_TAG + 20u)
+
+/* The index of publisher.h has keys of the same form, and shares these two. */
+struct slice tags_key(uint8_t key[TAGS_KEY_MAX], uint32_t queue, struct slice tag,
+                      uint32_t priority, int64_t at, uint64_t id);
+/* The first with this tag that is not before `start`. */
+struct spot tags_seek(struct machine *m, enum store_tree tree, uint32_t queue, struct slice tag,
+                      const struct spot *start);
+
 void tags_put(struct machine *m, uint32_t queue, uint64_t id, uint32_t priority,
               int64_t position_ms);
 /* It may be gone already. */

@@ -6,6 +6,7 @@
 #include "raftlog/machine/refuse.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/routing/publisher.h"
 
 static bool first_due(struct machine *m, const struct queue *q, uint64_t *id,
                       struct slot *slot)
@@ -77,7 +78,7 @@ int check_topic_modify(struct machine *m, const struct op_topic_modify *op,
 void apply_topic_modify(struct machine *m, const struct apply *a)
 {
     const struct op_topic_modify *op = &a->request->topic_modify;
-    const struct op_modify change = op_as_modify(op);
+    struct op_modify change = op_as_modify(op);
     struct op_modify_reply *reply = &a->reply->modify;
     uint32_t budget = LIMIT_FIRE;
     struct queue *q;
@@ -86,16 +87,24 @@ void apply_topic_modify(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS);
+    change.publisher = publisher_limit(m, op->topic, op->user);
     if (modify_do(m, q, &change, a->command->actor, reply, &a->reply->error) == HF_OK &&
         reply->state == MESSAGE_SCHEDULED && reply->due_ms <= m->now_ms) {
         timers_fire(m, q, &budget);
     }
 }
 
-bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key)
+bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key,
+                         struct slice user)
 {
     const struct queue *q = queue_find_holding(&m->queues, topic, QUEUE_TIMERS);
     uint64_t id = 0;
 
-    return q != NULL && keys_next(m, q->number, key, &id);
+    for (uint32_t seen = 0; q != NULL && seen < LIMIT_BATCH && keys_next(m, q->number, key, &id);
+         seen++) {
+        if (publisher_admits(m, publisher_limit(m, topic, user), id)) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -486,14 +486,16 @@ static struct slice keys_with(struct machine *m, struct slice keys, struct slice
     return merged;
 }
 
-/* The message of the last firing is still in the queue. */
+/* The message of the last firing is still in the queue. From level 5 on a parked one does not
+ * count, just as one in the dead-letter queue does not. */
 static bool is_there(struct machine *m, struct queue *q, const struct recur *r)
 {
     struct slot slot;
     struct place place;
 
-    return r->last_id != 0 && (place_find(m, q, r->last_id, &slot, &place) ||
-                               place.state == MESSAGE_LEASED);
+    return r->last_id != 0 &&
+           (place_find(m, q, r->last_id, &slot, &place) || place.state == MESSAGE_LEASED) &&
+           (place.state != MESSAGE_PARKED || m->level < 5);
 }
 
 static void fire_one(struct machine *m, struct queue *q, struct recur *r,

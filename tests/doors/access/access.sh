@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Start a node that requires logins and logs only errors, and a gateway that it trusts. Run walk.py and tenants.py.
+# Start a node that requires logins and logs only errors, and a gateway that it trusts. Run the tests beside this file.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/access/access.sh [UNITTEST ARGUMENT...]
 set -euo pipefail
@@ -31,6 +31,6 @@ holdfast-gateway --http-listen "127.0.0.1:$port" --beanstalk-listen "127.0.0.1:$
 gateway=$!
 wait_started $gateway 'the gateway' grep -q 'ready http' "$work/gateway"
 
-[ $# -gt 0 ] || set -- walk tenants
+[ $# -gt 0 ] || set -- walk tenants publishers
 WORK=$work PORT=$port PYTHONPATH=tests/doors/access:tests/doors/rocketmq:tests/doors/troubleshooting:proto/spec \
     python3 -B -W ignore::ResourceWarning -m unittest "$@"

@@ -4,7 +4,7 @@ import json
 import re
 import time
 
-from fixture import ANY, DENIED, DONE, MANAGE, RECEIVE, SEND, Row
+from fixture import ANY, DENIED, DONE, MANAGE, RECEIVE, SCHEDULE, SEND, Row
 from servers import PORT, ROOT, Beanstalk, mns, rocketmq, root, sqs
 
 
@@ -336,7 +336,7 @@ BEANSTALK = [
     beanstalk_row("reserve-with-timeout 20", "RESERVED", {"queue": RECEIVE}),
     beanstalk_row("reserve-job {job}", "RESERVED", {"queue": MANAGE}, "MODIFY"),
     beanstalk_row("delete {job}", "DELETED", {"queue": RECEIVE}, reserved=True),
-    beanstalk_row("delete {job}", "DELETED", {"queue": MANAGE}, "MODIFY"),
+    beanstalk_row("delete {job}", "DELETED", {"queue": SCHEDULE}, "MODIFY"),
     beanstalk_row("release {job} 1 0", "RELEASED", {"queue": RECEIVE}, reserved=True),
     beanstalk_row("bury {job} 1", "BURIED", {"queue": RECEIVE}, reserved=True),
     beanstalk_row("touch {job}", "TOUCHED", {"queue": RECEIVE}, reserved=True),

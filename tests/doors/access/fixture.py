@@ -8,7 +8,8 @@ from functools import cached_property
 from servers import Text, root
 
 DENIED, DONE = "denied", "done"
-SEND, RECEIVE, MANAGE, CLUSTER, ANY = ("send",), ("receive",), ("manage",), ("cluster",), ("send", "receive", "manage")
+SEND, RECEIVE, SCHEDULE, MANAGE, CLUSTER = ("send",), ("receive",), ("schedule",), ("manage",), ("cluster",)
+ANY = SEND + RECEIVE + SCHEDULE + MANAGE
 
 
 @dataclasses.dataclass

@@ -2,7 +2,7 @@
 
 import hashlib
 
-from fixture import ANY, CLUSTER, DENIED, DONE, MANAGE, RECEIVE, SEND, Row
+from fixture import ANY, CLUSTER, DENIED, DONE, MANAGE, RECEIVE, SCHEDULE, SEND, Row
 from servers import OPERATIONS, Text, api, native
 
 LOGINS = {"HELLO", "AUTH_START", "AUTH_CONTINUE", "AUTH_TOKEN"}
@@ -85,14 +85,15 @@ FURTHER = {
     "TX": [
         (transaction(1, settle=RECEIPT), {"queue": RECEIVE}),
         (transaction(7, send={"body": "x"}), {"queue": SEND}),
-        (transaction(8, cancel={"key": "k"}), {"queue": MANAGE}),
+        (transaction(8, cancel={"key": "k"}), {"queue": SCHEDULE}),
     ],
     "TOPIC_SUBSCRIBE": [(lambda f: {}, {"topic": MANAGE, "queue": MANAGE})],
     "TOPIC_UNSUBSCRIBE": [(lambda f: {}, {"topic": MANAGE, "subscriber": MANAGE})],
     "FAILED_LIST": [(lambda f: {"queue": f.origin}, {"origin": RECEIVE, "queue": RECEIVE})],
     "FAILED_RETRY": [(lambda f: {"queue": f.origin}, {"origin": MANAGE, "queue": MANAGE})],
     "FAILED_DELETE": [(lambda f: {"queue": f.origin}, {"origin": MANAGE, "queue": MANAGE})],
-    "TOPIC_MODIFY": [(lambda f: {"kind": 3}, {"topic": MANAGE})],
+    "TOPIC_MODIFY": [(lambda f: {"kind": 3}, {"topic": SCHEDULE})],
+    "MODIFY": [(lambda f: {"kind": 4, "priority": 1}, {"queue": MANAGE})],
     "REDRIVE_START": [
         (lambda f: {"target": f.other}, {"queue": MANAGE, "other": SEND}),
         (lambda f: {}, {"queue": MANAGE, "origin": SEND}),
@@ -143,7 +144,7 @@ def row(op, given, needs, send):
         status = send(op.name, fixture.token, **fields_of(op, fixture, given(fixture)))
         return {"AccessDenied": DENIED, "AuthFailed": status}.get(status, DONE)
 
-    administers = op.kind == "logged" and op.name not in NOT_ADMINISTRATIVE and {MANAGE, CLUSTER} & set(needs.values())
+    administers = op.kind == "logged" and op.name not in NOT_ADMINISTRATIVE and {SCHEDULE, MANAGE, CLUSTER} & set(needs.values())
     audit = op.name if administers or op.permission.audited else ""
     return Row(op.name, run, needs, audit, either=op.name == "TOPIC_UNSUBSCRIBE")
 

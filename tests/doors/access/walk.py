@@ -9,7 +9,7 @@ from servers import CLIENT, Audit, grant, new_user, table
 
 
 def without(rights):
-    """The most that a user can have on a name without having one of these. `manage` includes the other two."""
+    """The most that a user can have on a name without having one of these. `manage` includes the others."""
     return tuple(right for right in ANY if right not in rights and (right != "manage" or rights == CLUSTER))
 
 

@@ -466,17 +466,31 @@ bool machine_find_checks(struct machine *m, struct slice topic, struct machine_q
     return false;
 }
 
-bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key)
+bool machine_topic_is_restricted(struct machine *m, struct slice topic)
 {
+    (void)m, (void)topic;
+    return false;
+}
+
+bool machine_may_check(struct machine *m, uint32_t queue, struct slice user, struct slice filter)
+{
+    (void)m, (void)queue, (void)user, (void)filter;
+    return true;
+}
+
+bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key, struct slice user)
+{
+    (void)user;
     (void)m;
     (void)topic;
     (void)key;
     return false;
 }
 
-int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
+int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, struct slice user,
                            struct arena *arena, struct op_tx *tx, struct op_error *error)
 {
+    (void)user;
     (void)m;
     (void)op;
     (void)arena;

@@ -96,7 +96,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_QUEUE_SHOW] = {
         "Queues",
         "Show the attributes and counters of a queue",
-        "Permission: `send` or `receive` or `manage` on `queue`.\n",
+        "Permission: `send` or `receive` or `schedule` or `manage` on `queue`.\n",
     },
     [OP_QUEUE_LIST] = {
         "Queues",
@@ -140,7 +140,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "process. A node takes no samples while it knows no leader or is far behind. Samples use at most 32 MiB; near that\n"
         "limit the busiest queues lose their oldest ones.\n"
         "\n"
-        "Permission: `send` or `receive` or `manage` on `queue`; without `queue`, any on some name, and other names are left out; also any on `*` for all queues together.\n",
+        "Permission: `send` or `receive` or `schedule` or `manage` on `queue`; without `queue`, any on some name, and other names are left out; also any on `*` for all queues together.\n",
     },
     [OP_QUEUE_SEARCH] = {
         "Queues",
@@ -156,7 +156,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "One request visits at most 16384 messages. A message that moves\n"
         "between two requests may be counted twice or not at all.\n"
         "\n"
-        "Permission: `send` or `receive` or `manage` on `queue`.\n",
+        "Permission: `send` or `receive` or `schedule` or `manage` on `queue`.\n",
     },
     [OP_SESSION_OPEN] = {
         "Producing",
@@ -223,7 +223,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_STATS] = {
         "Queues",
         "Get the counters of one queue or of all queues",
-        "Permission: `send` or `receive` or `manage` on `queue`; without `queue`, any on some name, and other names are left out.\n",
+        "Permission: `send` or `receive` or `schedule` or `manage` on `queue`; without `queue`, any on some name, and other names are left out.\n",
     },
     [OP_MODIFY] = {
         "Schedules",
@@ -244,7 +244,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "with the reason in `gone`. A version other than `if_version` gives VersionMismatch. With a key, these errors occur\n"
         "only if no message could be changed; otherwise `count` says how many were. With `more`, `count` may be 0.\n"
         "\n"
-        "Permission: `manage` on `queue`.\n",
+        "Permission: `schedule` on `queue`; also `manage` on `queue` to set a priority or take.\n",
     },
     [OP_GET] = {
         "Messages",
@@ -265,7 +265,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "the returned intervals. Fails with TooLarge if one interval, or the total without intervals, needs more than 262,144\n"
         "records.\n"
         "\n"
-        "Permission: `send` or `receive` or `manage` on `queue`.\n",
+        "Permission: `send` or `receive` or `schedule` or `manage` on `queue`.\n",
     },
     [OP_TX] = {
         "Producing",
@@ -435,7 +435,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_TOPIC_SHOW] = {
         "Topics",
         "Show a topic and its subscriptions",
-        "Permission: `send` or `receive` or `manage` on `topic`.\n",
+        "Permission: `send` or `receive` or `schedule` or `manage` on `topic`.\n",
     },
     [OP_TOPIC_LIST] = {
         "Topics",
@@ -767,7 +767,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "`route_when_due`. The rules are those of MODIFY for scheduled messages. A timer that was routed gives MessageNotFound\n"
         "with `gone` = routed. One that becomes due stays scheduled in the response, and is routed at once.\n"
         "\n"
-        "Permission: `send` on `topic`; also `manage` on `topic` to reschedule or fire.\n",
+        "Permission: `send` or `schedule` on `topic`; also `schedule` on `topic` to reschedule or fire.\n",
     },
     [OP_TOPIC_SET] = {
         "Held",

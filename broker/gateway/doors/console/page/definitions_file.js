@@ -5,7 +5,7 @@ import { DURATIONS, exact, SIZES } from "./format.js";
 export const FORMAT = 1;
 const NAME = /^\w[\w.:/-]{0,127}$/;
 const NAME_RULE = "has 1 to 128 letters, digits and . _ - : / and begins with a letter, a digit or _";
-const RIGHTS = ["send", "receive", "manage", "cluster"];
+const RIGHTS = ["send", "receive", "manage", "cluster", "schedule"];
 const TOKEN = /[ \t\r\n]*("|-?\d[\d.eE+-]*|true|false|null|\/[/*]|.|$)/suy;
 const SLIPS = [
   [/^(#|\/[/*])$/, "JSON has no comments"],
@@ -18,7 +18,7 @@ const SLIPS = [
 const KINDS = {
   policies: ["policy", ["pattern"], ["attributes", "limit", "priority", "override"]],
   queues: ["queue", ["name"], ["attributes", "labels"]],
-  topics: ["topic", ["name"], ["labels", "check_after", "check_interval", "check_max", "max_held"], ["subscriptions"]],
+  topics: ["topic", ["name"], ["labels", "check_after", "check_interval", "check_max", "max_held", "access"], ["subscriptions"]],
   subscriptions: ["subscription", ["queue"], ["filter", "where", "fallback", "labels"]],
   recurring: ["rule", ["queue", "key"], ["every", "cron", "zone", "catch_up", "overlap", "until", "count", "template"]],
   push: ["push target", ["queue"], ["url", "timeout", "format", "content_type", "reject_on", "breaker", "unsigned"]],
@@ -173,7 +173,7 @@ function checkValues(entry, settings, fail) {
   if (scope && scope !== "*" && !NAME.test(scope.replace(/\*$/, ""))) {
     fail(entry, "scope", "a scope is a name, or the beginning of names followed by *");
   }
-  if (scope && !(rights > 0 && rights < 16) && ![rights].flat().every((right) => RIGHTS.includes(right))) {
+  if (scope && !(rights > 0 && rights < 32) && ![rights].flat().every((right) => RIGHTS.includes(right))) {
     fail(entry, "rights", `rights must be an array of ${RIGHTS.join(", ")}`);
   }
   if (key && (!template || !every === !cron)) {

@@ -27,7 +27,7 @@ function allOfKey({ queue, messages, cursor }, key) {
     { queue, key },
     `${cursor ? "at least " : ""}${some(scheduled, "scheduled message")} with the key ${key}`,
   );
-  return scheduled > 1 && may("manage", queue) && row("All scheduled messages:", fire, move, cancel());
+  return scheduled > 1 && may("schedule", queue) && row("All scheduled messages:", fire, move, cancel());
 }
 
 /** `text` is a key or an id; a key wins. Throws the explanation if the message is gone. */

@@ -13,7 +13,9 @@ const CHECKS = {
   leased: ["being checked"],
   parked: ["no checks left", "warn"],
 };
-/** The settings of TOPIC_SET. */
+const WHO = "Who may check, decide and cancel a message";
+const ACCESS = { shared: "every user who may publish", publisher: "only its publisher" };
+/** The numeric settings of TOPIC_SET. */
 export const TOPIC_SETTINGS = {
   check_after: { label: "Time from a prepare to its first check", usual: 6000, units: DURATIONS },
   check_interval: { label: "Time between checks", usual: 30000, units: DURATIONS },
@@ -91,19 +93,25 @@ export function topicSettings(topic) {
     type: units ? "text" : "number",
     value: units ? exact(topic[name] ?? 0, units) : String(topic[name] ?? 0),
   }));
+  const access = topic.access ? "publisher" : "shared";
+  const shown = { ...Object.fromEntries(fields.map(({ label, value }) => [label, value])), [WHO]: ACCESS[access] };
   const edit = () =>
     ask({
       title: `Settings of ${topic.name}`,
-      fields,
+      fields: [...fields, { name: "access", label: WHO, choices: ACCESS, value: access }],
       action: "Change",
-      act: (given) => call("topic-set", { ...given, topic: topic.name }).then(() => "The settings are changed."),
+      act: async (given) => {
+        // Even an unchanged `access` would need cluster level 5.
+        await call("topic-set", { ...given, access: given.access === access ? undefined : given.access, topic: topic.name });
+        return "The settings are changed.";
+      },
     });
   return [
     topic.check_max &&
       section(
         "Timers and transactions",
         manages && button("Change", edit),
-        node("div", { class: "panel" }, facts(Object.fromEntries(fields.map(({ label, value }) => [label, value])))),
+        node("div", { class: "panel" }, facts(shown)),
       ),
     labelSection(topic.labels, manages && ((labels) => call("topic-label", { topic: topic.name, labels }))),
   ];

@@ -148,7 +148,8 @@ export function actions(queue, message) {
     parked: [again("Retry", "kick"), cancel({ include_ready: true })],
     acked: [again("Replay", "replay")],
   };
-  return may("manage", queue) && byState[STATES[message.state - 1]];
+  const state = STATES[message.state - 1];
+  return may("manage", queue) ? byState[state] : state === "scheduled" && may("schedule", queue) && [fire, move, cancel()];
 }
 
 function life(message, error) {

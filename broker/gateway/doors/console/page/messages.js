@@ -13,6 +13,7 @@ const NONE = {
   ready: "No messages are ready. Click Send to add one.",
   leased: "No messages are leased. A message appears here while a consumer processes it.",
   scheduled: "No messages are scheduled. Delayed messages and retries wait here.",
+  retrying: "No messages wait for a retry. A message appears here after a failed attempt.",
   parked: "No messages are parked. If the queue has no dead-letter queue, its dead letters are parked here.",
   acked: "No acked messages are retained. To keep them for replay, set retain_acked under Settings.",
 };
@@ -20,6 +21,7 @@ const TIMES = {
   ready: { Sent: "sent_at" },
   leased: { Since: "leased_since", Until: "next_visible_at" },
   scheduled: { Due: "next_visible_at" },
+  retrying: { "Next attempt": "next_visible_at" },
   parked: { Sent: "sent_at" },
   acked: { Acked: "acked_at" },
 };
@@ -125,8 +127,9 @@ function tools(queue, state, items) {
 
 export async function messages(queue, { tab: state, after, from }) {
   const due = state === "scheduled" && Date.parse(from) > 0 ? Date.parse(from) : undefined;
+  const which = state === "retrying" ? { state: "scheduled", retry: true } : { state };
   const { messages: items = [], cursor } = queue[state]
-    ? await call("peek", { queue: queue.name, state, cursor: after, from: due, limit: PAGE_ROWS })
+    ? await call("peek", { queue: queue.name, ...which, cursor: after, from: due, limit: PAGE_ROWS })
     : {};
   return [
     queue[state] && node("div", { class: "row filters", id: "tools" }, tools(queue, state, items)),

@@ -21,7 +21,7 @@ import { backlogOf, deadOf } from "./survey.js";
 import { topicsOf } from "./topics.js";
 
 const PAUSES = { 1: "stops deliveries", 2: "rejects sends", 3: "rejects sends and stops deliveries" };
-const COUNTED = [...STATES, "dead"];
+const COUNTED = [...STATES, "retrying", "dead"];
 const total = (queue) => STATES.reduce((sum, state) => sum + (queue[state] ?? 0), 0);
 
 function pause(name) {
@@ -131,11 +131,12 @@ function notices(one) {
 }
 
 /** The tabs that the user may see: name -> function of (queue, view). */
-function tabsOf({ name, parked, dead_held }, chosen) {
+function tabsOf({ name, parked, retrying, dead_held }, chosen) {
   const reads = may("receive", name);
   const all = {
     ready: reads && messages,
     leased: reads && messages,
+    retrying: reads && (retrying || chosen === "retrying") && messages,
     scheduled: reads && messages,
     dead: reads && failed,
     parked: reads && (parked || chosen === "parked") && messages,

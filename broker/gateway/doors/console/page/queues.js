@@ -80,6 +80,7 @@ export function queueTable(items, none, clients) {
       ["Ready", (queue) => count(backlogOf(queue)), "number"],
       ["Leased", ({ leased }) => figure(leased), "number"],
       ["Scheduled", ({ scheduled }) => figure(scheduled), "number"],
+      items.some(({ retrying }) => retrying) && ["Retrying", ({ retrying }) => figure(retrying), "number"],
       ["Dead letters", (queue) => (deadOf(queue) ? deadLink(queue, count(deadOf(queue))) : figure(0)), "number"],
       ["Oldest wait", (queue) => figure(backlogOf(queue) && queue.oldest_ready, span), "number"],
       ["Size", (queue) => figure(queue.bytes, bytes), "number"],

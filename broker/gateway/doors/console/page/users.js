@@ -10,7 +10,8 @@ import { newToken, verifierOf } from "./secrets.js";
 const MEANINGS = {
   send: "send and publish",
   receive: "receive, ack and view messages",
-  manage: "create, change, purge and delete; includes send and receive",
+  schedule: "cancel and reschedule messages",
+  manage: "create, change, purge and delete; includes the three above",
   cluster: "manage nodes, connections and users; only with the scope *",
 };
 

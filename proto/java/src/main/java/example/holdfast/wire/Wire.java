@@ -303,6 +303,32 @@ public final class Wire {
         }
     }
 
+    /** Who may check, decide and cancel the messages of a topic. */
+    public enum TopicAccess {
+        /** Every user who may publish. */
+        SHARED(1, "shared"),
+        /** The user who published the message. */
+        PUBLISHER(2, "publisher"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        TopicAccess(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static TopicAccess of(long number) {
+            return switch ((int) number) {
+                case 1 -> SHARED;
+                case 2 -> PUBLISHER;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
     /** What is paused: receiving, sending, or both. */
     public enum PauseMode {
         /** None. */
@@ -680,6 +706,8 @@ public final class Wire {
         MANAGE(4, "manage"),
         /** Members, transfer, users; of the scope "*" only. */
         CLUSTER(8, "cluster"),
+        /** Cancel, reschedule and fire messages; part of manage. */
+        SCHEDULE(16, "schedule"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -697,6 +725,7 @@ public final class Wire {
                 case 2 -> RECEIVE;
                 case 4 -> MANAGE;
                 case 8 -> CLUSTER;
+                case 16 -> SCHEDULE;
                 default -> UNRECOGNIZED;
             };
         }
@@ -2226,6 +2255,11 @@ public final class Wire {
         public Instant to() { return to; }
         public PeekRequest to(Instant value) { to = value; return this; }
 
+        Boolean retry;
+        /** Scheduled messages only: list only those that wait for a retry; needs cluster level 5. */
+        public boolean retry() { return retry == null ? false : retry; }
+        public PeekRequest retry(boolean value) { retry = value; return this; }
+
         @Override public int operation() { return 25; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -2234,13 +2268,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, state, cursor, limit, from, to});
+            out.begin(new Object[] {queue, state, cursor, limit, from, to, retry});
             out.text(1, queue);
             out.unsigned(29, state);
             out.bytes(30, cursor);
             out.unsigned(31, limit);
             out.time(43, from);
             out.time(44, to);
+            out.bool(92, retry);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2251,6 +2286,7 @@ public final class Wire {
                 case 31 -> limit = in.unsigned();
                 case 43 -> from = in.time();
                 case 44 -> to = in.time();
+                case 92 -> retry = in.bool();
                 default -> in.skip();
             }
         }
@@ -4268,7 +4304,7 @@ public final class Wire {
         public GrantSetRequest scope(String value) { scope = value; return this; }
 
         Long rights;
-        /** Sum of the permissions; 0 removes the grant. */
+        /** Sum of the permissions; 0 removes the grant. schedule needs cluster level 5. */
         public long rights() { return rights == null ? 0 : rights; }
         public GrantSetRequest rights(long value) { rights = value; return this; }
 
@@ -5118,6 +5154,11 @@ public final class Wire {
         public Long maxHeld() { return maxHeld; }
         public TopicSetRequest maxHeld(Long value) { maxHeld = value; return this; }
 
+        Long access;
+        /** Who may check, decide and cancel a message: every user with send, as at first, or only its publisher. */
+        public TopicAccess access() { return TopicAccess.of(access == null ? 0 : access); }
+        public TopicSetRequest access(TopicAccess value) { access = value.number(); return this; }
+
         @Override public int operation() { return 92; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5126,12 +5167,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, checkAfter, checkInterval, checkMax, maxHeld});
+            out.begin(new Object[] {topic, checkAfter, checkInterval, checkMax, maxHeld, access});
             out.text(45, topic);
             out.duration(451, checkAfter);
             out.duration(452, checkInterval);
             out.unsigned(453, checkMax);
             out.signed(454, maxHeld);
+            out.unsigned(559, access);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5141,6 +5183,7 @@ public final class Wire {
                 case 452 -> checkInterval = in.duration();
                 case 453 -> checkMax = in.unsigned();
                 case 454 -> maxHeld = in.signed();
+                case 559 -> access = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -7929,9 +7972,14 @@ public final class Wire {
         public long maxHeld() { return maxHeld == null ? 0 : maxHeld; }
         public TopicInfo maxHeld(long value) { maxHeld = value; return this; }
 
+        Long access;
+        /** Who may check, decide and cancel a message; absent = shared. */
+        public TopicAccess access() { return TopicAccess.of(access == null ? 0 : access); }
+        public TopicInfo access(TopicAccess value) { access = value.number(); return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {name, createdAt, published, subscribers, subscriptions, labels, unrouted,
-                scheduled, undecided, parked, bytes, checkAfter, checkInterval, checkMax, maxHeld});
+                scheduled, undecided, parked, bytes, checkAfter, checkInterval, checkMax, maxHeld, access});
             out.text(70, name);
             out.time(144, createdAt);
             out.unsigned(143, published);
@@ -7947,6 +7995,7 @@ public final class Wire {
             out.duration(452, checkInterval);
             out.unsigned(453, checkMax);
             out.signed(454, maxHeld);
+            out.unsigned(559, access);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7966,6 +8015,7 @@ public final class Wire {
                 case 452 -> checkInterval = in.duration();
                 case 453 -> checkMax = in.unsigned();
                 case 454 -> maxHeld = in.signed();
+                case 559 -> access = in.unsigned();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,107 @@
+/* publisher.c: see publisher.h. */
+#include "raftlog/machine/routing/publisher.h"
+
+#include "raftlog/machine/refuse.h"
+#include "raftlog/machine/routing/filter.h"
+#include "raftlog/machine/routing/tags.h"
+
+_Static_assert(LIMIT_USER <= LIMIT_TAG, "a user's name takes the place of a tag in the key");
+
+static struct slice field_of(struct machine *m, uint64_t id, enum message_field field,
+                             uint8_t copy[LIMIT_TAG])
+{
+    struct slice value = {0};
+
+    if (message_field(m->store, id, field, copy, LIMIT_TAG, &value) != HF_OK) {
+        store_fail(m->store, HF_E_CORRUPT);
+    }
+    return value;
+}
+
+struct slice publisher_limit(const struct machine *m, struct slice topic, struct slice user)
+{
+    const struct queue *q = queue_find_holding(&m->queues, topic, QUEUE_PREPARED);
+
+    return q != NULL && (q->flags & QUEUE_PUBLISHER_ONLY) != 0 ? user : (struct slice){0};
+}
+
+bool machine_topic_is_restricted(struct machine *m, struct slice topic)
+{
+    return publisher_limit(m, topic, topic).data != NULL;
+}
+
+bool publisher_admits(struct machine *m, struct slice limit, uint64_t id)
+{
+    uint8_t copy[LIMIT_TAG];
+
+    return limit.data == NULL || slice_equal(limit, field_of(m, id, FIELD_PUBLISHER, copy));
+}
+
+int publisher_refuse(struct machine *m, struct op_error *error)
+{
+    return refuse(&m->arena, error, HF_E_ACCESS_DENIED, "topic",
+                  "another user published this message, and the topic has access=publisher: "
+                  "act as that user, or with the permission to manage the topic");
+}
+
+/* Absent if the message does not belong in the index. */
+static struct slice key_of(struct machine *m, const struct queue *q, uint64_t id,
+                           const struct slot *slot, uint8_t key[TAGS_KEY_MAX])
+{
+    uint8_t copy[LIMIT_TAG];
+    struct slice user = field_of(m, id, FIELD_PUBLISHER, copy);
+
+    return user.data != NULL
+               ? tags_key(key, q->number, user, slot->priority, slot->position_ms, id)
+               : user;
+}
+
+void publisher_file(struct machine *m, const struct queue *q, uint64_t id, const struct slot *slot)
+{
+    static const uint8_t nothing[1];
+    uint8_t room[TAGS_KEY_MAX];
+    struct slice key = key_of(m, q, id, slot, room);
+
+    if (key.data != NULL) {
+        store_put(m->store, TREE_CHECKS, key, slice_of(nothing, sizeof nothing));
+    }
+}
+
+void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
+                      const struct slot *slot)
+{
+    uint8_t room[TAGS_KEY_MAX];
+    struct slice key = key_of(m, q, id, slot, room);
+
+    if (key.data != NULL) {
+        (void)store_delete(m->store, TREE_CHECKS, key); /* absent if it was not READY */
+    }
+}
+
+bool publisher_first_check(struct machine *m, const struct queue *q, struct slice user,
+                           struct slice filter, struct spot *out)
+{
+    struct spot from = {0};
+
+    for (uint32_t seen = 0; seen < LIMIT_CONTENTS; seen++) {
+        uint8_t copy[LIMIT_TAG];
+
+        *out = tags_seek(m, TREE_CHECKS, q->number, user, &from);
+        if (!out->found || filter_is_open(filter) ||
+            filter_takes(filter, field_of(m, out->id, FIELD_TAG, copy))) {
+            return out->found;
+        }
+        from = *out;
+        from.id++;
+    }
+    return false;
+}
+
+bool machine_may_check(struct machine *m, uint32_t queue, struct slice user, struct slice filter)
+{
+    const struct queue *q = queue_find_number(&m->queues, queue);
+    struct spot first;
+
+    return q == NULL || user.data == NULL || (q->flags & QUEUE_PUBLISHER_ONLY) == 0 ||
+           publisher_first_check(m, q, user, filter, &first);
+}

@@ -1,0 +1,35 @@
+/* publisher.h: who published a message that a topic holds, and what only that user may do (level 5).
+ *
+ * The leader adds the caller's `user` to a request. A timer or prepared message stores it as
+ * FIELD_PUBLISHER, and so does any publish to a topic with `access = publisher`. Such a topic
+ * limits each check, decision and cancellation that has a `user` to the messages of that user.
+ * The leader omits `user` from those requests if the caller manages the topic.
+ *
+ * An index finds a user's due checks, so that other users' messages cannot delay them:
+ *
+ *   `checks`   key: queue u32, length u8, user, priority u32, position i64, id u64; value: one zero
+ *
+ * I28: a prepared message is in `checks` exactly while it is READY and has a publisher. */
+#ifndef HF_RAFTLOG_PUBLISHER_H
+#define HF_RAFTLOG_PUBLISHER_H
+
+#include "raftlog/machine/line.h"
+
+/* `user` if the topic limits requests to the caller's messages; otherwise absent. */
+struct slice publisher_limit(const struct machine *m, struct slice topic, struct slice user);
+/* Whether a request with this limit may act on the message. */
+bool publisher_admits(struct machine *m, struct slice limit, uint64_t id);
+/* HF_E_ACCESS_DENIED, for a message that was not admitted. */
+int publisher_refuse(struct machine *m, struct op_error *error);
+
+/* A message of q becomes READY, or ceases to be. Only those of prepared messages are indexed. */
+void publisher_file(struct machine *m, const struct queue *q, uint64_t id, const struct slot *slot);
+void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
+                      const struct slot *slot);
+
+/* The user's first due check that passes the tag filter. It searches the first LIMIT_CONTENTS
+ * checks of that user. */
+bool publisher_first_check(struct machine *m, const struct queue *q, struct slice user,
+                           struct slice filter, struct spot *out);
+
+#endif
