@@ -584,6 +584,30 @@ int machine_commit(struct machine *m)
     return rc;
 }
 
+int machine_checkpoint_now(struct machine *m)
+{
+    struct checkpoint *c;
+    int rc = machine_checkpoint_begin(m, &c);
+
+    if (rc == HF_OK) {
+        rc = checkpoint_run(c);
+        machine_checkpoint_end(m, c, rc == HF_OK);
+    }
+    return rc;
+}
+
+/* No cluster gives out ids this fast on average, and they stay below 2^53 until the year 2248. */
+#define IDS_PER_MS 1024u
+
+int machine_skip_ids(struct machine *m, int64_t now_ms)
+{
+    uint64_t first = (uint64_t)(now_ms > m->now_ms ? now_ms : m->now_ms) * IDS_PER_MS;
+
+    m->next_id = first > m->next_id ? first : m->next_id;
+    m->dirty = true;
+    return machine_checkpoint_now(m);
+}
+
 /* ---- checks and bounds ---- */
 
 static int check_request(struct machine *m, const struct op_request *request,

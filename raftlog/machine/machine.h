@@ -378,6 +378,11 @@ uint64_t checkpoint_term(const struct checkpoint *c);
 /* Loop: the newest durable checkpoint is now this one (ok), the previous pin is
  * released. Frees c. */
 void machine_checkpoint_end(struct machine *m, struct checkpoint *c, bool ok);
+/* All three steps at once, for a machine that does not serve yet. */
+int machine_checkpoint_now(struct machine *m);
+/* For a restored or rescued state, before it gets a cluster: raise the counter of message ids above
+ * every id that the lost cluster can have given out until `now_ms`. Durable on return. */
+int machine_skip_ids(struct machine *m, int64_t now_ms);
 /* The index that would survive a power loss now. */
 uint64_t machine_durable(const struct machine *m);
 

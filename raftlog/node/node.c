@@ -208,7 +208,10 @@ int node_seed(struct raftlog *r, const struct seed *seed, char *why, size_t size
     (void)snprintf(self.peer_address, sizeof self.peer_address, "%s", r->advertised);
     (void)snprintf(self.client_address, sizeof self.client_address, "%s",
                    r->config.client_address);
-    rc = roster_pack(&self, &mark.membership.members[0]);
+    rc = machine_skip_ids(r->machine, node_wall(r));
+    if (rc == HF_OK) {
+        rc = roster_pack(&self, &mark.membership.members[0]);
+    }
     if (rc == HF_OK) {
         mark.membership.count = 1;
         rc = driver_seed(&config, &mark);

@@ -324,13 +324,8 @@ static int apply_log(struct rescue *r)
 
 static int seal_state(struct rescue *r)
 {
-    struct checkpoint *c;
-    int rc = machine_checkpoint_begin(r->machine, &c);
+    int rc = machine_checkpoint_now(r->machine);
 
-    if (rc == HF_OK) {
-        rc = checkpoint_run(c);
-        machine_checkpoint_end(r->machine, c, rc == HF_OK);
-    }
     if (rc != HF_OK) {
         return refuse(r, rc, "the new state cannot be written: check the disk");
     }

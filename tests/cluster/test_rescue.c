@@ -556,6 +556,62 @@ static void a_backup_under_load_is_restored(void **state)
     cluster_stop(c);
 }
 
+/* The ack that SQS's DeleteMessage makes, which also takes the receipt of an earlier delivery. */
+static int ack_any_delivery(struct caller *k, const uint8_t *receipt)
+{
+    struct op_settle_entry entry = {.receipt = slice_of(receipt, RECEIPT_BYTES)};
+    struct op_request request = {.op = OP_SETTLE,
+                                 .settle = {.queue = slice_text("q"),
+                                            .kind = SETTLE_ACK,
+                                            .entries = &entry,
+                                            .count = 1,
+                                            .any_delivery = true}};
+    struct answer a = {0};
+    int status;
+
+    assert_status(caller_call(k, &request, true, &a), HF_OK);
+    status = a.reply.settle.results[0].error.status;
+    answer_done(&a);
+    return status;
+}
+
+/* The second round restores the same backup again, with a receipt of the first restored cluster. */
+static void a_receipt_from_the_lost_period_acks_no_new_message(void **state)
+{
+    struct cluster *c = cluster_start(&(struct cluster_options){.nodes = 1});
+    struct caller k;
+    struct taken old;
+    char line[4096], data[600];
+
+    (void)state;
+    cluster_caller(c, &k, "test");
+    assert_status(queue_create(&k, "q", "lease=600000"), HF_OK);
+    snprintf(line, sizeof line, "cluster backup %s/backup", c->dir);
+    json_decref(ask(c, line));
+    assert_status(queue_later(&k, "q", "lost", 0).status, HF_OK);
+    old = queue_take(&k, "q", 10000, NO_LEASE);
+    caller_done(&k);
+    for (int round = 0; round < 2; round++) {
+        struct cluster *fresh;
+        struct taken new;
+
+        snprintf(data, sizeof data, "%s/restored%d", c->dir, round);
+        snprintf(line, sizeof line, "cluster restore %s/backup --data %s", c->dir, data);
+        expect(0, "restored", "holdfast", line);
+        fresh = restored(data);
+        cluster_caller(fresh, &k, "restored");
+        assert_status(queue_later(&k, "q", "new", 0).status, HF_OK);
+        new = queue_take(&k, "q", 10000, NO_LEASE);
+        assert_true(old.any && new.any);
+        assert_status(ack_any_delivery(&k, old.receipt), HF_E_MESSAGE_NOT_FOUND);
+        assert_status(ack_any_delivery(&k, new.receipt), HF_OK);
+        old = new;
+        caller_done(&k);
+        cluster_stop(fresh);
+    }
+    cluster_stop(c);
+}
+
 /* Nameless backups that a node has open. */
 static int open_backups(struct cluster *c, int node)
 {
@@ -663,6 +719,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_rescue_cut_short_is_finished),
         cmocka_unit_test(a_survivor_with_a_damaged_log_is_rescued),
         cmocka_unit_test(a_backup_under_load_is_restored),
+        cmocka_unit_test(a_receipt_from_the_lost_period_acks_no_new_message),
         cmocka_unit_test(an_interrupted_backup_leaves_nothing),
     };
 
