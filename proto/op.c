@@ -223,18 +223,18 @@ static void encode_field(struct op_buffer *out, const struct field *f,
 static void encode_map(struct op_buffer *out, const struct record *record,
                        const uint8_t *base, struct slice origin)
 {
-    uint32_t there = 0;
+    uint64_t there = 0;
 
     for (uint32_t i = 0; i < record->count; i++) {
-        there |= (uint32_t)field_is_there(&record->fields[i], base) << i;
+        there |= (uint64_t)field_is_there(&record->fields[i], base) << i;
     }
-    pack_map(out, (uint32_t)__builtin_popcount(there) + (origin.len > 0));
+    pack_map(out, (uint32_t)__builtin_popcountll(there) + (origin.len > 0));
     if (origin.len > 0) {
         pack_uint(out, FIELD_ORIGIN);
         pack_text(out, origin);
     }
     while (there != 0) {
-        uint32_t i = (uint32_t)__builtin_ctz(there);
+        uint32_t i = (uint32_t)__builtin_ctzll(there);
 
         encode_field(out, &record->fields[i], base);
         there &= there - 1;

@@ -293,6 +293,10 @@ static void fill_record(struct dice *r, const struct record *record, enum op_fil
         bool wanted =
             fill == OP_FILL_ALL || (fill == OP_FILL_RANDOM && dice_below(r, 2) == 0);
 
+        if ((f->flags & FIELD_LOG_ONLY) != 0 && f->number != FIELD_UNDELIVERED &&
+            f->number != FIELD_CLOSED) {
+            continue; /* no client may send it; the model draws it */
+        }
         if (wanted || (f->flags & FIELD_REQUIRED) != 0) {
             fill_field(r, f, fill, arena, base);
         } else if (f->absent != 0 && f->kind == KIND_I64) {
@@ -569,15 +573,6 @@ static void make_consistent(struct dice *r, struct arena *arena,
         break;
     case OP_GRANT_SET:
         make_grant(r, arena, &request->grant_set);
-        break;
-    case OP_QUEUE_DELETE:
-        request->queue_delete.if_use = 0; /* only for the log; the model draws it */
-        break;
-    case OP_TOKEN_CREATE:
-        request->token_create.parent = (struct slice){0}; /* the same */
-        break;
-    case OP_PUSH_SET:
-        request->push_set.user = (struct slice){0}; /* the same */
         break;
     case OP_RECUR_SET:
         make_recur(&request->recur_set);

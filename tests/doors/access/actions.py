@@ -3,6 +3,7 @@
 import json
 import re
 import time
+from dataclasses import replace
 
 from fixture import ANY, DENIED, DONE, MANAGE, RECEIVE, SCHEDULE, SEND, Row
 from servers import PORT, ROOT, Beanstalk, mns, rocketmq, root, sqs
@@ -336,7 +337,7 @@ BEANSTALK = [
     beanstalk_row("reserve-with-timeout 20", "RESERVED", {"queue": RECEIVE}),
     beanstalk_row("reserve-job {job}", "RESERVED", {"queue": MANAGE}, "MODIFY"),
     beanstalk_row("delete {job}", "DELETED", {"queue": RECEIVE}, reserved=True),
-    beanstalk_row("delete {job}", "DELETED", {"queue": SCHEDULE}, "MODIFY"),
+    replace(beanstalk_row("delete {job}", "DELETED", {"queue": SCHEDULE}, "MODIFY"), besides=RECEIVE),
     beanstalk_row("release {job} 1 0", "RELEASED", {"queue": RECEIVE}, reserved=True),
     beanstalk_row("bury {job} 1", "BURIED", {"queue": RECEIVE}, reserved=True),
     beanstalk_row("touch {job}", "TOUCHED", {"queue": RECEIVE}, reserved=True),
@@ -346,7 +347,7 @@ BEANSTALK = [
     beanstalk_row("peek-buried", "FOUND", {"queue": RECEIVE}, job=buried),
     beanstalk_row("kick 1", "KICKED 1", {"queue": MANAGE}, "KICK", buried),
     beanstalk_row("kick-job {job}", "KICKED", {"queue": MANAGE}, "KICK", buried),
-    beanstalk_row("kick-job {job}", "KICKED", {"queue": MANAGE}, "MODIFY", delayed),
+    replace(beanstalk_row("kick-job {job}", "KICKED", {"queue": SCHEDULE}, "MODIFY", delayed), besides=RECEIVE),
     beanstalk_row("pause-tube {tube} 1", "PAUSED", {"queue": MANAGE}, "PAUSE"),
     beanstalk_row("stats", "OK.*current-jobs-ready: [1-9]", {"queue": ANY}),
     beanstalk_row("stats-job {job}", "OK", {"queue": RECEIVE}),

@@ -19,6 +19,7 @@ class Row:
     needs: dict  # for each name of the Fixture, the permissions of which one is enough
     audit: str = ""  # the operation in its audit line
     either: bool = False  # one entry of `needs` is enough
+    besides: tuple = ()  # permissions that it also needs on each name, and that other rows test
     prepare: typing.Callable = lambda fixture: None  # runs before each attempt, with every permission
 
 

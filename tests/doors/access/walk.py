@@ -32,7 +32,7 @@ def allowed_cases(row):
     for name, rights in row.needs.items():
         others = () if rights == CLUSTER else sorted({*rights, "manage"} - {rights[0]})
         cases += [{**least, name: (right,)} for right in others]
-    return cases
+    return [{name: rights + row.besides for name, rights in case.items()} for case in cases]
 
 
 class Walk(unittest.TestCase):

@@ -316,7 +316,7 @@ static void every_operation_wants_a_right(void **state)
     (void)state;
     user_with("ann", "secret", false);
     user_with("all", "secret", false);
-    grant("all", "*", RIGHTS_ALL);
+    grant("all", "*", RIGHT_MANAGE | RIGHT_CLUSTER);
     for (int turn = 0; turn < 2; turn++) {
         assert_int_equal(log_in(turn == 0 ? "ann" : "all", "secret"), HF_OK);
 #define X(name, number, kind)                                                          \

@@ -112,7 +112,7 @@ static void assert_reply_survives(const struct op_reply *reply, struct arena *ar
 static void assert_record_sound(const struct record *record)
 {
     assert_non_null(record);
-    assert_true(record->count <= 32);
+    assert_true(record->count <= 64);
     for (uint32_t i = 0; i < record->count; i++) {
         const struct field *f = &record->fields[i];
 

@@ -120,6 +120,8 @@ static void a_name_that_comes_back_is_another_user(void **state)
     user_set(r, "ann", 'a', false);
     assert_true(machine_find_user(r->machine, slice_text("ann"), &first));
     assert_int_equal(token_create(r, "ann", "ci", 't', 0), HF_OK);
+    assert_int_equal(grant(r, "ann", "*", RIGHTS_ALL), HF_E_UNSUPPORTED); /* `schedule` */
+    rig_level(r, 5);
     assert_int_equal(grant(r, "ann", "*", RIGHTS_ALL), HF_OK);
     assert_int_equal(user_remove(r, "ann"), HF_OK);
     assert_int_equal(user_remove(r, "ann"), HF_E_NOT_FOUND);
