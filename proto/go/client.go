@@ -22,6 +22,8 @@ type Client struct {
 	producer *producer
 	settles  gatherer[settleKey, wire.SettleEntry, settled]
 
+	isolationToken chan struct{} // full while a worker runs a suspect alone
+
 	mu        sync.Mutex // orders the start of a worker and Close
 	closing   context.Context
 	stopWork  context.CancelFunc
@@ -35,6 +37,7 @@ type Ops struct{ client *Client }
 
 // New checks the options and returns a client. It connects at the first call.
 func New(options Options) (*Client, error) {
+	dialer := &dialer{defaultCluster: options.Cluster == "", defaultTLS: options.TLS == nil}
 	if err := options.setDefaults(); err != nil {
 		return nil, errorf(wire.StatusInvalidArgument, "%w", err)
 	}
@@ -42,9 +45,10 @@ func New(options Options) (*Client, error) {
 	if err != nil {
 		return nil, errorf(wire.StatusInvalidArgument, "%w", err)
 	}
-	c := &Client{options: options}
+	c := &Client{options: options, isolationToken: make(chan struct{}, 1)}
 	c.Ops = Ops{c}
-	c.finder = newFinder(&dialer{options: &c.options}, addresses)
+	dialer.options = &c.options
+	c.finder = newFinder(dialer, addresses)
 	c.producer = newProducer(c)
 	c.settles = gatherer[settleKey, wire.SettleEntry, settled]{client: c, request: c.settleAll}
 	c.closing, c.stopWork = context.WithCancel(context.Background())

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"strings"
 	"sync"
@@ -195,9 +196,27 @@ func TestInvalidOptions(t *testing.T) {
 		}
 	}
 	_, queue := start(t)
-	for i, option := range []holdfast.WorkOption{holdfast.Concurrency(0), holdfast.Ahead(10000), holdfast.Renewal(1, 1)} {
-		if err := queue.Work(ctx, nil, option); !errors.Is(err, holdfast.ErrInvalidArgument) {
-			t.Errorf("option %d: %v", i, err)
+	handler := func(context.Context, *holdfast.Message) error { return nil }
+	for text, option := range map[string]holdfast.WorkOption{
+		"Concurrency is 0": holdfast.Concurrency(0), "Ahead": holdfast.Ahead(10000), "Renewal": holdfast.Renewal(1, 1),
+		"GiveUpAfter is -1s": holdfast.GiveUpAfter(-time.Second),
+	} {
+		err := queue.Work(ctx, handler, option)
+		if !errors.Is(err, holdfast.ErrInvalidArgument) || !strings.Contains(err.Error(), text) {
+			t.Errorf("%s: %v", text, err)
 		}
+	}
+}
+
+func TestAWorkerLogsWhyItEnded(t *testing.T) {
+	var log bytes.Buffer
+	client, err := holdfast.New(holdfast.Options{
+		Cluster: holdfasttest.Start(t).Address, Timeout: time.Minute, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+	})
+	check(t, err)
+	defer client.Close()
+	_ = client.Queue("mial").Work(ctx, func(context.Context, *holdfast.Message) error { return nil })
+	if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), "QueueNotFound") {
+		t.Errorf("the log has %q", &log)
 	}
 }

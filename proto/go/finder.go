@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast.example/proto/go/internal/testnode"
 	"holdfast.example/proto/go/wire"
 )
 
@@ -22,12 +23,12 @@ const (
 // A finder keeps the connection to the leader, and starts a search when it is lost or silent.
 type finder struct {
 	dialer  *dialer
-	given   []string
 	ctx     context.Context // ends when the client is closed
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
 	mu      sync.Mutex
+	given   []string
 	current *conn
 	search  *search
 	members []string
@@ -54,6 +55,9 @@ func (f *finder) leader(ctx context.Context) (*conn, error) {
 			f.mu.Unlock()
 			return nil, errClientClosed()
 		}
+		if f.dialer.defaultCluster {
+			f.preferTestNode()
+		}
 		if c := f.current; c != nil && c.failure() == nil {
 			f.mu.Unlock()
 			return c, nil
@@ -78,6 +82,21 @@ func (f *finder) leader(ctx context.Context) (*conn, error) {
 			return nil, f.explain(ctx)
 		}
 	}
+}
+
+// preferTestNode leaves the cluster for good if holdfasttest is running a node. f.mu is held.
+func (f *finder) preferTestNode() {
+	node := testnode.Choose(f.given[0])
+	if node == "" || node == f.given[0] {
+		return
+	}
+	if f.current != nil {
+		go f.current.close(errors.New("a test node has started")) // closing TLS can block
+	}
+	if f.search != nil {
+		f.search.end()
+	}
+	f.given, f.members, f.current = []string{node}, nil, nil
 }
 
 // explain returns the error of a call whose context ended although no request of it is outstanding.

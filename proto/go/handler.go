@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -13,7 +14,7 @@ import (
 // the queue's retry policy applies; [Retry], [Later] and [Reject] ask for something else.
 //
 // The context is cancelled with the cause [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What the handler
-// returns after that is ignored, even nil: ErrGaveUp fails the message, and the others release it.
+// returns after that is ignored, even nil. With ErrGaveUp the message has already failed; the others release it.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.
@@ -23,40 +24,93 @@ var (
 	ErrStopped   = errors.New("holdfast: the worker's grace period is over")
 )
 
+// With errors.Is, these match the errors that [Retry], [Later] and [Reject] return. They are meant for hooks and
+// tests. A handler that returns one of them has simply failed.
+var (
+	ErrRetry  = errors.New("holdfast: the handler asked for a retry")
+	ErrLater  = errors.New("holdfast: the handler postponed the message")
+	ErrReject = errors.New("holdfast: the handler rejected the message")
+)
+
 // A verdict is the error by which a handler chooses an outcome.
-type verdict struct{ outcome }
+type verdict struct {
+	outcome
+	sentinel error
+}
 
 func (v *verdict) Error() string { return v.reason }
 
+func (v *verdict) Is(target error) bool { return target == v.sentinel }
+
 // Retry returns an error that counts a failure and delivers the message again after the given time.
 func Retry(after time.Duration) error {
-	return &verdict{outcome{kind: wire.SettleFail, delay: wire.Ptr(max(after, 0)), reason: "retry after " + after.String()}}
+	delay := max(after, 0)
+	return &verdict{outcome{kind: wire.SettleFail, delay: &delay, reason: "retry after " + after.String()}, ErrRetry}
 }
 
 // Later returns an error that delivers the message again after the given time, and counts no failure.
 func Later(after time.Duration) error {
-	return &verdict{outcome{kind: wire.SettleRelease, delay: wire.Ptr(max(after, 0)), reason: "postponed by " + after.String()}}
+	delay := max(after, 0)
+	return &verdict{outcome{kind: wire.SettleRelease, delay: &delay, reason: "postponed by " + after.String()}, ErrLater}
 }
 
 // Reject returns an error that dead-letters the message, or parks it if there is no dead-letter queue.
 func Reject(reason string) error {
-	return &verdict{outcome{kind: wire.SettleReject, reason: reason}}
+	return &verdict{outcome{kind: wire.SettleReject, reason: reason}, ErrReject}
 }
 
-// outcomeOf translates what a handler returned, and reports whether the handler chose the outcome.
-func outcomeOf(err error) (o outcome, chosen bool) {
+// outcomeOf translates what a handler returned. Unless the handler chose the outcome, it also returns an error
+// that is safe to log.
+func outcomeOf(err error) (o outcome, unexpected error) {
 	if err == nil {
-		return outcome{kind: wire.SettleAck}, true
+		return outcome{kind: wire.SettleAck}, nil
 	}
+	defer func() {
+		if value := recover(); value != nil { // as the methods of a nil pointer do
+			unexpected = fmt.Errorf("a method of the handler's error (%T) panicked: %s", err, describePanic(value))
+			o = outcome{kind: wire.SettleFail, reason: unexpected.Error()}
+		}
+	}()
 	var v *verdict
 	if !errors.As(err, &v) {
-		return outcome{kind: wire.SettleFail, reason: fmt.Sprintf("%v (%T)", err, err)}, false
+		return outcome{kind: wire.SettleFail, reason: withCauses(fmt.Sprintf("%s (%T)", err.Error(), err), err)}, err
 	}
 	o = v.outcome
-	if o.reason = err.Error(); o.kind == wire.SettleRelease {
+	if o.reason = withCauses(err.Error(), err); o.kind == wire.SettleRelease {
 		o.reason = ""
 	}
-	return o, true
+	return o, nil
+}
+
+// withCauses appends the errors that err wraps, unless text already contains them.
+func withCauses(text string, err error) string {
+	const limit = 32
+	for errs, i := []error{err}, 0; i < min(len(errs), limit); i++ {
+		if errs[i] == nil {
+			continue
+		}
+		if cause := errs[i].Error(); !strings.Contains(text, cause) {
+			text += fmt.Sprintf("\ncaused by: %s (%T)", cause, errs[i])
+		}
+		switch wrapper := errs[i].(type) {
+		case interface{ Unwrap() error }:
+			errs = append(errs, wrapper.Unwrap())
+		case interface{ Unwrap() []error }:
+			errs = append(errs, wrapper.Unwrap()...)
+		}
+	}
+	return text
+}
+
+// describePanic does not panic, whatever the methods of value do.
+func describePanic(value any) (text string) {
+	text = fmt.Sprintf("a value of type %T", value)
+	defer func() { _ = recover() }()
+	text = fmt.Sprint(value)
+	if err, ok := value.(error); ok {
+		text = withCauses(text, err)
+	}
+	return text
 }
 
 // A WorkOption configures [Queue.Work].
@@ -66,12 +120,14 @@ type workOptions struct {
 	concurrency, ahead                           int
 	filter                                       string
 	grace, lease, interval, minLife, giveUpAfter time.Duration
+	isolateSuspects                              bool
 }
 
 // Concurrency sets how many handlers run at once. The default is 1.
 func Concurrency(n int) WorkOption { return func(o *workOptions) { o.concurrency = n } }
 
-// Ahead fetches up to n messages before a handler is free, which speeds up short jobs. The default is 0.
+// Ahead fetches up to n messages before a handler is free, which speeds up short jobs. It does not apply
+// to a queue with a rate limit. The default is 0.
 func Ahead(n int) WorkOption { return func(o *workOptions) { o.ahead = n } }
 
 // Filter selects messages by tag, such as "a || b".
@@ -89,20 +145,33 @@ func Renewal(interval, minLife time.Duration) WorkOption {
 	return func(o *workOptions) { o.interval, o.minLife = interval, minLife }
 }
 
-// GiveUpAfter cancels a handler that has run for d, and fails its message. The default is 12 hours.
+// GiveUpAfter fails the message of a handler that has run for d, cancels the handler, and gives its slot to the
+// next message. The default is 12 hours. See also [HandlersAbandonedError].
 func GiveUpAfter(d time.Duration) WorkOption { return func(o *workOptions) { o.giveUpAfter = d } }
 
+// IsolateSuspects sets whether a message whose last lease expired runs alone, so that no other is blamed if it
+// kills the process. The default is true.
+func IsolateSuspects(on bool) WorkOption { return func(o *workOptions) { o.isolateSuspects = on } }
+
 func newWorkOptions(options []WorkOption) (workOptions, error) {
-	o := workOptions{concurrency: 1, grace: 20 * time.Second, giveUpAfter: 12 * time.Hour}
+	o := workOptions{concurrency: 1, grace: 20 * time.Second, giveUpAfter: 12 * time.Hour, isolateSuspects: true}
 	for _, option := range options {
 		option(&o)
 	}
 	var problem string
 	switch {
-	case o.concurrency < 1 || o.ahead < 0 || o.concurrency > wire.LimitCredit-o.ahead:
-		problem = fmt.Sprintf("Concurrency must be at least 1, Ahead at least 0, and their sum at most %d", wire.LimitCredit)
-	case o.grace < 0 || o.lease < 0 || o.giveUpAfter <= 0:
-		problem = "Grace and Lease must not be negative, and GiveUpAfter must be positive"
+	case o.concurrency < 1:
+		problem = fmt.Sprintf("Concurrency is %d, but must be at least 1", o.concurrency)
+	case o.ahead < 0:
+		problem = fmt.Sprintf("Ahead is %d, but must not be negative", o.ahead)
+	case o.concurrency > wire.LimitCredit-o.ahead:
+		problem = fmt.Sprintf("Concurrency plus Ahead must be at most %d messages", wire.LimitCredit)
+	case o.grace < 0:
+		problem = fmt.Sprintf("Grace is %v, but must not be negative", o.grace)
+	case o.lease < 0:
+		problem = fmt.Sprintf("Lease is %v, but must not be negative", o.lease)
+	case o.giveUpAfter <= 0:
+		problem = fmt.Sprintf("GiveUpAfter is %v, but must be positive", o.giveUpAfter)
 	case (o.interval != 0 || o.minLife != 0) && (o.interval <= 0 || o.minLife <= 0 || o.interval+o.minLife >= o.lease):
 		problem = "Renewal needs two positive durations whose sum is less than Lease"
 	default:

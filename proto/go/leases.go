@@ -2,7 +2,7 @@ package holdfast
 
 import (
 	"context"
-	"sync"
+	"log/slog"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -22,10 +22,13 @@ type job struct {
 	deadline time.Time // the end of the lease, on the local clock
 	renewAt  time.Time
 	giveUpAt time.Time // zero until the handler starts
+	running  bool      // its handler has a slot
 	renewing bool
 	capped   bool // the lease cannot be extended further
 	lost     bool
 	settling bool
+
+	abandonment *time.Timer // while its handler is overdue
 }
 
 // hold starts to look after the lease of a delivered message. w.mu is held.
@@ -55,11 +58,14 @@ func (j *job) setDeadline(deadline time.Time) {
 	j.deadline, j.renewAt = deadline, deadline.Add(-j.interval-j.minLife)
 }
 
-func (j *job) lose(cause error) {
-	j.lost = true
-	if j.cancel != nil {
-		j.cancel(cause)
+// lose cancels a job whose lease has ended. w.mu is held.
+func (w *worker) lose(j *job) {
+	if j.running && !j.lost {
+		j.cancel(ErrLeaseLost)
+		w.logAbout(j, slog.LevelWarn, "the lease of a running handler is lost")
 	}
+	j.lost = true
+	w.announce()
 }
 
 // start reports whether enough of the lease is left to run the handler. w.mu is held.
@@ -82,14 +88,17 @@ func (w *worker) checkBy(t time.Time) {
 }
 
 // renewLeases extends leases by their receipts. HEARTBEAT would also keep messages that never arrived.
-func (w *worker) renewLeases(running *sync.WaitGroup) {
-	defer running.Done()
+func (w *worker) renewLeases() {
+	defer w.background.Done()
 	for w.alive.Err() == nil {
 		due, next := w.checkLeases()
 		for len(due) > 0 {
 			n := min(len(due), wire.LimitBatch)
-			running.Add(1)
-			go w.extend(due[:n], running)
+			w.background.Add(1)
+			go func(jobs []*job) {
+				defer w.background.Done()
+				w.extend(jobs, 0)
+			}(due[:n])
 			due = due[n:]
 		}
 		timer := time.NewTimer(time.Until(next))
@@ -116,11 +125,11 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 	}
 	for j := range w.jobs {
 		switch {
+		case j.running && reached(j.giveUpAt):
+			w.giveUp(j)
 		case j.lost || j.settling || j.message.ending.Load() != nil:
-		case !j.giveUpAt.IsZero() && reached(j.giveUpAt):
-			j.lose(ErrGaveUp)
 		case j.capped && reached(j.deadline) || reached(j.deadline.Add(failoverGrace)):
-			j.lose(ErrLeaseLost)
+			w.lose(j)
 		case j.capped || j.renewing:
 		case j.renewAt.Sub(now) < min(j.interval/4, tick) || reached(j.renewAt): // what is nearly due comes along
 			j.renewing = true
@@ -131,15 +140,15 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 	return due, next
 }
 
-func (w *worker) extend(jobs []*job, running *sync.WaitGroup) {
-	defer running.Done()
+func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 	entries := make([]wire.SettleEntry, len(jobs))
 	for i, j := range jobs {
 		entries[i] = wire.SettleEntry{Receipt: j.message.Receipt, Delay: &j.lease}
 	}
 	ctx, cancel := context.WithTimeout(w.alive, w.client.options.Timeout)
 	defer cancel()
-	results, err := w.client.settleAll(ctx, nil, settleKey{queue: w.queue.name, kind: wire.SettleExtend}, entries)
+	key := settleKey{queue: w.queue.name, kind: wire.SettleExtend, isolation: isolation}
+	results, err := w.client.settleAll(ctx, nil, key, entries)
 	if err != nil && w.alive.Err() == nil {
 		w.log.Warn("holdfast: cannot extend leases", "error", err)
 	}
@@ -161,7 +170,7 @@ func (w *worker) extend(jobs []*job, running *sync.WaitGroup) {
 			j.capped = true
 		case hasStatus(result.err, wire.StatusStaleReceipt, wire.StatusMessageNotFound, wire.StatusQueueNotFound,
 			wire.StatusReceiptMalformed):
-			j.lose(ErrLeaseLost)
+			w.lose(j)
 		default:
 			j.renewAt = time.Now().Add(max(j.interval/2, 2*tick))
 		}

@@ -65,9 +65,12 @@ type settleKey struct {
 	queue     string
 	kind      wire.SettleKind
 	untouched bool
+	isolation wire.Isolation
 }
 
-func (o outcome) key(queue string) settleKey { return settleKey{queue, o.kind, o.untouched} }
+func (o outcome) key(queue string) settleKey {
+	return settleKey{queue: queue, kind: o.kind, untouched: o.untouched}
+}
 
 func (o outcome) entry(m *Message) wire.SettleEntry {
 	return wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
@@ -107,7 +110,9 @@ func (m *Message) settle(ctx context.Context, o outcome) settled {
 
 func (c *Client) settleAll(ctx context.Context, g *gate, key settleKey, entries []wire.SettleEntry) ([]settled, error) {
 	var reply wire.SettleReply
-	request := &wire.SettleRequest{Queue: key.queue, Kind: key.kind, Untouched: key.untouched, Entries: entries}
+	request := &wire.SettleRequest{
+		Queue: key.queue, Kind: key.kind, Untouched: key.untouched, Isolation: key.isolation, Entries: entries,
+	}
 	call := &call{request: request, reply: &reply, gate: g}
 	if err := c.run(ctx, call); err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -65,7 +66,7 @@ func (o *Options) setDefaults() (err error) {
 		o.Cluster = "127.0.0.1:7400"
 	}
 	if o.Timeout < 0 {
-		return fmt.Errorf("the timeout %v is negative", o.Timeout)
+		return fmt.Errorf("Timeout is %v, but must not be negative", o.Timeout)
 	}
 	if o.Timeout == 0 {
 		o.Timeout = 10 * time.Second
@@ -94,7 +95,8 @@ func (o *Options) setDefaults() (err error) {
 func tlsFromEnvironment() (*tls.Config, error) {
 	ca, cert, key := os.Getenv("HOLDFAST_TLS_CA"), os.Getenv("HOLDFAST_TLS_CERT"), os.Getenv("HOLDFAST_TLS_KEY")
 	config := &tls.Config{ServerName: os.Getenv("HOLDFAST_TLS_SERVER_NAME"), MinVersion: tls.VersionTLS12}
-	if on := os.Getenv("HOLDFAST_TLS"); (on == "" || on == "0") && ca+cert+key+config.ServerName == "" {
+	wanted := strings.ToLower(strings.TrimSpace(os.Getenv("HOLDFAST_TLS")))
+	if slices.Contains([]string{"", "0", "no", "false", "off"}, wanted) && ca+cert+key+config.ServerName == "" {
 		return nil, nil
 	}
 	if ca != "" {

@@ -12,7 +12,7 @@ var notStarted = outcome{kind: wire.SettleRelease, untouched: true}
 func (w *worker) settle(j *job, o outcome) {
 	if ending := j.message.ending.Load(); ending != nil {
 		w.end(j, *ending)
-		notify(w.freed)
+		w.announce()
 		return
 	}
 	j.settling, j.outcome = true, o
@@ -36,7 +36,7 @@ func (w *worker) sendOutcomes() {
 		for i, j := range jobs {
 			w.settleAnswered(j, &results[i])
 		}
-		notify(w.freed)
+		w.announce()
 	}
 	w.settlers.running--
 }
@@ -99,7 +99,7 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 			w.settle(j, j.outcome)
 		} else {
 			w.end(j, *result)
-			notify(w.freed)
+			w.announce()
 		}
 	}()
 }
@@ -108,24 +108,32 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 // w.mu is held.
 func (w *worker) end(j *job, result settled) {
 	delete(w.jobs, j)
-	next := j.next
-	if next == nil {
+	if j.next == nil {
 		return
 	}
+	next := w.detachNext(j)
 	if result.err == nil && result.state == wire.MessageDeleted && !result.late {
-		w.waiting = append(w.waiting, next)
+		w.enqueue(next)
 		w.dispatch()
 		return
 	}
 	// The rest of a run goes back with its first message.
-	for rest := next.next; rest != nil; rest = rest.next {
+	for rest := next; rest.next != nil; {
+		rest = w.detachNext(rest)
 		delete(w.jobs, rest)
 	}
-	next.next = nil
 	if hasStatus(result.err, wire.StatusStaleReceipt) ||
 		result.err == nil && (result.state == wire.MessageReady || result.state == wire.MessageScheduled) {
 		delete(w.jobs, next)
 	} else {
 		w.settle(next, notStarted)
 	}
+}
+
+// detachNext returns the job behind j, which is then no longer a follower. w.mu is held.
+func (w *worker) detachNext(j *job) *job {
+	next := j.next
+	j.next = nil
+	w.followers--
+	return next
 }

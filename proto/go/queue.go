@@ -37,6 +37,17 @@ func (q *Queue) Create(ctx context.Context, options ...QueueOption) error {
 	return err
 }
 
+// Ensure creates the queue if it is missing, and otherwise changes nothing, whatever its attributes. If the
+// queue exists, the permission to send or receive is enough.
+func (q *Queue) Ensure(ctx context.Context, options ...QueueOption) error {
+	request := wire.QueueCreateRequest{Queue: q.name, Attributes: attributes(options), Ensure: true}
+	_, err := q.client.Ops.QueueCreate(ctx, request)
+	if hasStatus(err, wire.StatusQueueExists) { // nodes of release 0.3.0 ignore the field
+		return nil
+	}
+	return err
+}
+
 // Set changes attributes of the queue.
 func (q *Queue) Set(ctx context.Context, options ...QueueOption) error {
 	return q.client.Ops.QueueSet(ctx, wire.QueueSetRequest{Queue: q.name, Attributes: attributes(options)})

@@ -8,6 +8,9 @@ import (
 	"holdfast.example/proto/go/wire"
 )
 
+// A worker asks for runs of this length, unless it prefetches more.
+const usualRun = 16
+
 // A subscription is one SUBSCRIBE on one connection. The worker's mutex guards its fields.
 type subscription struct {
 	credit    int // given and not yet used
@@ -44,6 +47,8 @@ func (w *worker) keepSubscribed() error {
 func (w *worker) subscribe() (begun bool, err error) {
 	// All free credit is at least what a lost subscription had left, which a repeated delivery needs.
 	s := &subscription{ended: make(chan error, 1)}
+	w.setStream(s)
+	defer w.setStream(nil)
 	for w.addCredit(s) == 0 {
 		select {
 		case <-w.freed:
@@ -60,7 +65,10 @@ func (w *worker) subscribe() (begun bool, err error) {
 		}
 		return false, err
 	}
-	request := &wire.SubscribeRequest{Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt}
+	request := &wire.SubscribeRequest{
+		Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt,
+		Isolate: w.isolateSuspects, MaxRun: uint32(min(wire.LimitBatch, max(usualRun, 1+w.ahead))),
+	}
 	if w.lease != 0 {
 		request.Lease = &w.lease
 	}
@@ -81,7 +89,10 @@ func (w *worker) subscribe() (begun bool, err error) {
 	for {
 		select {
 		case <-w.freed:
-			if n := w.addCredit(s); n > 0 && w.accepting.Err() == nil {
+			if n := w.addCredit(s); n == 0 && w.mustEnd(s) {
+				w.unsubscribe(s, conn, id)
+				return true, nil
+			} else if n > 0 && w.accepting.Err() == nil {
 				conn.post(&wire.CreditRequest{Subscription: id, Credit: uint32(n)})
 			}
 		case err := <-s.ended:
@@ -111,13 +122,44 @@ func (w *worker) unsubscribe(s *subscription, conn *conn, id uint64) {
 	}
 }
 
+func (w *worker) setStream(s *subscription) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stream = s
+	w.announce()
+}
+
+// mustEnd reports whether the subscription could deliver a message beside a suspect.
+func (w *worker) mustEnd(s *subscription) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.suspect != nil && s.credit > 0
+}
+
 // addCredit assigns all free places to the subscription, and returns their number.
 func (w *worker) addCredit(s *subscription) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	free := max(w.concurrency+w.ahead-len(w.jobs)-s.credit, 0)
+	free := max(w.room()-s.credit, 0)
 	s.credit += free
 	return free
+}
+
+// room returns how many more messages the worker can take. Followers take none, so that free slots are filled
+// from other groups; the second bound is for nodes that do not limit runs. w.mu is held.
+func (w *worker) room() int {
+	capacity := w.concurrency
+	if w.prefetch {
+		capacity += w.ahead
+	}
+	room := min(capacity-len(w.jobs)+w.followers, (usualRun+1)*capacity-len(w.jobs))
+	switch {
+	case w.suspect != nil:
+		return 0
+	case w.oneAtATime:
+		return min(room, 1)
+	}
+	return room
 }
 
 // receive takes one reply of a subscription, on the connection's reading goroutine.
@@ -142,15 +184,21 @@ func (w *worker) receive(s *subscription, conn *conn, reply *wire.Reply) (more b
 	if len(delivery.Messages) > 0 {
 		binary.BigEndian.PutUint64(w.attempt[8:], binary.BigEndian.Uint64(w.attempt[8:])+1)
 	}
-	var previous *job
-	for i := range delivery.Messages {
-		j := w.hold(&delivery.Messages[i], conn.clock)
-		if previous != nil && j.message.Follows {
-			previous.next = j
-		} else {
-			w.waiting = append(w.waiting, j)
+	if delivery.More && w.prefetch == delivery.RateLimited {
+		w.prefetch = !delivery.RateLimited
+		w.announce()
+	}
+	for rest := delivery.Messages; len(rest) > 0; {
+		first := w.hold(&rest[0], conn.clock)
+		rest = rest[1:]
+		for last := first; len(rest) > 0 && rest[0].Follows; last, rest = last.next, rest[1:] {
+			last.next = w.hold(&rest[0], conn.clock)
+			w.followers++
 		}
-		previous = j
+		if first.next != nil {
+			w.announce()
+		}
+		w.enqueue(first)
 	}
 	w.dispatch()
 	return delivery.More, nil

@@ -102,7 +102,13 @@ func (t *Topic) Rollback(ctx context.Context, id ID) error {
 // Check returns up to limit prepared messages that are still undecided, and waits up to a minute for the
 // first. Commit or roll back each by its ID. One that you leave undecided is offered again later.
 func (t *Topic) Check(ctx context.Context, limit uint32, wait time.Duration) ([]wire.Message, error) {
-	reply, err := t.client.Ops.TopicCheck(ctx, wire.TopicCheckRequest{Topic: t.name, Max: limit, Wait: wait})
+	return t.CheckFiltered(ctx, "", limit, wait)
+}
+
+// CheckFiltered is like [Topic.Check], but takes only the messages whose tag matches filter, such as "a || b".
+// Use it if several services prepare messages for one topic.
+func (t *Topic) CheckFiltered(ctx context.Context, filter string, limit uint32, wait time.Duration) ([]wire.Message, error) {
+	reply, err := t.client.Ops.TopicCheck(ctx, wire.TopicCheckRequest{Topic: t.name, Max: limit, Wait: wait, Filter: filter})
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"holdfast.example/proto/go/wire"
 )
 
-// A stopping worker waits this long for the handlers that it has cancelled.
+// A worker waits this long for a handler that it has cancelled.
 const cancelledHandlerWait = 5 * time.Second
 
 var errGoexit = errors.New("the handler exited its goroutine")
@@ -32,8 +32,8 @@ func (p *pool) grow(run func()) {
 	}
 }
 
-// A worker holds up to concurrency+ahead messages. One goroutine keeps its subscription, one renews its
-// leases, one pool runs the handlers, and another sends their outcomes.
+// A worker holds up to concurrency+ahead messages, and the runs behind them. One goroutine keeps its
+// subscription, one renews its leases, one pool runs the handlers, and another sends their outcomes.
 type worker struct {
 	workOptions
 	queue   *Queue
@@ -41,21 +41,30 @@ type worker struct {
 	handler Handler
 	log     *slog.Logger
 
-	accepting context.Context // ends when the worker begins to stop
-	values    context.Context // the parent of the handlers' contexts, which never ends
-	alive     context.Context // ends when Work returns
+	accepting  context.Context // ends when the worker begins to stop
+	stop       context.CancelFunc
+	values     context.Context // the parent of the handlers' contexts, which never ends
+	alive      context.Context // ends when Work returns
+	background sync.WaitGroup  // the goroutines that end with alive
 
-	freed      chan struct{} // a job has ended
+	freed      chan struct{} // the room for messages may have changed
 	reschedule chan struct{} // the renewer has to look at the jobs
 
 	mu        sync.Mutex
 	jobs      map[*job]struct{}
+	followers int    // jobs that wait behind another of their run
 	waiting   []*job // for a handler
 	unsettled []*job // with an outcome that was not sent
 	handlers  pool
 	settlers  pool
-	nextCheck time.Time // when the renewer wakes by itself
-	attempt   []byte    // of the first delivery that has not arrived
+	nextCheck time.Time     // when the renewer wakes by itself
+	stream    *subscription // nil between subscriptions
+	attempt   []byte        // of the first delivery that has not arrived
+	prefetch  bool          // the leader has said that the queue has no rate limit
+	overdue   int           // handlers that are past their time limit, but not yet abandoned
+	abandoned int
+	failure   error // why the worker has stopped itself
+	isolation
 }
 
 // Work calls handler for each message until ctx ends or the client is closed. It renews the leases of the
@@ -64,12 +73,22 @@ type worker struct {
 // To stop, it releases the messages that were not started, lets the handlers finish within [Grace], then
 // cancels them, and returns nil. The end of ctx does not itself cancel a handler.
 //
-// Work returns an error only if it cannot start, for example because the queue does not exist or the login
-// is rejected. Later errors are logged and retried, and so is an unreachable cluster.
-func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption) error {
+// Work returns an error if it cannot start, for example because the queue does not exist or the login is
+// rejected, and a [HandlersAbandonedError] if too many handlers hang. It also logs that error. Other errors
+// are logged and retried, and so is an unreachable cluster.
+func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption) (err error) {
+	log := q.client.options.Logger.With("queue", q.name)
+	defer func() {
+		if err != nil { // a program that calls Work in a goroutine may never look at its result
+			log.Error("holdfast: the worker has ended", "error", err)
+		}
+	}()
 	settings, err := newWorkOptions(options)
 	if err != nil {
 		return err
+	}
+	if handler == nil {
+		return errorf(wire.StatusInvalidArgument, "the handler is nil")
 	}
 	c := q.client
 	c.mu.Lock()
@@ -87,41 +106,70 @@ func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption
 	values := context.WithoutCancel(ctx)
 	alive, end := context.WithCancel(values)
 	w := &worker{
-		workOptions: settings, queue: q, client: c, handler: handler, log: c.options.Logger.With("queue", q.name),
-		accepting: accepting, values: values, alive: alive,
+		workOptions: settings, queue: q, client: c, handler: handler, log: log,
+		accepting: accepting, stop: stop, values: values, alive: alive,
 		handlers: pool{limit: settings.concurrency}, settlers: pool{limit: flightsPerKey},
 		freed: make(chan struct{}, 1), reschedule: make(chan struct{}, 1),
-		jobs: map[*job]struct{}{}, attempt: randomID(),
+		jobs: map[*job]struct{}{}, attempt: randomID(), isolation: isolation{changed: make(chan struct{}, 1)},
 	}
-	var renewals sync.WaitGroup
-	renewals.Add(1)
-	go w.renewLeases(&renewals)
-	defer renewals.Wait()
+	w.background.Add(1)
+	go w.renewLeases()
+	defer w.background.Wait()
 	defer end()
+	return w.run()
+}
 
+func (w *worker) run() error {
 	graceEnds := make(chan time.Time, 1)
-	defer context.AfterFunc(accepting, func() {
+	defer context.AfterFunc(w.accepting, func() {
 		graceEnds <- time.Now().Add(w.grace)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.dispatch()
 	})()
-	err = w.keepSubscribed()
-	stop()
+	err := w.keepSubscribed()
+	w.stop()
 	w.awaitJobs(time.Until(<-graceEnds), false)
 	w.cancelHandlers()
 	w.awaitJobs(cancelledHandlerWait, false)
-	w.awaitJobs(c.options.Timeout, true)
+	w.awaitJobs(w.client.options.Timeout, true)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err == nil {
+		err = w.failure
+	}
 	return err
 }
 
-// awaitJobs waits until no job is left, or only until none is being settled.
+// announce wakes the goroutines that wait for jobs to end or for room. w.mu is held.
+func (w *worker) announce() {
+	notify(w.freed)
+	if w.suspect != nil {
+		notify(w.changed)
+	}
+}
+
+// logAbout logs while w.mu is held. The logger is the program's code, and may block.
+func (w *worker) logAbout(j *job, level slog.Level, text string) {
+	w.background.Add(1)
+	go func() {
+		defer w.background.Done()
+		w.log.Log(w.values, level, "holdfast: "+text, "id", j.message.ID.String())
+	}()
+}
+
+func (w *worker) holds(j *job) bool {
+	_, held := w.jobs[j]
+	return held
+}
+
+// awaitJobs waits until only abandoned handlers are left, or only until no job is being settled.
 func (w *worker) awaitJobs(limit time.Duration, onlySettling bool) {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	for {
-		busy := false
 		w.mu.Lock()
+		busy := !onlySettling && w.overdue > 0
 		for j := range w.jobs {
 			if busy = j.settling || !onlySettling; busy {
 				break
@@ -150,9 +198,10 @@ func (w *worker) cancelHandlers() {
 	}
 }
 
-// dispatch sees to it that the waiting jobs are handled, or released if the worker stops. w.mu is held.
+// dispatch sees to it that the waiting jobs are handled, or released if the worker stops or has a suspect.
+// w.mu is held.
 func (w *worker) dispatch() {
-	for len(w.waiting) > 0 && w.accepting.Err() != nil {
+	for len(w.waiting) > 0 && (w.accepting.Err() != nil || w.suspect != nil && w.suspect != w.waiting[0]) {
 		w.settle(w.nextWaiting(), notStarted)
 	}
 	if len(w.waiting) > 0 {
@@ -166,20 +215,23 @@ func (w *worker) nextWaiting() *job {
 	return j
 }
 
-// serve handles one job after the other, until none is waiting.
+// serve handles one job after the other, until none is waiting or a handler has lost the slot.
 func (w *worker) serve() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	hasSlot := true
 	defer func() { // also if a handler calls runtime.Goexit
-		w.handlers.running--
-		w.dispatch()
+		if hasSlot {
+			w.handlers.running--
+			w.dispatch()
+		}
 	}()
 	w.handlers.starting = false
-	for len(w.waiting) > 0 && w.accepting.Err() == nil {
+	for hasSlot && len(w.waiting) > 0 && w.accepting.Err() == nil {
 		j := w.nextWaiting()
 		w.dispatch()
 		if w.start(j) {
-			w.handle(j)
+			w.handle(j, &hasSlot)
 		} else {
 			w.settle(j, notStarted)
 		}
@@ -187,23 +239,28 @@ func (w *worker) serve() {
 }
 
 // handle runs the handler, and queues its outcome however it ends. w.mu is held, except meanwhile.
-func (w *worker) handle(j *job) {
+func (w *worker) handle(j *job, hasSlot *bool) {
 	ctx, cancel := context.WithCancelCause(w.values)
-	j.cancel = cancel
+	j.cancel, j.running = cancel, true
 	w.mu.Unlock()
 	err := errGoexit
 	defer func() {
 		if value := recover(); value != nil {
 			stack := string(debug.Stack())
-			err = fmt.Errorf("panic: %v\n\n%s", value, stack)
+			err = fmt.Errorf("panic: %s\n\n%s", describePanic(value), stack)
 			if ctx.Err() != nil { // otherwise judge logs it
-				w.log.Error("holdfast: the handler panicked", "panic", value, "stack", stack)
+				w.log.Error("holdfast: the handler panicked", "panic", describePanic(value), "stack", stack)
 			}
 		}
 		o := w.judge(j, err, context.Cause(ctx))
 		cancel(nil)
 		w.mu.Lock()
-		w.settle(j, o)
+		if *hasSlot = j.running; j.running {
+			j.running = false
+			w.settle(j, o)
+		} else {
+			w.returnedLate(j)
+		}
 	}()
 	if hook := w.client.options.Hooks.Handle; hook != nil {
 		err = hook(ctx, j.message, w.handler)
@@ -214,15 +271,15 @@ func (w *worker) handle(j *job) {
 
 // judge ignores the result of a cancelled handler, which may have returned before its work was done.
 func (w *worker) judge(j *job, err, cancellation error) outcome {
+	o, unexpected := outcomeOf(err)
+	if unexpected != nil {
+		err = unexpected
+	}
 	if cancellation != nil {
 		w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
-		if cancellation == ErrGaveUp {
-			return outcome{kind: wire.SettleFail, reason: cancellation.Error()}
-		}
 		return outcome{kind: wire.SettleRelease}
 	}
-	o, chosen := outcomeOf(err)
-	if !chosen {
+	if unexpected != nil {
 		w.log.Warn("holdfast: the handler failed", "id", j.message.ID.String(), "error", err)
 	}
 	return o

@@ -6,13 +6,16 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
 
 	holdfast "holdfast.example/proto/go"
+	"holdfast.example/proto/go/internal/testnode"
 	"holdfast.example/proto/go/wire"
 )
 
@@ -30,6 +33,9 @@ type Server struct {
 }
 
 // Start runs the program that HOLDFASTD names, or holdfastd from the PATH, until the end of the test.
+//
+// Meanwhile every client without Options.Cluster uses this node, whenever it was created. If several nodes are
+// running, as in parallel tests, it may use any of them.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	program := os.Getenv("HOLDFASTD")
@@ -67,6 +73,7 @@ func Start(t testing.TB) *Server {
 		stop()
 		t.Fatalf("holdfastd did not start: %v\n%s", err, &log)
 	}
+	t.Cleanup(testnode.Add(ready.Listen))
 	s := &Server{Address: ready.Listen, t: t}
 	s.Client, err = holdfast.New(holdfast.Options{Cluster: s.Address, Timeout: patience})
 	s.check(err)
@@ -106,11 +113,51 @@ func (s *Server) FireAll(queue string) {
 	}
 }
 
-// Drain runs a worker until the queue has no ready or leased messages.
+// Drain runs a worker until the queue has no ready or leased messages. It ignores the handler's errors.
 func (s *Server) Drain(queue string, handler holdfast.Handler, options ...holdfast.WorkOption) {
 	s.t.Helper()
+	s.check(s.drain(context.Background(), queue, handler, options))
+}
+
+// DrainStrict is like [Server.Drain], but fails the test if the handler panics, exits, exceeds its time limit,
+// or returns any error but those of Retry, Later and Reject.
+func (s *Server) DrainStrict(queue string, handler holdfast.Handler, options ...holdfast.WorkOption) {
+	s.t.Helper()
+	failed, fail := context.WithCancelCause(context.Background())
+	defer fail(nil)
+	drainErr := s.drain(failed, queue, reportFailures(handler, fail), options)
+	if err := context.Cause(failed); err != nil {
+		s.t.Fatalf("the handler of %s failed: %v", queue, err)
+	}
+	s.check(drainErr)
+}
+
+func reportFailures(handler holdfast.Handler, report func(error)) holdfast.Handler {
+	return func(ctx context.Context, m *holdfast.Message) (err error) {
+		reportTimeLimit := func() {
+			if cause := context.Cause(ctx); cause == holdfast.ErrGaveUp {
+				report(cause)
+			}
+		}
+		defer context.AfterFunc(ctx, reportTimeLimit)() // the handler may never return
+		err = errors.New("it exited its goroutine")
+		defer func() {
+			if value := recover(); value != nil {
+				err = fmt.Errorf("panic: %v\n\n%s", value, debug.Stack())
+			}
+			reportTimeLimit()
+			if err != nil && !errors.Is(err, holdfast.ErrRetry) && !errors.Is(err, holdfast.ErrLater) &&
+				!errors.Is(err, holdfast.ErrReject) {
+				report(err)
+			}
+		}()
+		return handler(ctx, m)
+	}
+}
+
+func (s *Server) drain(ctx context.Context, queue string, handler holdfast.Handler, options []holdfast.WorkOption) error {
 	q := s.Client.Queue(queue)
-	ctx, stop := context.WithTimeout(context.Background(), patience)
+	ctx, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	drained := make(chan error, 1)
 	go func() {
@@ -122,8 +169,11 @@ func (s *Server) Drain(queue string, handler holdfast.Handler, options ...holdfa
 			}
 		}
 	}()
-	s.check(q.Work(ctx, handler, options...))
-	if err := <-drained; err != nil {
-		s.t.Fatalf("the queue %s did not drain: %v", queue, err)
+	if err := q.Work(ctx, handler, options...); err != nil {
+		return err
 	}
+	if err := <-drained; err != nil {
+		return fmt.Errorf("the queue %s did not drain: %w", queue, err)
+	}
+	return nil
 }

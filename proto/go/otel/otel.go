@@ -6,6 +6,8 @@ package holdfastotel
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -24,7 +26,8 @@ const childWithin = time.Minute
 // Hooks returns hooks that create the spans "send QUEUE" and "process QUEUE". A nil provider stands for
 // the global one.
 //
-// A first delivery within a minute of its send is a child of the send. Any other links to it.
+// A first delivery within a minute of its send is a child of the send. Any other links to it. A message
+// that already has a traceparent keeps it.
 func Hooks(provider trace.TracerProvider) holdfast.Hooks {
 	if provider == nil {
 		provider = otel.GetTracerProvider()
@@ -37,9 +40,15 @@ type tracer struct{ trace.Tracer }
 
 func (t tracer) send(ctx context.Context, destination string, messages []wire.SendEntry) func(error) {
 	ctx, span := t.Start(ctx, "send "+destination, trace.WithSpanKind(trace.SpanKindProducer), describe("send", destination))
+	if len(messages) > 1 {
+		span.SetAttributes(attribute.Int("messaging.batch.message_count", len(messages)))
+	}
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
 	for i := range messages {
+		if _, own := messages[i].Attributes["traceparent"]; own {
+			continue
+		}
 		for name, value := range carrier {
 			holdfast.Attribute(name, value)(&messages[i])
 		}
@@ -71,8 +80,17 @@ func (t tracer) handle(ctx context.Context, m *holdfast.Message, handler holdfas
 	}
 	ctx, span := t.Start(ctx, "process "+m.Queue, options...)
 	defer span.End()
+	returned := false
+	defer func() {
+		if !returned { // recovering would take the panic's stack from the worker
+			fail(span, "panic", "the handler panicked or exited")
+		}
+	}()
 	err := handler(ctx, m)
-	record(span, err)
+	returned = true
+	if !errors.Is(err, holdfast.ErrLater) {
+		record(span, err)
+	}
 	return err
 }
 
@@ -80,6 +98,7 @@ func describe(operation, destination string) trace.SpanStartOption {
 	return trace.WithAttributes(
 		attribute.String("messaging.system", "holdfast"),
 		attribute.String("messaging.operation.name", operation),
+		attribute.String("messaging.operation.type", operation),
 		attribute.String("messaging.destination.name", destination),
 	)
 }
@@ -87,6 +106,24 @@ func describe(operation, destination string) trace.SpanStartOption {
 func record(span trace.Span, err error) {
 	if err != nil {
 		span.RecordError(err)
-		span.SetStatus(codes.Error, err.Error())
+		fail(span, errorType(err), err.Error())
 	}
+}
+
+func fail(span trace.Span, errorType, description string) {
+	span.SetAttributes(attribute.String("error.type", errorType))
+	span.SetStatus(codes.Error, description)
+}
+
+func errorType(err error) string {
+	var rejection *holdfast.Error
+	switch {
+	case errors.Is(err, holdfast.ErrRetry):
+		return "Retry"
+	case errors.Is(err, holdfast.ErrReject):
+		return "Reject"
+	case errors.As(err, &rejection):
+		return rejection.Status.String()
+	}
+	return fmt.Sprintf("%T", err)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"go.opentelemetry.io/otel/codes"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
@@ -37,4 +38,15 @@ func TestOnlyAPromptFirstDeliveryContinuesTheTrace(t *testing.T) {
 			t.Errorf("%+v: %q and %q, child %v, linked %v", c, send.Name(), process.Name(), child, linked)
 		}
 	}
+}
+
+func TestAPanicIsAnErrorOfTheSpan(t *testing.T) {
+	recorder := tracetest.NewSpanRecorder()
+	defer func() {
+		if value, status := recover(), recorder.Ended()[0].Status(); value != "no ink" || status.Code != codes.Error {
+			t.Errorf("the panic %v gave the status %+v", value, status)
+		}
+	}()
+	hooks := Hooks(sdk.NewTracerProvider(sdk.WithSpanProcessor(recorder)))
+	_ = hooks.Handle(context.Background(), &holdfast.Message{}, func(context.Context, *holdfast.Message) error { panic("no ink") })
 }

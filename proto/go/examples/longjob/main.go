@@ -23,7 +23,7 @@ func run(ctx context.Context) error {
 	}
 	defer client.Close()
 	videos := client.Queue("videos")
-	if err := videos.Create(ctx, holdfast.WithLease(3*time.Second)); err != nil {
+	if err := videos.Ensure(ctx, holdfast.WithLease(3*time.Second)); err != nil {
 		return err
 	}
 	if _, err := videos.Send(ctx, []byte("holiday.mp4")); err != nil {

@@ -28,7 +28,7 @@ func run(ctx context.Context) error {
 	}
 	defer client.Close()
 	timeouts := client.Queue("order-timeouts")
-	if err := timeouts.Create(ctx); err != nil {
+	if err := timeouts.Ensure(ctx); err != nil {
 		return err
 	}
 	for _, id := range []string{"order-17", "order-18"} {

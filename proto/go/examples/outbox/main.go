@@ -69,7 +69,7 @@ func run(ctx context.Context) error {
 	defer client.Close()
 	events := client.Queue("events")
 	// The window has to be longer than the longest outage of the relay.
-	if err := events.Create(ctx, holdfast.WithDedupWindow(24*time.Hour)); err != nil {
+	if err := events.Ensure(ctx, holdfast.WithDedupWindow(24*time.Hour)); err != nil {
 		return err
 	}
 	outbox := &table{rows: []row{{1, "order placed"}, {2, "order paid"}, {3, "order shipped"}}, crash: true}

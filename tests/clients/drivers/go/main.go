@@ -5,14 +5,15 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,38 +21,33 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	holdfast "holdfast.example/proto/go"
-	holdfastotel "holdfast.example/proto/go/otel"
 	"holdfast.example/proto/go/wire"
 )
 
 type driver struct {
-	client   *holdfast.Client
-	tracer   trace.Tracer
-	working  context.Context
-	stop     func()
-	sending  context.Context
-	abort    func()
-	workers  sync.RWMutex // each worker holds a read lock
-	received sync.Map     // receipt: *holdfast.Message
-	handlers sync.Map     // receipt: chan command
-	printing sync.Mutex
+	client        *holdfast.Client
+	tracer        trace.Tracer
+	working       context.Context
+	stop          func()
+	terminated    context.Context
+	sending       context.Context
+	abort         func()
+	workers       sync.RWMutex // each worker holds a read lock
+	received      sync.Map     // receipt: *holdfast.Message
+	handlers      sync.Map     // receipt: chan command
+	printing      sync.Mutex
+	traceHandlers atomic.Bool
 }
 
 func main() {
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	provider := sdk.NewTracerProvider()
-	hooks := holdfastotel.Hooks(provider)
-	traceSend := hooks.Send
-	// Only sends with `trace` may get further attributes.
-	hooks.Send = func(ctx context.Context, to string, entries []wire.SendEntry) func(error) {
-		if trace.SpanContextFromContext(ctx).IsValid() {
-			return traceSend(ctx, to, entries)
-		}
-		return func(error) {}
-	}
+	d := &driver{}
+	provider := sdk.NewTracerProvider(sdk.WithSyncer(spanPrinter{d}))
 	timeout := millis(must(strconv.Atoi(os.Args[len(os.Args)-1]))).duration()
-	d := &driver{client: must(holdfast.New(holdfast.Options{Timeout: timeout, Hooks: hooks})), tracer: provider.Tracer("driver")}
-	d.working, d.stop = context.WithCancel(terminated)
+	d.client = must(holdfast.New(holdfast.Options{Timeout: timeout, Hooks: d.hooks(provider)}))
+	d.tracer = provider.Tracer("driver")
+	d.working, d.stop = context.WithCancel(context.Background())
+	d.terminated = terminated
 	d.sending, d.abort = context.WithCancel(context.Background())
 
 	finished := make(chan struct{})
@@ -75,11 +71,14 @@ func main() {
 }
 
 // exitIfLeaking fails if a goroutine of the client outlives it, since that would not keep the process alive.
+// Abandoned handlers are exempt.
 func exitIfLeaking() {
 	buffer := make([]byte, 1<<20)
 	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		stacks := string(buffer[:runtime.Stack(buffer, true)])
-		if !strings.Contains(stacks, "holdfast.example/proto/go.") {
+		if !slices.ContainsFunc(strings.Split(stacks, "\n\n"), func(stack string) bool {
+			return strings.Contains(stack, "holdfast.example/proto/go.") && !strings.Contains(stack, "(*driver).handle(")
+		}) {
 			return
 		}
 		if time.Since(start) > 10*time.Second {
@@ -105,9 +104,15 @@ func (d *driver) answer(c command) {
 
 func (d *driver) run(ctx context.Context, c command) (result object, err error) {
 	queue, result := d.client.Queue(c.Queue), object{}
+	if c.Trace && c.Do != "work" {
+		ctx, _ = d.tracer.Start(ctx, "test")
+	}
 	switch c.Do {
-	case "create":
-		err = queue.Create(ctx, holdfast.WithMaxFailures(c.MaxFailures), holdfast.WithLease(c.Lease.duration()))
+	case "create", "ensure", "set":
+		call := map[string]func(context.Context, ...holdfast.QueueOption) error{
+			"create": queue.Create, "ensure": queue.Ensure, "set": queue.Set,
+		}[c.Do]
+		err = call(ctx, holdfast.WithMaxFailures(c.MaxFailures), holdfast.WithLease(c.Lease.duration()))
 	case "stats":
 		var stats *wire.QueueInfo
 		if stats, err = queue.Stats(ctx); err == nil {
@@ -123,6 +128,14 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 		_, err = d.client.Topic(c.Topic).Publish(ctx, c.Message.body(), c.Message.options()...)
 	case "prepare":
 		_, err = d.client.Topic(c.Topic).Prepare(ctx, c.Message.body(), c.Message.options()...)
+	case "check":
+		var messages []wire.Message
+		messages, err = d.client.Topic(c.Topic).CheckFiltered(ctx, c.Filter, c.Max, c.Wait.duration())
+		bodies := []string{}
+		for _, m := range messages {
+			bodies = append(bodies, hex.EncodeToString(m.Body))
+		}
+		result["bodies"] = bodies
 	case "flood":
 		result["errors"] = flood(ctx, queue, c.Lanes, c.Count)
 	case "receive":
@@ -143,6 +156,8 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 		err = queue.Recur(ctx, c.Key, holdfast.Schedule{Every: c.Every.duration()}, c.Message.body(), c.Message.options()...)
 	case "work":
 		err = d.work(queue, c)
+	case "serve":
+		err = d.serve(c.Workers)
 	case "finish":
 		orders, _ := d.handlers.Load(c.Receipt)
 		orders.(chan command) <- c
@@ -157,9 +172,6 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 func (d *driver) send(ctx context.Context, queue *holdfast.Queue, c command) (object, error) {
 	if c.Cancellable {
 		ctx = d.sending
-	}
-	if c.Trace {
-		ctx, _ = d.tracer.Start(ctx, "test")
 	}
 	sent, err := queue.Send(ctx, c.Message.body(), c.Message.options()...)
 	return object{"id": sent.ID.String(), "trace_id": trace.SpanContextFromContext(ctx).TraceID()}, err
@@ -217,47 +229,4 @@ func (d *driver) message(receipt string) *holdfast.Message {
 
 func (d *driver) forward(c command) holdfast.TxItem {
 	return d.client.Queue(c.To).TxSend(c.Message.body(), c.Message.options()...)
-}
-
-func (d *driver) work(queue *holdfast.Queue, c command) error {
-	d.workers.RLock()
-	defer d.workers.RUnlock()
-	options := []holdfast.WorkOption{holdfast.Concurrency(c.Concurrency), holdfast.Ahead(c.Ahead)}
-	if c.Lease > 0 {
-		options = append(options, holdfast.Lease(c.Lease.duration()))
-	}
-	if c.Grace > 0 {
-		options = append(options, holdfast.Grace(c.Grace.duration()))
-	}
-	if c.GiveUpAfter > 0 {
-		options = append(options, holdfast.GiveUpAfter(c.GiveUpAfter.duration()))
-	}
-	return queue.Work(d.working, func(ctx context.Context, m *holdfast.Message) error {
-		receipt, orders := hex.EncodeToString(m.Receipt), make(chan command, 1)
-		d.handlers.Store(receipt, orders)
-		d.print(object{"event": "begin", "message": describeMessage(m), "trace_id": trace.SpanContextFromContext(ctx).TraceID()})
-		if c.Auto {
-			return nil
-		}
-		defer context.AfterFunc(ctx, func() { d.print(object{"event": "cancelled", "receipt": receipt}) })()
-		return d.finish(ctx, m, <-orders)
-	}, options...)
-}
-
-func (d *driver) finish(ctx context.Context, m *holdfast.Message, c command) error {
-	for start := time.Now(); time.Since(start) < c.Burn.duration(); {
-	}
-	switch c.Outcome {
-	case "error":
-		return errors.New(c.Reason)
-	case "retry":
-		return holdfast.Retry(c.Delay.duration())
-	case "later":
-		return holdfast.Later(c.Delay.duration())
-	case "reject":
-		return holdfast.Reject(c.Reason)
-	case "forward":
-		return m.Finish(ctx, d.forward(c))
-	}
-	return nil
 }

@@ -18,14 +18,16 @@ type millis int64
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
 type command struct {
-	ID, Lanes, Count, Concurrency, Ahead                int
-	Do, Queue, Topic, To, Key, Receipt, Outcome, Reason string
-	Trace, Cancellable, Auto                            bool
-	Max                                                 uint32
-	Message                                             message
-	Messages                                            []message
+	ID, Lanes, Count, Concurrency, Ahead, N                     int
+	Do, Queue, Topic, To, Key, Receipt, Outcome, Reason, Filter string
+	Trace, Cancellable, Auto, Wrapped                           bool
+	Max                                                         uint32
+	Message                                                     message
+	Messages                                                    []message
+	Workers                                                     []command
 
-	IncludeReady bool `json:"include_ready"`
+	IncludeReady    bool  `json:"include_ready"`
+	IsolateSuspects *bool `json:"isolate_suspects"`
 
 	MaxFailures int64  `json:"max_failures"`
 	Lease       millis `json:"lease_ms"`
@@ -118,6 +120,9 @@ func describeError(err error) object {
 	var rejection *holdfast.Error
 	if errors.As(err, &rejection) {
 		return object{"status": rejection.Status.String(), "message": rejection.Message, "element": rejection.Element}
+	}
+	if errors.As(err, new(*holdfast.HandlersAbandonedError)) {
+		return object{"status": "HandlersAbandoned", "message": err.Error()}
 	}
 	if errors.Is(err, context.Canceled) {
 		return object{"status": "Cancelled", "message": err.Error()}
