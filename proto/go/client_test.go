@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -218,5 +219,19 @@ func TestAWorkerLogsWhyItEnded(t *testing.T) {
 	_ = client.Queue("mial").Work(ctx, func(context.Context, *holdfast.Message) error { return nil })
 	if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), "QueueNotFound") {
 		t.Errorf("the log has %q", &log)
+	}
+}
+
+func TestErrorsNameTheOptionAndItsUnit(t *testing.T) {
+	_, queue := start(t)
+	for pattern, option := range map[string]holdfast.SendOption{
+		`^TTL is -1000 but must be \d+ to \d+ ms`: holdfast.TTL(-time.Second),
+		`^DedupID has 5000 bytes`:                 holdfast.DedupID(strings.Repeat("x", 5000)),
+	} {
+		var rejection *holdfast.Error
+		_, err := queue.Send(ctx, nil, option)
+		if !errors.As(err, &rejection) || !regexp.MustCompile(pattern).MatchString(rejection.Message) {
+			t.Errorf("%s: %v", pattern, err)
+		}
 	}
 }

@@ -3,6 +3,8 @@ package holdfast
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 
 	"holdfast.example/proto/go/wire"
 )
@@ -41,7 +43,23 @@ func entryError(status wire.Status, detail wire.ErrorDetail) error {
 	if status == wire.StatusOK {
 		return nil
 	}
-	return &Error{Status: status, ErrorDetail: detail}
+	return (&Error{Status: status, ErrorDetail: detail}).inCallersTerms()
+}
+
+// The options whose fields a node may reject, with their units.
+var optionsByField = map[string]struct{ name, unit string }{
+	"delay": {"Delay", " ms"}, "ttl": {"TTL", " ms"}, "wait": {"Wait", " ms"}, "lease": {"Lease", " ms"},
+	"every": {"Every", " ms"}, "deliver_at": {name: "DeliverAt"}, "keys": {name: "Key"}, "dedup_id": {name: "DedupID"},
+	"priority": {name: "Priority"}, "group": {name: "Group"}, "tag": {name: "Tag"},
+}
+
+// inCallersTerms replaces the protocol's name of an invalid field by that of the option, and adds its unit.
+func (e *Error) inCallersTerms() *Error {
+	option, known := optionsByField[e.Element[strings.LastIndex(e.Element, ".")+1:]]
+	if rest, found := strings.CutPrefix(e.Message, e.Element+" "); known && found && e.Status == wire.StatusInvalidArgument {
+		e.Message = option.name + " " + regexp.MustCompile(`(must be \d+ to \d+):`).ReplaceAllString(rest, "${1}"+option.unit+":")
+	}
+	return e
 }
 
 // unknownOutcome does not wrap a rejection, whose sentinel would promise that nothing happened.
@@ -94,7 +112,7 @@ func decodeReply(reply *wire.Reply, record wire.Record) error {
 		return errorf(wire.StatusProtocolError, "cannot decode the response: %w", err)
 	}
 	if rejection != nil {
-		return rejection
+		return rejection.inCallersTerms()
 	}
 	return nil
 }
