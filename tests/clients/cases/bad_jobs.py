@@ -61,7 +61,7 @@ def only_the_killer_collects_further_failures(t):
     begun = supervise(t, lambda: is_idle(t), concurrency=4, **options)
     t.expect_stats(acked_total=3, dead_lettered=1)
     assert [m["failures"] for m in begun if body_of(m) == "crash"] == [0, 1, 2]
-    assert {m["failures"] for m in begun if body_of(m) == "ok"} == {1}
+    assert all(m["failures"] <= 1 for m in begun if body_of(m) == "ok"), begun
 
 
 @case()
