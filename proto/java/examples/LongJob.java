@@ -9,7 +9,7 @@ public class LongJob {
     public static void main(String[] arguments) throws InterruptedException {
         try (Holdfast client = Holdfast.builder().build()) {
             Holdfast.Queue videos = client.queue("videos");
-            videos.create(new QueueOptions().lease(Duration.ofSeconds(3)));
+            videos.ensure(new QueueOptions().lease(Duration.ofSeconds(3)));
             videos.send(Outgoing.text("holiday.mp4"));
 
             CountDownLatch encoded = new CountDownLatch(1);

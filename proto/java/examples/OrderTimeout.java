@@ -11,7 +11,7 @@ public class OrderTimeout {
     public static void main(String[] arguments) throws InterruptedException {
         try (Holdfast client = Holdfast.builder().build()) {
             Holdfast.Queue timeouts = client.queue("order-timeouts");
-            timeouts.create();
+            timeouts.ensure();
             for (String order : List.of("order-17", "order-18")) {
                 timeouts.send(Outgoing.text(order).key(order).delay(Duration.ofMinutes(30)));
             }

@@ -26,7 +26,7 @@ public class Outbox {
             sql.execute("INSERT INTO outbox (body) VALUES ('order placed'), ('order paid'), ('order shipped')");
             Holdfast.Queue events = client.queue("events");
             // The window has to be longer than the longest outage of the relay.
-            events.create(new QueueOptions().dedupWindow(Duration.ofDays(1)));
+            events.ensure(new QueueOptions().dedupWindow(Duration.ofDays(1)));
 
             database.setAutoCommit(false);
             relay(sql, events);

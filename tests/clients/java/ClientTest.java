@@ -6,12 +6,14 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
+import example.holdfast.Later;
 import example.holdfast.Outgoing;
 import example.holdfast.QueueOptions;
 import example.holdfast.SendResult;
 import example.holdfast.testing.HoldfastServer;
 import example.holdfast.testing.TestNode;
 import example.holdfast.wire.Wire;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -21,6 +23,9 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -29,6 +34,27 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(HoldfastServer.class)
 @Timeout(120)
 class ClientTest {
+    private static final Holdfast SHARED = Holdfast.builder().timeout(Duration.ofMinutes(1)).build();
+
+    /** A program whose handler ends the JVM. */
+    static final class Exiting {
+        public static void main(String[] arguments) {
+            Holdfast client = Holdfast.builder().cluster(arguments[0]).timeout(Duration.ofMinutes(1)).build();
+            client.serve(client.queue("q").worker(message -> System.exit(2)).grace(Duration.ofHours(1)));
+        }
+    }
+
+    @BeforeAll
+    static void aClientWithoutAClusterRejectsCallsBetweenTests() {
+        var error = assertThrows(HoldfastException.InvalidArgument.class, SHARED.queue("q")::stats);
+        assertTrue(error.getMessage().contains("BeforeEach"), error.getMessage());
+    }
+
+    @AfterAll
+    static void closeTheSharedClient() {
+        SHARED.close();
+    }
+
     private static Holdfast.Queue create(Holdfast client) {
         Holdfast.Queue queue = client.queue("q");
         queue.create();
@@ -81,6 +107,58 @@ class ClientTest {
         node.fireAll("q");
         node.drain("q", message -> seen.add(message.attributes().get("content-type")));
         assertEquals(List.of("application/json"), seen);
+    }
+
+    @Test
+    void drainStrictReportsOnlyUnexpectedExceptions(TestNode node) throws InterruptedException {
+        Holdfast.Queue queue = create(node.client());
+        queue.send(Outgoing.text("postponed"));
+        node.drainStrict("q", message -> {
+            throw new CompletionException(new Later(Duration.ofHours(1)));
+        });
+        queue.send(Outgoing.text("ann"));
+        var error = assertThrows(AssertionError.class,
+                () -> node.drainStrict("q", message -> assertEquals("bob", message.text())));
+        assertTrue(error.getCause().getMessage().contains("ann"), error.getMessage());
+    }
+
+    @RepeatedTest(2)
+    void aClientWithoutAClusterUsesTheTestNode(Holdfast client) {
+        SHARED.queue("q").ensure();
+        SHARED.queue("q").send(Outgoing.text("x"));
+        assertEquals(1, client.queue("q").stats().ready());
+    }
+
+    @Test
+    void aTestWithoutParametersHasANodeToo() {
+        assertEquals(0, create(SHARED).stats().sent());
+    }
+
+    @Test
+    void systemExitFailsItsMessageAndDoesNotDelayTheShutdown(TestNode node) throws Exception {
+        node.client().queue("q").create(new QueueOptions().maxFailures(1));
+        node.client().queue("q").send(Outgoing.text("x"));
+        var program = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-cp",
+                System.getProperty("java.class.path"), Exiting.class.getName(), node.address());
+        program.environment().keySet().removeIf(name -> name.startsWith("HOLDFAST_"));
+        Process process = program.inheritIO().start();
+        try {
+            assertEquals(2, process.waitFor());
+        } finally {
+            process.destroyForcibly();
+        }
+        var parked = node.client().ops().peek(new Wire.PeekRequest().queue("q").state(Wire.MessageState.PARKED));
+        assertEquals("the handler called System.exit", parked.messages().get(0).lastError());
+    }
+
+    @Test
+    void errorsNameTheOptionAndItsUnit(Holdfast client) {
+        Holdfast.Queue queue = create(client);
+        Map.of("ttl is -\\d+ but must be \\d+ to \\d+ ms.*", Outgoing.text("x").ttl(Duration.ofSeconds(-1)),
+                "dedupId has 5000 bytes.*", Outgoing.text("x").dedupId("x".repeat(5000))).forEach((pattern, sent) -> {
+                    var error = assertThrows(HoldfastException.InvalidArgument.class, () -> queue.send(sent));
+                    assertTrue(error.detail().message().matches(pattern), error.getMessage());
+                });
     }
 
     @Test

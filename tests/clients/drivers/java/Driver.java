@@ -3,6 +3,7 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import example.holdfast.CancelOption;
 import example.holdfast.Handler;
+import example.holdfast.HandlersAbandonedException;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
 import example.holdfast.Hooks;
@@ -17,12 +18,9 @@ import example.holdfast.SendResult;
 import example.holdfast.TxStep;
 import example.holdfast.Worker;
 import example.holdfast.WorkerBuilder;
-import example.holdfast.otel.Tracing;
 import example.holdfast.wire.Wire;
-import io.opentelemetry.api.OpenTelemetry;
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.context.Scope;
-import io.opentelemetry.sdk.OpenTelemetrySdk;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -30,18 +28,23 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 
 /** The conformance driver of the Java client. See ../../README.md. */
 public final class Driver {
-    private final Gson gson = new Gson();
+    private static final Gson GSON = new Gson();
+
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private final Map<String, Message> received = new ConcurrentHashMap<>();
     private final Map<String, CompletableFuture<JsonObject>> orders = new ConcurrentHashMap<>();
@@ -49,12 +52,6 @@ public final class Driver {
     private final CompletableFuture<Thread> cancellable = new CompletableFuture<>();
     private final Holdfast client;
     private volatile boolean traceHandlers;
-
-    /** Loaded only by the cases that trace. */
-    private static final class Telemetry {
-        static final OpenTelemetry SDK = OpenTelemetrySdk.builder().build();
-        static final Hooks HOOKS = new Tracing(SDK);
-    }
 
     private Driver(Duration timeout) {
         client = Holdfast.builder().timeout(timeout).hooks(new Hooks() {
@@ -83,9 +80,11 @@ public final class Driver {
         }
         driver.client.close();
         driver.threads.shutdown();
-        // The client's threads are daemons, so a leaked one would not keep the process alive.
+        // The client's threads are daemons, so a leaked one would not keep the process alive. Abandoned handlers
+        // are exempt.
         for (Thread thread : Thread.getAllStackTraces().keySet()) {
-            if (thread.getName().startsWith("holdfast")) {
+            if (thread.getName().startsWith("holdfast")
+                    && !Arrays.toString(thread.getStackTrace()).contains("Driver.handle")) {
                 thread.join(10_000);
                 if (thread.isAlive()) {
                     System.err.println("leaked: " + thread + Arrays.toString(thread.getStackTrace()));
@@ -95,20 +94,35 @@ public final class Driver {
         }
     }
 
-    private synchronized void print(Map<String, Object> line) {
-        System.out.writeBytes((gson.toJson(line) + "\n").getBytes(StandardCharsets.UTF_8));
+    static synchronized void print(Map<String, Object> line) {
+        System.out.writeBytes((GSON.toJson(line) + "\n").getBytes(StandardCharsets.UTF_8));
         System.out.flush();
     }
 
     private void answer(JsonObject command) {
         try {
-            print(Map.of("id", command.get("id"), "result", run(command)));
+            Map<String, Object> result = Values.flag(command, "trace") ? runInSpan(command) : run(command);
+            print(Map.of("id", command.get("id"), "result", result));
         } catch (HoldfastException e) {
             print(Map.of("id", command.get("id"), "error", Values.describe(e)));
+        } catch (HandlersAbandonedException e) {
+            var error = Map.of("status", "HandlersAbandoned", "message", e.getMessage());
+            print(Map.of("id", command.get("id"), "error", error));
         } catch (InterruptedException | RuntimeException e) {
             e.printStackTrace();
             Runtime.getRuntime().halt(1);
         }
+    }
+
+    private Map<String, Object> runInSpan(JsonObject command) throws InterruptedException {
+        Scope scope = Telemetry.SDK.getTracer("driver").spanBuilder("test").startSpan().makeCurrent();
+        try (scope) {
+            return run(command);
+        }
+    }
+
+    private static QueueOptions attributes(JsonObject c) {
+        return new QueueOptions().maxFailures(Values.number(c, "max_failures")).lease(Values.millis(c, "lease_ms"));
     }
 
     private Map<String, Object> run(JsonObject c) throws InterruptedException {
@@ -117,8 +131,9 @@ public final class Driver {
         String key = Values.text(c, "key");
         String receipt = Values.text(c, "receipt");
         switch (Values.text(c, "do")) {
-            case "create" -> queue.create(new QueueOptions().maxFailures(Values.number(c, "max_failures"))
-                    .lease(Values.millis(c, "lease_ms")));
+            case "create" -> queue.create(attributes(c));
+            case "ensure" -> queue.ensure(attributes(c));
+            case "set" -> queue.set(attributes(c));
             case "stats" -> {
                 Wire.QueueInfo stats = queue.stats();
                 return Map.of("ready", stats.ready(), "leased", stats.leased(), "scheduled", stats.scheduled());
@@ -133,6 +148,11 @@ public final class Driver {
             }
             case "publish" -> client.topic(Values.text(c, "topic")).publish(message);
             case "prepare" -> client.topic(Values.text(c, "topic")).prepare(message);
+            case "check" -> {
+                var due = client.topic(Values.text(c, "topic"))
+                        .check(Values.text(c, "filter"), Values.number(c, "max"), Values.millis(c, "wait_ms"));
+                return Map.of("bodies", due.stream().map(m -> HexFormat.of().formatHex(m.body())).toList());
+            }
             case "flood" -> {
                 return Map.of("errors", flood(queue, Values.number(c, "lanes"), Values.number(c, "count")));
             }
@@ -147,7 +167,8 @@ public final class Driver {
             case "cancel" -> queue.cancel(key, Values.flag(c, "include_ready")
                     ? new CancelOption[] {CancelOption.INCLUDE_READY} : new CancelOption[0]);
             case "recur" -> queue.recur(key, Schedule.every(Values.millis(c, "every_ms")), message);
-            case "work" -> work(queue, c);
+            case "work" -> work(c);
+            case "serve" -> serve(c);
             case "finish" -> orders.get(receipt).complete(c);
             case "stop" -> stopped.complete(null);
             default -> throw new IllegalArgumentException("unknown command " + c);
@@ -159,14 +180,7 @@ public final class Driver {
         if (Values.flag(c, "cancellable")) {
             cancellable.complete(Thread.currentThread());
         }
-        if (!Values.flag(c, "trace")) {
-            return Map.of("id", queue.send(message).id());
-        }
-        Span span = Telemetry.SDK.getTracer("driver").spanBuilder("test").startSpan();
-        Scope scope = span.makeCurrent();
-        try (scope) {
-            return Map.of("id", queue.send(message).id(), "trace_id", span.getSpanContext().getTraceId());
-        }
+        return Map.of("id", queue.send(message).id(), "trace_id", Span.current().getSpanContext().getTraceId());
     }
 
     /** The first few even lanes use send on a thread of their own, and all others use sendAsync. */
@@ -196,10 +210,26 @@ public final class Driver {
         return client.queue(Values.text(c, "to")).txSend(Values.outgoing(c.get("message")));
     }
 
-    private void work(Holdfast.Queue queue, JsonObject c) throws InterruptedException {
+    private void work(JsonObject c) throws InterruptedException {
         traceHandlers = Values.flag(c, "trace");
-        WorkerBuilder builder = queue.worker(message -> handle(message, Values.flag(c, "auto")))
-                .concurrency(Values.number(c, "concurrency")).stopOnShutdown();
+        Worker worker = worker(c).stopOnShutdown().start();
+        stopped.thenRun(worker::stop);
+        worker.await();
+    }
+
+    private void serve(JsonObject c) {
+        stopped.thenRun(Thread.currentThread()::interrupt);
+        client.serve(c.getAsJsonArray("workers").asList().stream().map(one -> worker(one.getAsJsonObject()))
+                .toArray(WorkerBuilder[]::new));
+    }
+
+    private WorkerBuilder worker(JsonObject c) {
+        Handler handler = message -> handle(message, Values.flag(c, "auto"));
+        WorkerBuilder builder = client.queue(Values.text(c, "queue")).worker(handler)
+                .concurrency(Values.number(c, "concurrency"));
+        if (c.has("isolate_suspects")) {
+            builder.isolateSuspects(Values.flag(c, "isolate_suspects"));
+        }
         if (c.has("ahead")) {
             builder.ahead(Values.number(c, "ahead"));
         }
@@ -212,9 +242,7 @@ public final class Driver {
         if (c.has("give_up_after_ms")) {
             builder.giveUpAfter(Values.millis(c, "give_up_after_ms"));
         }
-        Worker worker = builder.start();
-        stopped.thenRun(worker::stop);
-        worker.await();
+        return builder;
     }
 
     private void handle(Message message, boolean auto) throws Exception {
@@ -233,6 +261,24 @@ public final class Driver {
             }
         }
         JsonObject c = order.join();
+        try {
+            finish(message, c);
+        } catch (IOException | RuntimeException e) {
+            throw Values.flag(c, "wrapped") ? wrap(e) : e;
+        }
+    }
+
+    /** The wrappers have so many frames that the cause is in the middle of a long trace. */
+    private static Exception wrap(Exception cause) {
+        Exception wrapper = new CompletionException("the job failed", new ExecutionException("a step failed", cause));
+        for (Throwable each = wrapper; each != null; each = each.getCause()) {
+            var frame = new StackTraceElement(each.getClass().getName(), "call", "Framework.java", 1);
+            each.setStackTrace(Collections.nCopies(100, frame).toArray(StackTraceElement[]::new));
+        }
+        return wrapper;
+    }
+
+    private void finish(Message message, JsonObject c) throws Exception {
         for (long end = System.nanoTime() + Values.millis(c, "burn_ms").toNanos(); System.nanoTime() - end < 0;) {
             Thread.onSpinWait();
         }
@@ -242,6 +288,7 @@ public final class Driver {
             case "later" -> throw new Later(Values.millis(c, "delay_ms"));
             case "reject" -> throw new Reject(Values.text(c, "reason"));
             case "forward" -> message.finish(forward(c));
+            case "odd" -> OddEndings.end(Values.number(c, "n"));
             default -> {}
         }
     }

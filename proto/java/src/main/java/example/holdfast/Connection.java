@@ -73,7 +73,7 @@ final class Connection {
     static <R extends Fields> R decode(Reply reply, R record) {
         try {
             if (reply.status() != Status.OK) {
-                throw HoldfastException.of(reply.status(), reply.decode(new Wire.ErrorDetail()));
+                throw Errors.ofRejection(reply.status(), reply.decode(new Wire.ErrorDetail()));
             }
             return reply.decode(record);
         } catch (IOException e) {

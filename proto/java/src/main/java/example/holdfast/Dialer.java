@@ -1,5 +1,6 @@
 package example.holdfast;
 
+import example.holdfast.testing.RunningNodes;
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.io.IOException;
@@ -44,11 +45,13 @@ final class Dialer {
             socket.setTcpNoDelay(true);
             socket.setKeepAlive(true);
             socket.connect(new InetSocketAddress(node.getHostString(), node.getPort()), timeout);
-            Socket secured = settings.tls() == null ? socket : handshake(socket, node, timeout);
+            boolean plain = settings.tls() == null || (settings.defaultCluster() || settings.defaultTls())
+                    && address.equals(RunningNodes.choose(address));
+            Socket secured = plain ? socket : handshake(socket, node, timeout);
             Connection connection = new Connection(socket, secured, threads);
             var hello = new Wire.HelloRequest().versionLow(1).versionHigh(1).actor(settings.name());
             if (!connection.ask(hello, deadline).auth().isEmpty()) {
-                logIn(connection, settings.tls() != null || socket.getInetAddress().isLoopbackAddress(), deadline);
+                logIn(connection, !plain || socket.getInetAddress().isLoopbackAddress(), deadline);
             }
             return connection;
         } catch (IOException e) {

@@ -50,7 +50,8 @@ final class Environment {
         String certificate = get("HOLDFAST_TLS_CERT");
         String key = get("HOLDFAST_TLS_KEY");
         String on = get("HOLDFAST_TLS");
-        if (!wanted && (on == null || on.equals("0")) && ca == null && certificate == null && key == null) {
+        boolean off = on == null || on.strip().matches("(?i)|0|no|false|off");
+        if (!wanted && off && ca == null && certificate == null && key == null) {
             return null;
         }
         Errors.require((certificate == null) == (key == null), "set both HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY");

@@ -3,7 +3,9 @@ package example.holdfast;
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.util.Arrays;
+import java.util.Locale;
 import java.util.concurrent.CancellationException;
+import java.util.regex.Pattern;
 
 /** Creates and classifies the client's exceptions. */
 final class Errors {
@@ -34,9 +36,24 @@ final class Errors {
         return error;
     }
 
+    /** The node names an invalid field as the protocol does. This names the caller's option, and its unit. */
+    static HoldfastException ofRejection(Status status, Wire.ErrorDetail detail) {
+        if (status == Status.INVALID_ARGUMENT && detail.message().startsWith(detail.element() + " ")) {
+            String field = detail.element().replaceFirst("^entries\\[\\d+]\\.", "");
+            String rest = detail.message().substring(detail.element().length());
+            if (field.matches("delay|ttl|wait|lease|every")) {
+                rest = rest.replaceFirst("must be \\d+ to \\d+(?=:)", "$0 ms");
+            }
+            String option = Pattern.compile("_(.)").matcher(field.equals("keys") ? "key" : field)
+                    .replaceAll(letter -> letter.group(1).toUpperCase(Locale.ROOT));
+            detail.message(option + rest);
+        }
+        return HoldfastException.of(status, detail);
+    }
+
     /** Returns the error of one entry of a batch, or null. */
     static HoldfastException ofEntry(Status status, Wire.ErrorDetail detail) {
-        return status == Status.OK ? null : HoldfastException.of(status, detail);
+        return status == Status.OK ? null : ofRejection(status, detail);
     }
 
     /** Returns an equal exception of the status's own type, with the stack of the current thread. */

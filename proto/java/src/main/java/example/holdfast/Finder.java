@@ -1,5 +1,6 @@
 package example.holdfast;
 
+import example.holdfast.testing.RunningNodes;
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.io.IOException;
@@ -20,8 +21,9 @@ final class Finder {
 
     final Dialer dialer;
     final Executor threads;
-    private final List<String> given;
+    private final boolean defaultCluster;
     private final Set<Connection> watched = new HashSet<>();
+    private List<String> given;
     private List<String> members = List.of();
     private Connection current;
     private Search search;
@@ -31,6 +33,7 @@ final class Finder {
         this.threads = threads;
         dialer = new Dialer(settings, threads);
         given = settings.addresses();
+        defaultCluster = settings.defaultCluster();
     }
 
     Connection leader(long deadline) {
@@ -40,6 +43,9 @@ final class Finder {
     /** Returns the connection to the leader, and waits for one until the deadline or until {@code abort}. */
     synchronized Connection leader(long deadline, BooleanSupplier abort) {
         while (!closed) {
+            if (defaultCluster) {
+                preferTestNode();
+            }
             if (current != null && current.isOpen()) {
                 return current;
             }
@@ -60,6 +66,20 @@ final class Finder {
             }
         }
         throw Errors.closed();
+    }
+
+    /** Leaves the cluster for good if a test node is running. */
+    private void preferTestNode() {
+        String node = RunningNodes.choose(given.get(0));
+        Errors.require(node != null || !RunningNodes.areExpected(), "under HoldfastServer, a client without a cluster "
+                + "works only during a test; use BeforeEach instead of BeforeAll, or set its cluster");
+        if (node != null && !node.equals(given.get(0))) {
+            given = List.of(node);
+            members = List.of();
+            current = null;
+            endSearch();
+            watched.forEach(Connection::close);
+        }
     }
 
     /** The error of a call whose time is up although no request of it is outstanding. */

@@ -5,8 +5,9 @@ package example.holdfast;
 public interface Handler {
     /**
      * Returning acks the message. An exception counts as a failure, and the queue's retry policy applies;
-     * {@link Retry}, {@link Later} and {@link Reject} ask for something else. If the worker cancels the handler, it
-     * interrupts the thread and sets {@link Message#isCancelled}, and ignores how the handler ends.
+     * {@link Retry}, {@link Later} and {@link Reject} ask for something else, also as the cause of another exception.
+     * If the worker cancels the handler, it interrupts the thread and sets {@link Message#isCancelled}, and ignores
+     * how the handler ends.
      */
     void handle(Message message) throws Exception;
 }

@@ -13,6 +13,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
@@ -27,6 +28,8 @@ public final class Holdfast implements AutoCloseable {
 
     final Caller caller;
     final Settler settler;
+    /** A worker holds it while it runs a suspect alone. */
+    final Semaphore isolationToken = new Semaphore(1, true);
     private final Producer producer;
     private final Ops ops;
     private final Set<Worker> workers = new HashSet<>();
@@ -65,6 +68,16 @@ public final class Holdfast implements AutoCloseable {
      */
     public List<Wire.TxResult> tx(TxStep... steps) {
         return producer.transact(List.of(steps));
+    }
+
+    /**
+     * Runs workers until the JVM shuts down, as on SIGTERM or Ctrl-C, this thread is interrupted, or the client is
+     * closed. Returns when all have stopped gracefully. If one fails, this stops the others and throws what
+     * {@link Worker#await} would.
+     */
+    public void serve(WorkerBuilder... builders) {
+        Errors.require(builders.length > 0, "serve needs at least one worker");
+        Worker.serve(List.of(builders));
     }
 
     /** Stops the workers gracefully, waits for them and for asynchronous sends, and disconnects. */
@@ -145,6 +158,23 @@ public final class Holdfast implements AutoCloseable {
         /** Creates the queue. Succeeds if it exists with these attributes, and throws QueueExists if they differ. */
         public void create(QueueOptions options) {
             ops.queueCreate(new Wire.QueueCreateRequest().queue(name).attributes(options.values));
+        }
+
+        /** Creates the queue with the default attributes if it is missing. */
+        public void ensure() {
+            ensure(new QueueOptions());
+        }
+
+        /**
+         * Creates the queue if it is missing, and otherwise changes nothing, whatever its attributes. If the queue
+         * exists, the permission to send or receive is enough.
+         */
+        public void ensure(QueueOptions options) {
+            try {
+                ops.queueCreate(new Wire.QueueCreateRequest().queue(name).attributes(options.values).ensure(true));
+            } catch (HoldfastException.QueueExists e) {
+                // Nodes of release 0.3.0 ignore the field.
+            }
         }
 
         /** Changes attributes of the queue. */
@@ -337,7 +367,16 @@ public final class Holdfast implements AutoCloseable {
          * Commit or roll back each by its id. One that you leave undecided is offered again later.
          */
         public List<Wire.Message> check(int max, Duration wait) {
-            return ops.topicCheck(new Wire.TopicCheckRequest().topic(name).max(max).waitTime(wait)).messages();
+            return check(null, max, wait);
+        }
+
+        /**
+         * Like {@link #check(int, Duration)}, but takes only the messages whose tag matches a filter, such as "a || b".
+         * Use it if several services prepare messages for one topic.
+         */
+        public List<Wire.Message> check(String filter, int max, Duration wait) {
+            var request = new Wire.TopicCheckRequest().topic(name).filter(filter);
+            return ops.topicCheck(request.max(max).waitTime(wait)).messages();
         }
     }
 }

@@ -88,7 +88,8 @@ public final class HoldfastBuilder {
                 ownLogin ? user : Environment.get("HOLDFAST_USER"),
                 ownLogin ? password : Environment.get("HOLDFAST_PASSWORD"),
                 ownLogin ? token : Environment.get("HOLDFAST_TOKEN"),
-                tokenFile, tls != null ? tls : Environment.tls(expected != null), expected, hooks));
+                tokenFile, tls != null ? tls : Environment.tls(expected != null), expected, hooks,
+                cluster == null, tls == null && serverName == null));
     }
 
     private static String choose(String value, String variable) {

@@ -1,11 +1,14 @@
 package example.holdfast;
 
+import example.holdfast.wire.Wire;
+import java.util.Arrays;
+
 /** A message that a worker holds. The monitor of its {@link Jobs} guards it. Times are those of {@link Time}. */
 final class Job {
     final Message message;
     /** The next message of the run, which may start once this one is gone. */
     Job next;
-    /** The thread of the handler, while it runs. */
+    /** The thread of the handler, while it runs and has a slot. */
     Thread thread;
 
     long lease;
@@ -17,7 +20,7 @@ final class Job {
     boolean renewing;
     /** The lease cannot be extended further. */
     boolean capped;
-    /** The lease is lost or given up. */
+    /** The lease has ended. */
     boolean lost;
     boolean settling;
 
@@ -34,9 +37,14 @@ final class Job {
         return !lost && !settling && message.ending == null;
     }
 
-    void lose() {
-        lost = true;
-        cancel();
+    boolean isSuspect() {
+        return message.details().suspect() != Wire.Suspicion.NONE;
+    }
+
+    /** Whether its handler has called System.exit, which never returns. */
+    boolean isExiting() {
+        return thread != null && Arrays.stream(thread.getStackTrace()).anyMatch(
+                frame -> frame.getClassName().equals("java.lang.Runtime") && frame.getMethodName().equals("exit"));
     }
 
     void cancel() {

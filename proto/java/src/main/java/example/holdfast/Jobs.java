@@ -12,16 +12,27 @@ import java.util.function.BooleanSupplier;
 
 /** Handles and settles the messages that a worker holds. Its monitor guards all state of the worker. */
 final class Jobs {
-    /** A stopping worker waits this long for the handlers that it has cancelled. */
+    /** A worker asks for runs of this length, unless it prefetches more. */
+    static final int USUAL_RUN = 16;
+    /** A worker waits this long for a handler that it has cancelled. */
     private static final long CANCELLED_HANDLER_WAIT = 5000;
+    private static final Settler.Result LOST = new Settler.Result(Errors.of(Status.TIMEOUT, "the lease is lost"));
 
     final Leases leases;
+    /** What the subscription was given and has not yet used. */
+    int credit;
+
     private final Holdfast client;
     private final WorkerBuilder.Options options;
     private final Threads handlers = Threads.growing("holdfast-handler");
     private final Set<Job> held = new HashSet<>();
     private final Deque<Job> waiting = new ArrayDeque<>();
     private final Runnable announcer = this::announce;
+    private final Overdue overdue = new Overdue();
+    private final Suspects suspects;
+    private int followers; // jobs that wait behind another of their run
+    private boolean prefetch; // the leader has said that the queue has no rate limit
+    private HandlersAbandonedException failure;
     private int running;
     private boolean starting;
     private long graceEnds;
@@ -31,14 +42,33 @@ final class Jobs {
         this.client = client;
         this.options = options;
         leases = new Leases(client, options, this, held);
+        suspects = new Suspects(client, this, held, options.concurrency());
     }
 
     boolean isStopping() {
         return stopping;
     }
 
+    /**
+     * Followers take no place, so that free slots are filled from other groups. The second bound is for nodes that do
+     * not limit runs.
+     */
     synchronized int freePlaces() {
-        return options.concurrency() + options.ahead() - held.size();
+        int capacity = options.concurrency() + (prefetch ? options.ahead() : 0);
+        int free = Math.min(capacity + followers, (USUAL_RUN + 1) * capacity) - held.size();
+        return suspects.current != null ? 0 : suspects.oneAtATime ? Math.min(free, 1) : free;
+    }
+
+    /** False if the subscription must end: the worker stops, or a message could arrive beside a suspect. */
+    synchronized boolean mayReceive() {
+        return !stopping && (suspects.current == null || credit == 0);
+    }
+
+    synchronized void setPrefetch(boolean allowed) {
+        if (prefetch != allowed) {
+            prefetch = allowed;
+            notifyAll();
+        }
     }
 
     synchronized boolean isHandler(Thread thread) {
@@ -47,19 +77,49 @@ final class Jobs {
 
     /** Takes a delivery, on the reading thread of its connection. */
     synchronized void accept(List<Wire.Message> records, long stamp, Connection connection) {
-        Job previous = null;
-        for (Wire.Message record : records) {
-            Job job = new Job(new Message(client, options.queue(), record));
-            held.add(job);
-            leases.begin(job, stamp, connection.localTime(stamp));
-            if (previous != null && record.follows()) {
-                previous.next = job;
-            } else {
-                waiting.add(job);
+        for (int i = 0; i < records.size();) {
+            Job first = hold(records.get(i++), stamp, connection);
+            for (Job last = first; i < records.size() && records.get(i).follows(); last = last.next) {
+                last.next = hold(records.get(i++), stamp, connection);
+                followers++;
             }
-            previous = job;
+            if (first.next != null) {
+                notifyAll();
+            }
+            enqueue(first);
         }
         dispatch();
+    }
+
+    private Job hold(Wire.Message record, long stamp, Connection connection) {
+        Job job = new Job(new Message(client, options.queue(), record));
+        held.add(job);
+        leases.begin(job, stamp, connection.localTime(stamp));
+        return job;
+    }
+
+    /** Takes a job whose turn has come. */
+    private void enqueue(Job job) {
+        if (!suspects.take(job)) {
+            waiting.add(job);
+            return;
+        }
+        // The runs behind waiting jobs go back with their first message.
+        for (Job first : List.copyOf(held)) {
+            if (first.next != null && (first.thread != null || first == job)) {
+                settle(detachNext(first), Outcome.NOT_STARTED);
+            }
+        }
+    }
+
+    /** Lets a suspect start after it has waited, or drops it if its lease is lost. */
+    synchronized void resume(Job job) {
+        if (job.lost) {
+            settled(job, LOST);
+        } else {
+            waiting.add(job);
+            dispatch();
+        }
     }
 
     synchronized void stopAccepting() {
@@ -71,23 +131,80 @@ final class Jobs {
         }
     }
 
-    /** Waits for the handlers and their settlements, within the limits of a graceful stop. */
-    synchronized void finish() {
+    /**
+     * Waits for the handlers and their settlements, within the limits of a graceful stop. Returns why the worker has
+     * stopped itself, or null.
+     */
+    synchronized HandlersAbandonedException finish() {
         stopAccepting();
-        waitUntil(held::isEmpty, graceEnds);
+        for (Job job : held.stream().filter(Job::isExiting).toList()) {
+            takeSlot(job, "the handler called System.exit");
+        }
+        BooleanSupplier done = () -> held.isEmpty() && overdue.allAbandoned();
+        waitUntil(done, graceEnds);
         held.forEach(Job::cancel);
-        waitUntil(held::isEmpty, Time.now() + CANCELLED_HANDLER_WAIT);
+        waitUntil(done, Time.now() + CANCELLED_HANDLER_WAIT);
         leases.end();
+        notifyAll();
         waitUntil(() -> held.stream().noneMatch(job -> job.settling), client.caller.deadline());
         handlers.close(0);
+        return failure;
     }
 
-    /** The condition is tested whenever a job ends or the monitor is notified. */
-    synchronized void waitUntil(BooleanSupplier condition, long deadline) {
-        boolean timeLeft = true;
-        while (timeLeft && !condition.getAsBoolean()) {
-            timeLeft = Time.waitOn(this, deadline);
+    /** Returns the condition, which is tested whenever a job ends or the monitor is notified. */
+    synchronized boolean waitUntil(BooleanSupplier condition, long deadline) {
+        while (!condition.getAsBoolean()) {
+            if (!Time.waitOn(this, deadline)) {
+                return false;
+            }
         }
+        return true;
+    }
+
+    /** Cancels a job whose lease has ended. */
+    synchronized void lose(Job job) {
+        job.lost = true;
+        job.cancel();
+        if (job.thread != null) {
+            log(Level.WARNING, "the lease of a running handler is lost", job);
+        }
+        notifyAll();
+    }
+
+    /** Gives up on the handlers whose time is up, and returns when to look again. */
+    synchronized long checkTimeLimits(long now) {
+        for (Job job : held.stream().filter(job -> job.thread != null && job.giveUpAt <= now).toList()) {
+            overdue.add(job, now + CANCELLED_HANDLER_WAIT);
+            takeSlot(job, "the handler exceeded give_up_after (" + Time.describe(options.giveUpAfter()) + ")");
+        }
+        long next = overdue.check(now);
+        if (stopping) {
+            notifyAll();
+        } else if (overdue.abandoned() >= options.concurrency()) {
+            failure = new HandlersAbandonedException(options.queue(), overdue.abandoned());
+            stopAccepting();
+        }
+        return held.stream().filter(job -> job.thread != null).mapToLong(job -> job.giveUpAt).reduce(next, Math::min);
+    }
+
+    /** Fails the message of a running handler, and frees its slot. */
+    private void takeSlot(Job job, String reason) {
+        log(Level.ERROR, reason, job);
+        job.cancel();
+        job.thread = null;
+        if (job.lost) {
+            settled(job, LOST);
+        } else {
+            settle(job, Outcome.fail(reason, null));
+        }
+        running--;
+        dispatch();
+        notifyAll();
+    }
+
+    /** The logger is the program's code, and must not run under the monitor. */
+    private void log(Level level, String text, Job job) {
+        client.caller.threads().execute(() -> Holdfast.LOG.log(level, text + ": " + job.message));
     }
 
     /**
@@ -95,7 +212,7 @@ final class Jobs {
      * threads, while jobs that block get one each.
      */
     private void dispatch() {
-        while (stopping && !waiting.isEmpty()) {
+        while (!waiting.isEmpty() && mustRelease(waiting.peek())) {
             settle(waiting.poll(), Outcome.NOT_STARTED);
         }
         if (!waiting.isEmpty() && !starting && running < options.concurrency()) {
@@ -105,9 +222,14 @@ final class Jobs {
         }
     }
 
+    private boolean mustRelease(Job job) {
+        return stopping || suspects.current != null && suspects.current != job;
+    }
+
     private void serve() {
-        for (Job job = nextWaiting(true); job != null; job = nextWaiting(false)) {
-            handle(job);
+        Job job = nextWaiting(true);
+        while (job != null && handle(job)) {
+            job = nextWaiting(false);
         }
     }
 
@@ -121,40 +243,50 @@ final class Jobs {
         return job;
     }
 
-    private void handle(Job job) {
-        Outcome outcome = Outcome.NOT_STARTED;
+    /** Returns false if this thread has lost its slot meanwhile. */
+    private boolean handle(Job job) {
+        if (!start(job)) {
+            settle(job, Outcome.NOT_STARTED);
+            return true;
+        }
+        Outcome outcome = Outcome.ACK;
         try {
-            if (start(job)) {
-                client.caller.hooks().onHandle(job.message, options.handler());
-                // A cancelled handler may have returned early, so its return is no proof that the work is done.
-                outcome = job.message.cancelled ? cancelled(job) : Outcome.ACK;
-            }
-        } catch (Verdict verdict) {
-            outcome = job.message.cancelled ? cancelled(job) : verdict.outcome;
+            client.caller.hooks().onHandle(job.message, options.handler());
         } catch (Throwable e) {
-            if (job.message.cancelled) {
-                outcome = cancelled(job);
-            } else {
-                outcome = Outcome.fail(e);
-                Holdfast.LOG.log(Level.WARNING, "the handler failed on " + job.message, e);
+            outcome = job.message.cancelled ? null : judge(job, e);
+        }
+        synchronized (this) {
+            Thread.interrupted(); // a cancellation must not reach the thread's next task
+            if (job.thread == null) {
+                overdue.returned(job);
+                notifyAll();
+                return false;
             }
-        } finally {
-            synchronized (this) {
-                job.thread = null;
-                Thread.interrupted(); // a cancellation must not reach the thread's next task
-                settle(job, outcome);
-            }
+            job.thread = null;
+            // A cancelled handler may have returned early, so its return is no proof that the work is done.
+            settle(job, job.message.cancelled ? Outcome.release(null) : outcome);
+            return true;
         }
     }
 
-    private synchronized Outcome cancelled(Job job) {
-        boolean gaveUp = job.lost && Time.now() >= job.giveUpAt;
-        return gaveUp ? Outcome.fail("the handler ran longer than giveUpAfter", null) : Outcome.release(null);
+    private static Outcome judge(Job job, Throwable thrown) {
+        Outcome outcome = Outcome.fail(thrown.getClass().getName() + " (its text cannot be produced)", null);
+        try {
+            Verdict verdict = Verdict.find(thrown);
+            if (verdict != null) {
+                return verdict.outcome;
+            }
+            outcome = Outcome.fail(thrown);
+            Holdfast.LOG.log(Level.WARNING, "the handler failed on " + job.message, thrown);
+        } catch (Throwable e) { // from a method of the exception
+            Holdfast.LOG.log(Level.WARNING, "the handler failed on " + job.message + ": " + outcome.reason());
+        }
+        return outcome;
     }
 
-    /** Returns false if the worker stops, or too little of the lease is left to run the handler. */
+    /** Returns false if the job must be released, or too little of its lease is left to run the handler. */
     private synchronized boolean start(Job job) {
-        if (stopping || job.lost || job.deadline - Time.now() < job.minLife) {
+        if (mustRelease(job) || job.lost || job.deadline - Time.now() < job.minLife) {
             return false;
         }
         job.thread = Thread.currentThread();
@@ -195,26 +327,34 @@ final class Jobs {
     /** Frees the job's place. Its run goes on only if the cluster has confirmed that the message is gone. */
     private synchronized void settled(Job job, Settler.Result result) {
         held.remove(job);
-        Job next = job.next;
-        if (next == null) {
+        if (job.next == null) {
             return;
         }
+        Job next = detachNext(job);
         Wire.MessageState state = result.error() == null ? result.state() : null;
         if (state == Wire.MessageState.DELETED && !result.late()) {
-            waiting.add(next);
+            enqueue(next);
             dispatch();
             return;
         }
         // The rest of a run goes back with its first message.
-        for (Job rest = next.next; rest != null; rest = rest.next) {
+        for (Job rest = next; rest.next != null;) {
+            rest = detachNext(rest);
             held.remove(rest);
         }
-        next.next = null;
         if (state == Wire.MessageState.READY || state == Wire.MessageState.SCHEDULED
                 || Errors.has(result.error(), Status.STALE_RECEIPT)) {
             held.remove(next);
         } else {
             settle(next, Outcome.NOT_STARTED);
         }
+    }
+
+    /** Returns the job behind this one, which is then no longer a follower. */
+    private Job detachNext(Job job) {
+        Job next = job.next;
+        job.next = null;
+        followers--;
+        return next;
     }
 }

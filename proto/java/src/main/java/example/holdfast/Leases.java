@@ -14,16 +14,16 @@ import java.util.concurrent.TimeUnit;
 final class Leases {
     private final Holdfast client;
     private final WorkerBuilder.Options options;
-    private final Object lock; // guards the jobs and nextCheck
+    private final Jobs worker; // its monitor guards the jobs and nextCheck
     private final Set<Job> jobs;
     private final Semaphore wake = new Semaphore(0);
     private long nextCheck;
     private volatile boolean ended;
 
-    Leases(Holdfast client, WorkerBuilder.Options options, Object lock, Set<Job> jobs) {
+    Leases(Holdfast client, WorkerBuilder.Options options, Jobs worker, Set<Job> jobs) {
         this.client = client;
         this.options = options;
-        this.lock = lock;
+        this.worker = worker;
         this.jobs = jobs;
     }
 
@@ -43,7 +43,7 @@ final class Leases {
         checkBy(job.renewAt);
     }
 
-    /** Makes the renewing thread wake no later than this. The caller holds the lock. */
+    /** Makes the renewing thread wake no later than this. The caller holds the monitor. */
     void checkBy(long time) {
         if (time < nextCheck) {
             nextCheck = time;
@@ -56,6 +56,15 @@ final class Leases {
         wake.release();
     }
 
+    boolean hasEnded() {
+        return ended;
+    }
+
+    /** Tells the cluster whether a suspect runs alone, and waits for the response. */
+    void isolate(Job job, Wire.Isolation isolation) {
+        extend(List.of(job), isolation);
+    }
+
     /** Runs until {@link #end}. */
     void renew() {
         try {
@@ -64,7 +73,7 @@ final class Leases {
                 long next = check(due);
                 for (int i = 0; i < due.size(); i += Wire.LIMIT_BATCH) {
                     List<Job> batch = due.subList(i, Math.min(i + Wire.LIMIT_BATCH, due.size()));
-                    client.caller.threads().execute(() -> extend(batch));
+                    client.caller.threads().execute(() -> extend(batch, null));
                 }
                 wake.tryAcquire(next - Time.now(), TimeUnit.MILLISECONDS);
                 wake.drainPermits();
@@ -76,17 +85,17 @@ final class Leases {
 
     /** Cancels the jobs whose time is up, collects those to extend, and returns when to look again. */
     private long check(List<Job> due) {
-        synchronized (lock) {
+        synchronized (worker) {
             long now = Time.now();
-            nextCheck = Time.FOREVER;
+            nextCheck = worker.checkTimeLimits(now);
             for (Job job : jobs) {
                 if (!job.needsLease()) {
                     continue;
                 }
                 // A new leader keeps expired leases for a while, so one that could not be extended is not lost sooner.
-                long end = Math.min(job.giveUpAt, job.deadline + (job.capped ? 0 : Wire.LIMIT_GRACE_MS));
+                long end = job.deadline + (job.capped ? 0 : Wire.LIMIT_GRACE_MS);
                 if (end <= now) {
-                    job.lose();
+                    worker.lose(job);
                     continue;
                 }
                 nextCheck = Math.min(nextCheck, end);
@@ -104,13 +113,13 @@ final class Leases {
         }
     }
 
-    private void extend(List<Job> batch) {
-        List<Settler.Result> results = client.settler.extend(options.queue(), batch.stream()
+    private void extend(List<Job> batch, Wire.Isolation isolation) {
+        List<Settler.Result> results = client.settler.extend(options.queue(), isolation, batch.stream()
                 .map(job -> new Wire.SettleEntry().receipt(job.message.details().receipt())
                         .delay(Duration.ofMillis(job.lease)))
                 .toList());
         HoldfastException trouble = null;
-        synchronized (lock) {
+        synchronized (worker) {
             for (int i = 0; i < batch.size(); i++) {
                 Job job = batch.get(i);
                 Settler.Result result = results.get(i);
@@ -125,7 +134,7 @@ final class Leases {
                     job.capped = true;
                 } else if (Errors.has(result.error(), Status.STALE_RECEIPT, Status.MESSAGE_NOT_FOUND,
                         Status.QUEUE_NOT_FOUND, Status.RECEIPT_MALFORMED)) {
-                    job.lose();
+                    worker.lose(job);
                 } else {
                     job.renewAt = Time.now() + Math.max(job.interval / 2, 2 * Time.TICK);
                     trouble = result.error();

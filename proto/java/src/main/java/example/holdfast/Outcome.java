@@ -4,7 +4,10 @@ import example.holdfast.wire.Wire;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** How to settle a message. The delay and the reason may be null. */
 record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched) {
@@ -12,6 +15,7 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
     static final Outcome NOT_STARTED = new Outcome(Wire.SettleKind.RELEASE, null, null, true);
 
     private static final int END_LENGTH = 2048;
+    private static final int SUMMARY_LINE_LENGTH = 200;
 
     Outcome {
         delay = delay == null ? null : Time.atLeastZero(delay);
@@ -29,7 +33,19 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
     static Outcome fail(Throwable error) {
         StringWriter trace = new StringWriter();
         error.printStackTrace(new PrintWriter(trace));
-        return fail(trace.toString().stripTrailing(), null);
+        return fail(withSummary(trace.toString().stripTrailing()), null);
+    }
+
+    /** A long trace loses its middle, where the causes are. So they are repeated at the top. */
+    private static String withSummary(String trace) {
+        List<String> causes = trace.lines().map(String::strip)
+                .filter(line -> line.startsWith("Caused by: ") || line.startsWith("Suppressed: ")).toList();
+        if (causes.isEmpty() || trace.length() < END_LENGTH / 2) {
+            return trace;
+        }
+        return Stream.concat(trace.lines().limit(1), causes.stream())
+                .map(line -> line.substring(0, Math.min(line.length(), SUMMARY_LINE_LENGTH)))
+                .collect(Collectors.joining("\n", "", "\n\n" + trace));
     }
 
     static Outcome fail(String reason, Duration delay) {

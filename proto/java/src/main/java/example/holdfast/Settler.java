@@ -19,7 +19,7 @@ final class Settler {
         }
     }
 
-    private record Key(String queue, Wire.SettleKind kind, boolean untouched) {}
+    private record Key(String queue, Wire.SettleKind kind, boolean untouched, Wire.Isolation isolation) {}
 
     private final Caller caller;
     private final Gatherer<Key, Wire.SettleEntry, Result> gatherer;
@@ -41,13 +41,13 @@ final class Settler {
                 .exceptionally(crash -> new Result(Errors.unknownOutcome(crash)));
     }
 
-    /** Extends the leases of one queue in one request. */
-    List<Result> extend(String queue, List<Wire.SettleEntry> entries) {
-        return request(new Key(queue, Wire.SettleKind.EXTEND, false), entries, caller.deadline());
+    /** Extends the leases of one queue in one request. {@code isolation} may be null. */
+    List<Result> extend(String queue, Wire.Isolation isolation, List<Wire.SettleEntry> entries) {
+        return request(new Key(queue, Wire.SettleKind.EXTEND, false, isolation), entries, caller.deadline());
     }
 
     private static Key key(Message message, Outcome outcome) {
-        return new Key(message.queue(), outcome.kind(), outcome.untouched());
+        return new Key(message.queue(), outcome.kind(), outcome.untouched(), null);
     }
 
     private static Wire.SettleEntry entry(Message message, Outcome outcome) {
@@ -57,6 +57,9 @@ final class Settler {
 
     private List<Result> request(Key key, List<Wire.SettleEntry> entries, long deadline) {
         var request = new Wire.SettleRequest().queue(key.queue).kind(key.kind).entries(entries);
+        if (key.isolation != null) {
+            request.isolation(key.isolation);
+        }
         var call = new Call<>(caller, key.untouched ? request.untouched(true) : request, deadline);
         try {
             List<Wire.SettleResult> results = call.run().results();

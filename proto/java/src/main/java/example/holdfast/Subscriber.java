@@ -51,7 +51,6 @@ final class Subscriber {
     /** One SUBSCRIBE on one connection. The monitor of the jobs guards it. */
     private final class Subscription implements Connection.Listener {
         private Connection connection;
-        private int credit; // given and not yet used
         private boolean begun;
         private boolean ended;
         private HoldfastException error;
@@ -79,26 +78,38 @@ final class Subscriber {
         private void feed() {
             synchronized (jobs) {
                 // All free places are at least the credit that a lost subscription had left, which a repeat needs.
-                credit = jobs.freePlaces();
-                var request = new Wire.SubscribeRequest().queue(options.queue()).credit(credit)
-                        .filter(options.filter()).attempt(attempt.array())
-                        .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
-                long id = connection.start(request, Connection.encode(request), this);
-                while (!ended && !jobs.isStopping()) {
-                    int free = jobs.freePlaces() - credit;
-                    if (free > 0) {
-                        credit += free;
-                        connection.post(new Wire.CreditRequest().subscription(id).credit(free));
+                jobs.credit = Math.max(jobs.freePlaces(), 0);
+                try {
+                    if (jobs.credit > 0) { // a suspect may have taken its turn meanwhile
+                        stream();
                     }
-                    Time.waitOn(jobs, Time.FOREVER);
+                } finally {
+                    jobs.credit = 0;
+                    jobs.notifyAll();
                 }
-                if (!ended) {
-                    // Messages may be on their way until the last reply. They are released as they arrive.
-                    connection.post(new Wire.UnsubscribeRequest().subscription(id));
-                    jobs.waitUntil(() -> ended, caller.deadline());
-                    ended = true;
-                    connection.forget(id);
+            }
+        }
+
+        private void stream() {
+            var request = new Wire.SubscribeRequest().queue(options.queue()).credit(jobs.credit)
+                    .filter(options.filter()).attempt(attempt.array()).isolate(options.isolateSuspects())
+                    .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(Jobs.USUAL_RUN, 1 + options.ahead())))
+                    .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
+            long id = connection.start(request, Connection.encode(request), this);
+            while (!ended && jobs.mayReceive()) {
+                int free = jobs.freePlaces() - jobs.credit;
+                if (free > 0) {
+                    jobs.credit += free;
+                    connection.post(new Wire.CreditRequest().subscription(id).credit(free));
                 }
+                Time.waitOn(jobs, Time.FOREVER);
+            }
+            if (!ended) {
+                // Messages may be on their way until the last reply. They are released as they arrive.
+                connection.post(new Wire.UnsubscribeRequest().subscription(id));
+                jobs.waitUntil(() -> ended, caller.deadline());
+                ended = true;
+                connection.forget(id);
             }
         }
 
@@ -121,8 +132,11 @@ final class Subscriber {
                     return false;
                 }
                 begun = true;
+                if (delivery.more()) {
+                    jobs.setPrefetch(!delivery.rateLimited());
+                }
                 if (!delivery.messages().isEmpty()) {
-                    credit -= delivery.messages().size();
+                    jobs.credit -= delivery.messages().size();
                     attempt.putLong(8, attempt.getLong(8) + 1);
                     jobs.accept(delivery.messages(), reply.clusterMillis(), connection);
                 }

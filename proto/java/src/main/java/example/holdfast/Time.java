@@ -23,6 +23,10 @@ final class Time {
         return duration.compareTo(Duration.ofMillis(FOREVER)) > 0 ? FOREVER : duration.toMillis();
     }
 
+    static String describe(long millis) {
+        return millis % 1000 != 0 ? millis + "ms" : Duration.ofMillis(millis).toString().substring(2).toLowerCase();
+    }
+
     static Duration atLeastZero(Duration duration) {
         return duration.isNegative() ? Duration.ZERO : duration;
     }

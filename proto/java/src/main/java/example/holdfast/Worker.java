@@ -1,6 +1,8 @@
 package example.holdfast;
 
 import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CountDownLatch;
 
 /** Calls a handler for each message of a queue, renews the leases meanwhile, and follows the leader. */
@@ -8,18 +10,20 @@ public final class Worker implements AutoCloseable {
     private final Holdfast client;
     private final WorkerBuilder.Options options;
     private final Jobs jobs;
+    private final Runnable onEnd;
     private final CountDownLatch ended = new CountDownLatch(1);
     private final Thread shutdownHook = new Thread(this::close, "holdfast-shutdown");
     private volatile RuntimeException failure;
 
-    private Worker(Holdfast client, WorkerBuilder.Options options) {
+    private Worker(Holdfast client, WorkerBuilder.Options options, Runnable onEnd) {
+        this.onEnd = onEnd;
         this.client = client;
         this.options = options;
         jobs = new Jobs(client, options);
     }
 
-    static Worker start(Holdfast client, WorkerBuilder.Options options) {
-        Worker worker = new Worker(client, options);
+    static Worker start(Holdfast client, WorkerBuilder.Options options, Runnable onEnd) {
+        Worker worker = new Worker(client, options, onEnd);
         client.register(worker);
         if (options.stopOnShutdown()) {
             try {
@@ -32,6 +36,26 @@ public final class Worker implements AutoCloseable {
         thread.setDaemon(false);
         thread.start();
         return worker;
+    }
+
+    /** See {@link Holdfast#serve}. */
+    static void serve(List<WorkerBuilder> builders) {
+        List<Worker> workers = new ArrayList<>();
+        CountDownLatch oneEnded = new CountDownLatch(1);
+        try {
+            builders.forEach(builder -> workers.add(builder.start(true, oneEnded::countDown)));
+            oneEnded.await();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } finally {
+            workers.forEach(Worker::stop);
+            workers.forEach(Worker::close);
+        }
+        for (Worker worker : workers) {
+            if (worker.failure != null) {
+                throw worker.failure;
+            }
+        }
     }
 
     /**
@@ -47,6 +71,7 @@ public final class Worker implements AutoCloseable {
      *
      * @throws HoldfastException if it could not start, for example because the queue does not exist or the login is
      *     rejected. Later errors are logged and retried, and so is an unreachable cluster.
+     * @throws HandlersAbandonedException if too many of its handlers hang
      */
     public void await() throws InterruptedException {
         ended.await();
@@ -77,18 +102,26 @@ public final class Worker implements AutoCloseable {
             client.caller.threads().execute(jobs.leases::renew);
             new Subscriber(client.caller, options, jobs).run();
         } catch (RuntimeException e) {
-            failure = e;
-            Holdfast.LOG.log(Level.ERROR, "the worker of " + options.queue() + " has ended: " + e.getMessage());
+            fail(e);
         } finally {
             try {
-                jobs.finish();
+                HandlersAbandonedException abandoned = jobs.finish();
+                if (abandoned != null) {
+                    fail(abandoned);
+                }
                 Runtime.getRuntime().removeShutdownHook(shutdownHook);
             } catch (IllegalStateException e) {
                 // The JVM is shutting down, and the hook waits for this thread.
             } finally {
                 client.unregister(this);
                 ended.countDown();
+                onEnd.run();
             }
         }
+    }
+
+    private void fail(RuntimeException error) {
+        failure = error;
+        Holdfast.LOG.log(Level.ERROR, "the worker of " + options.queue() + " has ended: " + error.getMessage());
     }
 }

@@ -7,7 +7,8 @@ import java.time.Duration;
 public final class WorkerBuilder {
     /** Times are in milliseconds. The lease and its renewal are 0 for the defaults. */
     record Options(String queue, Handler handler, int concurrency, int ahead, String filter, long grace,
-            long giveUpAfter, long lease, long interval, long minLife, boolean stopOnShutdown) {}
+            long giveUpAfter, long lease, long interval, long minLife, boolean isolateSuspects,
+            boolean stopOnShutdown) {}
 
     private final Holdfast client;
     private final String queue;
@@ -20,6 +21,7 @@ public final class WorkerBuilder {
     private long lease;
     private long interval;
     private long minLife;
+    private boolean isolateSuspects = true;
     private boolean stopOnShutdown;
 
     WorkerBuilder(Holdfast client, String queue, Handler handler) {
@@ -35,7 +37,10 @@ public final class WorkerBuilder {
         return this;
     }
 
-    /** How many messages are fetched before a handler is free, which speeds up short jobs. The default is 0. */
+    /**
+     * How many messages are fetched before a handler is free, which speeds up short jobs. It does not apply to a queue
+     * with a rate limit. The default is 0.
+     */
     public WorkerBuilder ahead(int messages) {
         Errors.require(messages >= 0, "ahead must not be negative");
         ahead = messages;
@@ -55,9 +60,21 @@ public final class WorkerBuilder {
         return this;
     }
 
-    /** Cancels a handler that has run this long, and fails its message. The default is 12 hours. */
+    /**
+     * Fails the message of a handler that has run this long, cancels the handler, and gives its slot to the next
+     * message. The default is 12 hours. See also {@link HandlersAbandonedException}.
+     */
     public WorkerBuilder giveUpAfter(Duration time) {
         giveUpAfter = positive(time, "giveUpAfter");
+        return this;
+    }
+
+    /**
+     * Whether a message whose last lease expired runs alone, so that no other is blamed if it kills the process. The
+     * default is true.
+     */
+    public WorkerBuilder isolateSuspects(boolean on) {
+        isolateSuspects = on;
         return this;
     }
 
@@ -85,17 +102,22 @@ public final class WorkerBuilder {
 
     /** Starts the worker in the background, where it keeps the JVM alive. {@link Worker#await} reports errors. */
     public Worker start() {
+        return start(stopOnShutdown, () -> {});
+    }
+
+    Worker start(boolean withShutdownHook, Runnable onEnd) {
         Errors.require(concurrency <= Wire.LIMIT_CREDIT - ahead,
                 "concurrency plus ahead must be at most " + Wire.LIMIT_CREDIT);
         Errors.require(interval == 0 || interval + minLife < lease, "renewal needs a lease above the sum of its times");
         return Worker.start(client, new Options(queue, handler, concurrency, ahead, filter, grace, giveUpAfter, lease,
-                interval, minLife, stopOnShutdown));
+                interval, minLife, isolateSuspects, withShutdownHook), onEnd);
     }
 
     /**
      * Works until the client is closed, this thread is interrupted, or {@link #stopOnShutdown} applies.
      *
      * @throws HoldfastException as {@link Worker#await} does
+     * @throws HandlersAbandonedException if too many handlers hang
      */
     public void run() {
         try (Worker worker = start()) {

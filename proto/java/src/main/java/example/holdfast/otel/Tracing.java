@@ -2,7 +2,9 @@ package example.holdfast.otel;
 
 import example.holdfast.Handler;
 import example.holdfast.Hooks;
+import example.holdfast.Later;
 import example.holdfast.Message;
+import example.holdfast.Verdict;
 import example.holdfast.wire.Wire;
 import io.opentelemetry.api.OpenTelemetry;
 import io.opentelemetry.api.trace.Span;
@@ -22,7 +24,8 @@ import java.util.function.Consumer;
 
 /**
  * Creates the OpenTelemetry spans "send QUEUE" and "process QUEUE". The trace context travels in the message attributes
- * traceparent and tracestate. It needs io.opentelemetry:opentelemetry-api.
+ * traceparent and tracestate; a message that already has a traceparent keeps it. It needs
+ * io.opentelemetry:opentelemetry-api.
  */
 public final class Tracing implements Hooks {
     /** A later delivery begins a trace of its own with a link, or traces would last for days. */
@@ -49,14 +52,20 @@ public final class Tracing implements Hooks {
     @Override
     public Consumer<Throwable> onSend(String destination, List<Wire.SendEntry> messages) {
         Span span = describe("send", destination, SpanKind.PRODUCER).startSpan();
+        if (messages.size() > 1) {
+            span.setAttribute("messaging.batch.message_count", messages.size());
+        }
         for (Wire.SendEntry message : messages) {
+            if (message.attributes().containsKey("traceparent")) {
+                continue;
+            }
             Map<String, Object> attributes = new LinkedHashMap<>(message.attributes());
             W3CTraceContextPropagator.getInstance().inject(Context.current().with(span), attributes, Map::put);
             message.attributes(attributes);
         }
         return error -> {
             if (error != null) {
-                span.recordException(error).setStatus(StatusCode.ERROR);
+                fail(span, error);
             }
             span.end();
         };
@@ -76,12 +85,18 @@ public final class Tracing implements Hooks {
         Scope scope = span.makeCurrent();
         try (scope) {
             handler.handle(message);
-        } catch (Exception | Error e) {
-            span.recordException(e).setStatus(StatusCode.ERROR);
+        } catch (Throwable e) {
+            if (!(Verdict.find(e) instanceof Later)) {
+                fail(span, e);
+            }
             throw e;
         } finally {
             span.end();
         }
+    }
+
+    private static void fail(Span span, Throwable error) {
+        span.setAttribute("error.type", error.getClass().getName()).setStatus(StatusCode.ERROR).recordException(error);
     }
 
     private static boolean isPrompt(Wire.Message message) {
@@ -93,6 +108,7 @@ public final class Tracing implements Hooks {
         return tracer.spanBuilder(operation + " " + destination).setSpanKind(kind)
                 .setAttribute("messaging.system", "holdfast")
                 .setAttribute("messaging.operation.name", operation)
+                .setAttribute("messaging.operation.type", operation)
                 .setAttribute("messaging.destination.name", destination);
     }
 }

@@ -3,6 +3,7 @@ package example.holdfast.testing;
 import example.holdfast.Handler;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
+import example.holdfast.Verdict;
 import example.holdfast.Worker;
 import example.holdfast.wire.Wire;
 import java.io.IOException;
@@ -16,6 +17,8 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -34,7 +37,10 @@ public final class TestNode implements AutoCloseable {
         folder = Files.createTempDirectory("holdfast-test-");
     }
 
-    /** Runs the program that HOLDFASTD names, or holdfastd from the PATH. */
+    /**
+     * Runs the program that HOLDFASTD names, or holdfastd from the PATH. Until the node is closed, every client without
+     * an explicit cluster uses it, whenever that client was built. If several nodes are running, it may use any.
+     */
     public static TestNode start() {
         TestNode node = null;
         try {
@@ -70,6 +76,7 @@ public final class TestNode implements AutoCloseable {
             throw new IOException("it did not report its address\n" + Files.readString(log));
         }
         address = listen.group(1);
+        RunningNodes.ADDRESSES.add(address);
         client = Holdfast.builder().cluster(address).timeout(PATIENCE).build();
     }
 
@@ -102,13 +109,38 @@ public final class TestNode implements AutoCloseable {
         }
     }
 
-    /** Runs a worker until the queue has no ready or leased messages. */
+    /** Runs a worker until the queue has no ready or leased messages. It ignores the handler's exceptions. */
     public void drain(String queue, Handler handler) throws InterruptedException {
+        drain(queue, handler, () -> false);
+    }
+
+    /** Like {@link #drain}, but throws an AssertionError if the handler throws anything but a {@link Verdict}. */
+    public void drainStrict(String queue, Handler handler) throws InterruptedException {
+        AtomicReference<Throwable> failure = new AtomicReference<>();
+        drain(queue, message -> {
+            try {
+                handler.handle(message);
+            } catch (Throwable e) {
+                if (Verdict.find(e) == null) {
+                    failure.compareAndSet(null, e);
+                }
+                throw e;
+            }
+        }, () -> failure.get() != null);
+        if (failure.get() != null) {
+            throw new AssertionError("the handler of " + queue + " failed: " + failure.get(), failure.get());
+        }
+    }
+
+    private void drain(String queue, Handler handler, BooleanSupplier abort) throws InterruptedException {
         Holdfast.Queue handle = client.queue(queue);
         long started = System.nanoTime();
         Worker worker = handle.worker(handler).start();
         try (worker) {
             for (var stats = handle.stats(); stats.ready() + stats.leased() > 0; stats = handle.stats()) {
+                if (abort.getAsBoolean()) {
+                    break;
+                }
                 if (System.nanoTime() - started > PATIENCE.toNanos()) {
                     throw new AssertionError("the queue " + queue + " did not drain");
                 }
@@ -124,6 +156,7 @@ public final class TestNode implements AutoCloseable {
         if (client != null) {
             client.close();
         }
+        RunningNodes.ADDRESSES.removeIf(running -> running.equals(address));
         if (process != null) {
             process.destroyForcibly().onExit().join();
         }
