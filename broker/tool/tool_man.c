@@ -85,7 +85,8 @@ void tool_write_man(FILE *out)
     roff_item(out, "HOLDFAST_CLUSTER", NULL, "default for --cluster");
     roff_item(out, "HOLDFAST_USER, HOLDFAST_PASSWORD, HOLDFAST_TOKEN", NULL,
               "credentials to use without --user, --password-file or --token-file");
-    roff_item(out, "HOLDFAST_TLS", NULL, "set to 1 or yes to connect with TLS");
+    roff_item(out, "HOLDFAST_TLS", NULL,
+              "set to 1 to connect with TLS; 0, no, false and off mean plain text");
     roff_item(out,
               "HOLDFAST_TLS_CA, HOLDFAST_TLS_CERT, HOLDFAST_TLS_KEY, "
               "HOLDFAST_TLS_SERVER_NAME",

@@ -7,9 +7,11 @@
 #include "broker/base/units.h"
 #include "broker/tool/tool_json.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #define DEFAULT_TIMEOUT_MS 10000
@@ -608,12 +610,31 @@ static const char *flag_or_variable(const struct tool *t, const char *flag,
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
+static bool is_switched_on(const char *value)
+{
+    static const char *const off[] = {"", "0", "no", "false", "off"};
+    size_t len;
+
+    while (isspace((unsigned char)*value)) {
+        value++;
+    }
+    len = strlen(value);
+    while (len > 0 && isspace((unsigned char)value[len - 1])) {
+        len--;
+    }
+    for (size_t i = 0; i < sizeof off / sizeof *off; i++) {
+        if (len == strlen(off[i]) && strncasecmp(value, off[i], len) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void fill_tls(const struct tool *t, struct hf_options *o)
 {
     const char *wanted = flag_or_variable(t, "tls", "HOLDFAST_TLS");
 
-    o->tls = tool_flag(t, "tls") != NULL ||
-             (wanted != NULL && strcmp(wanted, "0") != 0 && strcmp(wanted, "no") != 0);
+    o->tls = tool_flag(t, "tls") != NULL || (wanted != NULL && is_switched_on(wanted));
     o->tls_ca = flag_or_variable(t, "tls-ca", "HOLDFAST_TLS_CA");
     o->tls_cert = flag_or_variable(t, "tls-cert", "HOLDFAST_TLS_CERT");
     o->tls_key = flag_or_variable(t, "tls-key", "HOLDFAST_TLS_KEY");
