@@ -17,10 +17,8 @@
  * I1: what was begun ends exactly once: `on_end`, and then it is freed.
  * I2: the consumer lives until its last call has ended (calls).
  * I3: what was begun and is being settled keeps its place for what follows it. */
-#include "proto/client/client.h"
+#include "proto/client/consumer.h"
 #include "proto/client/client_push.h"
-#include "proto/client/keeper.h"
-#include "proto/client/run.h"
 
 #include "proto/check.h"
 #include "proto/planted.h"
@@ -33,85 +31,6 @@
 #define GIVE_UP_MS      43200000 /* 12 h: no lease lasts longer */
 #define AHEAD_MS        2000     /* then others may take what was fetched ahead */
 #define RELEASE_MS      1000     /* a close without success waits so long for its releases */
-
-/* Messages that came together, kept while one of them waits for those before it. */
-struct answer {
-    struct hf_messages *messages;
-    size_t users;
-};
-
-enum held_state {
-    HELD_FOLLOWING, /* it waits for those before it in its run */
-    HELD_WAITING,   /* for room */
-    HELD_BEGUN,
-    HELD_STATES
-};
-
-struct held {
-    struct held *prev, *next;
-    struct hf_consumer *consumer;
-    struct keeper_lease lease;
-    struct run_link run;
-    struct answer *answer;            /* until it is begun, or will not be */
-    const struct hf_message *message; /* in the answer */
-    enum held_state state;
-    int64_t taken_ms;
-    bool hands_over; /* it is being settled, and its place is for what follows it */
-    bool plainly;    /* it was not begun, and is released as if it had been */
-    bool probe;      /* client_push.h */
-    bool last_try;
-    bool untouched; /* it was begun, and is released as if it had not been */
-    bool backoff;
-    enum hf_outcome outcome;
-    struct hf_id id;
-    uint8_t receipt_len;
-    uint8_t receipt[LIMIT_RECEIPT];
-};
-
-/* Leases that are being renewed together. */
-struct renewal {
-    struct hf_consumer *consumer;
-    size_t count;
-    struct keeper_lease *leases[HF_BATCH_MAX]; /* NULL: it has ended meanwhile */
-};
-
-struct hf_consumer {
-    struct hf_client *client;
-    struct hf_consumer *next; /* of the client */
-    struct hf_consumer_options options;
-    struct keeper keeper;
-    bool keeper_ready; /* the length of a lease is known */
-    char queue[LIMIT_QUEUE_NAME + 1];
-    char filter[LIMIT_FILTER + 1];
-    struct held *first; /* that are not being settled; the latest first */
-    size_t count[HELD_STATES];
-    size_t handing_over;
-    unsigned ahead;              /* so many more may come than may be worked on */
-    const struct hf_error *lost; /* for on_lost: what refused the renewal, or NULL */
-    size_t calls; /* that will call back */
-    struct renewal *renewal;
-    struct client_subscription subscription;
-    int watched; /* a descriptor of its owner, or -1 */
-    void (*on_ready)(void *ctx, struct hf_consumer *consumer);
-    bool in_probe; /* on_message is called for one */
-    bool in_last_try;
-    const struct op_message *in_message; /* only with a push target */
-    bool closing;
-    bool closed; /* by its owner: to be freed */
-};
-
-static struct held *held_of(struct keeper_lease *lease)
-{
-    return (struct held *)(void *)((char *)lease - offsetof(struct held, lease));
-}
-
-/* What follows it; NULL: nothing. */
-static struct held *after(const struct held *h)
-{
-    return h->run.after == NULL ? NULL
-                                : (struct held *)(void *)((char *)h->run.after -
-                                                          offsetof(struct held, run));
-}
 
 /* ---- its owner's functions: none of them may block ---- */
 
@@ -127,17 +46,6 @@ static enum hf_outcome call_on_message(struct hf_consumer *c,
     return outcome;
 }
 
-static void call_on_lost(struct hf_consumer *c, const struct held *h)
-{
-    bool nested = c->client->in_callback;
-
-    if (!c->closed && c->options.on_lost != NULL) {
-        c->client->in_callback = true;
-        c->options.on_lost(c->options.ctx, h->id, hf_data(h->receipt, h->receipt_len));
-        c->client->in_callback = nested;
-    }
-}
-
 static void call_on_error(struct hf_consumer *c, const struct hf_error *error)
 {
     bool nested = c->client->in_callback;
@@ -149,339 +57,7 @@ static void call_on_error(struct hf_consumer *c, const struct hf_error *error)
     }
 }
 
-/* ---- its life ---- */
-
-static void let_go(struct hf_consumer *c)
-{
-    struct hf_consumer **at = &c->client->consumers;
-
-    if (!c->closed || c->calls > 0) {
-        return;
-    }
-    while (*at != NULL && *at != c) {
-        at = &(*at)->next;
-    }
-    if (*at != NULL) {
-        *at = c->next;
-    }
-    free(c);
-}
-
-static void leave_answer(struct answer *answer)
-{
-    if (answer != NULL && --answer->users == 0) {
-        hf_messages_free(answer->messages);
-        free(answer);
-    }
-}
-
-/* It is not held any more. */
-static void unlink_held(struct held *h)
-{
-    struct hf_consumer *c = h->consumer;
-
-    keeper_remove(&c->keeper, &h->lease);
-    if (c->renewal != NULL) {
-        for (size_t i = 0; i < c->renewal->count; i++) {
-            if (c->renewal->leases[i] == &h->lease) {
-                c->renewal->leases[i] = NULL;
-            }
-        }
-    }
-    if (h->prev != NULL) {
-        h->prev->next = h->next;
-    } else {
-        c->first = h->next;
-    }
-    if (h->next != NULL) {
-        h->next->prev = h->prev;
-    }
-    c->count[h->state]--;
-    leave_answer(h->answer);
-    h->answer = NULL;
-}
-
-/* Its lease is over, or runs out. */
-static void drop(struct held *h)
-{
-    unlink_held(h);
-    run_leave(&h->run);
-    free(h);
-}
-
-/* ---- settling ---- */
-
-static void call_on_end(struct hf_consumer *c, const struct held *h,
-                        const struct hf_error *error)
-{
-    bool nested = c->client->in_callback;
-
-    if (!c->closed && c->options.on_end != NULL) {
-        c->client->in_callback = true;
-        c->options.on_end(c->options.ctx, h->id, hf_data(h->receipt, h->receipt_len),
-                          h->outcome, error);
-        c->client->in_callback = nested;
-    }
-}
-
-static void begin(struct held *h);
-static void settle(struct held *h, enum hf_outcome outcome,
-                   const struct hf_settle_entry *how);
-
-static void release(struct held *h)
-{
-    settle(h, HF_OUTCOME_RELEASE, NULL);
-}
-
-/* What becomes of the messages that follow one whose settling has ended. result: NULL
- * when there was no answer. */
-static void pass_on(struct held *ended, const struct hf_error *error,
-                    const struct hf_settle_result *result)
-{
-    enum run_turn turn = RUN_GIVE_BACK;
-    struct held *next = after(ended);
-
-    if (result != NULL) {
-        turn = run_turn(result);
-    } else if (error->status == HF_E_CLOSED || ended->state != HELD_BEGUN) {
-        turn = RUN_WENT_BACK; /* nobody takes them: their leases run out */
-    }
-    if (next == NULL) {
-        return;
-    }
-    if (turn == RUN_WENT_BACK) {
-        while (after(ended) != NULL) {
-            drop(after(ended));
-        }
-        return;
-    }
-    run_cut(&next->run);
-    if (turn == RUN_NEXT) {
-        begin(next);
-    } else {
-        release(next);
-    }
-}
-
-static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
-                          struct hf_error *error);
-
-/* The receive was asked again under its attempt, after a lost connection: then the leader
- * takes back no delivery, and the message has to be released like any other. */
-static bool release_plainly(struct held *h, const struct hf_settle_result *result)
-{
-    const struct hf_settle_entry entry = {.receipt = hf_data(h->receipt, h->receipt_len)};
-
-    if ((h->state == HELD_BEGUN && !h->untouched) || h->plainly || result == NULL ||
-        result->error.status != HF_E_STALE_RECEIPT ||
-        result->error.message_state != HF_MESSAGE_LEASED) {
-        return false;
-    }
-    h->plainly = true;
-    return begin_settling(h, &entry, NULL) == HF_OK;
-}
-
-static void on_settled(void *ctx, const struct hf_error *error,
-                       const struct hf_settle_result *results, size_t count)
-{
-    struct held *h = ctx;
-    struct hf_consumer *c = h->consumer;
-    const struct hf_settle_result *result =
-        results != NULL && count == 1 ? &results[0] : NULL;
-
-    if (release_plainly(h, result)) {
-        return;
-    }
-    call_on_end(c, h, result != NULL ? &result->error : error);
-    c->handing_over -= h->hands_over;
-    pass_on(h, error, result);
-    c->calls--;
-    free(h);
-    let_go(c);
-}
-
-static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
-                          struct hf_error *error)
-{
-    static const enum hf_settle_kind kinds[] = {
-        [HF_OUTCOME_ACK] = HF_ACK,
-        [HF_OUTCOME_FAIL] = HF_FAIL,
-        [HF_OUTCOME_RELEASE] = HF_RELEASE,
-        [HF_OUTCOME_REJECT] = HF_REJECT,
-    };
-    struct hf_consumer *c = h->consumer;
-    const struct client_settle_flags flags = {
-        .untouched = (h->state != HELD_BEGUN || h->untouched) && !h->plainly &&
-                     !PLANTED(client_counts_unstarted),
-        .backoff = h->backoff};
-
-    return client_settle_one(c->client, c->queue, kinds[h->outcome], entry, flags,
-                             on_settled, h, error);
-}
-
-/* how: reason and delay; NULL: neither. */
-static void settle(struct held *h, enum hf_outcome outcome,
-                   const struct hf_settle_entry *how)
-{
-    struct hf_consumer *c = h->consumer;
-    struct hf_settle_entry entry = {.has_delay = 0};
-    struct hf_error error;
-
-    if (how != NULL && !PLANTED(client_drops_reason)) {
-        entry = *how;
-    }
-    unlink_held(h);
-    h->outcome = outcome;
-    h->hands_over = after(h) != NULL;
-    c->handing_over += h->hands_over;
-    entry.receipt = hf_data(h->receipt, h->receipt_len);
-    c->calls++;
-    if (begin_settling(h, &entry, &error) != HF_OK) {
-        on_settled(h, &error, NULL, 0);
-    }
-}
-
-/* ---- keeping leases ---- */
-
-/* A cluster time on the clock of client_now_ms. */
-static int64_t local_ms(const struct hf_client *client, int64_t cluster_ms)
-{
-    return cluster_ms - client->clock_offset_ms;
-}
-
-/* One that was not begun is released, in its turn, without its listener having seen it.
- * why: NULL: its time is over. */
-static void lost(const struct held *h, const struct hf_error *why)
-{
-    if (h->state == HELD_BEGUN && !PLANTED(client_hides_lost_lease)) {
-        h->consumer->lost = why;
-        call_on_lost(h->consumer, h);
-        h->consumer->lost = NULL;
-    }
-}
-
-/* Release what waits for those before it. What follows it goes back with it. */
-static void give_back(struct held *h)
-{
-    run_cut(&h->run);
-    release(h);
-}
-
-static void on_renewed(void *ctx, const struct hf_error *error,
-                       const struct hf_settle_result *results, size_t count)
-{
-    struct renewal *r = ctx;
-    struct hf_consumer *c = r->consumer;
-    int64_t now_ms = client_now_ms();
-
-    (void)error; /* no answer: tried again */
-    for (size_t i = 0; i < r->count; i++) {
-        struct keeper_lease *lease = r->leases[i];
-
-        if (lease == NULL || !lease->kept) {
-            continue;
-        }
-        if (results == NULL || i >= count) {
-            keeper_retry(&c->keeper, lease, now_ms);
-        } else if (results[i].error.status == HF_E_LEASE_CAP_REACHED &&
-                   held_of(lease)->state == HELD_BEGUN) {
-            keeper_end(&c->keeper, lease);
-        } else if (results[i].error.status != HF_OK &&
-                   results[i].error.status != HF_E_LEASE_CAP_REACHED) {
-            keeper_remove(&c->keeper, lease);
-            lost(held_of(lease), &results[i].error);
-        } else if ((results[i].capped || results[i].error.status != HF_OK) &&
-                   held_of(lease)->state != HELD_BEGUN) {
-            give_back(held_of(lease)); /* there may be no time left for it */
-        } else {
-            keeper_renewed(&c->keeper, lease,
-                           local_ms(c->client, results[i].next_visible_at),
-                           now_ms);
-        }
-    }
-    c->renewal = NULL;
-    c->calls--;
-    free(r);
-    let_go(c);
-}
-
-/* Those that are renewed no more, and are over. */
-static void tell_lost(struct hf_consumer *c, int64_t now_ms)
-{
-    struct keeper_lease *lease;
-
-    while ((lease = keeper_take_lost(&c->keeper, now_ms)) != NULL) {
-        lost(held_of(lease), NULL);
-    }
-}
-
-static void renew(struct hf_consumer *c, int64_t now_ms)
-{
-    struct hf_settle_entry entries[HF_BATCH_MAX];
-    struct hf_error error;
-    struct renewal *r;
-
-    if (!c->keeper_ready || c->renewal != NULL || keeper_due_ms(&c->keeper) > now_ms) {
-        return;
-    }
-    r = calloc(1, sizeof *r);
-    if (r == NULL) {
-        return; /* tried again at the next turn */
-    }
-    r->consumer = c;
-    r->count = keeper_take(&c->keeper, now_ms, r->leases, HF_BATCH_MAX);
-    if (r->count == 0) {
-        free(r); /* their time is given up */
-        return;
-    }
-    memset(entries, 0, sizeof entries);
-    for (size_t i = 0; i < r->count; i++) {
-        const struct held *h = held_of(r->leases[i]);
-
-        entries[i].receipt = hf_data(h->receipt, h->receipt_len);
-        entries[i].has_delay = 1;
-        entries[i].delay_ms = c->keeper.options.visibility_ms;
-    }
-    c->renewal = r;
-    c->calls++;
-    if (hf_settle_begin(c->client, c->queue, HF_EXTEND, entries, r->count, on_renewed,
-                        r, &error) != HF_OK) {
-        on_renewed(r, &error, NULL, 0);
-    }
-}
-
 /* ---- what comes ---- */
-
-/* Without variables of its own a consumer keeps what the queue gives: the longest life
- * seen, because a delivery that is repeated shows only what is left of it. */
-static bool ready_keeper(struct hf_consumer *c, int64_t lease_ms)
-{
-    struct keeper_options o;
-
-    if (c->options.visibility_ms != 0 ||
-        (c->keeper_ready && lease_ms <= c->keeper.options.visibility_ms)) {
-        return c->keeper_ready;
-    }
-    keeper_options_for(&o, lease_ms > 6 ? lease_ms : 6, c->options.give_up_after_ms);
-    if (c->keeper_ready) {
-        c->keeper.options = o;
-    } else {
-        c->keeper_ready = keeper_init(&c->keeper, &o);
-    }
-    return c->keeper_ready;
-}
-
-/* The queue's max_lease_total may grant less than min_life. Every message would then be
- * released unstarted, for ever. */
-static void fit_min_life(struct hf_consumer *c, const struct hf_message *m)
-{
-    struct keeper_options *o = &c->keeper.options;
-    int64_t granted_ms = m->next_visible_at - m->leased_since;
-
-    if (granted_ms < c->options.visibility_ms && granted_ms / 2 < o->min_life_ms) {
-        o->min_life_ms = granted_ms / 2;
-    }
-}
 
 /* The listener may have settled it itself. */
 static bool is_held(const struct hf_consumer *c, const struct held *wanted)
@@ -494,14 +70,14 @@ static bool is_held(const struct hf_consumer *c, const struct held *wanted)
     return h != NULL;
 }
 
-static void begin(struct held *h)
+void client_consumer_begin(struct held *h)
 {
     struct hf_consumer *c = h->consumer;
     struct answer *answer = h->answer;
     enum hf_outcome outcome;
 
     if (c->closing || !keeper_begin(&c->keeper, &h->lease, client_now_ms())) {
-        release(h);
+        client_consumer_release(h);
         return;
     }
     h->answer = NULL;
@@ -516,9 +92,9 @@ static void begin(struct held *h)
     }
     outcome = call_on_message(c, h->message);
     if (outcome != HF_OUTCOME_LATER && is_held(c, h)) {
-        settle(h, outcome, NULL);
+        client_consumer_finish(h, outcome, NULL);
     }
-    leave_answer(answer);
+    client_consumer_leave_answer(answer);
 }
 
 /* The one that was taken first of those that wait for room; NULL: there is none. */
@@ -540,7 +116,7 @@ static void begin_waiting(struct hf_consumer *c)
     while ((h = first_waiting(c)) != NULL &&
            (c->closing ||
             c->count[HELD_BEGUN] + c->handing_over < c->options.concurrency)) {
-        begin(h);
+        client_consumer_begin(h);
     }
 }
 
@@ -551,7 +127,7 @@ static void release_waiting(struct hf_consumer *c, int64_t now_ms)
 
     while ((h = first_waiting(c)) != NULL && h->taken_ms + AHEAD_MS <= now_ms) {
         c->ahead = 0;
-        release(h);
+        client_consumer_release(h);
     }
 }
 
@@ -561,7 +137,6 @@ static struct held *take(struct hf_consumer *c, struct answer *answer,
                          const struct hf_message *m, struct held *before)
 {
     int64_t now_ms = client_now_ms();
-    int64_t lease_ms = m->next_visible_at - c->client->stamp.cluster_ms;
     struct held *h = calloc(1, sizeof *h);
 
     if (h == NULL || m->receipt.len > sizeof h->receipt ||
@@ -588,12 +163,7 @@ static struct held *take(struct hf_consumer *c, struct answer *answer,
     if (m->follows) {
         run_follow(&h->run, &before->run);
     }
-    fit_min_life(c, m);
-    /* One that is not kept is released when its turn comes. */
-    if (ready_keeper(c, lease_ms) &&
-        keeper_add(&c->keeper, &h->lease, local_ms(c->client, m->next_visible_at), now_ms)) {
-        keeper_wait(&c->keeper, &h->lease, now_ms);
-    }
+    client_consumer_keep(h, now_ms);
     return h;
 }
 
@@ -618,7 +188,7 @@ static void on_messages(void *ctx, struct hf_messages *messages)
         }
     }
     begin_waiting(c);
-    leave_answer(answer);
+    client_consumer_leave_answer(answer);
 }
 
 static void on_refused(void *ctx, const struct hf_error *error)
@@ -649,15 +219,15 @@ void client_step_consumers(struct hf_client *client, int64_t now_ms)
         struct hf_consumer *next = c->next;
 
         c->calls++; /* it lives through the step */
-        tell_lost(c, now_ms);
+        client_consumer_tell_lost(c, now_ms);
         if (!PLANTED(client_never_renews) && !(c->closing && PLANTED(client_stop_ends_renewals))) {
-            renew(c, now_ms);
+            client_consumer_renew(c, now_ms);
         }
         begin_waiting(c);
         release_waiting(c, now_ms);
         client_subscription_step(client, &c->subscription, wanted(c), now_ms);
         c->calls--;
-        let_go(c);
+        client_consumer_let_go(c);
         c = next;
     }
 }
@@ -726,7 +296,7 @@ void client_disown_consumers(struct hf_client *client)
         c->closing = c->closing || c->subscription.asked_ms != 0;
         c->watched = c->closing ? -1 : c->watched;
         while (c->first != NULL) {
-            drop(c->first);
+            client_consumer_drop(c->first);
         }
     }
 }
@@ -738,7 +308,7 @@ void client_drop_consumers(struct hf_client *client)
 
         CHECK(c->calls == 0);
         while (c->first != NULL) {
-            drop(c->first);
+            client_consumer_drop(c->first);
         }
         client_subscription_close(client, &c->subscription);
         client->consumers = c->next;
@@ -874,7 +444,7 @@ int client_consumer_settle(struct hf_consumer *c, const struct client_settlement
     }
     h->untouched = how->untouched;
     h->backoff = how->backoff;
-    settle(h, how->outcome, &how->entry);
+    client_consumer_finish(h, how->outcome, &how->entry);
     return HF_OK;
 }
 
@@ -923,8 +493,8 @@ static void give_back_following(struct hf_consumer *c)
     struct held *h = c->first;
 
     while (h != NULL) {
-        if (h->state == HELD_BEGUN && after(h) != NULL) {
-            give_back(after(h));
+        if (h->state == HELD_BEGUN && client_consumer_follower(h) != NULL) {
+            client_consumer_give_back(client_consumer_follower(h));
             h = c->first; /* what was given back, and more, is not there any more */
         } else {
             h = h->next;
@@ -967,7 +537,7 @@ static void release_begun(struct hf_consumer *c)
     }
     while (h != NULL) {
         if (h->state == HELD_BEGUN) {
-            release(h);
+            client_consumer_release(h);
             h = c->first;
         } else {
             h = h->next;
@@ -989,10 +559,10 @@ int hf_consumer_close(struct hf_consumer *c, int64_t timeout_ms)
     release_begun(c);
     client_subscription_close(c->client, &c->subscription);
     while (c->first != NULL) {
-        drop(c->first);
+        client_consumer_drop(c->first);
     }
     c->closed = true;
-    let_go(c);
+    client_consumer_let_go(c);
     return rc;
 }
 

@@ -1,0 +1,103 @@
+/* consumer.h: the inside of struct hf_consumer. client_consumer.c explains the design. */
+#ifndef HF_PROTO_CLIENT_CONSUMER_H
+#define HF_PROTO_CLIENT_CONSUMER_H
+
+#include "proto/client/client.h"
+#include "proto/client/keeper.h"
+#include "proto/client/run.h"
+
+/* Messages that came together, kept while one of them waits for those before it. */
+struct answer {
+    struct hf_messages *messages;
+    size_t users;
+};
+
+enum held_state {
+    HELD_FOLLOWING, /* it waits for those before it in its run */
+    HELD_WAITING,   /* for room */
+    HELD_BEGUN,
+    HELD_STATES
+};
+
+struct held {
+    struct held *prev, *next;
+    struct hf_consumer *consumer;
+    struct keeper_lease lease;
+    struct run_link run;
+    struct answer *answer;            /* until it is begun, or will not be */
+    const struct hf_message *message; /* in the answer */
+    enum held_state state;
+    int64_t taken_ms;
+    bool hands_over; /* it is being settled, and its place is for what follows it */
+    bool plainly;    /* it was not begun, and is released as if it had been */
+    bool probe;      /* client_push.h */
+    bool last_try;
+    bool untouched; /* it was begun, and is released as if it had not been */
+    bool backoff;
+    enum hf_outcome outcome;
+    struct hf_id id;
+    uint8_t receipt_len;
+    uint8_t receipt[LIMIT_RECEIPT];
+};
+
+/* Leases that are being renewed together. */
+struct renewal {
+    struct hf_consumer *consumer;
+    size_t count;
+    struct keeper_lease *leases[HF_BATCH_MAX]; /* NULL: it has ended meanwhile */
+};
+
+struct hf_consumer {
+    struct hf_client *client;
+    struct hf_consumer *next; /* of the client */
+    struct hf_consumer_options options;
+    struct keeper keeper;
+    bool keeper_ready; /* the length of a lease is known */
+    char queue[LIMIT_QUEUE_NAME + 1];
+    char filter[LIMIT_FILTER + 1];
+    struct held *first; /* that are not being settled; the latest first */
+    size_t count[HELD_STATES];
+    size_t handing_over;
+    unsigned ahead;              /* so many more may come than may be worked on */
+    const struct hf_error *lost; /* for on_lost: what refused the renewal, or NULL */
+    size_t calls;                /* that will call back */
+    struct renewal *renewal;
+    struct client_subscription subscription;
+    int watched; /* a descriptor of its owner, or -1 */
+    void (*on_ready)(void *ctx, struct hf_consumer *consumer);
+    bool in_probe; /* on_message is called for one */
+    bool in_last_try;
+    const struct op_message *in_message; /* only with a push target */
+    bool closing;
+    bool closed; /* by its owner: to be freed */
+};
+
+/* ---- client_consumer.c ---- */
+
+/* Call the listener, or release the message if it may not begin. */
+void client_consumer_begin(struct held *h);
+
+/* ---- consumer_settle.c ---- */
+
+/* The next message of its run, or NULL. */
+struct held *client_consumer_follower(const struct held *h);
+/* Settle it. `how` has the reason and the delay, and may be NULL. */
+void client_consumer_finish(struct held *h, enum hf_outcome outcome,
+                            const struct hf_settle_entry *how);
+void client_consumer_release(struct held *h);
+/* Release a message that waits in a run. Those that follow it go back with it. */
+void client_consumer_give_back(struct held *h);
+/* Free it without settling it. Its lease is over, or runs out. */
+void client_consumer_drop(struct held *h);
+void client_consumer_leave_answer(struct answer *answer);
+/* Free the consumer if it is closed and has no call left. */
+void client_consumer_let_go(struct hf_consumer *c);
+
+/* ---- consumer_lease.c ---- */
+
+/* Start to keep the lease of a message that has just arrived. */
+void client_consumer_keep(struct held *h, int64_t now_ms);
+void client_consumer_renew(struct hf_consumer *c, int64_t now_ms);
+void client_consumer_tell_lost(struct hf_consumer *c, int64_t now_ms);
+
+#endif

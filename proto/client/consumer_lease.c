@@ -1,0 +1,169 @@
+/* consumer_lease.c: renews the leases of a consumer, and reports those that are lost. */
+#include "proto/client/consumer.h"
+
+#include "proto/planted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static struct held *held_of(struct keeper_lease *lease)
+{
+    return (struct held *)(void *)((char *)lease - offsetof(struct held, lease));
+}
+
+static void call_on_lost(struct hf_consumer *c, const struct held *h)
+{
+    bool nested = c->client->in_callback;
+
+    if (!c->closed && c->options.on_lost != NULL) {
+        c->client->in_callback = true;
+        c->options.on_lost(c->options.ctx, h->id, hf_data(h->receipt, h->receipt_len));
+        c->client->in_callback = nested;
+    }
+}
+
+/* A cluster time on the clock of client_now_ms. */
+static int64_t local_ms(const struct hf_client *client, int64_t cluster_ms)
+{
+    return cluster_ms - client->clock_offset_ms;
+}
+
+/* One that was not begun is released, in its turn, without its listener having seen it.
+ * why: NULL: its time is over. */
+static void lost(const struct held *h, const struct hf_error *why)
+{
+    if (h->state == HELD_BEGUN && !PLANTED(client_hides_lost_lease)) {
+        h->consumer->lost = why;
+        call_on_lost(h->consumer, h);
+        h->consumer->lost = NULL;
+    }
+}
+
+static void on_renewed(void *ctx, const struct hf_error *error,
+                       const struct hf_settle_result *results, size_t count)
+{
+    struct renewal *r = ctx;
+    struct hf_consumer *c = r->consumer;
+    int64_t now_ms = client_now_ms();
+
+    (void)error; /* no answer: tried again */
+    for (size_t i = 0; i < r->count; i++) {
+        struct keeper_lease *lease = r->leases[i];
+
+        if (lease == NULL || !lease->kept) {
+            continue;
+        }
+        if (results == NULL || i >= count) {
+            keeper_retry(&c->keeper, lease, now_ms);
+        } else if (results[i].error.status == HF_E_LEASE_CAP_REACHED &&
+                   held_of(lease)->state == HELD_BEGUN) {
+            keeper_end(&c->keeper, lease);
+        } else if (results[i].error.status != HF_OK &&
+                   results[i].error.status != HF_E_LEASE_CAP_REACHED) {
+            keeper_remove(&c->keeper, lease);
+            lost(held_of(lease), &results[i].error);
+        } else if ((results[i].capped || results[i].error.status != HF_OK) &&
+                   held_of(lease)->state != HELD_BEGUN) {
+            client_consumer_give_back(
+                held_of(lease)); /* there may be no time left for it */
+        } else {
+            keeper_renewed(&c->keeper, lease,
+                           local_ms(c->client, results[i].next_visible_at), now_ms);
+        }
+    }
+    c->renewal = NULL;
+    c->calls--;
+    free(r);
+    client_consumer_let_go(c);
+}
+
+/* Those that are renewed no more, and are over. */
+void client_consumer_tell_lost(struct hf_consumer *c, int64_t now_ms)
+{
+    struct keeper_lease *lease;
+
+    while ((lease = keeper_take_lost(&c->keeper, now_ms)) != NULL) {
+        lost(held_of(lease), NULL);
+    }
+}
+
+void client_consumer_renew(struct hf_consumer *c, int64_t now_ms)
+{
+    struct hf_settle_entry entries[HF_BATCH_MAX];
+    struct hf_error error;
+    struct renewal *r;
+
+    if (!c->keeper_ready || c->renewal != NULL || keeper_due_ms(&c->keeper) > now_ms) {
+        return;
+    }
+    r = calloc(1, sizeof *r);
+    if (r == NULL) {
+        return; /* tried again at the next turn */
+    }
+    r->consumer = c;
+    r->count = keeper_take(&c->keeper, now_ms, r->leases, HF_BATCH_MAX);
+    if (r->count == 0) {
+        free(r); /* their time is given up */
+        return;
+    }
+    memset(entries, 0, sizeof entries);
+    for (size_t i = 0; i < r->count; i++) {
+        const struct held *h = held_of(r->leases[i]);
+
+        entries[i].receipt = hf_data(h->receipt, h->receipt_len);
+        entries[i].has_delay = 1;
+        entries[i].delay_ms = c->keeper.options.visibility_ms;
+    }
+    c->renewal = r;
+    c->calls++;
+    if (hf_settle_begin(c->client, c->queue, HF_EXTEND, entries, r->count, on_renewed,
+                        r, &error) != HF_OK) {
+        on_renewed(r, &error, NULL, 0);
+    }
+}
+
+/* Without variables of its own a consumer keeps what the queue gives: the longest life
+ * seen, because a delivery that is repeated shows only what is left of it. */
+static bool ready_keeper(struct hf_consumer *c, int64_t lease_ms)
+{
+    struct keeper_options o;
+
+    if (c->options.visibility_ms != 0 ||
+        (c->keeper_ready && lease_ms <= c->keeper.options.visibility_ms)) {
+        return c->keeper_ready;
+    }
+    keeper_options_for(&o, lease_ms > 6 ? lease_ms : 6, c->options.give_up_after_ms);
+    if (c->keeper_ready) {
+        c->keeper.options = o;
+    } else {
+        c->keeper_ready = keeper_init(&c->keeper, &o);
+    }
+    return c->keeper_ready;
+}
+
+/* The queue's max_lease_total may grant less than min_life. Every message would then be
+ * released unstarted, for ever. */
+static void fit_min_life(struct hf_consumer *c, const struct hf_message *m)
+{
+    struct keeper_options *o = &c->keeper.options;
+    int64_t granted_ms = m->next_visible_at - m->leased_since;
+
+    if (granted_ms < c->options.visibility_ms && granted_ms / 2 < o->min_life_ms) {
+        o->min_life_ms = granted_ms / 2;
+    }
+}
+
+void client_consumer_keep(struct held *h, int64_t now_ms)
+{
+    struct hf_consumer *c = h->consumer;
+    const struct hf_message *m = h->message;
+    int64_t lease_ms = m->next_visible_at - c->client->stamp.cluster_ms;
+
+    fit_min_life(c, m);
+    /* One that is not kept is released when its turn comes. */
+    if (ready_keeper(c, lease_ms) &&
+        keeper_add(&c->keeper, &h->lease, local_ms(c->client, m->next_visible_at),
+                   now_ms)) {
+        keeper_wait(&c->keeper, &h->lease, now_ms);
+    }
+}

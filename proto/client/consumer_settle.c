@@ -1,0 +1,203 @@
+/* consumer_settle.c: the end of a message that a consumer holds, and what then becomes
+ * of the rest of its run. */
+#include "proto/client/consumer.h"
+
+#include "proto/planted.h"
+
+#include <stdlib.h>
+
+struct held *client_consumer_follower(const struct held *h)
+{
+    return h->run.after == NULL ? NULL
+                                : (struct held *)(void *)((char *)h->run.after -
+                                                          offsetof(struct held, run));
+}
+
+void client_consumer_let_go(struct hf_consumer *c)
+{
+    struct hf_consumer **at = &c->client->consumers;
+
+    if (!c->closed || c->calls > 0) {
+        return;
+    }
+    while (*at != NULL && *at != c) {
+        at = &(*at)->next;
+    }
+    if (*at != NULL) {
+        *at = c->next;
+    }
+    free(c);
+}
+
+void client_consumer_leave_answer(struct answer *answer)
+{
+    if (answer != NULL && --answer->users == 0) {
+        hf_messages_free(answer->messages);
+        free(answer);
+    }
+}
+
+/* It is not held any more. */
+static void unlink_held(struct held *h)
+{
+    struct hf_consumer *c = h->consumer;
+
+    keeper_remove(&c->keeper, &h->lease);
+    if (c->renewal != NULL) {
+        for (size_t i = 0; i < c->renewal->count; i++) {
+            if (c->renewal->leases[i] == &h->lease) {
+                c->renewal->leases[i] = NULL;
+            }
+        }
+    }
+    if (h->prev != NULL) {
+        h->prev->next = h->next;
+    } else {
+        c->first = h->next;
+    }
+    if (h->next != NULL) {
+        h->next->prev = h->prev;
+    }
+    c->count[h->state]--;
+    client_consumer_leave_answer(h->answer);
+    h->answer = NULL;
+}
+
+void client_consumer_drop(struct held *h)
+{
+    unlink_held(h);
+    run_leave(&h->run);
+    free(h);
+}
+
+static void call_on_end(struct hf_consumer *c, const struct held *h,
+                        const struct hf_error *error)
+{
+    bool nested = c->client->in_callback;
+
+    if (!c->closed && c->options.on_end != NULL) {
+        c->client->in_callback = true;
+        c->options.on_end(c->options.ctx, h->id, hf_data(h->receipt, h->receipt_len),
+                          h->outcome, error);
+        c->client->in_callback = nested;
+    }
+}
+
+void client_consumer_release(struct held *h)
+{
+    client_consumer_finish(h, HF_OUTCOME_RELEASE, NULL);
+}
+
+/* What becomes of the messages that follow one whose settling has ended. result: NULL
+ * when there was no answer. */
+static void pass_on(struct held *ended, const struct hf_error *error,
+                    const struct hf_settle_result *result)
+{
+    enum run_turn turn = RUN_GIVE_BACK;
+    struct held *next = client_consumer_follower(ended);
+
+    if (result != NULL) {
+        turn = run_turn(result);
+    } else if (error->status == HF_E_CLOSED || ended->state != HELD_BEGUN) {
+        turn = RUN_WENT_BACK; /* nobody takes them: their leases run out */
+    }
+    if (next == NULL) {
+        return;
+    }
+    if (turn == RUN_WENT_BACK) {
+        while (client_consumer_follower(ended) != NULL) {
+            client_consumer_drop(client_consumer_follower(ended));
+        }
+        return;
+    }
+    run_cut(&next->run);
+    if (turn == RUN_NEXT) {
+        client_consumer_begin(next);
+    } else {
+        client_consumer_release(next);
+    }
+}
+
+static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
+                          struct hf_error *error);
+
+/* The receive was asked again under its attempt, after a lost connection: then the leader
+ * takes back no delivery, and the message has to be released like any other. */
+static bool release_plainly(struct held *h, const struct hf_settle_result *result)
+{
+    const struct hf_settle_entry entry = {.receipt =
+                                              hf_data(h->receipt, h->receipt_len)};
+
+    if ((h->state == HELD_BEGUN && !h->untouched) || h->plainly || result == NULL ||
+        result->error.status != HF_E_STALE_RECEIPT ||
+        result->error.message_state != HF_MESSAGE_LEASED) {
+        return false;
+    }
+    h->plainly = true;
+    return begin_settling(h, &entry, NULL) == HF_OK;
+}
+
+static void on_settled(void *ctx, const struct hf_error *error,
+                       const struct hf_settle_result *results, size_t count)
+{
+    struct held *h = ctx;
+    struct hf_consumer *c = h->consumer;
+    const struct hf_settle_result *result =
+        results != NULL && count == 1 ? &results[0] : NULL;
+
+    if (release_plainly(h, result)) {
+        return;
+    }
+    call_on_end(c, h, result != NULL ? &result->error : error);
+    c->handing_over -= h->hands_over;
+    pass_on(h, error, result);
+    c->calls--;
+    free(h);
+    client_consumer_let_go(c);
+}
+
+static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
+                          struct hf_error *error)
+{
+    static const enum hf_settle_kind kinds[] = {
+        [HF_OUTCOME_ACK] = HF_ACK,
+        [HF_OUTCOME_FAIL] = HF_FAIL,
+        [HF_OUTCOME_RELEASE] = HF_RELEASE,
+        [HF_OUTCOME_REJECT] = HF_REJECT,
+    };
+    struct hf_consumer *c = h->consumer;
+    const struct client_settle_flags flags = {
+        .untouched = (h->state != HELD_BEGUN || h->untouched) && !h->plainly &&
+                     !PLANTED(client_counts_unstarted),
+        .backoff = h->backoff};
+
+    return client_settle_one(c->client, c->queue, kinds[h->outcome], entry, flags,
+                             on_settled, h, error);
+}
+
+void client_consumer_finish(struct held *h, enum hf_outcome outcome,
+                            const struct hf_settle_entry *how)
+{
+    struct hf_consumer *c = h->consumer;
+    struct hf_settle_entry entry = {.has_delay = 0};
+    struct hf_error error;
+
+    if (how != NULL && !PLANTED(client_drops_reason)) {
+        entry = *how;
+    }
+    unlink_held(h);
+    h->outcome = outcome;
+    h->hands_over = client_consumer_follower(h) != NULL;
+    c->handing_over += h->hands_over;
+    entry.receipt = hf_data(h->receipt, h->receipt_len);
+    c->calls++;
+    if (begin_settling(h, &entry, &error) != HF_OK) {
+        on_settled(h, &error, NULL, 0);
+    }
+}
+
+void client_consumer_give_back(struct held *h)
+{
+    run_cut(&h->run);
+    client_consumer_release(h);
+}
