@@ -329,6 +329,11 @@ HF_API void hf_policies_free(struct hf_policies *policies);
 HF_API int hf_queue_create(struct hf_client *client, const char *queue,
                            const struct hf_attribute *attributes, size_t count,
                            int *existed, struct hf_error *error);
+/* Create the queue if it is missing. An existing queue is not changed, whatever its
+ * attributes, and the permission `send` or `receive` is enough for it. */
+HF_API int hf_queue_ensure(struct hf_client *client, const char *queue,
+                           const struct hf_attribute *attributes, size_t count,
+                           int *existed, struct hf_error *error);
 HF_API int hf_queue_set(struct hf_client *client, const char *queue,
                         const struct hf_attribute *attributes, size_t count,
                         struct hf_error *error);
@@ -817,6 +822,11 @@ HF_API int hf_topic_rollback(struct hf_client *client, const char *topic, struct
  * possibly none: hf_messages_free. */
 HF_API int hf_topic_check(struct hf_client *client, const char *topic, unsigned max,
                           int64_t wait_ms, struct hf_messages **out, struct hf_error *error);
+/* The same for the messages whose tag matches `filter`, such as "a || b"; NULL matches all.
+ * A filter needs cluster level 5. */
+HF_API int hf_topic_check_filter(struct hf_client *client, const char *topic,
+                                 const char *filter, unsigned max, int64_t wait_ms,
+                                 struct hf_messages **out, struct hf_error *error);
 
 struct hf_topic_peek {
     int prepared;           /* prepared messages instead of timers */
@@ -1280,17 +1290,19 @@ struct hf_consumer_options {
     const char *filter;   /* tag expression; NULL = every message */
     /* The lease keeper: a message with less than min_life left is not begun but
      * released; a lease is renewed for visibility when interval + min_life of it are
-     * left, which must be less than visibility; after give_up_after it is renewed no
-     * more, and ends. Those that are 0 have defaults: visibility: the queue's lease;
+     * left, which must be less than visibility. give_up_after is the time limit of the
+     * work on a message; see on_lost. Those that are 0 have defaults: visibility: the queue's lease;
      * interval and min_life (both 0): a third and a sixth of it; give_up_after: 12 h. */
     int64_t min_life_ms, interval_ms, visibility_ms, give_up_after_ms;
     /* The message is borrowed for the call. Must not block. Required. */
     enum hf_outcome (*on_message)(void *ctx, struct hf_consumer *consumer,
                                   const struct hf_message *message);
-    /* The lease is lost: it was taken away, or is over and is renewed no more (after
-     * give_up_after, or at the queue's max_lease_total). Somebody else may have the message,
-     * this consumer too: then it comes again, with another receipt. Told at once. It is held
-     * until it is settled. May be NULL. */
+    /* Stop working on the message, and settle it. Either its lease is lost (taken away, or
+     * at the queue's max_lease_total), or the work has exceeded give_up_after. Somebody else
+     * may have the message, this consumer too: then it comes again, with another receipt.
+     * The message keeps its place until it is settled or give_up_after has passed. At that
+     * limit it fails, unless its lease was lost before, and the next message begins. Your
+     * outcome is then ignored, and on_end gets HF_E_STALE_RECEIPT. May be NULL. */
     void (*on_lost)(void *ctx, struct hf_id id, struct hf_bytes receipt);
     /* How a delivery ended, exactly once for each that was settled, or released without
      * having been begun. May be NULL. */
@@ -1298,7 +1310,7 @@ struct hf_consumer_options {
                    enum hf_outcome outcome, const struct hf_error *error);
     /* The cluster refused to send messages, or no leader was found within the client's
      * time limit. It goes on: a refusal is followed by a pause, drawn from 0 to 1 s, 2 s,
-     * ... 60 s. May be NULL. */
+     * ... 60 s. Also called once when hf_consumer_is_stuck becomes true. May be NULL. */
     void (*on_error)(void *ctx, const struct hf_error *error);
     void *ctx;
 };
@@ -1317,15 +1329,24 @@ HF_API int hf_consumer_settle(struct hf_consumer *consumer, struct hf_bytes rece
 HF_API int hf_consumer_settle_entry(struct hf_consumer *consumer,
                                     enum hf_outcome outcome,
                                     const struct hf_settle_entry *entry);
-/* Inside on_lost: what the cluster said when it refused to renew the lease; NULL: the
- * lease is over. */
+/* Inside on_lost: what the cluster said when it refused to renew the lease, or
+ * HF_E_TIMEOUT if the work has exceeded give_up_after. NULL: the lease is over. */
 HF_API const struct hf_error *hf_consumer_lost(const struct hf_consumer *consumer);
 /* Fetch up to `count` messages more than may be worked on (256 in all), so that short work
  * need not wait for the next message. Their leases are kept. One that has waited for 2 s is
- * released, for others to take, and the count is 0 again. */
+ * released, for others to take, and the count is 0 again. Nothing is fetched ahead from a
+ * queue with a rate limit. */
 HF_API void hf_consumer_ahead(struct hf_consumer *consumer, unsigned count);
+/* Whether a message whose last lease expired runs alone (docs/clients/README.md, "Suspects").
+ * The default is on. Call it before the first hf_poll after hf_consumer_open. */
+HF_API void hf_consumer_isolate_suspects(struct hf_consumer *consumer, int on);
 /* Messages that are being worked on. */
 HF_API size_t hf_consumer_held(const struct hf_consumer *consumer);
+/* Messages that have arrived and wait to begin. */
+HF_API size_t hf_consumer_waiting(const struct hf_consumer *consumer);
+/* Whether `concurrency` messages are still not settled 5 s after give_up_after. The consumer
+ * then takes no messages until one is. Close it and exit, so that the process is restarted. */
+HF_API int hf_consumer_is_stuck(const struct hf_consumer *consumer);
 /* For work that is done elsewhere, in threads or processes. Whenever the client waits (in
  * hf_poll, in a blocking call, in hf_consumer_close) it waits for this descriptor, too, and
  * calls on_ready when the descriptor can be read: read it there, and settle what has ended.
@@ -1339,7 +1360,8 @@ HF_API int hf_consumer_watch(struct hf_consumer *consumer, int fd,
 HF_API int hf_consumer_stop(struct hf_consumer *consumer);
 /* As hf_consumer_stop, and wait until everything is settled: by on_ready (see
  * hf_consumer_watch), or by the program before. HF_E_TIMEOUT: it was not, within timeout_ms.
- * Then what is left is released, which takes a second more at most. Frees the consumer. */
+ * Then what is left is released, which takes a second more at most. It does not wait for work
+ * that is 5 s past give_up_after. Frees the consumer. */
 HF_API int hf_consumer_close(struct hf_consumer *consumer, int64_t timeout_ms);
 
 /* Calls begun that have not ended. */

@@ -17,7 +17,7 @@ const struct tool_flag tool_global_flags[] = {
      "log in with the token in the first line of FILE (default: $HOLDFAST_TOKEN)"},
     {"json", NULL, false, "print one JSON object per line"},
     {"tls", NULL, false, "connect with TLS; implied by the --tls-* flags and by "
-                         "HOLDFAST_TLS=1"},
+                         "HOLDFAST_TLS=1 (0, no, false and off mean off)"},
     {"tls-ca", "FILE", false,
      "CA certificates in PEM format (default: $HOLDFAST_TLS_CA, or the system's CAs)"},
     {"tls-cert", "FILE", false, "client certificate in PEM format (default: "
@@ -311,8 +311,10 @@ static const struct tool_flag worker_flags[] = {
     {"lease", "DURATION", false, "duration of each lease renewal (default: the queue's "
                           "lease)"},
     {"give-up", "DURATION", false,
-     "stop renewing the lease after this long; the command keeps running and the "
-     "message is delivered again (default: 12h)"},
+     "time limit of a command: its message fails, and the command gets SIGTERM, then "
+     "SIGKILL after 3s (default: 12h)"},
+    {"no-isolate-suspects", NULL, false,
+     "do not run a message alone after its last lease has expired"},
     {"grace", "DURATION", false,
      "on shutdown, wait this long for running commands, then stop them and release "
      "their messages (default: no limit)"},
@@ -802,6 +804,7 @@ const struct tool_command tool_commands[] = {
      "rejects it, and 75 releases it without counting a failure. A released message "
      "returns within 100 ms; this delay doubles with each release, up to 10 s. Any "
      "other exit code fails the message, with stderr as the reason (2 KiB of its start and end). "
+     "If a signal kills the command, the reason ends with the signal's name. "
      "The command can also settle the message itself, for example with 'holdfast "
      "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored.\n"
      "On SIGTERM, SIGINT or SIGHUP, the worker stops taking messages and waits for "

@@ -311,10 +311,21 @@ static void say_reason(struct spawn *s, const char *what, int number)
     }
 }
 
+/* The command cannot have said this itself, so it goes after whatever it wrote. */
+static void say_signal(struct spawn *s, int number)
+{
+    const char *name = sigabbrev_np(number);
+    char line[80];
+    int len = snprintf(line, sizeof line, "%sthe command was killed by signal %d (SIG%s)",
+                       s->reason_len > 0 ? "\n" : "", number, name != NULL ? name : "RT");
+
+    note_errors(s, line, (size_t)len);
+}
+
 static enum hf_settle_kind verdict(struct spawn *s, int status)
 {
     if (WIFSIGNALED(status)) {
-        say_reason(s, "the command was killed by signal %d", WTERMSIG(status));
+        say_signal(s, WTERMSIG(status));
         return HF_FAIL;
     }
     switch (WEXITSTATUS(status)) {

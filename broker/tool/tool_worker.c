@@ -16,6 +16,9 @@
  *                            |                                     --KILL_MS--> SIGKILL
  *                            `--> ends when every command has ended and is settled
  *
+ * The library fails a message at the time limit. Its command then gets SIGTERM, and
+ * SIGKILL if it is still there after OVERDUE_KILL_MS.
+ *
  * With --until-empty it stops when nothing runs and an ordinary receive finds nothing. The
  * consumers stand in line before that receive, so it gets a message only when more came at
  * once than they may take; then it gives the message back, to them.
@@ -51,6 +54,8 @@
 #define DOUBT_MS       1000 /* a signal to many processes has reached them all by then */
 #define AGAIN_MS       1000 /* a SIGINT so long after the first is a second one */
 #define KILL_MS        5000 /* a command that is told to end has so long */
+#define OVERDUE_KILL_MS 3000 /* Less than the 5 s after which work is abandoned. */
+#define GIVE_UP_MS     43200000
 
 #define QUEUES_MAX     8   /* as many as one receive may name */
 #define IDLE_MS        100 /* nothing has come for so long: is there anything? */
@@ -69,6 +74,9 @@ struct work {
     int64_t started_ms;
     int64_t release_ms; /* the delay if it is given back */
     int64_t doubt_ms;   /* until then its command may have been stopped with us; 0 = no */
+    int64_t signal_ms;  /* When the command gets its next signal for the time limit. */
+    bool overdue;       /* It has had the first one. */
+    bool failed;        /* The library has failed the message for the time limit. */
     bool lost;          /* its lease was over before its command was */
     struct spawn command;
     enum hf_settle_kind kind;
@@ -86,7 +94,7 @@ struct worker {
     char **argv; /* of the command */
     unsigned concurrency;
     int64_t lease_ms;   /* 0 = the queue's */
-    int64_t give_up_ms; /* 0 = the library's */
+    int64_t give_up_ms;
     struct work *first;
     struct backoff backoff;
     bool until_empty;
@@ -187,7 +195,9 @@ static void end_work(struct source *source, struct work *work, enum hf_settle_ki
 {
     struct worker *w = source->worker;
 
-    if (error->status == HF_OK) {
+    if (work != NULL && work->failed) {
+        w->done[HF_FAIL]++;
+    } else if (error->status == HF_OK) {
         w->done[kind]++;
     } else if (work != NULL && by_command(work, error)) {
         w->by_command++;
@@ -254,7 +264,7 @@ static void settle(struct work *work, enum hf_settle_kind kind)
         outcome++;
     }
     work->kind = kind;
-    if (kind == HF_FAIL || kind == HF_REJECT) {
+    if ((kind == HF_FAIL || kind == HF_REJECT) && !work->failed) {
         struct worker *w = work->source->worker;
         struct slice summary =
             error_text_summary(slice_of(work->command.reason, work->command.reason_len));
@@ -316,6 +326,7 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     /* Should this fail: its stderr is read when it ends. */
     (void)epoll_ctl(w->epoll, EPOLL_CTL_ADD, work->command.errors, &event);
     work->started_ms = clock_mono_ms();
+    work->signal_ms = work->started_ms + w->give_up_ms;
     return HF_OUTCOME_LATER;
 }
 
@@ -346,7 +357,7 @@ static void end_command(struct worker *w, struct work *work, int status)
     leave_errors(w, work);
     kind = spawn_end(&work->command, status);
     work->command.pid = 0;
-    if (kind != HF_FAIL || !(w->told || spawn_was_stopped(status))) {
+    if (kind != HF_FAIL || work->overdue || !(w->told || spawn_was_stopped(status))) {
         settle(work, kind);
     } else if (w->stopping) {
         release_stopped(work);
@@ -388,6 +399,16 @@ static const char *name_of(const struct worker *w, struct hf_bytes queue)
     return w->queues[i];
 }
 
+static bool is_idle(const struct worker *w)
+{
+    for (unsigned i = 0; i < w->queue_count; i++) {
+        if (hf_consumer_waiting(w->sources[i].consumer) > 0) {
+            return false;
+        }
+    }
+    return w->first == NULL;
+}
+
 static void on_looked(void *ctx, const struct hf_error *error,
                       struct hf_messages *messages)
 {
@@ -395,7 +416,7 @@ static void on_looked(void *ctx, const struct hf_error *error,
 
     w->looking = false;
     w->idle_ms = clock_mono_ms();
-    if (messages != NULL && messages->count == 0 && w->first == NULL) {
+    if (messages != NULL && messages->count == 0 && !w->stopping && is_idle(w)) {
         stop(w);
     }
     for (size_t i = 0; messages != NULL && i < messages->count; i++) {
@@ -419,6 +440,9 @@ static int64_t look(struct worker *w, int64_t now_ms)
     if (!w->until_empty || w->looking || w->stopping || w->first != NULL) {
         return INT64_MAX;
     }
+    if (!is_idle(w)) {
+        w->idle_ms = now_ms;
+    }
     if (now_ms - w->idle_ms < IDLE_MS) {
         return w->idle_ms + IDLE_MS;
     }
@@ -426,6 +450,20 @@ static int64_t look(struct worker *w, int64_t now_ms)
     w->looking =
         hf_receive_begin(w->client, &receive, on_looked, w, NULL) == HF_OK;
     return w->looking ? INT64_MAX : now_ms + IDLE_MS; /* out of memory */
+}
+
+/* Returns when the command needs its next signal. */
+static int64_t enforce_limit(struct work *work, int64_t now_ms)
+{
+    if (work->command.pid == 0) {
+        return INT64_MAX;
+    }
+    if (work->signal_ms <= now_ms) {
+        spawn_signal(&work->command, work->overdue ? SIGKILL : SIGTERM);
+        work->signal_ms = work->overdue ? INT64_MAX : now_ms + OVERDUE_KILL_MS;
+        work->overdue = true;
+    }
+    return work->signal_ms;
 }
 
 /* Do what is due. Gives the ms until there is more to do; -1: nothing is known of. */
@@ -442,7 +480,10 @@ static int64_t keep_time(struct worker *w)
         next_ms = w->end_ms;
     }
     for (struct work *work = w->first; work != NULL; work = next) {
+        int64_t signal_ms = enforce_limit(work, now_ms);
+
         next = work->next;
+        next_ms = signal_ms < next_ms ? signal_ms : next_ms;
         if (work->doubt_ms == 0) {
             continue;
         }
@@ -485,11 +526,20 @@ static void on_lost(void *ctx, struct hf_id id, struct hf_bytes receipt)
         return; /* it may go on, with something else */
     }
     work->lost = true;
-    if (why != NULL) {
+    if (why != NULL && why->status == HF_E_TIMEOUT) {
+        struct worker *w = source->worker;
+
+        work->failed = true;
+        w->failed_queue = source->queue;
+        snprintf(w->failed_reason, sizeof w->failed_reason, "%.*s", ERROR_TEXT_SUMMARY,
+                 why->sentence);
+        warn(id, "it has failed, and its command is stopped (see --give-up)",
+             why->sentence);
+    } else if (why != NULL) {
         warn(id, "its lease was lost while the command was running", why->sentence);
     } else {
         warn(id, "its lease expired while the command was running",
-             "other consumers may receive it now; see --give-up and max_lease_total");
+             "other consumers may receive it now; see max_lease_total");
     }
 }
 
@@ -501,8 +551,9 @@ static void on_error(void *ctx, const struct hf_error *error)
     struct worker *w = source->worker;
 
     tell_trouble(w, source->queue, error);
-    if (!may_pass(error) && error->status != HF_E_TOO_MANY_WAITERS &&
-        error->status != HF_E_PAUSED) {
+    if (hf_consumer_is_stuck(source->consumer) ||
+        (!may_pass(error) && error->status != HF_E_TOO_MANY_WAITERS &&
+         error->status != HF_E_PAUSED)) {
         stop(w);
         w->code = TOOL_REFUSED;
     }
@@ -566,6 +617,8 @@ static int open_sources(struct worker *w)
             HF_OK) {
             return tool_refused(w->t, s->queue, &error);
         }
+        hf_consumer_isolate_suspects(s->consumer,
+                                     tool_flag(w->t, "no-isolate-suspects") == NULL);
     }
     return TOOL_DONE;
 }
@@ -701,6 +754,7 @@ static int read_flags(struct tool *t, struct worker *w)
         return TOOL_USAGE;
     }
     w->grace_ms = has_grace ? w->grace_ms : -1;
+    w->give_up_ms = has_give_up ? w->give_up_ms : GIVE_UP_MS;
     if ((has_lease && w->lease_ms < 100) || (has_give_up && w->give_up_ms < 1)) {
         return tool_usage(t, "--lease must be at least 100ms, and --give-up at least "
                              "1ms");

@@ -167,6 +167,7 @@ struct hf_client {
     uint64_t first_own_id;   /* calls below it are a parent's; 0 = there are none */
     struct client_subscription *subscriptions;
     struct hf_consumer *consumers;
+    uint64_t isolation_turns; /* The last turn given out by consumer_isolation.c. */
     bool consumers_changed; /* client_write has work, though no call may have begun */
     client_lane_fn lane; /* NULL: this one (client_forward.c) */
     void *lane_ctx;
@@ -203,6 +204,8 @@ struct client_subscription {
     struct slice session; /* consumer session of its leases; absent = none */
     struct slice consumer; /* who holds its leases; absent = the name of the client */
     uint64_t push_version; /* as in SUBSCRIBE */
+    bool isolate;          /* as in SUBSCRIBE */
+    uint32_t max_run;      /* as in SUBSCRIBE; 0 = absent */
     bool kept;            /* client_subscription_step is called by the client itself, ... */
     uint32_t keep;        /* ... with this */
     /* ---- */
@@ -210,6 +213,7 @@ struct client_subscription {
     enum subscription_state state;
     bool wanted; /* it is off and should not be */
     bool watched; /* the node that accepted it last reports the end of leases */
+    bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
     bool probe;   /* of the reply that on_messages gets */
     uint32_t listed; /* receipts in its SUBSCRIBE */
     uint64_t id; /* of its request, 0 while it is off */
@@ -304,6 +308,7 @@ void client_batch_end(struct client_call *call, const struct op_reply *reply,
 struct client_settle_flags {
     bool untouched;
     bool backoff;
+    enum isolation isolation; /* 0 = absent */
 };
 
 /* As hf_settle_begin, for one delivery. */

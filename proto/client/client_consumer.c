@@ -14,6 +14,9 @@
  * or have waited for AHEAD_MS. A message whose lease was lost stays held until it is
  * settled, and may be handed out again meanwhile: what is held is told apart by receipt.
  *
+ * consumer_limit.c ends work that takes too long, and consumer_isolation.c runs suspects
+ * alone. Either can make the consumer hold back, as a close does.
+ *
  * I1: what was begun ends exactly once: `on_end`, and then it is freed.
  * I2: the consumer lives until its last call has ended (calls).
  * I3: what was begun and is being settled keeps its place for what follows it. */
@@ -46,7 +49,33 @@ static enum hf_outcome call_on_message(struct hf_consumer *c,
     return outcome;
 }
 
-static void call_on_error(struct hf_consumer *c, const struct hf_error *error)
+void client_consumer_on_lost(struct hf_consumer *c, struct hf_id id, struct hf_bytes receipt,
+                             const struct hf_error *why)
+{
+    bool nested = c->client->in_callback;
+
+    if (!c->closed && c->options.on_lost != NULL) {
+        c->client->in_callback = true;
+        c->lost = why;
+        c->options.on_lost(c->options.ctx, id, receipt);
+        c->lost = NULL;
+        c->client->in_callback = nested;
+    }
+}
+
+void client_consumer_on_end(struct hf_consumer *c, struct hf_id id, struct hf_bytes receipt,
+                            enum hf_outcome outcome, const struct hf_error *error)
+{
+    bool nested = c->client->in_callback;
+
+    if (!c->closed && c->options.on_end != NULL) {
+        c->client->in_callback = true;
+        c->options.on_end(c->options.ctx, id, receipt, outcome, error);
+        c->client->in_callback = nested;
+    }
+}
+
+void client_consumer_on_error(struct hf_consumer *c, const struct hf_error *error)
 {
     bool nested = c->client->in_callback;
 
@@ -70,20 +99,41 @@ static bool is_held(const struct hf_consumer *c, const struct held *wanted)
     return h != NULL;
 }
 
+/* It takes nothing, and releases what it has not begun. A suspect is exempt. */
+static bool holds_back(const struct hf_consumer *c)
+{
+    return c->closing || c->isolation.suspect != NULL || hf_consumer_is_stuck(c);
+}
+
+void client_consumer_move(struct held *h, enum held_state state)
+{
+    h->consumer->count[h->state]--;
+    h->state = state;
+    h->consumer->count[h->state]++;
+}
+
+void client_consumer_promote(struct held *h)
+{
+    if (!client_isolation_claims(h, client_now_ms())) {
+        client_consumer_begin(h);
+    }
+}
+
 void client_consumer_begin(struct held *h)
 {
     struct hf_consumer *c = h->consumer;
     struct answer *answer = h->answer;
+    int64_t now_ms = client_now_ms();
     enum hf_outcome outcome;
 
-    if (c->closing || !keeper_begin(&c->keeper, &h->lease, client_now_ms())) {
+    if ((h->state == HELD_SUSPECT ? c->closing : holds_back(c)) ||
+        !keeper_begin(&c->keeper, &h->lease, now_ms)) {
         client_consumer_release(h);
         return;
     }
     h->answer = NULL;
-    c->count[h->state]--;
-    h->state = HELD_BEGUN;
-    c->count[h->state]++;
+    client_consumer_move(h, HELD_BEGUN);
+    client_limit_start(h, now_ms);
     c->in_probe = h->probe;
     c->in_last_try = h->last_try;
     if (c->subscription.push_version != 0) {
@@ -108,16 +158,44 @@ static struct held *first_waiting(const struct hf_consumer *c)
     return first;
 }
 
-/* As far as there is room; to be released, when closing, all of them. */
+/* As far as there is room; to be released, when holding back, all of them. */
 static void begin_waiting(struct hf_consumer *c)
 {
     struct held *h;
 
     while ((h = first_waiting(c)) != NULL &&
-           (c->closing ||
+           (holds_back(c) ||
             c->count[HELD_BEGUN] + c->handing_over < c->options.concurrency)) {
         client_consumer_begin(h);
     }
+}
+
+/* The first of each run that waits for one that was begun, or for a suspect. What
+ * follows one that is being settled is met by its answer. */
+static void give_back_following(struct hf_consumer *c)
+{
+    struct held *h = c->first;
+
+    while (h != NULL) {
+        if ((h->state == HELD_BEGUN || h->state == HELD_SUSPECT) &&
+            client_consumer_follower(h) != NULL) {
+            client_consumer_give_back(client_consumer_follower(h));
+            h = c->first; /* what was given back, and more, is not there any more */
+        } else {
+            h = h->next;
+        }
+    }
+}
+
+/* The stream ends first, or what is released would come straight back. */
+static void hold_back(struct hf_consumer *c)
+{
+    if (c->closing ? !PLANTED(client_stays_subscribed)
+                   : c->subscription.credit > 0 || hf_consumer_is_stuck(c)) {
+        client_subscription_end(c->client, &c->subscription);
+    }
+    begin_waiting(c);
+    give_back_following(c);
 }
 
 /* Others may have time for it. Nothing more is fetched ahead until the owner says so. */
@@ -181,10 +259,17 @@ static void on_messages(void *ctx, struct hf_messages *messages)
     }
     *answer = (struct answer){messages, 1};
     for (size_t i = 0; i < messages->count; i++) {
+        const struct op_message *sent =
+            &((struct client_answer *)messages)->reply.subscribe.messages[i];
+
         taken = take(c, answer, &messages->items[i], taken);
-        if (taken != NULL && c->subscription.push_version != 0) {
-            taken->last_try =
-                ((struct client_answer *)messages)->reply.subscribe.messages[i].last_try;
+        if (taken == NULL) {
+            continue;
+        }
+        taken->last_try = c->subscription.push_version != 0 && sent->last_try;
+        taken->suspicion = sent->suspect;
+        if (taken->state == HELD_WAITING) {
+            (void)client_isolation_claims(taken, taken->taken_ms);
         }
     }
     begin_waiting(c);
@@ -194,19 +279,23 @@ static void on_messages(void *ctx, struct hf_messages *messages)
 static void on_refused(void *ctx, const struct hf_error *error)
 {
     if (!PLANTED(client_hides_errors)) {
-        call_on_error(ctx, error);
+        client_consumer_on_error(ctx, error);
     }
 }
 
 /* How many messages may come that have not come yet. */
 static uint32_t wanted(const struct hf_consumer *c)
 {
-    if (c->closing || c->count[HELD_WAITING] > c->ahead / 2) {
+    unsigned ahead = c->subscription.may_prefetch ? c->ahead : 0;
+    uint32_t room;
+
+    if (holds_back(c) || c->count[HELD_WAITING] > ahead / 2) {
         return 0; /* ahead: many at once, when there is room for many */
     }
-    return run_room(c->options.concurrency + c->ahead + PLANTED(client_extra_credit),
+    room = run_room(c->options.concurrency + ahead + PLANTED(client_extra_credit),
                     c->count[HELD_BEGUN] + c->handing_over + c->count[HELD_WAITING],
                     c->count[HELD_FOLLOWING]);
+    return c->isolation.probing && room > 1 ? 1 : room;
 }
 
 /* ---- turns ---- */
@@ -219,9 +308,14 @@ void client_step_consumers(struct hf_client *client, int64_t now_ms)
         struct hf_consumer *next = c->next;
 
         c->calls++; /* it lives through the step */
+        client_limit_step(c, now_ms);
         client_consumer_tell_lost(c, now_ms);
         if (!PLANTED(client_never_renews) && !(c->closing && PLANTED(client_stop_ends_renewals))) {
             client_consumer_renew(c, now_ms);
+        }
+        if (holds_back(c)) {
+            hold_back(c);
+            client_isolation_step(c, now_ms);
         }
         begin_waiting(c);
         release_waiting(c, now_ms);
@@ -242,6 +336,9 @@ int64_t client_consumers_wake_ms(const struct hf_client *client)
                              : INT64_MAX;
         const struct held *waiting = first_waiting(c);
 
+        at_ms = due_ms < at_ms ? due_ms : at_ms;
+        at_ms = c->limits.due_ms < at_ms ? c->limits.due_ms : at_ms;
+        due_ms = client_isolation_wake_ms(c);
         at_ms = due_ms < at_ms ? due_ms : at_ms;
         due_ms = keeper_lost_ms(&c->keeper);
         at_ms = due_ms < at_ms ? due_ms : at_ms;
@@ -290,14 +387,20 @@ void client_consumers_ready(struct hf_client *client, const struct pollfd *fds,
     }
 }
 
+static void drop_all(struct hf_consumer *c)
+{
+    while (c->first != NULL) {
+        client_consumer_drop(c->first);
+    }
+    client_limit_forget(c);
+}
+
 void client_disown_consumers(struct hf_client *client)
 {
     for (struct hf_consumer *c = client->consumers; c != NULL; c = c->next) {
         c->closing = c->closing || c->subscription.asked_ms != 0;
         c->watched = c->closing ? -1 : c->watched;
-        while (c->first != NULL) {
-            client_consumer_drop(c->first);
-        }
+        drop_all(c);
     }
 }
 
@@ -307,9 +410,7 @@ void client_drop_consumers(struct hf_client *client)
         struct hf_consumer *c = client->consumers;
 
         CHECK(c->calls == 0);
-        while (c->first != NULL) {
-            client_consumer_drop(c->first);
-        }
+        drop_all(c);
         client_subscription_close(client, &c->subscription);
         client->consumers = c->next;
         free(c);
@@ -383,6 +484,7 @@ int hf_consumer_open(struct hf_client *client, const char *queue,
     }
     c->client = client;
     c->watched = -1;
+    c->limits.due_ms = INT64_MAX;
     c->options = *options;
     if (c->options.concurrency == 0) {
         c->options.concurrency = 1;
@@ -400,6 +502,8 @@ int hf_consumer_open(struct hf_client *client, const char *queue,
         .queue = c->queue,
         .filter = c->filter,
         .lease = {c->options.visibility_ms != 0, c->options.visibility_ms},
+        .isolate = true,
+        .max_run = RUN_LENGTH,
         .on_messages = on_messages,
         .on_refused = on_refused,
         .ctx = c};
@@ -440,7 +544,7 @@ int client_consumer_settle(struct hf_consumer *c, const struct client_settlement
         h = h->next;
     }
     if (h == NULL) {
-        return HF_E_MESSAGE_NOT_FOUND;
+        return client_limit_settle(c, receipt, how->outcome) ? HF_OK : HF_E_MESSAGE_NOT_FOUND;
     }
     h->untouched = how->untouched;
     h->backoff = how->backoff;
@@ -453,6 +557,12 @@ void hf_consumer_ahead(struct hf_consumer *c, unsigned count)
     unsigned most = CONCURRENCY_MAX - c->options.concurrency;
 
     c->ahead = count < most ? count : most;
+    c->subscription.max_run = c->ahead < RUN_LENGTH ? RUN_LENGTH : 1 + c->ahead;
+}
+
+void hf_consumer_isolate_suspects(struct hf_consumer *c, int on)
+{
+    c->subscription.isolate = on != 0;
 }
 
 const struct hf_error *hf_consumer_lost(const struct hf_consumer *c)
@@ -462,7 +572,12 @@ const struct hf_error *hf_consumer_lost(const struct hf_consumer *c)
 
 size_t hf_consumer_held(const struct hf_consumer *c)
 {
-    return c->count[HELD_BEGUN];
+    return c->count[HELD_BEGUN] + c->limits.working;
+}
+
+size_t hf_consumer_waiting(const struct hf_consumer *c)
+{
+    return c->count[HELD_FOLLOWING] + c->count[HELD_WAITING] + c->count[HELD_SUSPECT];
 }
 
 int hf_consumer_watch(struct hf_consumer *c, int fd,
@@ -482,24 +597,8 @@ int hf_consumer_watch(struct hf_consumer *c, int fd,
 
 static bool is_busy(const struct hf_consumer *c)
 {
-    return c->first != NULL || c->calls > 0 ||
+    return c->first != NULL || c->calls > 0 || client_limit_is_busy(c) ||
            c->subscription.state != SUBSCRIPTION_OFF;
-}
-
-/* The first of each run that waits for one that was begun. What follows one that is
- * being settled is met by its answer. */
-static void give_back_following(struct hf_consumer *c)
-{
-    struct held *h = c->first;
-
-    while (h != NULL) {
-        if (h->state == HELD_BEGUN && client_consumer_follower(h) != NULL) {
-            client_consumer_give_back(client_consumer_follower(h));
-            h = c->first; /* what was given back, and more, is not there any more */
-        } else {
-            h = h->next;
-        }
-    }
 }
 
 int hf_consumer_stop(struct hf_consumer *c)
@@ -509,11 +608,8 @@ int hf_consumer_stop(struct hf_consumer *c)
     }
     client_leave_parent(c->client);
     c->closing = true;
-    begin_waiting(c);
-    give_back_following(c);
-    if (!PLANTED(client_stays_subscribed)) {
-        client_subscription_end(c->client, &c->subscription);
-    }
+    hold_back(c);
+    client_isolation_step(c, client_now_ms());
     return HF_OK;
 }
 
@@ -558,9 +654,7 @@ int hf_consumer_close(struct hf_consumer *c, int64_t timeout_ms)
     c->watched = -1;
     release_begun(c);
     client_subscription_close(c->client, &c->subscription);
-    while (c->first != NULL) {
-        client_consumer_drop(c->first);
-    }
+    drop_all(c);
     c->closed = true;
     client_consumer_let_go(c);
     return rc;
@@ -577,6 +671,8 @@ static void note_change(struct hf_client *client)
 void client_consumer_push(struct hf_consumer *c, uint64_t version)
 {
     c->subscription.push_version = version;
+    c->subscription.isolate = false; /* An endpoint cannot crash the gateway. */
+    c->subscription.max_run = 0;
     note_change(c->client);
 }
 

@@ -93,6 +93,14 @@ int hf_topic_rollback(struct hf_client *c, const char *topic, struct hf_id id,
 int hf_topic_check(struct hf_client *c, const char *topic, unsigned max,
                    int64_t wait_ms, struct hf_messages **out, struct hf_error *error)
 {
+    return hf_topic_check_filter(c, topic, NULL, max, wait_ms, out, error);
+}
+
+int hf_topic_check_filter(struct hf_client *c, const char *topic, const char *filter,
+                          unsigned max, int64_t wait_ms, struct hf_messages **out,
+                          struct hf_error *error)
+{
+    bool filters = filter != NULL && filter[0] != '\0';
     struct client_call *call;
     int rc;
 
@@ -100,12 +108,18 @@ int hf_topic_check(struct hf_client *c, const char *topic, unsigned max,
         return client_error(error, HF_E_INVALID_ARGUMENT,
                             "max must be 1..%u and the wait not negative", LIMIT_BATCH);
     }
-    rc = begin(OP_TOPIC_CHECK, topic, &call, error);
+    rc = filters ? client_require_level(c, 5, error) : HF_OK;
+    if (rc == HF_OK) {
+        rc = begin(OP_TOPIC_CHECK, topic, &call, error);
+    }
     if (rc != HF_OK) {
         return rc;
     }
     call->request.topic_check = (struct op_topic_check){
         .topic = slice_text(topic), .max = max != 0 ? max : 1, .wait_ms = wait_ms};
+    if (filters) {
+        call->request.topic_check.filter = slice_text(filter);
+    }
     return client_ask_messages(c, call, out, error);
 }
 

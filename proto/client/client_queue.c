@@ -42,10 +42,11 @@ static struct slice pack(struct client_call *call, const struct hf_attribute *at
     return packed;
 }
 
-static int with_attributes(struct hf_client *c, enum op_code op, const char *queue,
-                           const struct hf_attribute *attributes, size_t count,
-                           struct op_reply *reply, struct hf_error *error)
+static int with_attributes(struct hf_client *c, enum op_code op, bool ensure,
+                           const char *queue, const struct hf_attribute *attributes,
+                           size_t count, int *existed, struct hf_error *error)
 {
+    struct op_reply reply;
     struct client_call *call;
     struct slice packed;
     struct slice labels;
@@ -71,33 +72,48 @@ static int with_attributes(struct hf_client *c, enum op_code op, const char *que
         call->request.queue_create.queue = slice_text(queue);
         call->request.queue_create.attributes = packed;
         call->request.queue_create.labels = labels;
+        call->request.queue_create.ensure = ensure;
     } else {
         call->request.queue_set.queue = slice_text(queue);
         call->request.queue_set.attributes = packed;
         call->request.queue_set.labels = labels;
     }
-    return client_ask_numbers(c, call, reply, error);
-}
-
-int hf_queue_create(struct hf_client *c, const char *queue,
-                    const struct hf_attribute *attributes, size_t count, int *existed,
-                    struct hf_error *error)
-{
-    struct op_reply reply;
-    int rc =
-        with_attributes(c, OP_QUEUE_CREATE, queue, attributes, count, &reply, error);
-
+    rc = client_ask_numbers(c, call, &reply, error);
     if (rc == HF_OK && existed != NULL) {
         *existed = reply.queue_create.existed;
     }
     return rc;
 }
 
+int hf_queue_create(struct hf_client *c, const char *queue,
+                    const struct hf_attribute *attributes, size_t count, int *existed,
+                    struct hf_error *error)
+{
+    return with_attributes(c, OP_QUEUE_CREATE, false, queue, attributes, count, existed,
+                           error);
+}
+
+int hf_queue_ensure(struct hf_client *c, const char *queue,
+                    const struct hf_attribute *attributes, size_t count, int *existed,
+                    struct hf_error *error)
+{
+    int rc = with_attributes(c, OP_QUEUE_CREATE, true, queue, attributes, count, existed,
+                             error);
+
+    if (rc != HF_E_QUEUE_EXISTS) { /* A node of release 0.3.0 ignores `ensure`. */
+        return rc;
+    }
+    if (existed != NULL) {
+        *existed = 1;
+    }
+    return client_error(error, HF_OK, "%s", "");
+}
+
 int hf_queue_set(struct hf_client *c, const char *queue,
                  const struct hf_attribute *attributes, size_t count,
                  struct hf_error *error)
 {
-    return with_attributes(c, OP_QUEUE_SET, queue, attributes, count, NULL, error);
+    return with_attributes(c, OP_QUEUE_SET, false, queue, attributes, count, NULL, error);
 }
 
 static int counting(struct hf_client *c, struct client_call *call, uint64_t *count,

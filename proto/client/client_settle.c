@@ -143,6 +143,7 @@ int client_settle_one(struct hf_client *c, const char *queue, enum hf_settle_kin
     }
     call->request.settle.untouched = flags.untouched;
     call->request.settle.backoff = flags.backoff;
+    call->request.settle.isolation = flags.isolation;
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
 }
 

@@ -95,6 +95,8 @@ static void subscribe(struct hf_client *c, struct client_subscription *s,
     }
     request.subscribe.consumer = s->consumer;
     request.subscribe.push_version = s->push_version;
+    request.subscribe.isolate = s->isolate;
+    request.subscribe.max_run = s->max_run;
     if (s->list_held != NULL) {
         s->list_held(s->ctx, &held);
         s->listed = (uint32_t)(held.len / RECEIPT_BYTES);
@@ -200,6 +202,7 @@ static int on_pushed(struct client_subscription *s, struct client_answer *kept)
         return rc;
     }
     s->tries = 0;
+    s->may_prefetch = !kept->reply.subscribe.rate_limited;
     if (count == 0 && ended.len == 0) { /* the first reply */
         s->watched = ended.data != NULL;
         s->credit += s->watched ? 0 : s->listed; /* an older node took none for them */

@@ -15,6 +15,7 @@ struct answer {
 enum held_state {
     HELD_FOLLOWING, /* it waits for those before it in its run */
     HELD_WAITING,   /* for room */
+    HELD_SUSPECT,   /* It waits until it can run alone. */
     HELD_BEGUN,
     HELD_STATES
 };
@@ -27,14 +28,17 @@ struct held {
     struct answer *answer;            /* until it is begun, or will not be */
     const struct hf_message *message; /* in the answer */
     enum held_state state;
+    enum suspicion suspicion;
     int64_t taken_ms;
-    bool hands_over; /* it is being settled, and its place is for what follows it */
-    bool plainly;    /* it was not begun, and is released as if it had been */
-    bool probe;      /* client_push.h */
+    int64_t give_up_ms; /* Set when it is begun. */
+    bool overdue;       /* It fails for its time limit, and on_end comes later. */
+    bool hands_over;    /* it is being settled, and its place is for what follows it */
+    bool plainly;       /* it was not begun, and is released as if it had been */
+    bool probe;         /* client_push.h */
     bool last_try;
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;
-    enum hf_outcome outcome;
+    enum hf_outcome outcome; /* HF_OUTCOME_LATER until it is being settled. */
     struct hf_id id;
     uint8_t receipt_len;
     uint8_t receipt[LIMIT_RECEIPT];
@@ -43,8 +47,33 @@ struct held {
 /* Leases that are being renewed together. */
 struct renewal {
     struct hf_consumer *consumer;
+    bool marks; /* It begins or ends the isolation of its one lease. */
     size_t count;
     struct keeper_lease *leases[HF_BATCH_MAX]; /* NULL: it has ended meanwhile */
+};
+
+struct consumer_limits {
+    int64_t due_ms;        /* Nothing is to be done before this. */
+    struct overdue *first; /* The work that has exceeded give_up_after. */
+    size_t working;        /* How many of those the owner has not settled. */
+    size_t abandoned;      /* How many of the unsettled ones are 5 s past the limit. */
+};
+
+enum isolation_step {
+    ISOLATION_STEP_DRAINING,
+    ISOLATION_STEP_BEGINNING,
+    ISOLATION_STEP_ALONE,
+    ISOLATION_STEP_ENDING
+};
+
+struct consumer_isolation {
+    struct held *suspect; /* NULL if none is being isolated. */
+    enum isolation_step step;
+    uint64_t turn;      /* Its place in the line of the client's consumers, or 0. */
+    int64_t since_ms;   /* When `suspect` arrived. */
+    int64_t arrival_ms; /* When the latest suspect of any kind arrived. */
+    int64_t spent_ms;   /* How much of the allowance earlier suspects have used. */
+    bool probing;
 };
 
 struct hf_consumer {
@@ -58,6 +87,9 @@ struct hf_consumer {
     struct held *first; /* that are not being settled; the latest first */
     size_t count[HELD_STATES];
     size_t handing_over;
+    size_t settling;
+    struct consumer_limits limits;
+    struct consumer_isolation isolation;
     unsigned ahead;              /* so many more may come than may be worked on */
     const struct hf_error *lost; /* for on_lost: what refused the renewal, or NULL */
     size_t calls;                /* that will call back */
@@ -76,6 +108,16 @@ struct hf_consumer {
 
 /* Call the listener, or release the message if it may not begin. */
 void client_consumer_begin(struct held *h);
+/* The message before it in its run is gone, and has left it a place. */
+void client_consumer_promote(struct held *h);
+void client_consumer_move(struct held *h, enum held_state state);
+/* These call the owner's functions of the same names. */
+void client_consumer_on_lost(struct hf_consumer *c, struct hf_id id,
+                             struct hf_bytes receipt, const struct hf_error *why);
+void client_consumer_on_end(struct hf_consumer *c, struct hf_id id,
+                            struct hf_bytes receipt, enum hf_outcome outcome,
+                            const struct hf_error *error);
+void client_consumer_on_error(struct hf_consumer *c, const struct hf_error *error);
 
 /* ---- consumer_settle.c ---- */
 
@@ -99,5 +141,29 @@ void client_consumer_let_go(struct hf_consumer *c);
 void client_consumer_keep(struct held *h, int64_t now_ms);
 void client_consumer_renew(struct hf_consumer *c, int64_t now_ms);
 void client_consumer_tell_lost(struct hf_consumer *c, int64_t now_ms);
+/* Renew the lease with `isolation`, then call client_isolation_marked. No other renewal
+ * may be under way. */
+void client_consumer_mark(struct held *h, enum isolation isolation);
+
+/* ---- consumer_limit.c ---- */
+
+void client_limit_start(struct held *h, int64_t now_ms);
+void client_limit_step(struct hf_consumer *c, int64_t now_ms);
+/* Take the owner's late outcome. False if no overdue work has this receipt. */
+bool client_limit_settle(struct hf_consumer *c, struct hf_bytes receipt,
+                         enum hf_outcome outcome);
+/* Whether there is overdue work that is not abandoned. */
+bool client_limit_is_busy(const struct hf_consumer *c);
+void client_limit_forget(struct hf_consumer *c);
+
+/* ---- consumer_isolation.c ---- */
+
+/* Sees each message that could begin next. True if it is now HELD_SUSPECT. */
+bool client_isolation_claims(struct held *h, int64_t now_ms);
+void client_isolation_step(struct hf_consumer *c, int64_t now_ms);
+void client_isolation_marked(struct hf_consumer *c);
+/* Call it before any struct held is freed. */
+void client_isolation_ended(const struct held *h);
+int64_t client_isolation_wake_ms(const struct hf_consumer *c);
 
 #endif

@@ -11,17 +11,6 @@ static struct held *held_of(struct keeper_lease *lease)
     return (struct held *)(void *)((char *)lease - offsetof(struct held, lease));
 }
 
-static void call_on_lost(struct hf_consumer *c, const struct held *h)
-{
-    bool nested = c->client->in_callback;
-
-    if (!c->closed && c->options.on_lost != NULL) {
-        c->client->in_callback = true;
-        c->options.on_lost(c->options.ctx, h->id, hf_data(h->receipt, h->receipt_len));
-        c->client->in_callback = nested;
-    }
-}
-
 /* A cluster time on the clock of client_now_ms. */
 static int64_t local_ms(const struct hf_client *client, int64_t cluster_ms)
 {
@@ -33,9 +22,8 @@ static int64_t local_ms(const struct hf_client *client, int64_t cluster_ms)
 static void lost(const struct held *h, const struct hf_error *why)
 {
     if (h->state == HELD_BEGUN && !PLANTED(client_hides_lost_lease)) {
-        h->consumer->lost = why;
-        call_on_lost(h->consumer, h);
-        h->consumer->lost = NULL;
+        client_consumer_on_lost(h->consumer, h->id, hf_data(h->receipt, h->receipt_len),
+                                why);
     }
 }
 
@@ -56,14 +44,14 @@ static void on_renewed(void *ctx, const struct hf_error *error,
         if (results == NULL || i >= count) {
             keeper_retry(&c->keeper, lease, now_ms);
         } else if (results[i].error.status == HF_E_LEASE_CAP_REACHED &&
-                   held_of(lease)->state == HELD_BEGUN) {
+                   (held_of(lease)->state == HELD_BEGUN || r->marks)) {
             keeper_end(&c->keeper, lease);
         } else if (results[i].error.status != HF_OK &&
                    results[i].error.status != HF_E_LEASE_CAP_REACHED) {
             keeper_remove(&c->keeper, lease);
             lost(held_of(lease), &results[i].error);
         } else if ((results[i].capped || results[i].error.status != HF_OK) &&
-                   held_of(lease)->state != HELD_BEGUN) {
+                   held_of(lease)->state != HELD_BEGUN && !r->marks) {
             client_consumer_give_back(
                 held_of(lease)); /* there may be no time left for it */
         } else {
@@ -72,6 +60,9 @@ static void on_renewed(void *ctx, const struct hf_error *error,
         }
     }
     c->renewal = NULL;
+    if (r->marks) {
+        client_isolation_marked(c);
+    }
     c->calls--;
     free(r);
     client_consumer_let_go(c);
@@ -118,6 +109,32 @@ void client_consumer_renew(struct hf_consumer *c, int64_t now_ms)
     c->calls++;
     if (hf_settle_begin(c->client, c->queue, HF_EXTEND, entries, r->count, on_renewed,
                         r, &error) != HF_OK) {
+        on_renewed(r, &error, NULL, 0);
+    }
+}
+
+void client_consumer_mark(struct held *h, enum isolation isolation)
+{
+    struct hf_consumer *c = h->consumer;
+    const struct hf_settle_entry entry = {.receipt =
+                                              hf_data(h->receipt, h->receipt_len),
+                                          .has_delay = 1,
+                                          .delay_ms = c->keeper.options.visibility_ms};
+    const struct client_settle_flags flags = {.isolation = isolation};
+    struct renewal *r = calloc(1, sizeof *r);
+    struct hf_error error;
+
+    if (r == NULL) {
+        client_isolation_marked(c);
+        return;
+    }
+    r->consumer = c;
+    r->marks = true;
+    r->leases[r->count++] = &h->lease;
+    c->renewal = r;
+    c->calls++;
+    if (client_settle_one(c->client, c->queue, HF_EXTEND, &entry, flags, on_renewed, r,
+                          &error) != HF_OK) {
         on_renewed(r, &error, NULL, 0);
     }
 }

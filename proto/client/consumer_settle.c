@@ -67,20 +67,8 @@ void client_consumer_drop(struct held *h)
 {
     unlink_held(h);
     run_leave(&h->run);
+    client_isolation_ended(h);
     free(h);
-}
-
-static void call_on_end(struct hf_consumer *c, const struct held *h,
-                        const struct hf_error *error)
-{
-    bool nested = c->client->in_callback;
-
-    if (!c->closed && c->options.on_end != NULL) {
-        c->client->in_callback = true;
-        c->options.on_end(c->options.ctx, h->id, hf_data(h->receipt, h->receipt_len),
-                          h->outcome, error);
-        c->client->in_callback = nested;
-    }
 }
 
 void client_consumer_release(struct held *h)
@@ -112,7 +100,7 @@ static void pass_on(struct held *ended, const struct hf_error *error,
     }
     run_cut(&next->run);
     if (turn == RUN_NEXT) {
-        client_consumer_begin(next);
+        client_consumer_promote(next);
     } else {
         client_consumer_release(next);
     }
@@ -148,7 +136,12 @@ static void on_settled(void *ctx, const struct hf_error *error,
     if (release_plainly(h, result)) {
         return;
     }
-    call_on_end(c, h, result != NULL ? &result->error : error);
+    if (!h->overdue) {
+        client_consumer_on_end(c, h->id, hf_data(h->receipt, h->receipt_len),
+                               h->outcome, result != NULL ? &result->error : error);
+    }
+    c->settling--;
+    client_isolation_ended(h);
     c->handing_over -= h->hands_over;
     pass_on(h, error, result);
     c->calls--;
@@ -190,6 +183,7 @@ void client_consumer_finish(struct held *h, enum hf_outcome outcome,
     h->hands_over = client_consumer_follower(h) != NULL;
     c->handing_over += h->hands_over;
     entry.receipt = hf_data(h->receipt, h->receipt_len);
+    c->settling++;
     c->calls++;
     if (begin_settling(h, &entry, &error) != HF_OK) {
         on_settled(h, &error, NULL, 0);

@@ -50,9 +50,13 @@ enum run_turn run_turn(const struct hf_settle_result *result)
     }
 }
 
-uint32_t run_room(size_t concurrency, size_t begun, size_t following)
+uint32_t run_room(size_t capacity, size_t active, size_t following)
 {
-    size_t busy = begun > following ? begun : following;
+    size_t most = RUN_HELD_PER_PLACE * capacity;
+    size_t held = active + following;
 
-    return busy < concurrency ? (uint32_t)(concurrency - busy) : 0;
+    if (active >= capacity || held >= most) {
+        return 0;
+    }
+    return (uint32_t)(capacity - active < most - held ? capacity - active : most - held);
 }

@@ -39,9 +39,14 @@ void run_cut(struct run_link *l);
 /* By what the cluster answered when a message was settled. */
 enum run_turn run_turn(const struct hf_settle_result *result);
 
-/* How many messages to ask for, when `begun` of at most `concurrency` are worked on and
- * `following` wait behind them. Never 0 while there is room for work, and never more
- * than may follow, so at most concurrency - 1 do. */
-uint32_t run_room(size_t concurrency, size_t begun, size_t following);
+/* The shortest `max_run` that a consumer asks for. */
+#define RUN_LENGTH 16u
+/* Bounds what a consumer holds when a node does not know `max_run`. */
+#define RUN_HELD_PER_PLACE (RUN_LENGTH + 1)
+
+/* How many messages to ask for, when `active` of `capacity` places are taken. The
+ * `following` messages that wait behind them take none, so that other groups can fill
+ * the free places. */
+uint32_t run_room(size_t capacity, size_t active, size_t following);
 
 #endif

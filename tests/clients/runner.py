@@ -15,7 +15,7 @@ from context import CASES, Context
 
 # The features that a driver's language or library does not have.
 LACKS = {
-    "c": {"abandons", "abort", "ahead", "cancels", "environment", "exit", "forward", "serve", "throws", "trace"},
+    "c": {"abort", "cancels", "environment", "exit", "forward", "serve", "throws", "trace"},
     "python": {"abort"},
     "asyncio": {"fork"},
     "go": {"fork"},

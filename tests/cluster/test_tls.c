@@ -310,6 +310,11 @@ static void tls_and_plain_text_tell_each_other(void **state)
     expect(cluster_addresses(c), 1, "plain text on a TLS port",
            "stats --timeout 1m");
     expect(address_of(l.port), 0, "", "stats");
+    setenv("HOLDFAST_TLS", " False ", 1);
+    expect(address_of(l.port), 0, "", "stats");
+    setenv("HOLDFAST_TLS", "true", 1);
+    expect(address_of(l.port), 1, "the peer does not use TLS", "stats --timeout 1m");
+    unsetenv("HOLDFAST_TLS");
     setenv("HOLDFAST_TLS_CA", authority_file(pki.clients), 1);
     lone_stop(&l);
     cluster_agree(c);

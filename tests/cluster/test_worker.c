@@ -163,7 +163,7 @@ static void exit_codes_decide(void **state)
                  "never) exit 65 ;;\n"
                  "bad) echo first >&2; echo 'the reason' >&2; exit 1 ;;\n"
                  "quiet) exit 9 ;;\n"
-                 "dead) kill -9 $$ ;;\n"
+                 "dead) echo busy >&2; kill -9 $$ ;;\n"
                  "esac");
     cluster_caller(c, &k, "codes");
     assert_status(queue_create(&k, "codes", "max_failures=1"), HF_OK);
@@ -183,7 +183,8 @@ static void exit_codes_decide(void **state)
         static const char *const bodies[] = {"never\n", "bad\n", "quiet\n", "dead\n"};
         static const char *const reasons[] = {
             "the command rejected the message (exit code 65)", "first\nthe reason",
-            "the command failed with exit code 9", "the command was killed by signal 9"};
+            "the command failed with exit code 9",
+            "busy\nthe command was killed by signal 9 (SIGKILL)"};
 
         for (unsigned b = 0; b < 4; b++) {
             if (slice_equal(m->body, slice_text(bodies[b]))) {
@@ -408,7 +409,7 @@ static void a_command_that_is_stopped_alone_has_failed(void **state)
     until(&k, "alone", 0, 1);
     assert_status(queue_peek(&k, "alone", MESSAGE_PARKED, 1, &a), HF_OK);
     assert_true(slice_equal(a.reply.receive.messages[0].last_error,
-                            slice_text("the command was killed by signal 15")));
+                            slice_text("the command was killed by signal 15 (SIGTERM)")));
     stop_worker(worker);
     answer_done(&a);
     caller_done(&k);
@@ -483,6 +484,38 @@ static void a_worker_may_end_when_its_queues_are_empty(void **state)
     assert_int_equal(queue_stats(&k, "first", NULL).acked_total, 20);
     assert_int_equal(queue_stats(&k, "second", NULL).acked_total, 2);
     assert_int_equal(queue_stats(&k, "second", NULL).scheduled, 1);
+    caller_done(&k);
+    cluster_agree(c);
+}
+
+/* The second command shows that the place is free. The worker ends only when both are
+ * dead, although they ignore SIGTERM. */
+static void a_hung_command_fails_and_is_killed(void **state)
+{
+    struct cluster *c = *state;
+    struct answer a = {0};
+    char program[4096];
+    char addresses[256];
+    char script[4096];
+    const char *const argv[] = {program,     "--cluster", addresses, "worker", "hung",
+                                "--give-up", "500ms",     "--",      script,   NULL};
+    struct caller k;
+    pid_t worker;
+
+    snprintf(program, sizeof program, "%s", cluster_program("holdfast"));
+    snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
+    write_script(script, sizeof script, c, "hung", "trap '' TERM; sleep 100");
+    cluster_caller(c, &k, "hung");
+    assert_status(queue_create(&k, "hung", "max_failures=1"), HF_OK);
+    put(&k, "hung", "first");
+    put(&k, "hung", "second");
+    worker = probe_spawn(argv, -1, -1, -1);
+    until(&k, "hung", 0, 2);
+    stop_worker(worker);
+    assert_status(queue_peek(&k, "hung", MESSAGE_PARKED, 1, &a), HF_OK);
+    assert_true(slice_equal(a.reply.receive.messages[0].last_error,
+                            slice_text("the handler exceeded give_up_after (500ms)")));
+    answer_done(&a);
     caller_done(&k);
     cluster_agree(c);
 }
@@ -774,6 +807,7 @@ int main(void)
         cluster_unit_test(a_command_that_is_stopped_alone_has_failed),
         cluster_unit_test(a_command_may_settle_its_message_itself),
         cluster_unit_test(a_worker_may_end_when_its_queues_are_empty),
+        cluster_unit_test(a_hung_command_fails_and_is_killed),
         cluster_unit_test(work_survives_the_leader),
         cluster_unit_test(x02_a_command_that_never_can_is_run_ever_more_seldom),
         cluster_unit_test(groups_keep_their_order),

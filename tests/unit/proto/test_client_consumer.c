@@ -306,11 +306,16 @@ static void what_is_fetched_ahead_waits_for_room(void **state)
 
     (void)state;
     consumer_bed(&bed, 5000);
-    plan.first = 4;
+    plan.first = 1;
     consumer = open_consumer(&bed, &o, 1);
     hf_consumer_ahead(consumer, 3);
-    POLL_UNTIL(bed.client, o.begun == 1);
-    assert_int_equal(copy_of(bed.a, OP_SUBSCRIBE, 0).credit, 4);
+    POLL_UNTIL(bed.client, o.begun == 1 && count_of(bed.a, OP_CREDIT) == 1);
+    assert_int_equal(copy_of(bed.a, OP_SUBSCRIBE, 0).credit, 1); /* It may have a rate. */
+    assert_int_equal(copy_of(bed.a, OP_CREDIT, 0).credit, 3);
+    pthread_mutex_lock(&bed.a->lock);
+    push_next(3);
+    pthread_mutex_unlock(&bed.a->lock);
+    POLL_UNTIL(bed.client, hf_consumer_waiting(consumer) == 3);
     assert_int_equal(hf_consumer_held(consumer), 1);
     fake_freeze(bed.a);
     assert_int_equal(
@@ -324,7 +329,7 @@ static void what_is_fetched_ahead_waits_for_room(void **state)
     assert_int_equal(released(bed.a), 2);
     assert_int_equal(o.begun, 2);
     assert_int_equal(hf_consumer_held(consumer), 1);
-    assert_int_equal(count_of(bed.a, OP_CREDIT), 0);
+    assert_int_equal(count_of(bed.a, OP_CREDIT), 1);
     bed_close(&bed);
 }
 
@@ -443,7 +448,7 @@ static enum act refuse_renewals(struct fake *f, const struct op_request *request
 
 /* One message that is leased for 600 ms and takes for ever; returns how long after its
  * beginning its lease was told to be lost. */
-static int64_t lose_one(int64_t give_up_after_ms, unsigned renewals)
+static int64_t lose_one(int64_t give_up_after_ms, int status)
 {
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer_options options = {.min_life_ms = 100,
@@ -469,8 +474,8 @@ static int64_t lose_one(int64_t give_up_after_ms, unsigned renewals)
     pthread_mutex_unlock(&bed.a->lock);
     POLL_UNTIL(bed.client, o.lost == 1);
     began = now_ms() - began;
-    assert_int_equal(o.lost_status, HF_OK);
-    assert_int_equal(count_of(bed.a, OP_SETTLE), renewals);
+    assert_int_equal(o.lost_status, status);
+    POLL_UNTIL(bed.client, count_of(bed.a, OP_SETTLE) == 1);
     assert_int_equal(hf_consumer_held(consumer), 1);
     bed_close(&bed);
     return began;
@@ -480,14 +485,41 @@ static int64_t lose_one(int64_t give_up_after_ms, unsigned renewals)
 static void a_capped_lease_is_lost_when_it_ends(void **state)
 {
     (void)state;
-    assert_true(lose_one(10000, 1) >= 600);
+    assert_true(lose_one(10000, HF_OK) >= 600);
 }
 
-/* No renewal is tried, and the end is told all the same. */
-static void a_lease_that_is_given_up_is_lost_when_it_ends(void **state)
+/* Its one SETTLE is the failure. */
+static void work_past_its_time_limit_is_reported(void **state)
 {
     (void)state;
-    assert_true(lose_one(100, 0) >= 600);
+    assert_true(lose_one(100, HF_E_TIMEOUT) >= 100);
+}
+
+/* Owners free the state of their work in on_end, so it must wait for their outcome. */
+static void overdue_work_ends_when_its_owner_settles_it(void **state)
+{
+    struct owner o = {.outcome = HF_OUTCOME_LATER};
+    const struct hf_consumer_options options = {.give_up_after_ms = 1,
+                                                .on_message = on_message,
+                                                .on_lost = on_lost,
+                                                .on_end = on_end,
+                                                .ctx = &o};
+    uint8_t bytes[RECEIPT_BYTES];
+    struct bed bed;
+
+    (void)state;
+    consumer_bed(&bed, 5000);
+    plan.first = 1;
+    assert_int_equal(hf_consumer_open(bed.client, "q", &options, &o.consumer, NULL),
+                     HF_OK);
+    POLL_UNTIL(bed.client, o.lost == 1 && hf_pending(bed.client) == 0);
+    assert_int_equal(o.ended, 0);
+    assert_int_equal(
+        hf_consumer_settle(o.consumer, receipt_of(bytes, 1), HF_OUTCOME_ACK, NULL), HF_OK);
+    POLL_UNTIL(bed.client, o.ended == 1);
+    assert_int_equal(hf_consumer_held(o.consumer), 0);
+    assert_int_equal(count_of(bed.a, OP_SETTLE), 1);
+    bed_close(&bed);
 }
 
 /* ---- leaders ---- */
@@ -924,7 +956,8 @@ int main(void)
         cmocka_unit_test(a_settling_may_have_a_delay),
         cmocka_unit_test(what_lay_about_too_long_is_released),
         cmocka_unit_test(a_capped_lease_is_lost_when_it_ends),
-        cmocka_unit_test(a_lease_that_is_given_up_is_lost_when_it_ends),
+        cmocka_unit_test(work_past_its_time_limit_is_reported),
+        cmocka_unit_test(overdue_work_ends_when_its_owner_settles_it),
         cmocka_unit_test(the_next_leader_goes_on_where_the_last_one_ended),
         cmocka_unit_test(a_silent_leader_is_left_by_a_subscription),
         cmocka_unit_test(a_leader_that_steps_down_is_followed),

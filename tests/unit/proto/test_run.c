@@ -63,8 +63,8 @@ static void a_run_is_cut_and_left(void **state)
     assert_null(l[2].after);
 }
 
-/* However runs come, all places get work, and never as many wait as are worked on at
- * once. */
+/* However runs come, all places get work, and the messages that wait in them are
+ * bounded. */
 static void every_place_gets_work(void **state)
 {
     (void)state;
@@ -75,12 +75,14 @@ static void every_place_gets_work(void **state)
 
         while ((room = run_room(concurrency, begun, following)) > 0) {
             begun++; /* the longest run there can be */
-            following += room - 1;
-            assert_true(following < concurrency);
+            following += (room < RUN_LENGTH ? room : RUN_LENGTH) - 1;
         }
         assert_int_equal(begun, concurrency);
     }
     assert_int_equal(run_room(4, 5, 0), 0);
+    assert_int_equal(run_room(8, 1, 7), 7);
+    assert_int_equal(run_room(100, 1, 1689), 10);
+    assert_int_equal(run_room(100, 1, 1800), 0);
 }
 
 int main(void)

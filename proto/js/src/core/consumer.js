@@ -413,7 +413,9 @@ class Consumer {
       this.#executor.cancel(receipt, "gaveUp");
       if (lost) {
         this.#drop(job);
-        this.#forgetRun(job.follower);
+        if (job.follower?.state === "waiting") {
+          this.#release(job.follower);
+        }
       } else {
         this.#settle(job, { kind: SettleKind.FAIL, reason: this.#policy.overdueReason });
       }

@@ -158,6 +158,45 @@ static json_t *stats(const char *queue, struct hf_error *error)
     return counts;
 }
 
+static json_t *check(const json_t *command, struct hf_error *error)
+{
+    struct hf_messages *got;
+    json_t *list;
+
+    if (hf_topic_check_filter(client, text_in(command, "topic"),
+                              text_in(command, "filter"),
+                              (unsigned)number_in(command, "max"),
+                              number_in(command, "wait_ms"), &got, error) != HF_OK) {
+        return NULL;
+    }
+    list = json_array();
+    for (size_t i = 0; i < got->count; i++) {
+        json_array_append_new(list, hex_of_bytes(got->items[i].body));
+    }
+    hf_messages_free(got);
+    return json_pack("{so}", "bodies", list);
+}
+
+static void configure(const char *name, const json_t *command, struct hf_error *error)
+{
+    const char *queue = text_in(command, "queue");
+    const struct hf_attribute attributes[] = {
+        {.name = hf_text("max_failures"),
+         .type = HF_INT,
+         .integer = number_in(command, "max_failures")},
+        {.name = hf_text("lease"),
+         .type = HF_INT,
+         .integer = number_in(command, "lease_ms")}};
+
+    if (strcmp(name, "create") == 0) {
+        (void)hf_queue_create(client, queue, attributes, 2, NULL, error);
+    } else if (strcmp(name, "ensure") == 0) {
+        (void)hf_queue_ensure(client, queue, attributes, 2, NULL, error);
+    } else {
+        (void)hf_queue_set(client, queue, attributes, 2, error);
+    }
+}
+
 /* The commands that block. Their status is in `error`. */
 static json_t *call(const char *name, const json_t *command,
                     const struct hf_send_entry *entry, struct hf_error *error)
@@ -173,16 +212,12 @@ static json_t *call(const char *name, const json_t *command,
     if (strcmp(name, "batch") == 0) {
         return batch(queue, json_object_get(command, "messages"), error);
     }
-    if (strcmp(name, "create") == 0) {
-        const struct hf_attribute attributes[] = {
-            {.name = hf_text("max_failures"),
-             .type = HF_INT,
-             .integer = number_in(command, "max_failures")},
-            {.name = hf_text("lease"),
-             .type = HF_INT,
-             .integer = number_in(command, "lease_ms")}};
-
-        (void)hf_queue_create(client, queue, attributes, 2, NULL, error);
+    if (strcmp(name, "check") == 0) {
+        return check(command, error);
+    }
+    if (strcmp(name, "create") == 0 || strcmp(name, "ensure") == 0 ||
+        strcmp(name, "set") == 0) {
+        configure(name, command, error);
     } else if (strcmp(name, "publish") == 0) {
         struct hf_publish_result result;
 

@@ -5,6 +5,7 @@
 #include "proto/check.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -13,9 +14,10 @@
 static struct {
     struct hf_consumer *consumer;
     int64_t id, grace_ms;
+    unsigned ahead;
     int64_t grace_end_ms; /* 0 until it stops */
     bool automatic, has_begun, cancelled;
-    struct hf_error error; /* before the first message */
+    struct hf_error error; /* The one that ends the worker. */
     json_t *running;       /* the receipts, as keys */
     json_t *burning;       /* the finish command that `thread` computes for */
     pthread_t thread;
@@ -48,13 +50,17 @@ static void on_lost(void *ctx, struct hf_id id, struct hf_bytes receipt)
 {
     (void)ctx;
     (void)id;
+    if (hf_consumer_lost(worker.consumer) != NULL) {
+        (void)fprintf(stderr, "%s\n", hf_consumer_lost(worker.consumer)->sentence);
+    }
     emit(json_pack("{ssso}", "event", "cancelled", "receipt", hex_of_bytes(receipt)));
 }
 
 static void on_error(void *ctx, const struct hf_error *error)
 {
     (void)ctx;
-    if (!worker.has_begun && error->unreachable == 0) {
+    if ((!worker.has_begun && error->unreachable == 0) ||
+        hf_consumer_is_stuck(worker.consumer)) {
         worker.error = *error;
     }
 }
@@ -76,6 +82,10 @@ void worker_start(struct hf_client *client, const json_t *command)
     worker.running = json_object();
     CHECK(hf_consumer_open(client, text_in(command, "queue"), &options,
                            &worker.consumer, NULL) == HF_OK);
+    worker.ahead = (unsigned)number_in(command, "ahead");
+    hf_consumer_ahead(worker.consumer, worker.ahead);
+    hf_consumer_isolate_suspects(
+        worker.consumer, !json_is_false(json_object_get(command, "isolate_suspects")));
 }
 
 static void settle(const json_t *command)
@@ -145,23 +155,34 @@ static void cancel_running(void)
 bool worker_turn(void)
 {
     bool stopping = worker.grace_end_ms != 0 || worker.error.status != HF_OK;
+    bool stuck;
 
     if (worker.burning != NULL && pthread_tryjoin_np(worker.thread, NULL) == 0) {
         settle(worker.burning);
         json_decref(worker.burning);
         worker.burning = NULL;
     }
-    if (worker.consumer == NULL || !stopping) {
-        return worker.consumer != NULL;
+    if (worker.consumer == NULL) {
+        return false;
     }
-    if (json_object_size(worker.running) > 0) {
+    if (!stopping) {
+        hf_consumer_ahead(worker.consumer, worker.ahead); /* A slow case resets it. */
+        return true;
+    }
+    stuck = hf_consumer_is_stuck(worker.consumer) != 0;
+    if (json_object_size(worker.running) > 0 && !stuck) {
         if (!worker.cancelled && now_ms() >= worker.grace_end_ms) {
             cancel_running();
         }
         return true;
     }
     (void)hf_consumer_close(worker.consumer, 5000); /* it times out without a leader */
-    answer(worker.id, &worker.error, NULL);
+    if (stuck) {
+        emit(json_pack("{sIs{ssss}}", "id", (json_int_t)worker.id, "error", "status",
+                       "Stuck", "message", worker.error.sentence));
+    } else {
+        answer(worker.id, &worker.error, NULL);
+    }
     json_decref(worker.running);
     memset(&worker, 0, sizeof worker);
     return false;
