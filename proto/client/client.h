@@ -468,6 +468,10 @@ void client_give_keys(struct hf_client *c, const struct scram_keys *keys);
 /* Return whether a request that has been written may be written again after its reply was
  * lost. The rules are the `repeatable` keys of proto/spec. */
 bool client_may_repeat(const struct op_request *r);
+/* Whether this rejection of a retry shows that the first attempt succeeded, or that it
+ * failed too. The rules are `repeat_succeeded` and `repeat_certain` of proto/spec. */
+bool client_repeat_succeeded(const struct op_request *r, int status, int gone);
+bool client_repeat_is_certain(const struct op_request *r, int status);
 
 /* Make the public form of an answer from its `reply`. HF_E_MEMORY_LOW, HF_E_PROTOCOL. */
 typedef int (*client_convert_fn)(struct client_answer *answer);

@@ -95,6 +95,75 @@ bool client_may_repeat(const struct op_request *r)
     }
 }
 
+bool client_repeat_succeeded(const struct op_request *r, int status, int gone)
+{
+    switch (r->op) {
+    case OP_QUEUE_DELETE:
+        return status == HF_E_QUEUE_NOT_FOUND;
+    case OP_MODIFY:
+        return ((r->modify.kind == 1) && status == HF_E_MESSAGE_NOT_FOUND && gone == 4) ||
+               ((r->modify.kind == 1) && !r->modify.has_id && status == HF_E_MESSAGE_NOT_FOUND);
+    case OP_TOPIC_DELETE:
+        return status == HF_E_NOT_FOUND;
+    case OP_TOPIC_UNSUBSCRIBE:
+        return status == HF_E_NOT_FOUND;
+    case OP_RECUR_REMOVE:
+        return status == HF_E_NOT_FOUND;
+    case OP_USER_REMOVE:
+        return status == HF_E_NOT_FOUND;
+    case OP_TOKEN_REVOKE:
+        return status == HF_E_NOT_FOUND;
+    case OP_TOPIC_MODIFY:
+        return (r->topic_modify.kind == 1) && status == HF_E_MESSAGE_NOT_FOUND && gone == 4;
+    default:
+        return false;
+    }
+}
+
+bool client_repeat_is_certain(const struct op_request *r, int status)
+{
+    switch (status) {
+    case HF_E_UNSUPPORTED:
+        return true;
+    case HF_E_RATE_LIMITED:
+    case HF_E_DISK_LOW:
+    case HF_E_MEMORY_LOW:
+    case HF_E_NOT_LEADER:
+    case HF_E_NO_LEADER:
+    case HF_E_UNAVAILABLE:
+    case HF_E_SEQUENCE_TOO_OLD:
+    case HF_E_AUTH_FAILED:
+    case HF_E_ACCESS_DENIED:
+        return false;
+    default:
+        break;
+    }
+    switch (r->op) {
+    case OP_SEND:
+        return true;
+    case OP_RECEIVE:
+        return true;
+    case OP_MODIFY:
+        return (r->modify.kind == 1) && r->modify.has_id && status != HF_E_QUEUE_NOT_FOUND;
+    case OP_TX:
+        return true;
+    case OP_HEARTBEAT:
+        return true;
+    case OP_PUBLISH:
+        return true;
+    case OP_TOPIC_PREPARE:
+        return true;
+    case OP_TOPIC_DECIDE:
+        return status != HF_E_NOT_FOUND;
+    case OP_TOPIC_CHECK:
+        return true;
+    case OP_TOPIC_MODIFY:
+        return (r->topic_modify.kind == 1) && r->topic_modify.has_id && status != HF_E_NOT_FOUND;
+    default:
+        return false;
+    }
+}
+
 int hf_queue_delete(struct hf_client *client, const char *queue, int force,
                     uint64_t *count, struct hf_error *error)
 {

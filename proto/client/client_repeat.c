@@ -3,82 +3,16 @@
  * After a lost answer (`doubt`), a retry may be rejected just because the first attempt
  * succeeded. Such a rejection must not reach the caller. It becomes a success if it shows
  * the work of the first attempt, and UnknownOutcome otherwise. A rejection stands only if
- * it proves that the first attempt failed too, so a new operation is safe by default. */
+ * it proves that the first attempt failed too, so a new operation is safe by default.
+ * proto/spec has the rule of each operation; those for the entries of SETTLE are here. */
 #include "proto/client/client.h"
-
-/* The node rejected the request without consulting the state. */
-static bool is_before_log(int status)
-{
-    switch (status) {
-    case HF_E_RATE_LIMITED:
-    case HF_E_DISK_LOW:
-    case HF_E_MEMORY_LOW:
-    case HF_E_AUTH_FAILED:
-    case HF_E_ACCESS_DENIED:
-        return true;
-    default:
-        return false;
-    }
-}
 
 bool client_rejection_is_certain(const struct client_call *call,
                                  const struct op_error *error)
 {
-    const struct op_request *request = &call->request;
-
-    /* A cluster's level never falls, so Unsupported applied to every attempt. */
-    if (!call->doubt || call->read || error->status == HF_E_UNSUPPORTED) {
-        return true;
-    }
-    if (is_before_log(error->status) ||
-        status_class(error->status) == STATUS_CLASS_FATAL) {
-        return false;
-    }
-    switch (request->op) {
-    case OP_SEND: /* the producer session remembers a success */
-    case OP_PUBLISH:
-    case OP_TOPIC_PREPARE:
-    case OP_TX:
-        return error->status != HF_E_SEQUENCE_TOO_OLD;
-    case OP_RECEIVE: /* no lease outlives its queue */
-    case OP_HEARTBEAT:
-    case OP_TOPIC_CHECK:
-        return true;
-    case OP_TOPIC_DECIDE: /* the topic remembers decisions */
-        return error->status != HF_E_NOT_FOUND;
-    case OP_TOPIC_MODIFY:
-        return request->topic_modify.kind == MODIFY_CANCEL &&
-               request->topic_modify.has_id && error->status != HF_E_NOT_FOUND;
-    case OP_MODIFY: /* the queue remembers which ids were cancelled */
-        return request->modify.kind == MODIFY_CANCEL && request->modify.has_id &&
-               error->status != HF_E_QUEUE_NOT_FOUND;
-    default:
-        return false;
-    }
-}
-
-/* A removal finds that its object is gone. */
-static bool is_removed(const struct op_request *request, const struct op_error *error)
-{
-    switch (request->op) {
-    case OP_QUEUE_DELETE:
-        return error->status == HF_E_QUEUE_NOT_FOUND;
-    case OP_TOPIC_DELETE:
-    case OP_TOPIC_UNSUBSCRIBE:
-    case OP_RECUR_REMOVE:
-    case OP_USER_REMOVE:
-    case OP_TOKEN_REVOKE:
-        return error->status == HF_E_NOT_FOUND;
-    case OP_MODIFY:
-        return request->modify.kind == MODIFY_CANCEL &&
-               error->status == HF_E_MESSAGE_NOT_FOUND &&
-               (error->gone == GONE_CANCELLED || !request->modify.has_id);
-    case OP_TOPIC_MODIFY: /* by key, a timer may as well have been routed */
-        return request->topic_modify.kind == MODIFY_CANCEL &&
-               error->status == HF_E_MESSAGE_NOT_FOUND && error->gone == GONE_CANCELLED;
-    default:
-        return false;
-    }
+    return !call->doubt || call->read ||
+           (status_class(error->status) != STATUS_CLASS_FATAL &&
+            client_repeat_is_certain(&call->request, error->status));
 }
 
 static bool is_settled(const struct client_call *call, const struct op_settle_result *r,
@@ -151,7 +85,7 @@ void client_judge_repeat(const struct client_call *call, struct op_reply *reply)
     if (!call->doubt) {
         return;
     }
-    if (is_removed(request, &reply->error)) {
+    if (client_repeat_succeeded(request, reply->error.status, (int)reply->error.gone)) {
         *reply = (struct op_reply){
             .id = reply->id, .op = request->op, .stamp = reply->stamp};
         if (request->op == OP_MODIFY && request->modify.has_id) {

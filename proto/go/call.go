@@ -144,31 +144,12 @@ func (call *call) fail(err error) error {
 
 // isAlreadyDone reports whether a repeated removal was rejected because its object is gone.
 func isAlreadyDone(request wire.Request, err error) bool {
-	switch r := request.(type) {
-	case *wire.QueueDeleteRequest:
-		return hasStatus(err, wire.StatusQueueNotFound)
-	case *wire.TopicDeleteRequest, *wire.TopicUnsubscribeRequest, *wire.RecurRemoveRequest,
-		*wire.UserRemoveRequest, *wire.TokenRevokeRequest:
-		return hasStatus(err, wire.StatusNotFound)
-	case *wire.ModifyRequest:
-		return r.Kind == wire.ModifyCancel && hasStatus(err, wire.StatusMessageNotFound) &&
-			(r.ID == nil || asError(err).Gone == wire.GoneCancelled)
-	}
-	return false
+	rejection := asError(err)
+	return repeatSucceeded(request, rejection.Status, rejection.Gone)
 }
 
 // disprovesEarlierAttempts reports whether the rejection of a retry shows that no attempt took effect.
 func disprovesEarlierAttempts(request wire.Request, err error) bool {
-	// These rejections are made without looking at the state.
-	if leaderIsGone(err) || asError(err).Status.Class() == wire.ClassFatal || hasStatus(err, wire.StatusRateLimited,
-		wire.StatusDiskLow, wire.StatusMemoryLow, wire.StatusAuthFailed, wire.StatusAccessDenied) {
-		return false
-	}
-	switch request.Op() {
-	case wire.OpSend, wire.OpPublish, wire.OpTx, wire.OpTopicPrepare:
-		return !sessionIsGone(err) // otherwise the session would have remembered a success
-	case wire.OpReceive:
-		return true
-	}
-	return hasStatus(err, wire.StatusUnsupported)
+	status := asError(err).Status
+	return repeatIsCertain(request, status) && status.Class() != wire.ClassFatal && !sessionIsGone(err)
 }

@@ -15,7 +15,7 @@ set_tests_properties(java_package PROPERTIES LABELS "cluster;full" TIMEOUT 900 C
                      ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
 
 # The conformance suite, once for each folder in drivers/.
-add_executable(client_driver drivers/c/driver.c drivers/c/values.c drivers/c/worker.c)
+add_executable(client_driver drivers/c/driver.c drivers/c/operation.c drivers/c/values.c drivers/c/worker.c)
 target_include_directories(client_driver PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(client_driver PRIVATE holdfast_static PkgConfig::JANSSON Threads::Threads)
 add_dependencies(client_driver holdfastd)

@@ -1466,616 +1466,616 @@ const failedReplyRecord = {
 const Op = {
   HELLO: {
     number: 1,
-    kind: "other",
+    readOnly: false,
     request: helloRecord,
     reply: helloReplyRecord,
     mayRepeat: () => false,
   },
   PING: {
     number: 2,
-    kind: "other",
+    readOnly: true,
     request: noFields,
     reply: noFields,
     mayRepeat: () => true,
   },
   NODE_STATUS: {
     number: 3,
-    kind: "other",
+    readOnly: true,
     request: nodeStatusRecord,
     reply: nodeStatusReplyRecord,
     mayRepeat: () => true,
   },
   AUTH_START: {
     number: 4,
-    kind: "other",
+    readOnly: false,
     request: authStartRecord,
     reply: authReplyRecord,
     mayRepeat: () => false,
   },
   AUTH_CONTINUE: {
     number: 5,
-    kind: "other",
+    readOnly: false,
     request: authContinueRecord,
     reply: authReplyRecord,
     mayRepeat: () => false,
   },
   AUTH_TOKEN: {
     number: 6,
-    kind: "other",
+    readOnly: false,
     request: authTokenRecord,
     reply: authReplyRecord,
     mayRepeat: () => false,
   },
   CONNECTION_LIST: {
     number: 7,
-    kind: "other",
+    readOnly: true,
     request: connectionListRecord,
     reply: connectionListReplyRecord,
     mayRepeat: () => true,
   },
   CONNECTION_CLOSE: {
     number: 8,
-    kind: "other",
+    readOnly: false,
     request: connectionCloseRecord,
     reply: noFields,
     mayRepeat: () => false,
   },
   QUEUE_CREATE: {
     number: 10,
-    kind: "logged",
+    readOnly: false,
     request: queueCreateRecord,
     reply: queueCreateReplyRecord,
     mayRepeat: () => true,
   },
   QUEUE_SET: {
     number: 11,
-    kind: "logged",
+    readOnly: false,
     request: queueSetRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   QUEUE_SHOW: {
     number: 12,
-    kind: "read",
+    readOnly: true,
     request: queueShowRecord,
     reply: queueListReplyRecord,
     mayRepeat: () => true,
   },
   QUEUE_LIST: {
     number: 13,
-    kind: "read",
+    readOnly: true,
     request: queueListRecord,
     reply: queueListReplyRecord,
     mayRepeat: () => true,
   },
   QUEUE_DELETE: {
     number: 14,
-    kind: "logged",
+    readOnly: false,
     request: queueDeleteRecord,
     reply: countReplyRecord,
     mayRepeat: () => true,
   },
   QUEUE_PURGE: {
     number: 15,
-    kind: "logged",
+    readOnly: false,
     request: queuePurgeRecord,
     reply: countReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.before) || present(fields.cursor),
   },
   PAUSE: {
     number: 16,
-    kind: "logged",
+    readOnly: false,
     request: pauseRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   QUEUE_HISTORY: {
     number: 17,
-    kind: "other",
+    readOnly: true,
     request: queueHistoryRecord,
     reply: queueHistoryReplyRecord,
     mayRepeat: () => true,
   },
   QUEUE_SEARCH: {
     number: 18,
-    kind: "other",
+    readOnly: true,
     request: queueSearchRecord,
     reply: queueListReplyRecord,
     mayRepeat: () => true,
   },
   QUEUE_CONTENTS: {
     number: 19,
-    kind: "read",
+    readOnly: true,
     request: queueContentsRecord,
     reply: queueContentsReplyRecord,
     mayRepeat: () => true,
   },
   SESSION_OPEN: {
     number: 20,
-    kind: "logged",
+    readOnly: false,
     request: sessionOpenRecord,
     reply: sessionOpenReplyRecord,
     mayRepeat: () => true,
   },
   SEND: {
     number: 21,
-    kind: "logged",
+    readOnly: false,
     request: sendRecord,
     reply: sendReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.session),
   },
   RECEIVE: {
     number: 22,
-    kind: "logged",
+    readOnly: false,
     request: receiveRecord,
     reply: receiveReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.attempt),
   },
   SETTLE: {
     number: 23,
-    kind: "logged",
+    readOnly: false,
     request: settleRecord,
     reply: settleReplyRecord,
     mayRepeat: () => true,
   },
   KICK: {
     number: 24,
-    kind: "logged",
+    readOnly: false,
     request: kickRecord,
     reply: countReplyRecord,
     mayRepeat: () => false,
   },
   PEEK: {
     number: 25,
-    kind: "read",
+    readOnly: true,
     request: peekRecord,
     reply: receiveReplyRecord,
     mayRepeat: () => true,
   },
   STATS: {
     number: 26,
-    kind: "read",
+    readOnly: true,
     request: statsRecord,
     reply: queueListReplyRecord,
     mayRepeat: () => true,
   },
   MODIFY: {
     number: 27,
-    kind: "logged",
+    readOnly: false,
     request: modifyRecord,
     reply: modifyReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => [1].includes(fields.kind) || [2, 4, 5].includes(fields.kind) && !present(fields.ifVersion),
   },
   GET: {
     number: 28,
-    kind: "read",
+    readOnly: true,
     request: getRecord,
     reply: receiveReplyRecord,
     mayRepeat: () => true,
   },
   SCHEDULE_COUNT: {
     number: 29,
-    kind: "read",
+    readOnly: true,
     request: scheduleCountRecord,
     reply: scheduleCountReplyRecord,
     mayRepeat: () => true,
   },
   TX: {
     number: 30,
-    kind: "logged",
+    readOnly: false,
     request: txRecord,
     reply: txReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.session),
   },
   HEARTBEAT: {
     number: 31,
-    kind: "logged",
+    readOnly: false,
     request: heartbeatRecord,
     reply: heartbeatReplyRecord,
     mayRepeat: () => true,
   },
   REPLAY: {
     number: 32,
-    kind: "logged",
+    readOnly: false,
     request: replayRecord,
     reply: countReplyRecord,
     mayRepeat: () => false,
   },
   PUBLISH: {
     number: 33,
-    kind: "logged",
+    readOnly: false,
     request: publishRecord,
     reply: publishReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.session),
   },
   SUBSCRIBE: {
     number: 34,
-    kind: "other",
+    readOnly: false,
     request: subscribeRecord,
     reply: subscribeReplyRecord,
     mayRepeat: () => false,
   },
   CREDIT: {
     number: 35,
-    kind: "other",
+    readOnly: false,
     request: creditRecord,
     reply: noFields,
     mayRepeat: () => false,
   },
   UNSUBSCRIBE: {
     number: 36,
-    kind: "other",
+    readOnly: false,
     request: unsubscribeRecord,
     reply: noFields,
     mayRepeat: () => false,
   },
   RECLAIM: {
     number: 37,
-    kind: "logged",
+    readOnly: false,
     request: reclaimRecord,
     reply: countReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => !present(fields.id),
   },
   MEMBER_ADD: {
     number: 40,
-    kind: "other",
+    readOnly: false,
     request: memberAddRecord,
     reply: noFields,
     mayRepeat: () => false,
   },
   MEMBER_REMOVE: {
     number: 41,
-    kind: "other",
+    readOnly: false,
     request: memberRemoveRecord,
     reply: noFields,
     mayRepeat: () => false,
   },
   MEMBER_PROMOTE: {
     number: 42,
-    kind: "other",
+    readOnly: false,
     request: memberPromoteRecord,
     reply: noFields,
     mayRepeat: () => false,
   },
   TRANSFER: {
     number: 43,
-    kind: "other",
+    readOnly: false,
     request: transferRecord,
     reply: noFields,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.node),
   },
   CLUSTER_UPGRADE: {
     number: 44,
-    kind: "other",
+    readOnly: false,
     request: noFields,
     reply: noFields,
     mayRepeat: () => false,
   },
   NOOP: {
     number: 45,
-    kind: "logged",
+    readOnly: false,
     request: noopRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   BACKUP: {
     number: 46,
-    kind: "other",
+    readOnly: false,
     request: backupRecord,
     reply: backupReplyRecord,
     mayRepeat: () => false,
   },
   BACKUP_READ: {
     number: 47,
-    kind: "other",
+    readOnly: false,
     request: backupReadRecord,
     reply: backupReadReplyRecord,
     mayRepeat: () => false,
   },
   TOPIC_CREATE: {
     number: 50,
-    kind: "logged",
+    readOnly: false,
     request: topicCreateRecord,
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_DELETE: {
     number: 51,
-    kind: "logged",
+    readOnly: false,
     request: topicDeleteRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   TOPIC_SHOW: {
     number: 52,
-    kind: "read",
+    readOnly: true,
     request: topicShowRecord,
     reply: topicListReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_LIST: {
     number: 53,
-    kind: "read",
+    readOnly: true,
     request: topicListRecord,
     reply: topicListReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_SUBSCRIBE: {
     number: 54,
-    kind: "logged",
+    readOnly: false,
     request: topicSubscribeRecord,
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_UNSUBSCRIBE: {
     number: 55,
-    kind: "logged",
+    readOnly: false,
     request: topicUnsubscribeRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   REDRIVE_START: {
     number: 56,
-    kind: "logged",
+    readOnly: false,
     request: redriveStartRecord,
     reply: redriveListReplyRecord,
     mayRepeat: () => false,
   },
   REDRIVE_CONTROL: {
     number: 57,
-    kind: "logged",
+    readOnly: false,
     request: redriveControlRecord,
     reply: redriveListReplyRecord,
     mayRepeat: () => true,
   },
   REDRIVE_LIST: {
     number: 58,
-    kind: "read",
+    readOnly: true,
     request: redriveListRecord,
     reply: redriveListReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_LABEL: {
     number: 59,
-    kind: "logged",
+    readOnly: false,
     request: topicLabelRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   RECUR_SET: {
     number: 60,
-    kind: "logged",
+    readOnly: false,
     request: recurSetRecord,
     reply: recurSetReplyRecord,
     mayRepeat: () => true,
   },
   RECUR_REMOVE: {
     number: 61,
-    kind: "logged",
+    readOnly: false,
     request: recurRemoveRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   RECUR_LIST: {
     number: 62,
-    kind: "read",
+    readOnly: true,
     request: recurListRecord,
     reply: recurListReplyRecord,
     mayRepeat: () => true,
   },
   POLICY_SET: {
     number: 63,
-    kind: "logged",
+    readOnly: false,
     request: policySetRecord,
     reply: policySetReplyRecord,
     mayRepeat: () => true,
   },
   POLICY_LIST: {
     number: 64,
-    kind: "read",
+    readOnly: true,
     request: policyListRecord,
     reply: policyListReplyRecord,
     mayRepeat: () => true,
   },
   SESSION_CLOSE: {
     number: 65,
-    kind: "logged",
+    readOnly: false,
     request: sessionCloseRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   RECEIVE_CANCEL: {
     number: 66,
-    kind: "logged",
+    readOnly: false,
     request: receiveCancelRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   USER_SET: {
     number: 70,
-    kind: "logged",
+    readOnly: false,
     request: userSetRecord,
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
   USER_REMOVE: {
     number: 71,
-    kind: "logged",
+    readOnly: false,
     request: userRemoveRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   USER_LIST: {
     number: 72,
-    kind: "read",
+    readOnly: true,
     request: userListRecord,
     reply: userListReplyRecord,
     mayRepeat: () => true,
   },
   TOKEN_CREATE: {
     number: 73,
-    kind: "logged",
+    readOnly: false,
     request: tokenCreateRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   TOKEN_REVOKE: {
     number: 74,
-    kind: "logged",
+    readOnly: false,
     request: tokenRevokeRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   TOKEN_LIST: {
     number: 75,
-    kind: "read",
+    readOnly: true,
     request: tokenListRecord,
     reply: tokenListReplyRecord,
     mayRepeat: () => true,
   },
   GRANT_SET: {
     number: 76,
-    kind: "logged",
+    readOnly: false,
     request: grantSetRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   GRANT_LIST: {
     number: 77,
-    kind: "read",
+    readOnly: true,
     request: grantListRecord,
     reply: grantListReplyRecord,
     mayRepeat: () => true,
   },
   USER_LIMIT: {
     number: 78,
-    kind: "logged",
+    readOnly: false,
     request: userLimitRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   GRANT_DEPENDENTS: {
     number: 79,
-    kind: "read",
+    readOnly: true,
     request: grantDependentsRecord,
     reply: grantDependentsReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_RECALL: {
     number: 80,
-    kind: "other",
+    readOnly: false,
     request: topicRecallRecord,
     reply: countReplyRecord,
     mayRepeat: () => false,
   },
   SIGN_IN_SET: {
     number: 81,
-    kind: "logged",
+    readOnly: false,
     request: signInSetRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   PUSH_SET: {
     number: 82,
-    kind: "logged",
+    readOnly: false,
     request: pushSetRecord,
     reply: pushSetReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => !present(fields.rotate),
   },
   PUSH_REMOVE: {
     number: 83,
-    kind: "logged",
+    readOnly: false,
     request: pushRemoveRecord,
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
   PUSH_CONTROL: {
     number: 84,
-    kind: "logged",
+    readOnly: false,
     request: pushControlRecord,
     reply: pushControlReplyRecord,
     mayRepeat: () => true,
   },
   PUSH_LIST: {
     number: 85,
-    kind: "read",
+    readOnly: true,
     request: pushListRecord,
     reply: pushListReplyRecord,
     mayRepeat: () => true,
   },
   PUSH_REPORT: {
     number: 86,
-    kind: "other",
+    readOnly: true,
     request: pushReportRecord,
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_PREPARE: {
     number: 87,
-    kind: "logged",
+    readOnly: false,
     request: topicPrepareRecord,
     reply: topicPrepareReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => present(fields.session),
   },
   TOPIC_DECIDE: {
     number: 88,
-    kind: "logged",
+    readOnly: false,
     request: topicDecideRecord,
     reply: topicDecideReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_CHECK: {
     number: 89,
-    kind: "logged",
+    readOnly: false,
     request: topicCheckRecord,
     reply: receiveReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_PEEK: {
     number: 90,
-    kind: "read",
+    readOnly: true,
     request: topicPeekRecord,
     reply: receiveReplyRecord,
     mayRepeat: () => true,
   },
   TOPIC_MODIFY: {
     number: 91,
-    kind: "logged",
+    readOnly: false,
     request: topicModifyRecord,
     reply: modifyReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => [1].includes(fields.kind) || [2].includes(fields.kind) && !present(fields.ifVersion),
   },
   TOPIC_SET: {
     number: 92,
-    kind: "logged",
+    readOnly: false,
     request: topicSetRecord,
     reply: noFields,
     mayRepeat: () => true,
   },
   EXPLAIN: {
     number: 93,
-    kind: "read",
+    readOnly: true,
     request: explainRecord,
     reply: explainReplyRecord,
     mayRepeat: () => true,
   },
   FAILED_LIST: {
     number: 94,
-    kind: "read",
+    readOnly: true,
     request: failedListRecord,
     reply: failedListReplyRecord,
     mayRepeat: () => true,
   },
   FAILED_RETRY: {
     number: 95,
-    kind: "logged",
+    readOnly: false,
     request: failedRetryRecord,
     reply: failedReplyRecord,
     mayRepeat: () => false,
   },
   FAILED_DELETE: {
     number: 96,
-    kind: "logged",
+    readOnly: false,
     request: failedDeleteRecord,
     reply: failedReplyRecord,
     mayRepeat: () => false,
@@ -2195,6 +2195,73 @@ const durationAttributes = [
   "delete_unused_after",
   "rate_period",
 ];
+
+/**
+ * Whether this rejection of a retry shows that the first attempt succeeded.
+ * @param {{ op: { number: number }, fields: Fields }} request
+ * @param {number} status
+ * @param {number} gone
+ */
+const repeatSucceeded = ({ op, fields }, status, gone) => {
+  switch (op.number) {
+    case Op.QUEUE_DELETE.number:
+      return status === 1;
+    case Op.MODIFY.number:
+      return ([1].includes(fields.kind) && status === 3 && gone === 4) || ([1].includes(fields.kind) && !present(fields.id) && status === 3);
+    case Op.TOPIC_DELETE.number:
+      return status === 34;
+    case Op.TOPIC_UNSUBSCRIBE.number:
+      return status === 34;
+    case Op.RECUR_REMOVE.number:
+      return status === 34;
+    case Op.USER_REMOVE.number:
+      return status === 34;
+    case Op.TOKEN_REVOKE.number:
+      return status === 34;
+    case Op.TOPIC_MODIFY.number:
+      return [1].includes(fields.kind) && status === 3 && gone === 4;
+    default:
+      return false;
+  }
+};
+
+/**
+ * Whether this rejection of a retry shows that the first attempt failed too.
+ * @param {{ op: { number: number }, fields: Fields }} request
+ * @param {number} status
+ */
+const repeatIsCertain = ({ op, fields }, status) => {
+  if ([28].includes(status)) {
+    return true;
+  }
+  if ([11, 12, 13, 14, 15, 16, 17, 18, 19].includes(status)) {
+    return false;
+  }
+  switch (op.number) {
+    case Op.SEND.number:
+      return true;
+    case Op.RECEIVE.number:
+      return true;
+    case Op.MODIFY.number:
+      return [1].includes(fields.kind) && present(fields.id) && status !== 1;
+    case Op.TX.number:
+      return true;
+    case Op.HEARTBEAT.number:
+      return true;
+    case Op.PUBLISH.number:
+      return true;
+    case Op.TOPIC_PREPARE.number:
+      return true;
+    case Op.TOPIC_DECIDE.number:
+      return status !== 34;
+    case Op.TOPIC_CHECK.number:
+      return true;
+    case Op.TOPIC_MODIFY.number:
+      return [1].includes(fields.kind) && present(fields.id) && status !== 34;
+    default:
+      return false;
+  }
+};
 
 module.exports = {
   errorRecord,
@@ -2361,4 +2428,6 @@ module.exports = {
   publicOperations,
   Limit,
   durationAttributes,
+  repeatSucceeded,
+  repeatIsCertain,
 };

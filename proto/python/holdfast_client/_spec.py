@@ -430,10 +430,11 @@ class Limit:
     SESSION_WINDOW: Final = 1024
 
 
-READS: Final = frozenset({
-    Op.QUEUE_SHOW, Op.QUEUE_LIST, Op.QUEUE_CONTENTS, Op.PEEK, Op.STATS, Op.GET, Op.SCHEDULE_COUNT, Op.TOPIC_SHOW,
-    Op.TOPIC_LIST, Op.REDRIVE_LIST, Op.RECUR_LIST, Op.POLICY_LIST, Op.USER_LIST, Op.TOKEN_LIST, Op.GRANT_LIST,
-    Op.GRANT_DEPENDENTS, Op.PUSH_LIST, Op.TOPIC_PEEK, Op.EXPLAIN, Op.FAILED_LIST
+READ_ONLY: Final = frozenset({
+    Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_SHOW, Op.QUEUE_LIST, Op.QUEUE_HISTORY, Op.QUEUE_SEARCH,
+    Op.QUEUE_CONTENTS, Op.PEEK, Op.STATS, Op.GET, Op.SCHEDULE_COUNT, Op.TOPIC_SHOW, Op.TOPIC_LIST, Op.REDRIVE_LIST,
+    Op.RECUR_LIST, Op.POLICY_LIST, Op.USER_LIST, Op.TOKEN_LIST, Op.GRANT_LIST, Op.GRANT_DEPENDENTS, Op.PUSH_LIST,
+    Op.PUSH_REPORT, Op.TOPIC_PEEK, Op.EXPLAIN, Op.FAILED_LIST
 })
 
 
@@ -481,3 +482,53 @@ def may_repeat(op: int, fields: Fields) -> bool:
     if op == Op.TOPIC_MODIFY:
         return fields.get(Field.KIND) in {1} or fields.get(Field.KIND) in {2} and not fields.get(Field.IF_VERSION)
     return op in REPEATABLE
+
+
+def repeat_succeeded(op: int, fields: Fields, status: int, gone: int) -> bool:
+    """Whether this rejection of a retry shows that the first attempt succeeded."""
+    if op == Op.QUEUE_DELETE:
+        return status == 1
+    if op == Op.MODIFY:
+        return (fields.get(Field.KIND) in {1} and status == 3 and gone == 4) or (fields.get(Field.KIND) in {1} and not fields.get(Field.ID) and status == 3)
+    if op == Op.TOPIC_DELETE:
+        return status == 34
+    if op == Op.TOPIC_UNSUBSCRIBE:
+        return status == 34
+    if op == Op.RECUR_REMOVE:
+        return status == 34
+    if op == Op.USER_REMOVE:
+        return status == 34
+    if op == Op.TOKEN_REVOKE:
+        return status == 34
+    if op == Op.TOPIC_MODIFY:
+        return fields.get(Field.KIND) in {1} and status == 3 and gone == 4
+    return False
+
+
+def repeat_is_certain(op: int, fields: Fields, status: int) -> bool:
+    """Whether this rejection of a retry shows that the first attempt failed too."""
+    if status in [28]:
+        return True
+    if status in [11, 12, 13, 14, 15, 16, 17, 18, 19]:
+        return False
+    if op == Op.SEND:
+        return True
+    if op == Op.RECEIVE:
+        return True
+    if op == Op.MODIFY:
+        return fields.get(Field.KIND) in {1} and bool(fields.get(Field.ID)) and status != 1
+    if op == Op.TX:
+        return True
+    if op == Op.HEARTBEAT:
+        return True
+    if op == Op.PUBLISH:
+        return True
+    if op == Op.TOPIC_PREPARE:
+        return True
+    if op == Op.TOPIC_DECIDE:
+        return status != 34
+    if op == Op.TOPIC_CHECK:
+        return True
+    if op == Op.TOPIC_MODIFY:
+        return fields.get(Field.KIND) in {1} and bool(fields.get(Field.ID)) and status != 34
+    return False

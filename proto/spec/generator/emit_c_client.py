@@ -6,6 +6,7 @@ from .c_layout import flag, kind, union_member
 from .c_text import c_file, comment, fill
 from .model import Condition, Function, Member, Operation, Spec
 from .output import Output
+from .repeat_rules import Syntax
 
 PUBLIC_TYPES = {
     "TEXT": "const char *",
@@ -42,6 +43,21 @@ def may_repeat(spec: Spec) -> str:
             either = " ||\n               ".join(f"({each})" if " && " in each else each for each in alternatives)
             text += f"    case OP_{op.name}:\n        return {either};\n"
     return text + "    default:\n        return false;\n    }\n}\n"
+
+
+def repeat_rules(spec: Spec) -> list[str]:
+    def switch(cases: list[tuple[Operation, str]]) -> str:
+        text = "".join(f"    case OP_{op.name}:\n        return {test};\n" for op, test in cases)
+        return f"    switch (r->op) {{\n{text}    default:\n        return false;\n    }}\n}}\n"
+
+    syntax = Syntax(condition, either=" ||\n               ", status=lambda status: status.c_name)
+    certain = "bool client_repeat_is_certain(const struct op_request *r, int status)\n{\n    switch (status) {\n"
+    for meaning, result in (("certain", "true"), ("unknown", "false")):
+        certain += "".join(f"    case {status.c_name}:\n" for status in spec.statuses if status.on_repeat == meaning)
+        certain += f"        return {result};\n"
+    certain += "    default:\n        break;\n    }\n"
+    succeeded = "bool client_repeat_succeeded(const struct op_request *r, int status, int gone)\n{\n"
+    return [succeeded + switch(syntax.succeeded(spec)), certain + switch(syntax.certain(spec))]
 
 
 def result_name(function: Function, member: Member) -> str:
@@ -113,7 +129,7 @@ def emit(spec: Spec, header: str) -> list[Output]:
             "proto/client/client_operations.gen.c",
             "Which requests may be repeated, and the functions of holdfast.h that send one plain request.",
             ['"proto/client/client.h"'],
-            [may_repeat(spec), *(definition(op, function) for op, function in plain)],
+            [may_repeat(spec), *repeat_rules(spec), *(definition(op, function) for op, function in plain)],
         ),
         Output("proto/holdfast.h", "\n".join(declarations), region="functions"),
     ]

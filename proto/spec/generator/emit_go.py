@@ -11,6 +11,7 @@ from .limits import Limits
 from .model import Condition, Enum, Member, Operation, Record, Spec
 from .output import COMMAND, Output
 from .queue_attributes import QueueAttribute, load_queue_attributes
+from .repeat_rules import CERTAIN_DOC, SUCCEEDED_DOC, Syntax, is_read_only, statuses_on_repeat
 
 INITIALISMS = {"id": "ID", "ok": "OK", "ttl": "TTL", "tls": "TLS", "cpu": "CPU", "io": "IO"}
 LIMITS = "FRAME_BYTES ITEMS BATCH BATCH_BYTES CREDIT SESSION_WINDOW ITERATIONS_MIN ITERATIONS WAIT_MS GRACE_MS"
@@ -162,8 +163,19 @@ def request_code(spec: Spec, op: Operation) -> str:
     return "\n\n".join(parts)
 
 
-def is_read_only(op: Operation) -> bool:
-    return op.kind == "read" or (op.kind == "other" and op.repeatable == ((),) and not op.permission.audited)
+def repeat_code(spec: Spec) -> list[str]:
+    def switch(cases: list[tuple[Operation, str]]) -> str:
+        text = "".join(f"\tcase *wire.{camel(op.name)}Request:\n\t\treturn {test}\n" for op, test in cases)
+        return f"\tswitch r := request.(type) {{\n{text}\t}}\n\treturn false\n}}"
+
+    syntax = Syntax(lambda _, condition: condition_code(spec, condition))
+    succeeded = f"// repeatSucceeded: {SUCCEEDED_DOC}\n"
+    succeeded += "func repeatSucceeded(request wire.Request, status wire.Status, gone wire.GoneReason) bool {\n"
+    certain = f"// repeatIsCertain: {CERTAIN_DOC}\n"
+    certain += "func repeatIsCertain(request wire.Request, status wire.Status) bool {\n\tswitch status {\n"
+    for meaning, result in (("certain", "true"), ("unknown", "false")):
+        certain += f"\tcase {', '.join(map(str, statuses_on_repeat(spec, meaning)))}:\n\t\treturn {result}\n"
+    return [succeeded + switch(syntax.succeeded(spec)), certain + "\t}\n" + switch(syntax.certain(spec))]
 
 
 def method_code(spec: Spec, op: Operation) -> str:
@@ -211,6 +223,7 @@ def emit(spec: Spec, root: Path) -> list[Output]:
         go_file("wire/constants.gen.go", 'import "fmt"', enums + bounds),
         go_file("wire/records.gen.go", 'import "time"', records),
         go_file("wire/requests.gen.go", "", [table, *(request_code(spec, op) for op in spec.operations)]),
+        go_file("repeat.gen.go", f"import {WIRE}", repeat_code(spec)),
         go_file("errors.gen.go", f"import {WIRE}", errors),
         go_file("ops.gen.go", f'import (\n\t"context"\n\n\t{WIRE}\n)', methods),
         go_file("attributes.gen.go", 'import "time"', list(map(attribute_code, load_queue_attributes(root)))),

@@ -5,11 +5,12 @@ import re
 import textwrap
 from pathlib import Path
 
-from .emit_go import CONNECTION_OPERATIONS, LIMITS, is_read_only
+from .emit_go import CONNECTION_OPERATIONS, LIMITS
 from .limits import Limits
 from .model import Condition, Enum, Member, Operation, Record, Spec
 from .output import COMMAND, Output
 from .queue_attributes import QueueAttribute, load_queue_attributes
+from .repeat_rules import CERTAIN_DOC, SUCCEEDED_DOC, Syntax, is_read_only, statuses_on_repeat
 
 # The type of the field, the type that the accessors use, the value if absent, and the method of Encoder and Decoder.
 SIMPLE = {
@@ -114,11 +115,11 @@ def accessors(spec: Spec, owner: str, member: Member) -> str:
     )
 
 
-def condition_code(condition: Condition) -> str:
-    name = camel(condition.member.name)
+def condition_code(condition: Condition, owner: str = "") -> str:
+    name = owner + camel(condition.member.name)
     if condition.values:
         return "(" + " || ".join(f"Long.valueOf({number}).equals({name})" for number in condition.values) + ")"
-    return f"{'' if condition.present else '!'}isPresent({name})"
+    return f"{'' if condition.present else '!'}{'Request.' * bool(owner)}isPresent({name})"
 
 
 def request_methods(spec: Spec, op: Operation) -> str:
@@ -197,11 +198,35 @@ def status_code(spec: Spec) -> str:
     return enum_class("Status", "how a request ended", values, tests)
 
 
+def repeat_methods(spec: Spec) -> list[str]:
+    def tests(cases: list[tuple[Operation, str]]) -> list[str]:
+        heads = (f"if (request instanceof {pascal(op.name)}Request{' r' * ('r.' in test)})" for op, test in cases)
+        return [
+            *(block(head, [f"return {test};"]) for head, (_, test) in zip(heads, cases, strict=True)),
+            "return false;",
+        ]
+
+    def among(meaning: str) -> str:
+        return (
+            f"if (List.of({', '.join(f'{number}L' for number in statuses_on_repeat(spec, meaning))}).contains(status))"
+        )
+
+    syntax = Syntax(lambda _, condition: condition_code(condition, "r."), either="\n        || ")
+    general = [block(among("certain"), ["return true;"]), block(among("unknown"), ["return false;"])]
+    succeeded = "public static boolean repeatSucceeded(Request<?> request, long status, long gone)"
+    certain = "public static boolean repeatIsCertain(Request<?> request, long status)"
+    return [
+        f"{javadoc(SUCCEEDED_DOC[:-1])}\n" + block(succeeded, tests(syntax.succeeded(spec)), "\n"),
+        f"{javadoc(CERTAIN_DOC[:-1])}\n" + block(certain, general + tests(syntax.certain(spec)), "\n"),
+    ]
+
+
 def wire_file(spec: Spec, root: Path) -> Output:
     limits = Limits(root / "proto/limits.h").values
     parts = [
         "\n".join(f"public static final int LIMIT_{name} = {limits['LIMIT_' + name]};" for name in LIMITS.split()),
         "private Wire() {}",
+        *repeat_methods(spec),
         status_code(spec),
         *map(enum_code, spec.enums),
         "/** A reply without fields. */\npublic static final class Empty extends Fields {}",

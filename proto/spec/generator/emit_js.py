@@ -10,6 +10,7 @@ from .limits import Limits
 from .model import Condition, Enum, Member, Operation, Record, Spec
 from .output import COMMAND, Output
 from .queue_attributes import QueueAttribute, load_queue_attributes
+from .repeat_rules import CERTAIN_DOC, SUCCEEDED_DOC, Syntax, is_read_only, statuses_on_repeat
 
 # For each type of src/codec.js: its TypeScript type in a request, and in a reply.
 TYPES = {
@@ -85,10 +86,30 @@ def condition(test: Condition) -> str:
 def operation(op: Operation) -> str:
     tests = " || ".join(" && ".join(map(condition, tests)) or "true" for tests in op.repeatable) or "false"
     return (
-        f'  {op.name}: {{\n    number: {op.number},\n    kind: "{op.kind}",\n'
+        f"  {op.name}: {{\n    number: {op.number},\n    readOnly: {str(is_read_only(op)).lower()},\n"
         f"    request: {table_name(op.request)},\n    reply: {table_name(op.reply)},\n"
         f"    mayRepeat: {'(/** @type {Fields} */ fields)' if 'fields' in tests else '()'} => {tests},\n  }},\n"
     )
+
+
+def repeat_rules(spec: Spec) -> list[str]:
+    def function(name: str, doc: str, numbers: list[str], first: str, cases: list[tuple[Operation, str]]) -> str:
+        text = f"/**\n * {doc}\n * @param {{{{ op: {{ number: number }}, fields: Fields }}}} request\n"
+        text += "".join(f" * @param {{number}} {number}\n" for number in numbers)
+        text += f" */\nexport const {name} = ({{ op, fields }}, {', '.join(numbers)}) => {{\n{first}"
+        text += "  switch (op.number) {\n"
+        text += "".join(f"    case Op.{op.name}.number:\n      return {test};\n" for op, test in cases)
+        return text + "    default:\n      return false;\n  }\n};\n"
+
+    syntax = Syntax(lambda _, test: condition(test), equal="===", unequal="!==")
+    general = "".join(
+        f"  if ({statuses_on_repeat(spec, meaning)}.includes(status)) {{\n    return {result};\n  }}\n"
+        for meaning, result in (("certain", "true"), ("unknown", "false"))
+    )
+    return [
+        function("repeatSucceeded", SUCCEEDED_DOC, ["status", "gone"], "", syntax.succeeded(spec)),
+        function("repeatIsCertain", CERTAIN_DOC, ["status"], general, syntax.certain(spec)),
+    ]
 
 
 def spec_file(spec: Spec, attributes: list[QueueAttribute], limits: Limits) -> Output:
@@ -105,6 +126,7 @@ def spec_file(spec: Spec, attributes: list[QueueAttribute], limits: Limits) -> O
         constant("publicOperations", (f"  {lower_camel(name)}: Op.{name},\n" for name in public)),
         constant("Limit", (f"  {name}: {limits.values['LIMIT_' + name]},\n" for name in LIMITS)),
         constant("durationAttributes", (f'  "{a.name}",\n' for a in attributes if a.type == "MS"), "[]"),
+        *repeat_rules(spec),
     ]
     return module_file("spec.js", parts)
 

@@ -10,6 +10,7 @@ from .limits import Limits
 from .model import Condition, Enum, Member, Operation, Record, Spec
 from .output import COMMAND, Output
 from .queue_attributes import QueueAttribute, load_queue_attributes
+from .repeat_rules import CERTAIN_DOC, SUCCEEDED_DOC, Syntax, is_read_only, statuses_on_repeat
 
 PACKAGE = "proto/python/holdfast_client"
 LIMITS = (
@@ -186,6 +187,20 @@ def may_repeat(spec: Spec) -> str:
     return text + "    return op in REPEATABLE\n"
 
 
+def repeat_rules(spec: Spec) -> list[str]:
+    def tests(cases: list[tuple[Operation, str]]) -> str:
+        return (
+            "".join(f"    if op == Op.{op.name}:\n        return {test}\n" for op, test in cases) + "    return False\n"
+        )
+
+    syntax = Syntax(lambda _, test: condition(test), both=" and ", either=" or ", true="True")
+    succeeded = "def repeat_succeeded(op: int, fields: Fields, status: int, gone: int) -> bool:\n"
+    certain = "def repeat_is_certain(op: int, fields: Fields, status: int) -> bool:\n" + docstring(CERTAIN_DOC)
+    for meaning, result in (("certain", True), ("unknown", False)):
+        certain += f"    if status in {statuses_on_repeat(spec, meaning)}:\n        return {result}\n"
+    return [succeeded + docstring(SUCCEEDED_DOC) + tests(syntax.succeeded(spec)), certain + tests(syntax.certain(spec))]
+
+
 def spec_file(spec: Spec, attributes: list[QueueAttribute], limits: Limits) -> Output:
     def constants(name: str, values: Iterable[tuple[str, int]]) -> str:
         return f"class {name}:\n" + "".join(f"    {key.upper()}: Final = {value}\n" for key, value in values)
@@ -200,10 +215,11 @@ def spec_file(spec: Spec, attributes: list[QueueAttribute], limits: Limits) -> O
         constants("Op", ((op.name, op.number) for op in operations)),
         constants("Field", ((field.name, field.number) for field in spec.fields)),
         constants("Limit", ((name, limits.values["LIMIT_" + name]) for name in LIMITS)),
-        frozen("READS", (f"Op.{op.name}" for op in operations if op.kind == "read")),
+        frozen("READ_ONLY", (f"Op.{op.name}" for op in operations if is_read_only(op))),
         frozen("REPEATABLE", (f"Op.{op.name}" for op in operations if op.repeatable == ((),))),
         frozen("DURATION_ATTRIBUTES", (f'"{attribute.name}"' for attribute in attributes if attribute.type == "MS")),
         may_repeat(spec),
+        *repeat_rules(spec),
     ]
     return python_file("_spec", "The numbers and limits of the protocol.", parts)
 

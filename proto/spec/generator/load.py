@@ -52,12 +52,14 @@ def load_field(entry: Entry, records: Records) -> Field:
 
 def load_status(entry: Entry) -> Status:
     entry.check_name(r"[A-Z][A-Za-z]*", "QueueNotFound")
+    on_repeat = entry.text("on_repeat")
     return Status(
         name=entry.name,
         number=entry.integer("number", 0, STATUS_MAX),
         category=entry.one_of("class", entry.get("class", str), CLASSES),
         doc=entry.get("doc", str),
         c_name=entry.get("c_name", str, "HF_E_" + re.sub(r"(?<=[a-z])(?=[A-Z])", "_", entry.name).upper()),
+        on_repeat=on_repeat and entry.one_of("on_repeat", on_repeat, ("certain", "unknown")),
     )
 
 
@@ -102,7 +104,8 @@ def load(root: Path) -> Spec:
         for value in entry.child("request").data.values():
             if isinstance(value, dict) and isinstance(value.get("record"), str):
                 records.get(entry, value["record"], in_request=True)
-    operations = by_number((entry, load_operation(entry, records)) for entry in entries)
+    by_name = {status.name: status for status in statuses}
+    operations = by_number((entry, load_operation(entry, records, by_name)) for entry in entries)
     error = records.get(field_file, "error", in_request=False)
     records.finish()
     return Spec(fields, tuple(enums.values()), statuses, operations, error)

@@ -6,7 +6,8 @@ from pathlib import Path
 from .entry import Entry
 from .load_plain import load_command, load_function
 from .load_records import Records
-from .model import Condition, Log, Member, Number, Operation, Permission, Record
+from .load_repeats import load_repeat_rules, load_repeatable
+from .model import Log, Member, Number, Operation, Permission, Record, Status
 
 OPERATION_MAX = 127
 KINDS = ("logged", "read", "other")
@@ -93,34 +94,7 @@ def load_permission(entry: Entry, request: Record | None) -> Permission:
     return permission
 
 
-def load_condition(entry: Entry, member: Member) -> Condition:
-    words = entry.strings(member.name)
-    if words in (("present",), ("absent",)):
-        if member.type not in ("text", "bytes", "uint", "bool") and not member.keep_zero or member.default:
-            entry.fail(f"the presence of '{member.name}' cannot be tested")
-        return Condition(member, present=words == ("present",))
-    if not words or not member.words or not member.range or member.sum:
-        entry.fail(f'\'{member.name}\' must be "present" or "absent"')
-    first = member.range[0].value
-    values = (first + member.words.index(entry.one_of("value", word, member.words)) for word in words)
-    return Condition(member, values=tuple(values))
-
-
-def load_repeatable(entry: Entry, request: Record | None) -> tuple[tuple[Condition, ...], ...]:
-    value = entry.raw("repeatable")
-    if not isinstance(value, list):
-        return ((),) if entry.get("repeatable", bool) else ()
-    alternatives = []
-    for table in value:
-        if not isinstance(table, dict) or not table:
-            entry.fail("'repeatable' must be true, false or a list of tables with conditions")
-        inner = Entry(entry.file, f"{entry.path}.repeatable", table)
-        members = [inner.look_up("request field", name, members_of(request)) for name in table]
-        alternatives.append(tuple(load_condition(inner, member) for member in members))
-    return tuple(alternatives)
-
-
-def load_operation(entry: Entry, records: Records) -> Operation:
+def load_operation(entry: Entry, records: Records, statuses: dict[str, Status]) -> Operation:
     entry.check_name(r"[A-Z][A-Z_]*", "QUEUE_CREATE")
     kind = entry.one_of("kind", entry.get("kind", str), KINDS)
     request = load_request(entry, records)
@@ -132,6 +106,7 @@ def load_operation(entry: Entry, records: Records) -> Operation:
         log = load_log(entry, records, request)
         request = with_level(entry, request, log.level)
     function = load_function(entry, request, reply)
+    members, gone_reasons = members_of(request), records.enums["gone_reason"]
     operation = Operation(
         name=entry.name,
         number=entry.integer("number", 1, OPERATION_MAX),
@@ -143,7 +118,9 @@ def load_operation(entry: Entry, records: Records) -> Operation:
         reply=reply,
         reply_note=entry.text("reply_note"),
         permission=load_permission(entry, request),
-        repeatable=load_repeatable(entry, request),
+        repeatable=load_repeatable(entry, members),
+        repeat_succeeded=load_repeat_rules(entry, "repeat_succeeded", members, statuses, gone_reasons),
+        repeat_certain=load_repeat_rules(entry, "repeat_certain", members, statuses, gone_reasons),
         log=log,
         function=function,
         command=load_command(entry, function),

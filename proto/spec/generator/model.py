@@ -51,6 +51,7 @@ class Status:
     category: str
     doc: str
     c_name: str
+    on_repeat: str  # "certain", "unknown", or "" if the operation decides
 
 
 @dataclass(frozen=True)
@@ -140,6 +141,16 @@ class Condition:
 
 
 @dataclass(frozen=True)
+class RepeatRule:
+    """Matches the rejection of a retry if all of its parts do."""
+
+    conditions: tuple[Condition, ...]
+    status: Status | None
+    but: Status | None  # the key `except`
+    gone: EnumValue | None
+
+
+@dataclass(frozen=True)
 class Log:
     """What the leader must know about a logged operation."""
 
@@ -183,6 +194,8 @@ class Operation:
     permission: Permission
     # A request may be repeated if all conditions of any one alternative hold. () is never, ((),) is always.
     repeatable: tuple[tuple[Condition, ...], ...]
+    repeat_succeeded: tuple[RepeatRule, ...]
+    repeat_certain: tuple[RepeatRule, ...]
     log: Log | None
     function: Function | None
     command: Command | None

@@ -7,7 +7,103 @@ import urllib.request
 
 from cluster import BUILD, HOST, PATIENCE, ports, until
 from context import case
+from driver import message
 from proxy import CUT
+from wire import SPEC
+
+ID = "01" * 16
+CANCEL = COMMIT = 1
+GONE = {value.name: value.number for enum in SPEC.enums if enum.name == "gone_reason" for value in enum.values}
+OPERATIONS = {op.name: op for op in SPEC.operations}
+STATUSES = {status.name: status for status in SPEC.statuses}
+# One of each kind of rejection that ends a call at once, as a status and a reason.
+REJECTIONS = [
+    *((status, "unknown") for status in ("QueueNotFound", "NotFound", "InFlight", "AccessDenied", "Unsupported")),
+    *(("MessageNotFound", gone) for gone in ("acked", "cancelled")),
+    ("Internal", "unknown"),
+]
+
+
+def commands(name, receipt):
+    """The driver's commands that send each operation, with the queue or topic `name`."""
+
+    def operation(op, **fields):
+        return op, "operation", {"op": op.lower(), "fields": fields}
+
+    sent = {"queue": name, "topic": name, "message": message("x")}
+    targets = ({"id": ID}, {"key": "k"})
+    return [
+        ("SEND", "send", sent),
+        ("PUBLISH", "publish", sent),
+        ("TOPIC_PREPARE", "prepare", sent),
+        ("TX", "tx", sent | {"receipt": receipt, "to": name}),
+        ("RECEIVE", "receive", {"queue": name, "max": 1, "wait_ms": 0}),
+        ("MODIFY", "reschedule", {"queue": name, "key": "k", "delay_ms": 1}),
+        ("RECUR_SET", "recur", sent | {"key": "k", "every_ms": 60_000}),
+        *(operation("MODIFY", queue=name, kind=CANCEL, **target) for target in targets),
+        *(operation("TOPIC_MODIFY", topic=name, kind=CANCEL, **target) for target in targets),
+        operation("TOPIC_DECIDE", topic=name, kind=COMMIT, id=ID),
+        operation("TOPIC_CHECK", topic=name),
+        operation("HEARTBEAT", session=ID),
+        operation("QUEUE_DELETE", queue=name),
+        operation("TOPIC_DELETE", topic=name),
+        operation("TOPIC_UNSUBSCRIBE", topic=name, queue=name),
+        operation("RECUR_REMOVE", queue=name, key="k"),
+        operation("USER_REMOVE", user=name),
+        operation("TOKEN_REVOKE", user=name, name="token"),
+    ]
+
+
+def matches(rule, fields, status, gone):
+    def holds(test):
+        value = fields.get(test.member.name)
+        return value in test.values if test.values else bool(value) == test.present
+
+    return (
+        all(map(holds, rule.conditions))
+        and rule.status in (None, status)
+        and rule.but != status
+        and (rule.gone is None or rule.gone.name == gone)
+    )
+
+
+def expected_status(op, fields, status, gone):
+    """What proto/spec says that the caller gets. None is a success."""
+    if any(matches(rule, fields, status, gone) for rule in op.repeat_succeeded):
+        return None
+    certain = status.category != "fatal" and any(matches(rule, fields, status, gone) for rule in op.repeat_certain)
+    return status.name if status.on_repeat == "certain" or (certain and not status.on_repeat) else "UnknownOutcome"
+
+
+@case()
+def rejected_retries(t):
+    """Each request is lost with its connection, and its retry is rejected."""
+
+    def outcome(op, command, arguments, status, gone):
+        t.network.faults.clear()
+        t.network.once(lambda p: p.is_request(op), CUT)
+        t.network.add(lambda p: p.reject(status, gone=GONE[gone]) if is_retry(p, op) else None)
+        t.network.passed.clear()
+        return client.next(client.start(command, **arguments)).get("error", {}).get("status")
+
+    def is_retry(passing, op):
+        return passing.is_request(op) and len(t.network.requests(op)) > 1
+
+    t.create()
+    t.put("for the transaction")
+    client = t.driver()
+    [received] = client.do("receive", queue=t.queue, max=1, wait_ms=0)["messages"]
+    tried = commands(t.queue, received["receipt"])
+    ruled = {name for name, op in OPERATIONS.items() if op.repeat_succeeded or op.repeat_certain}
+    assert ruled <= {op for op, _, _ in tried}, "an operation with a rule has no command"
+    wrong = []
+    for op, command, arguments in tried:
+        for status, gone in REJECTIONS:
+            seen = outcome(op, command, arguments, status, gone)
+            fields = t.network.requests(op)[0].fields
+            if seen != (expected := expected_status(OPERATIONS[op], fields, STATUSES[status], gone)):
+                wrong.append(f"{op} {sorted(fields)} after {status} ({gone}): {seen}, not {expected}")
+    assert not wrong, "\n".join(wrong)
 
 
 @contextlib.contextmanager

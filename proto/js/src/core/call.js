@@ -10,7 +10,7 @@ const { HoldfastError } = require("../error.js");
 /**
  * @typedef {object} Operation
  * @property {number} number
- * @property {string} kind
+ * @property {boolean} readOnly
  * @property {Table} request
  * @property {Table} reply
  * @property {(fields: Fields) => boolean} mayRepeat

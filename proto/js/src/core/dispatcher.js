@@ -8,7 +8,7 @@ const { describe } = require("../values.js");
 const { after, backoff } = require("./call.js");
 const { Finder } = require("./finder.js");
 const { Lost } = require("./link.js");
-const { isHarmless, judge, LONG_POLLS, unknownOutcome } = require("./repeat.js");
+const { judge, LONG_POLLS, unknownOutcome } = require("./repeat.js");
 
 /** @import { Call, Outcome } from "./call.js" */
 /** @import { Link } from "./link.js" */
@@ -187,7 +187,7 @@ class Dispatcher {
     if (call.onMore) {
       this.#end(call, error);
     } else if (error instanceof Lost || error instanceof UnknownOutcome) {
-      call.inDoubt = !isHarmless(op);
+      call.inDoubt = !op.readOnly;
       if (call.abandoned || !op.mayRepeat(fields)) {
         this.#giveUp(call, error);
       } else if (error instanceof UnknownOutcome) {
@@ -235,7 +235,7 @@ class Dispatcher {
     if (call.onMore) {
       link?.fail(error); // or the node might go on with a subscription that nobody reads
     }
-    this.#end(call, call.inDoubt || (link && !isHarmless(call.request.op)) ? unknownOutcome(error) : error);
+    this.#end(call, call.inDoubt || (link && !call.request.op.readOnly) ? unknownOutcome(error) : error);
   }
 
   /**

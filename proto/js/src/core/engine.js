@@ -11,7 +11,7 @@ const { milliseconds } = require("../values.js");
 const { Call, ignore } = require("./call.js");
 const { Dispatcher } = require("./dispatcher.js");
 const { Producer } = require("./producer.js");
-const { isHarmless, LONG_POLLS, NUMBERED, unknownOutcome } = require("./repeat.js");
+const { LONG_POLLS, NUMBERED, unknownOutcome } = require("./repeat.js");
 
 /** @import { Done, Reply, Request } from "./call.js" */
 
@@ -127,7 +127,7 @@ class Engine {
         call.done = (outcome) => this.#release(outcome);
         return false;
       }
-      return call.inDoubt || (Boolean(call.link) && !isHarmless(op));
+      return call.inDoubt || (Boolean(call.link) && !op.readOnly);
     };
   }
 

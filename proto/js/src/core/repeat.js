@@ -1,11 +1,11 @@
 // What the rejection of a retry says about an earlier attempt whose reply was lost. The retry may be rejected just
 // because that attempt succeeded, so a rejection stands only if it proves that the first attempt failed too.
+// proto/spec has the rule of each operation.
 
 "use strict";
 
-const { GoneReason, ModifyKind } = require("../../generated/enums.js");
 const { InvalidArgument, SequenceTooOld, UnknownOutcome } = require("../../generated/errors.js");
-const { Op } = require("../../generated/spec.js");
+const { Op, repeatIsCertain, repeatSucceeded } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
 
 /** @import { HoldfastError } from "../error.js" */
@@ -15,15 +15,6 @@ const { decode } = require("../codec.js");
 const NUMBERED = [Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE];
 /** @type {Operation[]} */
 const LONG_POLLS = [Op.RECEIVE, Op.TOPIC_CHECK];
-/** @type {Operation[]} */
-const QUERIES = [Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_HISTORY, Op.QUEUE_SEARCH];
-/** @type {Operation[]} */
-const REMOVALS = [Op.TOPIC_DELETE, Op.TOPIC_UNSUBSCRIBE, Op.RECUR_REMOVE, Op.USER_REMOVE, Op.TOKEN_REVOKE];
-// The node rejects with these without knowing what became of the first attempt.
-const INCONCLUSIVE = ["RateLimited", "DiskLow", "MemoryLow", "AuthFailed", "AccessDenied"];
-
-/** @param {Operation} op */
-const isHarmless = (op) => op.kind === "read" || QUERIES.includes(op);
 
 /** @param {unknown} error */
 const isSessionGone = (error) =>
@@ -37,30 +28,14 @@ function unknownOutcome(cause) {
 /**
  * @param {Request} request
  * @param {HoldfastError} error
- */
-function isRemoved({ op, fields }, { status, details }) {
-  if (op === Op.MODIFY && fields.kind === ModifyKind.CANCEL) {
-    return status === "MessageNotFound" && (Boolean(fields.key) || details.gone === GoneReason.CANCELLED);
-  }
-  return op === Op.QUEUE_DELETE ? status === "QueueNotFound" : REMOVALS.includes(op) && status === "NotFound";
-}
-
-/**
- * @param {Request} request
- * @param {HoldfastError} error
  * @returns {Outcome}
  */
 function judge(request, error) {
-  const { op } = request;
-  if (isRemoved(request, error)) {
-    return { fields: decode(op.reply, new Map()), clockOffset: 0, repeated: true };
+  if (repeatSucceeded(request, error.code, error.details.gone ?? 0)) {
+    return { fields: decode(request.op.reply, new Map()), clockOffset: 0, repeated: true };
   }
-  if (INCONCLUSIVE.includes(error.status) || isSessionGone(error) || error.category === "fatal") {
-    return unknownOutcome(error);
-  }
-  // A producer session remembers a success, and no lease outlives its queue.
-  const stands = NUMBERED.includes(op) || op === Op.RECEIVE || op === Op.HEARTBEAT || error.status === "Unsupported";
-  return stands ? error : unknownOutcome(error);
+  const certain = repeatIsCertain(request, error.code) && error.category !== "fatal" && !isSessionGone(error);
+  return certain ? error : unknownOutcome(error);
 }
 
-module.exports = { NUMBERED, LONG_POLLS, isHarmless, isSessionGone, unknownOutcome, judge };
+module.exports = { NUMBERED, LONG_POLLS, isSessionGone, unknownOutcome, judge };

@@ -68,6 +68,8 @@ async def run(command):
             await client.topic(command["topic"]).publish(**message_arguments(command["message"]))
         case "prepare":
             await client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
+        case "operation":
+            await common.operation(client, command)
         case "flood":
             return await flood(target, command["lanes"], command["count"])
         case "receive":

@@ -32,6 +32,11 @@ void emit(json_t *line);
  * which may be NULL. */
 void answer(int64_t id, const struct hf_error *error, json_t *result);
 
+/* ---- operation.c ---- */
+
+void operation_run(struct hf_client *client, const json_t *command,
+                   struct hf_error *error);
+
 /* ---- worker.c ---- */
 
 void worker_start(struct hf_client *client, const json_t *command);

@@ -136,6 +136,8 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 			bodies = append(bodies, hex.EncodeToString(m.Body))
 		}
 		result["bodies"] = bodies
+	case "operation":
+		err = operation(ctx, d.client.Ops, c.Op, c.Fields)
 	case "flood":
 		result["errors"] = flood(ctx, queue, c.Lanes, c.Count)
 	case "receive":

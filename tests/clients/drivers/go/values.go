@@ -18,6 +18,9 @@ type millis int64
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
 type command struct {
+	Op     string
+	Fields object
+
 	ID, Lanes, Count, Concurrency, Ahead, N                     int
 	Do, Queue, Topic, To, Key, Receipt, Outcome, Reason, Filter string
 	Trace, Cancellable, Auto, Wrapped                           bool

@@ -172,6 +172,11 @@ async function run(command) {
       const messages = await client.topic(command.topic).check({ filter, max, wait });
       return { bodies: messages.map((message) => message.body.toString("hex")) };
     }
+    case "operation": {
+      const { session, ...fields } = command.fields;
+      const name = command.op.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+      return void (await client.ops[name]({ ...fields, session: session && bytes(session) }));
+    }
     case "flood":
       return flood(queue, command);
     case "receive": {

@@ -27,6 +27,11 @@ def emit(**line):
         print(json.dumps(line), flush=True)
 
 
+def operation(client, command):
+    fields = {name: bytes.fromhex(value) if name == "session" else value for name, value in command["fields"].items()}
+    return getattr(client.ops, command["op"])(**fields)
+
+
 def ms(count):
     return timedelta(milliseconds=count)
 

@@ -78,6 +78,8 @@ def run(command):
             client.topic(command["topic"]).publish(**message_arguments(command["message"]))
         case "prepare":
             client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
+        case "operation":
+            common.operation(client, command)
         case "flood":
             return flood(target, command["lanes"], command["count"])
         case "fork":

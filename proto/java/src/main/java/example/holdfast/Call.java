@@ -123,29 +123,12 @@ final class Call<R extends Fields> {
 
     /** Whether a repeated removal was rejected because its object is gone. */
     private boolean isAlreadyDone(HoldfastException error) {
-        if (request instanceof Wire.ModifyRequest modify) {
-            return modify.kind() == Wire.ModifyKind.CANCEL && error.status() == Status.MESSAGE_NOT_FOUND
-                    && (modify.id() == null || error.detail().gone() == Wire.GoneReason.CANCELLED);
-        }
-        if (request instanceof Wire.QueueDeleteRequest) {
-            return error.status() == Status.QUEUE_NOT_FOUND;
-        }
-        return error.status() == Status.NOT_FOUND && (request instanceof Wire.TopicDeleteRequest
-                || request instanceof Wire.TopicUnsubscribeRequest || request instanceof Wire.RecurRemoveRequest
-                || request instanceof Wire.UserRemoveRequest || request instanceof Wire.TokenRevokeRequest);
+        return Wire.repeatSucceeded(request, error.status().number(), error.detail().gone().number());
     }
 
     /** Whether the rejection of a retry shows that no attempt took effect. */
     private boolean disprovesEarlierAttempts(HoldfastException error) {
-        // These rejections are made without looking at the state.
-        if (Errors.leaderIsGone(error) || error.status().isFatal() || Errors.has(error, Status.RATE_LIMITED,
-                Status.DISK_LOW, Status.MEMORY_LOW, Status.AUTH_FAILED, Status.ACCESS_DENIED)) {
-            return false;
-        }
-        if (request instanceof Wire.SendRequest || request instanceof Wire.PublishRequest
-                || request instanceof Wire.TxRequest || request instanceof Wire.TopicPrepareRequest) {
-            return !Errors.sessionIsGone(error); // otherwise the session would have remembered a success
-        }
-        return request instanceof Wire.ReceiveRequest || error.status() == Status.UNSUPPORTED;
+        return Wire.repeatIsCertain(request, error.status().number()) && !error.status().isFatal()
+                && !Errors.sessionIsGone(error);
     }
 }

@@ -22,6 +22,77 @@ public final class Wire {
 
     private Wire() {}
 
+    /** Whether this rejection of a retry shows that the first attempt succeeded. */
+    public static boolean repeatSucceeded(Request<?> request, long status, long gone) {
+        if (request instanceof QueueDeleteRequest) {
+            return status == 1;
+        }
+        if (request instanceof ModifyRequest r) {
+            return ((Long.valueOf(1).equals(r.kind)) && status == 3 && gone == 4)
+                    || ((Long.valueOf(1).equals(r.kind)) && !Request.isPresent(r.id) && status == 3);
+        }
+        if (request instanceof TopicDeleteRequest) {
+            return status == 34;
+        }
+        if (request instanceof TopicUnsubscribeRequest) {
+            return status == 34;
+        }
+        if (request instanceof RecurRemoveRequest) {
+            return status == 34;
+        }
+        if (request instanceof UserRemoveRequest) {
+            return status == 34;
+        }
+        if (request instanceof TokenRevokeRequest) {
+            return status == 34;
+        }
+        if (request instanceof TopicModifyRequest r) {
+            return (Long.valueOf(1).equals(r.kind)) && status == 3 && gone == 4;
+        }
+        return false;
+    }
+
+    /** Whether this rejection of a retry shows that the first attempt failed too. */
+    public static boolean repeatIsCertain(Request<?> request, long status) {
+        if (List.of(28L).contains(status)) {
+            return true;
+        }
+        if (List.of(11L, 12L, 13L, 14L, 15L, 16L, 17L, 18L, 19L).contains(status)) {
+            return false;
+        }
+        if (request instanceof SendRequest) {
+            return true;
+        }
+        if (request instanceof ReceiveRequest) {
+            return true;
+        }
+        if (request instanceof ModifyRequest r) {
+            return (Long.valueOf(1).equals(r.kind)) && Request.isPresent(r.id) && status != 1;
+        }
+        if (request instanceof TxRequest) {
+            return true;
+        }
+        if (request instanceof HeartbeatRequest) {
+            return true;
+        }
+        if (request instanceof PublishRequest) {
+            return true;
+        }
+        if (request instanceof TopicPrepareRequest) {
+            return true;
+        }
+        if (request instanceof TopicDecideRequest) {
+            return status != 34;
+        }
+        if (request instanceof TopicCheckRequest) {
+            return true;
+        }
+        if (request instanceof TopicModifyRequest r) {
+            return (Long.valueOf(1).equals(r.kind)) && Request.isPresent(r.id) && status != 34;
+        }
+        return false;
+    }
+
     /** How a request ended. */
     public enum Status {
         /** Success. */
