@@ -25,6 +25,9 @@ struct where_error {
 /* Returns the number of bytes that where_compile needs, or 0 with `error` filled. */
 size_t where_check(struct slice text, struct where_error *error);
 
+/* Whether it is valid and has IN with numbers, which needs cluster level 5. */
+bool where_lists_numbers(struct slice text);
+
 /* Compile a text that where_check accepted. The result lives in `memory`, which is aligned
  * like that of malloc. It does not borrow from the text. */
 const struct where *where_compile(struct slice text, void *memory);

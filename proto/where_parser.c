@@ -38,6 +38,7 @@ struct parser {
     struct term terms[WHERE_PENDING + 1];
     struct pending pending[WHERE_PENDING];
     uint32_t term_count, pending_count, depth;
+    bool lists_numbers;
     struct where_error *error;
 };
 
@@ -403,6 +404,40 @@ static bool read_between(struct parser *p, const struct term *value, bool negate
     return true;
 }
 
+static bool is_at_number(const struct parser *p)
+{
+    return p->token.kind == TOKEN_NUMBER || p->token.kind == TOKEN_PLUS ||
+           p->token.kind == TOKEN_MINUS;
+}
+
+/* The steps are those of `n = 1 OR n = 2`. */
+static bool read_numbers(struct parser *p, const struct term *value, uint8_t accepts)
+{
+    uint16_t skip = 0;
+    struct term number;
+
+    for (bool first = true; first || accept(p, TOKEN_COMMA); first = false) {
+        if (!is_at_number(p)) {
+            return expected(p, &p->token, "a number, like the first in the list");
+        }
+        if (!first) {
+            skip = emit(p, (struct step){.code = STEP_SKIP_IF_TRUE});
+        }
+        if (!read_term(p, "a number", &number)) {
+            return false;
+        }
+        emit_test(p, STEP_COMPARE_NUMBERS, ORDER_EQUAL, value, &number);
+        if (!first) {
+            emit_join(p, STEP_OR, skip);
+        }
+    }
+    if (accepts != ORDER_EQUAL) {
+        emit(p, (struct step){.code = STEP_NOT});
+    }
+    p->lists_numbers = true;
+    return require(p, TOKEN_CLOSE, "a comma or )");
+}
+
 static bool read_in(struct parser *p, const struct term *value, uint8_t accepts)
 {
     struct step step = {STEP_IN, accepts, value->index,
@@ -414,6 +449,9 @@ static bool read_in(struct parser *p, const struct term *value, uint8_t accepts)
     }
     if (!require(p, TOKEN_OPEN, "(")) {
         return false;
+    }
+    if (is_at_number(p)) {
+        return read_numbers(p, value, accepts);
     }
     do {
         if (!read_string(p, &string)) {
@@ -565,6 +603,14 @@ size_t where_check(struct slice text, struct where_error *error)
     }
     return sizeof(struct where) + p.program.operand_count * sizeof(struct operand) +
            p.program.step_count * sizeof(struct step) + text.len;
+}
+
+bool where_lists_numbers(struct slice text)
+{
+    struct where_error error;
+    struct parser p = {.text = text, .error = &error};
+
+    return text.data != NULL && parse(&p) && p.lists_numbers;
 }
 
 const struct where *where_compile(struct slice text, void *memory)

@@ -64,6 +64,7 @@
  *      the permission `schedule`
  *      a parked message does not hold back a recurring rule with overlap=skip
  *      FAILED_RETRY keeps the order of a group
+ *      a filter expression can list numbers after IN
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -38,17 +38,9 @@ static void print_hints(const struct gateway *g)
                    o->http_listen);
     printf("# console, to see and change the cluster: %s/\n", url);
     printf("curl -sS %s/v1/queue-create -d '{\"queue\": \"mail\"}'\n", url);
-    printf("curl -sS %s/v1/send -d '{\"queue\": \"mail\", \"entries\": [{\"body\": "
-           "\"hello\"}]}'\n",
-           url);
-    printf("message=$(curl -sS %s/v1/receive -d '{\"queues\": [\"mail\"]}'); "
-           "printf '%%s\\n' \"$message\"\n",
-           url);
-    printf("receipt=$(printf %%s \"$message\" | "
-           "sed -n 's/.*\"receipt\":\"\\([0-9a-f]*\\)\".*/\\1/p')\n");
-    printf("curl -sS %s/v1/settle -d '{\"queue\": \"mail\", \"kind\": \"ack\", "
-           "\"entries\": [{\"receipt\": \"'$receipt'\"}]}'\n",
-           url);
+    printf("curl -sS %s/v1/queues/mail/messages -d hello\n", url);
+    printf("curl -sS -X POST %s/v1/queues/mail/receive\n", url);
+    printf("# then ack it: curl -sS -X POST '%s/v1/queues/mail/ack?receipt=RECEIPT'\n", url);
     printf("export AWS_ENDPOINT_URL_SQS=%s\n", url);
     printf("export AWS_DEFAULT_REGION=eu-central-1 AWS_ACCESS_KEY_ID=any "
            "AWS_SECRET_ACCESS_KEY=any\n");

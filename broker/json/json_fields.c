@@ -16,6 +16,7 @@
 #include "proto/push_settings.h"
 #include "proto/queue_attributes.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -257,11 +258,26 @@ static bool read_binary(struct writer *w, const json_t *value, struct slice *out
            base64_read(text_of(text), w->arena, out);
 }
 
+/* {"unsigned": "DIGITS"}, for the integers from 2^63 on, which the JSON parser rejects. */
+static bool read_unsigned(const json_t *value, uint64_t *out)
+{
+    const char *text = json_string_value(json_object_get(value, "unsigned"));
+
+    if (json_object_size(value) != 1 || text == NULL || text[0] == '\0' ||
+        text[strspn(text, "0123456789")] != '\0') {
+        return false;
+    }
+    errno = 0;
+    *out = strtoull(text, NULL, 10);
+    return errno == 0;
+}
+
 static int write_map(struct writer *w, const struct field *f, const char *name,
                      const json_t *object)
 {
     char waits[LIMIT_RETRY_STEPS_TEXT + 1];
     struct slice bytes;
+    uint64_t large;
     int64_t amount;
     const char *key;
     json_t *value;
@@ -303,6 +319,10 @@ static int write_map(struct writer *w, const struct field *f, const char *name,
             break;
         case JSON_OBJECT:
         case JSON_ARRAY:
+            if (api_is_message_attributes(f) && read_unsigned(value, &large)) {
+                pack_uint(&w->out, large);
+                break;
+            }
             if (!api_is_message_attributes(f) || !read_binary(w, value, &bytes)) {
                 return refuse(w, name,
                               "%s.%.64s must be a string, a number, a boolean or "

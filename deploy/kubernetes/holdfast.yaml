@@ -51,7 +51,7 @@ metadata:
   labels: {app: holdfast}
 spec:
   serviceName: holdfast
-  replicas: 3
+  replicas: 3 # Change it here, not with kubectl scale: applying this file resets it.
   podManagementPolicy: Parallel # the founding nodes wait for each other
   selector:
     matchLabels: {app: holdfast}

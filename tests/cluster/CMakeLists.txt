@@ -185,6 +185,13 @@ foreach(release bookworm trixie)
     add_cluster_test(manual_${release} "${CMAKE_SOURCE_DIR}/tests/install/manual/run;${CMAKE_BINARY_DIR};${release}"
                      "cluster;slow" 3600)
 endforeach()
+# The README's two commands in an empty Debian.
+foreach(release bookworm trixie)
+    add_cluster_test(readme_${release} "${CMAKE_SOURCE_DIR}/tests/install/debian;${CMAKE_BINARY_DIR};${release}"
+                     "cluster;slow" 3600)
+    set_tests_properties(readme_${release} PROPERTIES RUN_SERIAL ON)
+endforeach()
+add_cluster_test(local_tls ${CMAKE_SOURCE_DIR}/tests/install/local_tls.sh cluster 60)
 # The image, and the compose files.
 add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINARY_DIR}" "cluster;slow" 3600)
 

@@ -201,6 +201,12 @@ class Apply(Case):
         self.assertEqual(changes({"recurring": [once, rule(key="hourly", every="60m")]}), [])
         self.assertEqual([rows("recur list q"), before[1]["fired"]], [before, 1])
 
+    def test_a_rule_keeps_its_largest_integers(self):
+        tool("queue create q")
+        attributes = {"large": {"unsigned": str(2**63 + 1)}, "low": -(2**63)}
+        apply({"recurring": [rule(every="1h", template={"body": "x", "attributes": attributes})]})
+        self.assertEqual(export()["recurring"][0]["template"]["attributes"], attributes)
+
     def test_a_removed_attribute_returns_to_the_policy_or_the_default(self):
         tool("policy set q max_failures=5")
         self.settles({"queues": [queue("q", lease="1m", max_failures=0)]})

@@ -75,7 +75,11 @@ static void every_printed_line_works(void **state)
 {
     struct dev d;
     struct run r;
-    const char *argv[] = {"/bin/sh", "-e", d.hints, NULL};
+    const char *script = "out=$(sh -e \"$0\"); echo \"$out\"\n"
+                         "receipt=$(echo \"$out\" | jq -r '.receipt // empty')\n"
+                         "sed -n \"s/^# then ack it: \\(.*\\)RECEIPT/\\1$receipt/p\" \"$0\" |\n"
+                         "    sed 's/curl/& --fail/' | sh -e && grep -q RECEIPT \"$0\"";
+    const char *argv[] = {"/bin/sh", "-ec", script, d.hints, NULL};
 
     (void)state;
     start(&d);
@@ -83,8 +87,6 @@ static void every_printed_line_works(void **state)
     if (r.exit_code != 0 || strstr(r.out, "\"body\":\"hello\"") == NULL) {
         fail_msg("%s%s", r.out, r.err);
     }
-    /* The ack is taken. */
-    assert_non_null(strstr(r.out, "{\"results\":[{}]}"));
     run_done(&r);
     assert_int_equal(kill(d.pid, SIGINT), 0);
     assert_int_equal(probe_wait(d.pid, BOUND_MS), 0);

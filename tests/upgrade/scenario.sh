@@ -20,7 +20,7 @@
 set -euo pipefail
 [ $# = 4 ] || { sed -n '2,/^set -euo/p' "$0" | sed '$d; s/^# \{0,1\}//'; exit 2; }
 daemon=$(realpath "$1") tool=$(realpath "$2") source=$(realpath "$3")
-level=${LEVEL:-1}
+level=${LEVEL:-1} here=$(realpath "$(dirname "$0")")
 mkdir -p "$4"
 cd "$4"
 
@@ -295,6 +295,60 @@ if [ "$level" -ge 2 ]; then
         done
         hf failed retry broken --error 'error 1'
         hf failed delete broken --error 'error 2'
+        "$here/credentials.py" "$HOLDFAST_CLUSTER" shop "$(cat token)"
+        # receipt_of QUEUE [FIELDS]: of the next message.
+        receipt_of() { api receive "{\"queues\": [\"$1\"]${2:+, $2}}" | grep -o '"receipt":"[^"]*"' | field receipt; }
+        # settle QUEUE KIND RECEIPT [FIELDS]
+        settle() { api settle "{\"queue\": \"$1\", \"kind\": \"$2\", \"entries\": [{\"receipt\": \"$3\"}]${4:+, $4}}"; }
+        # Copies with the MNS notices of their subscriptions.
+        hf topic create notices
+        for format in XML SIMPLIFIED; do
+            hf queue create "mns-$format"
+            api topic-subscribe "{\"topic\": \"notices\", \"queue\": \"mns-$format\",
+                \"labels\": {\"mns.format\": \"$format\", \"mns.name\": \"to-$format\", \"mns.pushed\": \"yes\"}}"
+        done
+        hf publish notices "with a notice"
+        # The rules of SQS: an old receipt, a wait by the retry policy, and a size that the sender counts.
+        hf queue create sqs lease=12h retry=fixed retry_initial=1d retry_max=1d retain_acked=365d
+        api send '{"queue": "sqs", "entries": [{"body": "acked with its first receipt", "counted_bytes": 9}]}'
+        receipt=$(receipt_of sqs)
+        settle sqs release "$receipt"
+        receipt_of sqs
+        settle sqs ack "$receipt" '"any_delivery": true'
+        api replay '{"queue": "sqs", "from": 0, "due_from": 0}'
+        settle sqs release "$(receipt_of sqs)" '"backoff": true'
+        # A receive that is cancelled, and then its message; a lease of a redelivery; the next of a group, by id.
+        hf queue create returned lease=12h
+        hf send returned "cancelled after its return" --key k
+        receipt_of returned '"attempt": "000102030405060708090a0b0c0d0e0f", "partial": true'
+        api receive-cancel '{"queue": "returned", "attempt": "000102030405060708090a0b0c0d0e0f"}'
+        settle returned release "$(receipt_of returned)"
+        api modify '{"queue": "returned", "kind": "cancel", "key": "k", "include_returned": true}'
+        hf send returned "delivered again"
+        settle returned release "$(receipt_of returned)"
+        echo "returned $(receipt_of returned '"attempt": "100102030405060708090a0b0c0d0e0f"')" >>receipts
+        id=$(hf send returned "taken by id" --group g --json | field id)
+        api modify "{\"queue\": \"returned\", \"kind\": \"take\", \"id\": \"$id\", \"lease\": \"12h\"}"
+        # A dead letter that waits for its queue, and an expired message that has none.
+        hf queue create missing
+        hf queue create stranded dead_letter=missing on_expire=dead_letter retention=365d
+        hf queue delete missing --force
+        hf send stranded rejected
+        settle stranded reject "$(receipt_of stranded)"
+        hf send stranded expired --ttl 1ms
+        parked() { hf stats "$1" --json | grep -q "\"parked\":$2,"; }
+        await parked stranded 2
+    fi
+    if [ "$level" -ge 5 ]; then
+        # A suspect that waits for its turn. The queue sqs has a listed retry.
+        api queue-create '{"queue": "crashes", "ensure": true}'
+        hf send crashes suspect --group g
+        receipt_of crashes '"lease": 1'
+        receipt=$(receipt_of crashes '"isolate": true, "max_run": 2, "lease": "12h", "wait": "20s"')
+        echo "crashes $receipt" >>receipts
+        hf user grant shop 'timers/*' send schedule
+        hf topic set later --access publisher
+        hf topic subscribe alerts crashes --where 'code IN (1, 2)'
     fi
     end 4 -TERM
 fi

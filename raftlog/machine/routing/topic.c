@@ -333,6 +333,11 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     if (rc == HF_OK) {
         rc = filter_check_where(&m->arena, op->where, error);
     }
+    if (rc == HF_OK && m->level < 5 && where_lists_numbers(op->where)) {
+        rc = refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "where",
+                    "IN with numbers needs cluster level 5: write n = 1 OR n = 2, or upgrade "
+                    "all nodes");
+    }
     if (rc == HF_OK && op->labels.data != NULL) {
         rc = subscribed_labels(m, op, q->number, &value, error);
     }

@@ -51,6 +51,8 @@ class Speaker:
         if put := re.fullmatch(rb"INSERTED (\d+)\r\n", answer):
             self.jobs.append(put[1].decode())
         shown = answer.decode("latin-1").replace(self.prefix, "@")
+        # beanstalkd 1.13 quotes every tube's name in its statistics, and 1.12 none. troubles.py tests the gateway's quotes.
+        shown = re.sub(r'^(name|tube): "(.*)"$', r"\1: \2", shown, flags=re.M)
         for number, job in enumerate(self.jobs, 1):
             shown = re.sub(rf"(INSERTED |RESERVED |FOUND |id: ){job}\b", rf"\g<1>%{number}", shown)
         return shown

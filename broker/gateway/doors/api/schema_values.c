@@ -370,6 +370,13 @@ static json_t *of_attribute(json_t *schemas, bool request)
                                        "object", "properties", "base64", "type",
                                        "string", "pattern", SCHEMA_BASE64, "required",
                                        "base64", "additionalProperties", false)));
+        (void)json_array_append_new(
+            types,
+            api_schema_named(schemas, "UnsignedValue",
+                             json_pack("{s:s, s:{s:{s:s, s:s}}, s:[s], s:b}", "type", "object",
+                                       "properties", "unsigned", "type", "string", "pattern",
+                                       "^[0-9]{1,20}$", "required", "unsigned",
+                                       "additionalProperties", false)));
     }
     return json_pack("{s:o}", "anyOf", types);
 }
