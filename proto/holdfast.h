@@ -792,7 +792,7 @@ HF_API int hf_change(struct hf_client *client, const char *queue,
                      const struct hf_change *change, struct hf_changed *out,
                      struct hf_error *error);
 
-/* ---- messages that a topic holds: timers and transactions (cluster level 4) ---- */
+/* ---- messages that a topic holds: timers and prepared messages (cluster level 4) ---- */
 
 /* As hf_publish_batch, but the topic holds each message until its delay is over, and the
  * subscribers of that moment get it. `queues` of the results is 0. Entries may have a dedup_id.

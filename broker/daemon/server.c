@@ -427,7 +427,7 @@ static void server_tell_parked(struct server *s)
         LOG_WARN, "server",
         "%" PRIu64 " dead letters are parked in their own queues, most recently in "
         "queue %s: its dead-letter queue is full or deleted: make room in it or "
-        "create it, then kick them",
+        "create it, then run 'holdfast failed retry'",
         parked - s->parked_told, queue);
     s->parked_told = parked;
     s->parked_told_ns = now_ns;

@@ -580,7 +580,7 @@ const struct tool_command tool_commands[] = {
      tool_fail},
     {"reject", "QUEUE RECEIPT", 2, 2, "dead-letter or park a message immediately", NULL,
      reason_flags, tool_reject},
-    {"park", "QUEUE RECEIPT", 2, 2, "set a message aside until it is kicked", NULL, reason_flags,
+    {"park", "QUEUE RECEIPT", 2, 2, "set a message aside until 'failed retry'", NULL, reason_flags,
      tool_park},
     {"kick", "QUEUE [ID]", 1, 2, "make parked messages ready again",
      "Give a message ID or --count. The messages' counters are reset to 0. 'failed retry' "
@@ -591,15 +591,15 @@ const struct tool_command tool_commands[] = {
      "consumer's receipts become invalid. Use 'peek --state leased' to find message "
      "IDs and consumer names.",
      reclaim_flags, tool_reclaim},
-    {"explain", "QUEUE [ID]", 1, 2, "explain why a message is not being delivered",
+    {"explain", "QUEUE [ID]", 1, 2, "explain why a message is not delivered",
      "Give a message ID or --key; with neither, it explains the queue. With --json, "
      "'reason' is a stable word for scripts.",
      explain_flags, tool_explain},
-    {"failed list", "QUEUE", 1, 1, "list the dead letters of a queue, by error",
+    {"failed list", "QUEUE", 1, 1, "list a queue's dead letters, by error",
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
      "queue that came from it. Without --error and --all, they are counted by error.",
      failed_list_flags, tool_failed_list},
-    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters (the usual way)",
+    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters",
      "Use this command to retry a queue's failed messages, whether they are parked or in "
      "its dead-letter queue. Use 'redrive start' to move a whole dead-letter queue in the "
      "background or at a limited rate, and 'kick' to retry a number of parked messages.\n"
@@ -639,7 +639,7 @@ const struct tool_command tool_commands[] = {
     {"schedule get", "QUEUE [ID]", 1, 2, "show a message in any state",
      "Give a message ID, or use --key to show all messages with that key.", schedule_get_flags,
      tool_schedule_get},
-    {"schedule cancel", "QUEUE [ID]", 1, 2, "cancel a message before it is delivered",
+    {"schedule cancel", "QUEUE [ID]", 1, 2, "cancel a message before its delivery",
      "Give a message ID, or use --key to cancel all messages with that key. A "
      "message that is leased, or that was delivered before and is ready again, is "
      "cancelled only with --revoke. If a message cannot be cancelled, the command "
@@ -665,7 +665,7 @@ const struct tool_command tool_commands[] = {
     {"recur list", "QUEUE", 1, 1, "list rules and their next run times",
      NULL, look_flags, tool_recur_list},
     GENERATED_RECUR_COMMANDS
-    {"stats", "[QUEUE]", 0, 1, "show counters for one queue or all queues", NULL, look_flags,
+    {"stats", "[QUEUE]", 0, 1, "show the counters of one or all queues", NULL, look_flags,
      tool_stats},
     {"redrive start", "DLQ", 1, 1, "move a whole dead-letter queue back",
      "Moves the messages that are currently ready in the dead-letter queue DLQ, and "

@@ -88,6 +88,7 @@ extern const struct tool_flag tool_global_flags[];
 extern const char *const tool_exit_meanings[];
 
 void tool_help_command(FILE *out, const struct tool_command *c);
+void tool_help_short(FILE *out);
 void tool_help_all(FILE *out);
 /* docs/cli.md. */
 void tool_write_markdown(FILE *out);

@@ -114,11 +114,11 @@ void tool_help_command(FILE *out, const struct tool_command *c)
     if (takes_settings(c)) {
         print_settings(out);
     }
-    fputs("\nRun 'holdfast --help' for global flags such as --cluster, --user and --json.\n",
+    fputs("\nRun 'holdfast help all' for global flags such as --cluster, --user and --json.\n",
           out);
 }
 
-/* The headings of --help, each with the first words of its commands. */
+/* The headings of `help all`, each with the first words of its commands. */
 static const struct {
     const char *title;
     const char *words;
@@ -151,6 +151,39 @@ static size_t heading_of(const struct tool_command *c)
     return i;
 }
 
+/* The commands that most users need, as parts of a list with a comma at both ends. */
+#define EVERYDAY                                                                                   \
+    ",queue create,queue set,stats,send,worker,peek,explain,failed list,failed retry,"             \
+    "schedule cancel,cluster status,"
+
+static void print_command(FILE *out, const struct tool_command *c, int column)
+{
+    char left[100];
+
+    snprintf(left, sizeof left, "%s %s", c->name, c->words);
+    print_item(out, left, column, c->summary);
+}
+
+void tool_help_short(FILE *out)
+{
+    fputs("usage: holdfast COMMAND [ARGUMENTS] [--cluster HOST:PORT,...] [--json]\n\n", out);
+    for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
+        char name[60];
+
+        snprintf(name, sizeof name, ",%s,", c->name);
+        if (strstr(EVERYDAY, name) != NULL) {
+            print_command(out, c, 38);
+        }
+    }
+    fputs("\nExample:\n"
+          "  holdfast queue create mail max_failures=5\n"
+          "  holdfast send mail 'hello' --delay 10s\n"
+          "  holdfast worker mail -- cat\n\n"
+          "'holdfast COMMAND --help' explains a command. 'holdfast help all' lists all\n"
+          "commands, and the flags for logins and TLS.\n",
+          out);
+}
+
 void tool_help_all(FILE *out)
 {
     fputs("usage: holdfast COMMAND [ARGUMENTS] [FLAGS]\n\n"
@@ -160,11 +193,8 @@ void tool_help_all(FILE *out)
     for (size_t i = 0; i < HEADINGS; i++) {
         fprintf(out, "\n%s:\n", headings[i].title);
         for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
-            char left[100];
-
             if (heading_of(c) == i) {
-                snprintf(left, sizeof left, "%s %s", c->name, c->words);
-                print_item(out, left, 37, c->summary);
+                print_command(out, c, 37);
             }
         }
     }

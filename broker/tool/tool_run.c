@@ -520,7 +520,7 @@ static int no_command(struct tool *t, bool help)
     char hint[NEAR_HINT];
 
     if (t->word_count == 0) {
-        tool_help_all(help ? stdout : stderr);
+        tool_help_short(help ? stdout : stderr);
         return help ? TOOL_DONE : TOOL_USAGE;
     }
     if (help && is_group(t->words[0])) {
@@ -543,13 +543,15 @@ static int no_command(struct tool *t, bool help)
                       t->word_count > 1 && is_group(t->words[0]) ? t->words[1] : "", hint);
 }
 
-/* help, help COMMAND, help man, help markdown. */
+/* help, help COMMAND, help all, help man, help markdown. */
 static int help_command(struct tool *t)
 {
     t->words++;
     t->word_count--;
     if (t->word_count == 1 && strcmp(t->words[0], "markdown") == 0) {
         tool_write_markdown(stdout);
+    } else if (t->word_count == 1 && strcmp(t->words[0], "all") == 0) {
+        tool_help_all(stdout);
     } else if (t->word_count == 1 && strcmp(t->words[0], "man") == 0) {
         tool_write_man(stdout);
     } else if (!find_command(t)) {

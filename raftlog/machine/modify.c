@@ -178,7 +178,7 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
                (state == MESSAGE_READY && c->op->kind != MODIFY_SET_PRIORITY)) {
         rc = refuse_state(c, state,
                           state == MESSAGE_PARKED
-                              ? "the message is PARKED: kick it first"
+                              ? "the message is parked: run 'holdfast failed retry' first"
                               : "the message is already READY: it is no longer "
                                 "scheduled",
                           error);

@@ -205,7 +205,7 @@ class Apply(Case):
         tool("queue create q")
         attributes = {"large": {"unsigned": str(2**63 + 1)}, "low": -(2**63)}
         apply({"recurring": [rule(every="1h", template={"body": "x", "attributes": attributes})]})
-        self.assertEqual(export()["recurring"][0]["template"]["attributes"], attributes)
+        self.assertEqual(json.loads(export())["recurring"][0]["template"]["attributes"], attributes)
 
     def test_a_removed_attribute_returns_to_the_policy_or_the_default(self):
         tool("policy set q max_failures=5")

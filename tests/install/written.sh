@@ -19,7 +19,7 @@ refuse() { printf 'written: %s\n' "$*" >&2; bad=1; }
 plain() { sed 's/\\-/-/g; s/\\f[BIR]//g; s/\\&//g' "$1"; }
 plain "$build/man/holdfast.1" >"${TMPDIR:=/tmp}/written.$$"
 trap 'rm -rf "$TMPDIR/written.$$" "$TMPDIR/written-bin.$$"' EXIT
-commands=$("$build/holdfast" help | sed -n 's/^  \([a-z][a-z ]*[a-z]\) .*/\1/p' | sed 's/  .*//')
+commands=$("$build/holdfast" help all | sed -n 's/^  \([a-z][a-z ]*[a-z]\) .*/\1/p' | sed 's/  .*//')
 [ -n "$commands" ] || refuse "holdfast help lists no command"
 while IFS= read -r command; do
     grep -qF ".SS holdfast $command" "$TMPDIR/written.$$" || refuse "holdfast.1 does not have $command"

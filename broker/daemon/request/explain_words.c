@@ -248,7 +248,7 @@ static void say_remedy(struct words *w, const struct explain_message *message)
             w, message->retry ? " To retry it now, run " : " To deliver it now, run ",
             "schedule fire", message->id);
     } else if (message->state == MESSAGE_PARKED) {
-        say_command(w, " To retry it, run ", "kick", message->id);
+        say_command(w, " To retry it, run ", "failed retry", message->id);
     }
 }
 

@@ -96,7 +96,7 @@ def behind_a_lease(q):
 @situation("behind_group", on_group_dead="block")
 def behind_a_parked_message(q):
     first = q.give_up("bad", group="G")
-    return {"id": q.send(group="G")}, f'which is parked.*"bad".*kick {q.name} {first}', {"behind": first}
+    return {"id": q.send(group="G")}, f'which is parked.*"bad".*failed retry {q.name} {first}', {"behind": first}
 
 
 @situation("behind_group")
@@ -246,7 +246,7 @@ def push_held(q):
 
 @situation("parked", max_failures=1)
 def parked(q):
-    return {"id": q.give_up("a\x1b[2J\u202eb", "fail")}, r'parked after 1 failure; .*"a\\x1b\[2J\\u202eb".*kick', {}
+    return {"id": q.give_up("a\x1b[2J\u202eb", "fail")}, r'parked after 1 failure; .*"a\\x1b\[2J\\u202eb".*failed retry', {}
 
 
 @situation("dead_lettered", max_failures=1)

@@ -213,13 +213,29 @@ static void expect_spelled_out(const struct tool_command *c, const char *text)
     }
 }
 
+static void the_first_help_fits_one_screen(void **state)
+{
+    char *help;
+    int lines = 0;
+
+    (void)state;
+    assert_int_equal(run("--help", &help), TOOL_DONE);
+    for (const char *line = help; *line != '\0'; line += strcspn(line, "\n") + 1, lines++) {
+        assert_true(strcspn(line, "\n") <= 80);
+    }
+    assert_in_range(lines, 15, 23);
+    assert_non_null(strstr(help, "failed retry"));
+    assert_non_null(strstr(help, "holdfast help all"));
+    free(help);
+}
+
 static void every_command_has_a_heading_placeholders_and_an_example(void **state)
 {
     const char *others;
     char *help;
 
     (void)state;
-    assert_int_equal(run("--help", &help), TOOL_DONE);
+    assert_int_equal(run("help all", &help), TOOL_DONE);
     others = strstr(help, "Other commands:");
     assert_non_null(others);
     for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
@@ -370,6 +386,7 @@ int main(void)
         cmocka_unit_test(wrong_usage_is_told),
         cmocka_unit_test(every_command_has_help),
         cmocka_unit_test(mistakes_get_a_suggestion),
+        cmocka_unit_test(the_first_help_fits_one_screen),
         cmocka_unit_test(every_command_has_a_heading_placeholders_and_an_example),
         cmocka_unit_test(table_is_sound),
         cmocka_unit_test(bounds_are_told_once),

@@ -275,7 +275,7 @@ static json_t *tags(void)
         {"Messages", "Inspect and recover messages."},
         {"Schedules", "Scheduled and recurring messages."},
         {"Topics", "Fan messages out to several queues."},
-        {"Held", "Timers and transactions: messages that a topic routes later."},
+        {"Held", "Timers and prepared messages: messages that a topic routes later."},
         {"Push", "Deliver a queue to an HTTP endpoint."},
         {"Redrives", "Move messages out of a dead-letter queue."},
         {"Troubleshooting", "Explain a message; list, retry and delete dead letters."},

@@ -109,7 +109,7 @@ export function topicSettings(topic) {
   return [
     topic.check_max &&
       section(
-        "Timers and transactions",
+        "Timers and prepared messages",
         manages && button("Change", edit),
         node("div", { class: "panel" }, facts(shown)),
       ),
