@@ -105,6 +105,7 @@ static const struct tool_flag publish_flags[] = {
 static const struct tool_flag topic_check_flags[] = {
     {"max", "N", false, "return up to N messages, 1 to 256 (default: 1)"},
     {"wait", "DURATION", false, "how long to wait for the first message (default: 0)"},
+    {"filter", "EXPR", false, "only messages with a matching tag, such as 'a' or 'a || b'"},
     {NULL, NULL, false, NULL},
 };
 
@@ -527,6 +528,11 @@ const struct tool_command tool_commands[] = {
      "already exists with the same attributes. A dead-letter queue must exist before "
      "you name it in dead_letter.",
      queue_create_flags, tool_queue_create},
+    {"queue ensure", "QUEUE [NAME=VALUE...]", 1, 65, "create a queue unless it exists",
+     "The attributes are the same as for 'queue create'. An existing queue is left as it "
+     "is, and then the permission to send or receive is enough. Use this command in "
+     "start-up scripts.",
+     queue_create_flags, tool_queue_ensure},
     {"queue set", "QUEUE NAME=VALUE...", 1, 65, "change a queue's attributes",
      "The attributes are the same as for 'queue create', and changes take effect "
      "immediately. NAME= resets an attribute to its default. label.NAME=TEXT "

@@ -9,6 +9,7 @@ int tool_completion(struct tool *t);
 
 /* tool_queue.c */
 int tool_queue_create(struct tool *t);
+int tool_queue_ensure(struct tool *t);
 int tool_queue_set(struct tool *t);
 int tool_queue_show(struct tool *t);
 int tool_queue_list(struct tool *t);

@@ -8,6 +8,7 @@
 
 static const char *const examples[] = {
     "holdfast queue create mail lease=1m max_failures=5",
+    "holdfast queue ensure mail max_failures=10",
     "holdfast queue set mail retention=4d",
     "holdfast queue show mail",
     "holdfast queue list",

@@ -1,6 +1,7 @@
 /* tool_held.c: publish --prepare; topic commit, rollback, check, undecided. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_level.h"
 #include "proto/limits.h"
 
 #include <string.h>
@@ -125,16 +126,21 @@ int tool_topic_check(struct tool *t)
 {
     struct hf_messages *messages;
     struct hf_error error;
+    const char *filter = NULL;
     int64_t wait_ms = 0;
     int64_t max = 1;
     bool has;
 
     if (!tool_flag_number(t, "max", 1, LIMIT_BATCH, &has, &max) ||
-        !tool_flag_duration(t, "wait", &has, &wait_ms) || tool_client(t) == NULL) {
+        !tool_flag_duration(t, "wait", &has, &wait_ms) ||
+        !tool_flag_filter(t, "filter", &filter) || tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_topic_check(tool_client(t), t->words[0], (unsigned)max, wait_ms, &messages,
-                       &error) != HF_OK) {
+    if (filter != NULL && tool_level_is_below(tool_client(t), 5)) { /* old nodes would ignore it */
+        return tool_usage(t, "--filter needs cluster level 5: see 'holdfast cluster status'");
+    }
+    if (hf_topic_check_filter(tool_client(t), t->words[0], filter, (unsigned)max, wait_ms,
+                              &messages, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     tool_show_peeked(t, messages);

@@ -39,7 +39,7 @@ static int read_attributes(struct tool *t, struct hf_attribute *out, size_t *cou
     return TOOL_DONE;
 }
 
-int tool_queue_create(struct tool *t)
+static int create_with(struct tool *t, __typeof__(hf_queue_create) *create)
 {
     struct hf_attribute attributes[ATTRIBUTES_MAX];
     struct hf_client *client = tool_client(t);
@@ -51,17 +51,28 @@ int tool_queue_create(struct tool *t)
     if (rc != TOOL_DONE || client == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_queue_create(client, t->words[0], attributes, count, &existed, &error) !=
-        HF_OK) {
+    if (create(client, t->words[0], attributes, count, &existed, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    ineffective_warn(stderr, client, t->words[0], attributes, count);
+    if (!existed || create == hf_queue_create) {
+        ineffective_warn(stderr, client, t->words[0], attributes, count);
+    }
     if (t->json) {
         tool_print(json_pack("{s:s, s:b}", "queue", t->words[0], "existed", existed));
     } else {
         printf("%s %s\n", t->words[0], existed ? "was there already" : "created");
     }
     return TOOL_DONE;
+}
+
+int tool_queue_create(struct tool *t)
+{
+    return create_with(t, hf_queue_create);
+}
+
+int tool_queue_ensure(struct tool *t)
+{
+    return create_with(t, hf_queue_ensure);
 }
 
 int tool_queue_set(struct tool *t)

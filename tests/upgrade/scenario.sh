@@ -310,7 +310,9 @@ if [ "$level" -ge 2 ]; then
         hf publish notices "with a notice"
         # The rules of SQS: an old receipt, a wait by the retry policy, and a size that the sender counts.
         hf queue create sqs lease=12h retry=fixed retry_initial=1d retry_max=1d retain_acked=365d
-        api send '{"queue": "sqs", "entries": [{"body": "acked with its first receipt", "counted_bytes": 9}]}'
+        curl -fsS "http://$(address 4 0)/" -H 'X-Amz-Target: AmazonSQS.SendMessage' \
+            -H 'Content-Type: application/x-amz-json-1.0' -d '{"QueueUrl": "/0/sqs", "MessageBody": "acked late",
+            "MessageAttributes": {"n": {"DataType": "Number.id", "StringValue": "7"}}}'
         receipt=$(receipt_of sqs)
         settle sqs release "$receipt"
         receipt_of sqs
