@@ -326,6 +326,20 @@ def several_messages_are_sent_at_once():
 
 
 @rule
+def a_batch_is_stored_once_if_a_part_reaches_no_queue():
+    for tags in ("AB", "BA", "ABABBA"):
+        t = Topic("partly-" + tags)
+        queue = t.name["name"] + ":g"
+        holdfast("queue", "create", queue)
+        holdfast("topic", "subscribe", t.name["name"], queue, "--filter", "B")
+        messages = [t.message(str(n), tag=tag) for n, tag in enumerate(tags)]
+        answer = ask("SendMessage", "SendRequest", "SendAnswer", messages=messages)
+        assert answer["status"]["code"] == OK, answer
+        assert [sent["message_id"] for sent in answer["entries"]] == [m["properties"]["message_id"] for m in messages]
+        assert shown(queue)["ready"] == tags.count("B"), tags
+
+
+@rule
 def sends_at_the_same_time_have_ends_of_their_own():
     t = Topic("crowd")
     t.settings()

@@ -15,11 +15,12 @@
 struct sending {
     struct names names;
     struct op_send_entry *entries;
-    Rmq__Sent **sent;
+    uint32_t *places; /* for each entry, its index in the client's request */
+    Rmq__Sent **sent; /* in the order of that request */
     uint32_t count;
     uint32_t done; /* entries that have a result */
     uint32_t run;  /* entries of the request in progress, from `done` on */
-    bool again;    /* no queue had taken them */
+    bool again;    /* entries that reached no queue have had their second try */
 };
 
 static void publish(struct rocketmq_call *c);
@@ -116,38 +117,47 @@ static void answer(struct rocketmq_call *c)
     rocketmq_answer(c, &out.base);
 }
 
-/* Record the result of the next entry. False: the call was refused. */
-static bool note(struct rocketmq_call *c, const struct op_publish_result *result)
+/* Record the result of a message. False: the call was refused. */
+static bool note(struct rocketmq_call *c, uint32_t place,
+                 const struct op_publish_result *result)
 {
     const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
     struct sending *s = c->state;
 
-    s->sent[s->done] = show(c, in->messages[s->done], result);
-    if (s->sent[s->done++] == NULL) {
+    s->sent[place] = show(c, in->messages[place], result);
+    if (s->sent[place] == NULL) {
         call_refuse_memory(&c->call);
         return false;
     }
     return true;
 }
 
-/* What became of the entries of the request in progress. */
+/* Record the results of the request in progress. Entries that reached no queue move to the end
+ * of the run, in their order, and only they are published again once the topic holds messages. */
 static void take_results(struct rocketmq_call *c,
                          const struct op_publish_result *results)
 {
     struct sending *s = c->state;
+    const bool may_repeat = !s->again && !is_timer(&s->entries[s->done]);
+    const uint32_t end = s->done + s->run;
+    uint32_t unrouted = end;
 
-    if (results[0].error.status == HF_OK && results[0].queues == 0 && !s->again &&
-        !is_timer(&s->entries[s->done])) {
-        s->again = true;
-        rocketmq_hold(c, &s->names, publish);
-        return;
-    }
-    for (uint32_t i = 0; i < s->run; i++) {
-        if (!note(c, &results[i])) {
+    for (uint32_t i = end; i-- > s->done;) {
+        const struct op_publish_result *result = &results[i - s->done];
+
+        if (may_repeat && result->error.status == HF_OK && result->queues == 0) {
+            unrouted--;
+            s->entries[unrouted] = s->entries[i];
+            s->places[unrouted] = s->places[i];
+        } else if (!note(c, s->places[i], result)) {
             return;
         }
     }
-    if (s->done < s->count) {
+    s->done = unrouted;
+    if (unrouted < end) {
+        s->again = true;
+        rocketmq_hold(c, &s->names, publish);
+    } else if (s->done < s->count) {
         publish(c);
     } else {
         answer(c);
@@ -169,7 +179,8 @@ static void on_published(void *ctx, const struct op_error *error,
         call_refuse(&c->call, error);
     } else {
         while (s->done < s->count) {
-            if (!note(c, &(struct op_publish_result){.error = *error})) {
+            if (!note(c, s->places[s->done++],
+                      &(struct op_publish_result){.error = *error})) {
                 return;
             }
         }
@@ -390,8 +401,10 @@ void rocketmq_send_message(struct rocketmq_call *c)
     }
     s->count = (uint32_t)in->n_messages;
     s->entries = call_alloc(&c->call, s->count * sizeof *s->entries);
+    s->places =
+        s->entries != NULL ? call_alloc(&c->call, s->count * sizeof *s->places) : NULL;
     s->sent =
-        s->entries != NULL ? call_alloc(&c->call, s->count * sizeof *s->sent) : NULL;
+        s->places != NULL ? call_alloc(&c->call, s->count * sizeof *s->sent) : NULL;
     if (s->sent == NULL) {
         return;
     }
@@ -399,6 +412,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
     for (size_t i = 0; i < in->n_messages; i++) {
         struct message_refusal refusal;
 
+        s->places[i] = (uint32_t)i;
         if (!same_topic(in->messages[0], in->messages[i])) {
             rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
                             "all messages of a send must have "
