@@ -320,6 +320,8 @@
     X(RATE_LIMITED, 556, "rate_limited", "bool") \
     X(ENSURE, 557, "ensure", "bool") \
     X(RETRYING, 558, "retrying", "uint") \
-    X(ACCESS, 559, "access", "uint")
+    X(ACCESS, 559, "access", "uint") \
+    X(REQUEST_ID, 600, "request_id", "uint") \
+    X(UNREACHABLE, 601, "unreachable", "bool")
 
 #endif

@@ -1383,7 +1383,8 @@ enum hf_push_state {
     HF_PUSH_ACTIVE = 1,
     HF_PUSH_HELD = 2,   /* by the circuit breaker, until until_ms */
     HF_PUSH_TRYING = 3, /* one message at a time tests the endpoint */
-    HF_PUSH_STOPPED = 4
+    HF_PUSH_STOPPED = 4,
+    HF_PUSH_UNREACHABLE = 5 /* no gateway can connect to the endpoint */
 };
 
 struct hf_push_gateway {

@@ -94,7 +94,8 @@
     X(EXPLAIN, 93, READ) \
     X(FAILED_LIST, 94, READ) \
     X(FAILED_RETRY, 95, LOGGED) \
-    X(FAILED_DELETE, 96, LOGGED)
+    X(FAILED_DELETE, 96, LOGGED) \
+    X(RECEIVE_WITHDRAW, 127, OTHER)
 
 #define OP_AUDITED_MAP(X) \
     X(CONNECTION_CLOSE) \
@@ -297,6 +298,8 @@ enum push_state {
     PUSH_HELD = 2,
     PUSH_TRYING = 3, /* one message at a time tests the endpoint */
     PUSH_STOPPED = 4,
+    /* no gateway can connect to the endpoint; only the leader reports this */
+    PUSH_UNREACHABLE = 5,
 };
 
 enum push_control {
@@ -620,7 +623,7 @@ struct op_settle_entry {
      * the retry policy for fail. Rejected with other kinds; 0..LIMIT_DELAY_HARD_MS */
     struct optional_ms delay;
     /* why the message failed; a longer string loses its middle. Only for fail,
-     * reject and park; 0..LIMIT_ERROR bytes */
+     * reject and park, and from cluster level 5 on for release; 0..LIMIT_ERROR bytes */
     struct slice reason;
     bool has_rank;
     /* the message's new rank or priority. Only for release and park; 0..UINT32_MAX */
@@ -1265,6 +1268,9 @@ struct op_push_report_entry {
     struct slice reason;
     /* the signing secret; only from a development gateway; 0..LIMIT_TOKEN bytes */
     struct slice secret;
+    /* with `reason`: the gateway may deliver the target, but cannot connect to its
+     * endpoint */
+    bool unreachable;
 };
 
 struct op_push_report {
@@ -1420,6 +1426,10 @@ struct op_failed_delete {
     bool all; /* all dead letters of the queue */
     /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+};
+
+struct op_receive_withdraw {
+    uint64_t request_id; /* id of the request that waits */
 };
 
 struct op_hello_reply {
@@ -2153,7 +2163,7 @@ struct op_push_target {
     struct slice previous_salt;
     int64_t previous_until; /* Unix ms until which `previous_salt` is used */
     uint64_t max_inflight; /* the queue's `max_inflight` */
-    enum push_state state; /* 1 active, 2 held, 3 trying, 4 stopped */
+    enum push_state state; /* 1 active, 2 held, 3 trying, 4 stopped, 5 unreachable */
     int64_t until; /* Unix ms when the hold ends; only if the target is held */
     int64_t since; /* Unix ms since when the target is not active */
     uint32_t holds; /* number of consecutive holds */
@@ -2334,7 +2344,8 @@ struct op_failed_reply {
     struct op_explain explain; \
     struct op_failed_list failed_list; \
     struct op_failed_retry failed_retry; \
-    struct op_failed_delete failed_delete;
+    struct op_failed_delete failed_delete; \
+    struct op_receive_withdraw receive_withdraw;
 
 #define OP_REPLY_MEMBERS \
     struct op_hello_reply hello; /* HELLO */ \

@@ -79,8 +79,8 @@ bool push_is_media_type(struct slice text);
 /* Is this HTTP status in `reject_on`? */
 bool push_settings_rejects(const struct push_settings *s, unsigned status);
 
-/* Does a target's last error still tell why messages wait? A gateway that cannot connect
- * reports that about once a minute at least, and nothing clears the error afterwards. */
+/* Does a target's last error still tell why messages wait? A gateway reports a lasting error
+ * about once a minute at least, and nothing clears it afterwards. */
 static inline bool push_error_is_recent(int64_t error_ms, int64_t changed_ms,
                                         int64_t now_ms)
 {

@@ -63,7 +63,7 @@ static const struct enumeration redrive_state_names = {"redrive_state",
 static const struct enumeration dependent_kind_names = {"dependent_kind",
                                                         "|subscription|dead_letter|redrive|push_target"};
 static const struct enumeration push_state_names = {"push_state",
-                                                    "|active|held|trying|stopped"};
+                                                    "|active|held|trying|stopped|unreachable"};
 
 #define RECORD(s) \
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \
@@ -489,7 +489,7 @@ static const struct field op_settle_entry_fields[] = {
      .meaning = "extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message is ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds"},
     {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
      .offset = offsetof(struct op_settle_entry, reason), .high = LIMIT_ERROR,
-     .meaning = "why the message failed; a longer string loses its middle. Only for fail, reject and park"},
+     .meaning = "why the message failed; a longer string loses its middle. Only for fail, reject and park, and from cluster level 5 on for release"},
     {.number = FIELD_RANK, .kind = KIND_BOUND, .flags = FIELD_FROM_LEVEL(2),
      .offset = offsetof(struct op_settle_entry, rank),
      .offset_more = offsetof(struct op_settle_entry, has_rank), .high = UINT32_MAX,
@@ -1425,6 +1425,9 @@ static const struct field op_push_report_entry_fields[] = {
     {.number = FIELD_SECRET, .kind = KIND_TEXT,
      .offset = offsetof(struct op_push_report_entry, secret), .high = LIMIT_TOKEN,
      .meaning = "the signing secret; only from a development gateway"},
+    {.number = FIELD_UNREACHABLE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_push_report_entry, unreachable), .high = 1,
+     .meaning = "with `reason`: the gateway may deliver the target, but cannot connect to its endpoint"},
 };
 
 static const struct record op_push_report_entry_record = RECORD(op_push_report_entry);
@@ -1694,6 +1697,13 @@ static const struct field op_failed_delete_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_failed_delete, cursor), .high = LIMIT_CURSOR,
      .meaning = "from the previous response; not together with `entries`"},
+};
+
+static const struct field op_receive_withdraw_fields[] = {
+    {.number = FIELD_REQUEST_ID, .kind = KIND_U64,
+     .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
+     .offset = offsetof(struct op_receive_withdraw, request_id),
+     .meaning = "id of the request that waits"},
 };
 
 static const struct field op_hello_reply_fields[] = {
@@ -3234,7 +3244,7 @@ static const struct field op_push_target_fields[] = {
     {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_push_target, state), .high = UINT32_MAX,
      .enumeration = &push_state_names,
-     .meaning = "1 active, 2 held, 3 trying, 4 stopped"},
+     .meaning = "1 active, 2 held, 3 trying, 4 stopped, 5 unreachable"},
     {.number = FIELD_UNTIL, .kind = KIND_I64,
      .offset = offsetof(struct op_push_target, until), .low = INT64_MIN,
      .high = INT64_MAX,
@@ -3486,6 +3496,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_FAILED_LIST] = RECORD(op_failed_list),
     [OP_FAILED_RETRY] = RECORD(op_failed_retry),
     [OP_FAILED_DELETE] = RECORD(op_failed_delete),
+    [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw),
 };
 
 static const struct record replies[OP_NUMBERS] = {
@@ -3577,6 +3588,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_FAILED_LIST] = RECORD(op_failed_list_reply),
     [OP_FAILED_RETRY] = RECORD(op_failed_reply),
     [OP_FAILED_DELETE] = RECORD(op_failed_reply),
+    [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 
 const struct record *record_of_request(unsigned op)

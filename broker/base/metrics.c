@@ -179,6 +179,9 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
          offsetof(struct op_queue_info, retrying)},
         {"queue_overdue", "gauge", "Scheduled messages that are due but not yet ready",
          offsetof(struct op_queue_info, overdue)},
+        {"queue_dead_letters_held", "gauge",
+         "Dead letters of other queues that a queue holds",
+         offsetof(struct op_queue_info, dead_held)},
         {"queue_sent_total", "counter", "Messages sent to a queue",
          offsetof(struct op_queue_info, sent)},
         {"queue_received_total", "counter", "Deliveries of a queue",
@@ -283,23 +286,24 @@ void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
 
 static const struct {
     const char *name, *help;
-} push_figures[METRICS_PUSH_FIGURES] = {
-    {"push_target_state", "1 active, 2 held, 3 trying, 4 stopped; only on the leader"},
+} leader_figures[METRICS_LEADER_FIGURES] = {
+    {"push_target_state", "1 active, 2 held, 3 trying, 4 stopped, 5 unreachable; only on the leader"},
     {"push_target_gateways", "Gateways that deliver a push target; only on the leader"},
+    {"queue_consumers", "Waiting receives and subscriptions of a queue; only on the leader"},
 };
 
-void metrics_push_head(struct op_buffer *out, enum metrics_push figure)
+void metrics_leader_head(struct op_buffer *out, enum metrics_leader figure)
 {
-    metrics_head(out, push_figures[figure].name, "gauge", push_figures[figure].help);
+    metrics_head(out, leader_figures[figure].name, "gauge", leader_figures[figure].help);
 }
 
-void metrics_push_value(struct op_buffer *out, enum metrics_push figure, struct slice queue,
-                        uint32_t value)
+void metrics_leader_value(struct op_buffer *out, enum metrics_leader figure, struct slice queue,
+                          uint32_t value)
 {
     char label[LIMIT_QUEUE_NAME + 1];
 
     label_clean(queue, label, sizeof label);
-    text(out, "holdfast_%s{queue=\"%s\"} %" PRIu32 "\n", push_figures[figure].name, label,
+    text(out, "holdfast_%s{queue=\"%s\"} %" PRIu32 "\n", leader_figures[figure].name, label,
          value);
 }
 

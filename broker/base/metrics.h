@@ -175,11 +175,16 @@ void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
 /* Append what topics hold. */
 void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out);
 
-/* The metrics of push targets, whose values the caller adds line by line. */
-enum metrics_push { METRICS_PUSH_STATE, METRICS_PUSH_GATEWAYS, METRICS_PUSH_FIGURES };
+/* Metrics by queue that only the leader knows. The caller adds their values line by line. */
+enum metrics_leader {
+    METRICS_PUSH_STATE,
+    METRICS_PUSH_GATEWAYS,
+    METRICS_QUEUE_CONSUMERS,
+    METRICS_LEADER_FIGURES
+};
 
-void metrics_push_head(struct op_buffer *out, enum metrics_push figure);
-void metrics_push_value(struct op_buffer *out, enum metrics_push figure, struct slice queue,
-                        uint32_t value);
+void metrics_leader_head(struct op_buffer *out, enum metrics_leader figure);
+void metrics_leader_value(struct op_buffer *out, enum metrics_leader figure, struct slice queue,
+                          uint32_t value);
 
 #endif

@@ -679,6 +679,9 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     metrics_text(&s->metrics, &gauges, (uint64_t)s->config->node_id,
                  reply.error.status == HF_OK ? &reply.queue_list : NULL, out);
     dispatch_push_metrics(s->dispatch, out);
+    if (reply.error.status == HF_OK) {
+        dispatch_consumer_metrics(s->dispatch, &reply.queue_list, out);
+    }
     server_topic_metrics(s, out);
 }
 

@@ -498,10 +498,19 @@ struct client_answer *client_convert(struct client_answer *answer,
 
 /* ---- requests of others (client_forward.c) ---- */
 
+/* Names a forwarded call, on whichever client has taken it. */
+struct client_ticket {
+    struct hf_client *client;
+    uint64_t id;
+};
+
 /* Begin a call with this request, whose slices must live until `done` has run: exactly
- * once, as for every call. HF_E_MEMORY_LOW: it never runs. */
+ * once, as for every call. HF_E_MEMORY_LOW: it never runs. `ticket` may be NULL. */
 int client_forward(struct hf_client *c, const struct op_request *request,
-                   client_done_fn done, void *ctx);
+                   client_done_fn done, void *ctx, struct client_ticket *ticket);
+/* End the wait of a forwarded receive or check whose `done` has not run. It then ends in the
+ * usual way, perhaps with messages. A node before release 0.4.0 lets it wait to its end. */
+void client_withdraw(struct client_ticket ticket);
 /* One connection carries so much that waits, and everything else stands behind it. So what
  * client_forward is to begin goes to the client that `lane` names if it can wait. */
 void client_set_lanes(struct hf_client *c, client_lane_fn lane, void *ctx);

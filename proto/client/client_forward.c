@@ -7,8 +7,10 @@
  * the gateway's clients have their own retries. */
 #include "proto/client/client.h"
 
+#include "proto/check.h"
+
 int client_forward(struct hf_client *c, const struct op_request *request,
-                   client_done_fn done, void *ctx)
+                   client_done_fn done, void *ctx, struct client_ticket *ticket)
 {
     struct client_call *call = client_call_new(request->op);
 
@@ -51,7 +53,38 @@ int client_forward(struct hf_client *c, const struct op_request *request,
         break;
     }
     client_begin(c, call);
+    if (ticket != NULL) {
+        *ticket = (struct client_ticket){c, call->request.id};
+    }
     return HF_OK;
+}
+
+/* The request is not a call: it matters only on this link, must not wait behind other calls,
+ * and needs no answer. If it cannot be written, the wait runs out by itself. */
+void client_withdraw(struct client_ticket ticket)
+{
+    struct hf_client *c = ticket.client;
+    struct client_call *call = client_find(c, ticket.id);
+    struct op_request request = {.op = OP_RECEIVE_WITHDRAW,
+                                 .receive_withdraw.request_id = ticket.id};
+    struct link *link;
+
+    CHECK(call != NULL && op_polls(call->request.op));
+    /* If the call is written again, it does not wait. */
+    if (call->wait_until_ms != 0) {
+        call->wait_until_ms = client_now_ms();
+    } else if (call->request.op == OP_RECEIVE) {
+        call->request.receive.wait_ms = 0;
+    }
+    link = call->link >= 0 ? finder_link(&c->finder, (unsigned)call->link) : NULL;
+    if (link == NULL) {
+        return;
+    }
+    if (c->on_begin != NULL) {
+        c->on_begin(c->begin_ctx);
+    }
+    request.id = c->next_id++;
+    (void)link_request(link, &request);
 }
 
 void client_set_lanes(struct hf_client *c, client_lane_fn lane, void *ctx)

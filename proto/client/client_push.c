@@ -3,7 +3,7 @@
 #include "proto/push_secret.h"
 
 _Static_assert(HF_PUSH_SECRET_BYTES == PUSH_SECRET_TEXT_BYTES, "one size");
-_Static_assert((int)HF_PUSH_STOPPED == (int)PUSH_STOPPED,
+_Static_assert((int)HF_PUSH_UNREACHABLE == (int)PUSH_UNREACHABLE,
                "the states are those of the wire");
 
 static int new_call(enum op_code op, const char *queue, struct client_call **call,

@@ -530,3 +530,10 @@ func (o Ops) FailedRetry(ctx context.Context, request wire.FailedRetryRequest) (
 func (o Ops) FailedDelete(ctx context.Context, request wire.FailedDeleteRequest) (*wire.FailedReply, error) {
 	return ask[wire.FailedReply](ctx, o.client, &request)
 }
+
+// ReceiveWithdraw: End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response
+// as if its wait were over, so it may still return messages that were being leased. Nothing is logged, and an
+// unknown request is not an error.
+func (o Ops) ReceiveWithdraw(ctx context.Context, request wire.ReceiveWithdrawRequest) error {
+	return o.client.do(ctx, &request, &wire.Empty{})
+}

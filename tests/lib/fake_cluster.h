@@ -36,17 +36,23 @@ static void fake_done(void *ctx, const struct op_error *error,
 }
 
 int client_forward(struct hf_client *c, const struct op_request *request,
-                   client_done_fn done, void *ctx)
+                   client_done_fn done, void *ctx, struct client_ticket *ticket)
 {
     struct client_call *sent = malloc(sizeof *sent);
 
     (void)c;
+    (void)ticket;
     if (sent == NULL) {
         return HF_E_MEMORY_LOW;
     }
     *sent = (struct client_call){.request = *request, .done = done, .ctx = ctx};
     fake_cluster(&sent->request, fake_done, sent);
     return HF_OK;
+}
+
+void client_withdraw(struct client_ticket ticket)
+{
+    (void)ticket;
 }
 
 struct hf_client *client_lane(struct hf_client *c)

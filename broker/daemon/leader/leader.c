@@ -473,6 +473,13 @@ void leader_close(struct leader *l)
 
 /* ---- metrics ---- */
 
+uint32_t leader_consumers(const struct leader *l, uint32_t queue)
+{
+    const struct leader_queue *q = leader_find(l, queue);
+
+    return q != NULL ? q->line.count + q->aside.count : 0;
+}
+
 size_t leader_waiters(const struct leader *l)
 {
     return wheel_count(&l->timeouts);

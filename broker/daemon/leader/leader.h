@@ -101,6 +101,8 @@ void leader_forget(struct leader *l, struct waiter *w);
 /* ---- for metrics ---- */
 
 size_t leader_waiters(const struct leader *l);
+/* Receives and subscriptions that wait for this queue, or stand aside. */
+uint32_t leader_consumers(const struct leader *l, uint32_t queue);
 size_t leader_armed(const struct leader *l);
 /* How long the queue that is due longest is overdue, also while it is fired; 0 = none is.
  */

@@ -1044,6 +1044,9 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     case OP_TOPIC_CHECK:
         receive_begin_check(d, s, request, fields, start_ns);
         break;
+    case OP_RECEIVE_WITHDRAW:
+        receive_withdraw(d, s, request, start_ns);
+        break;
     case OP_SUBSCRIBE:
         subscription_begin(d, s, request, start_ns);
         break;

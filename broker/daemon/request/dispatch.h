@@ -112,6 +112,9 @@ void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void
 
 /* Append the metrics of push targets. Only the leader has values. */
 void dispatch_push_metrics(struct dispatch *d, struct op_buffer *out);
+/* The same for the consumers of these queues. */
+void dispatch_consumer_metrics(struct dispatch *d, const struct op_queue_list_reply *queues,
+                               struct op_buffer *out);
 
 /* To be given to leader_open, with the dispatch as its ctx. */
 extern const struct leader_callbacks dispatch_leader_callbacks;

@@ -242,6 +242,9 @@ void receive_begin_check(struct dispatch *d, struct dispatch_session *s,
 void receive_begin(struct dispatch *d, struct dispatch_session *s,
                    const struct op_request *request, struct slice fields,
                    uint64_t start_ns);
+/* RECEIVE_WITHDRAW. */
+void receive_withdraw(struct dispatch *d, struct dispatch_session *s,
+                      const struct op_request *request, uint64_t start_ns);
 void receive_on_offer(void *ctx, struct waiter *w, uint32_t max);
 /* A send has just been proposed: let waiting receives claim its messages in the same entry. */
 void receive_behind_send(struct dispatch *d, const struct op_send *send);

@@ -14,6 +14,7 @@
 struct verdict {
     uint32_t queue;
     bool delivers;
+    bool unreachable; /* it would deliver, but cannot connect */
     uint64_t version;
     char *text; /* the secret if it delivers, else the reason; may be NULL */
 };
@@ -175,8 +176,8 @@ static void take_entry(struct dispatch *d, struct push_reporter *r,
     } else {
         memmove(v + 1, v, (r->count++ - i) * sizeof *v);
     }
-    *v = (struct verdict){target.queue, entry->reason.len == 0, target.version,
-                          text.len > 0 ? malloc(text.len + 1) : NULL};
+    *v = (struct verdict){target.queue, entry->reason.len == 0, entry->unreachable,
+                          target.version, text.len > 0 ? malloc(text.len + 1) : NULL};
     if (v->text != NULL) {
         copy_text(v->text, text.len + 1, text);
         d->push_report_bytes += strlen(v->text) + 1;
@@ -232,18 +233,33 @@ void push_reports_answer(struct dispatch *d, struct dispatch_session *s,
 
 /* ---- showing them ---- */
 
-static uint32_t count_gateways(const struct dispatch *d,
-                               const struct machine_push_target *target)
+struct service {
+    uint32_t gateways; /* that deliver the target */
+    enum push_state state;
+};
+
+/* A target that should get messages is unreachable if no gateway delivers it, and one has
+ * failed to connect. */
+static struct service service_of(const struct dispatch *d,
+                                 const struct machine_push_target *target,
+                                 enum push_state state)
 {
     const uint64_t now_ns = uv_hrtime();
     uint32_t count = 0;
+    bool unreachable = false;
 
     for (const struct push_reporter *r = d->push_reporters; r != NULL; r = r->next) {
         const struct verdict *v = find_verdict(r, target);
 
-        count += v != NULL && v->delivers && !is_silent(r, now_ns);
+        if (v != NULL && !is_silent(r, now_ns)) {
+            count += v->delivers;
+            unreachable |= v->unreachable;
+        }
     }
-    return count;
+    if (count == 0 && unreachable && (state == PUSH_ACTIVE || state == PUSH_TRYING)) {
+        state = PUSH_UNREACHABLE;
+    }
+    return (struct service){count, state};
 }
 
 static struct slice text_or_absent(const char *text)
@@ -298,7 +314,10 @@ int push_reports_add(struct dispatch *d, const struct op_push_list *op,
         struct machine_push_target target;
 
         if (machine_find_push_target(raftlog_machine(d->log), out->queue, &target)) {
-            out->served_by = count_gateways(d, &target);
+            const struct service service = service_of(d, &target, out->state);
+
+            out->served_by = service.gateways;
+            out->state = service.state;
             rc = op->queue.len > 0 ? add_gateways(d, &target, out) : HF_OK;
         }
     }
@@ -307,7 +326,7 @@ int push_reports_add(struct dispatch *d, const struct op_push_list *op,
 
 struct scrape {
     struct dispatch *dispatch;
-    enum metrics_push figure;
+    enum metrics_leader figure;
     struct op_buffer *out;
 };
 
@@ -315,17 +334,18 @@ static void add_metric(void *ctx, struct slice queue,
                        const struct machine_push_target *target)
 {
     const struct scrape *s = ctx;
+    const struct service service = service_of(s->dispatch, target, target->state);
 
-    metrics_push_value(s->out, s->figure, queue,
-                       s->figure == METRICS_PUSH_STATE
-                           ? (uint32_t)target->state
-                           : count_gateways(s->dispatch, target));
+    metrics_leader_value(s->out, s->figure, queue,
+                         s->figure == METRICS_PUSH_STATE ? (uint32_t)service.state
+                                                         : service.gateways);
 }
 
 void dispatch_push_metrics(struct dispatch *d, struct op_buffer *out)
 {
-    for (enum metrics_push figure = 0; figure < METRICS_PUSH_FIGURES; figure++) {
-        metrics_push_head(out, figure);
+    for (enum metrics_leader figure = METRICS_PUSH_STATE;
+         figure <= METRICS_PUSH_GATEWAYS; figure++) {
+        metrics_leader_head(out, figure);
         if (dispatch_leads(d)) {
             machine_each_push_target(raftlog_machine(d->log), add_metric,
                                      &(struct scrape){d, figure, out});

@@ -1,7 +1,7 @@
 /* receive.c: receives that wait for their turn and claim what is ready.
  *
  *     leader_wait -> offer -> raftlog_propose -> receive_on_claimed -> answer, or back
- *     in line; or timeout, gone, or the session is closed
+ *     in line; or timeout, withdrawn, gone, or the session is closed
  *
  * The command carries the field map as it came; only a receive that is offered less
  * than it asked for is encoded anew, with the smaller max.
@@ -270,6 +270,28 @@ void receive_on_timeout(void *ctx, struct waiter *w)
     receive_found_nothing(RECEIVE_OF(w));
 }
 
+void receive_withdraw(struct dispatch *d, struct dispatch_session *s,
+                      const struct op_request *request, uint64_t start_ns)
+{
+    const struct op_reply reply = reply_begin(d, request->id, request->op);
+    struct request *found = s->requests;
+
+    while (found != NULL && found->id != request->receive_withdraw.request_id) {
+        found = found->next;
+    }
+    if (found != NULL && op_polls(found->op) && !found->in_doubt) {
+        struct receive *r = (struct receive *)(void *)found;
+
+        if (r->claiming) {
+            r->waiter.timeout.deadline_ms = 0; /* an empty claim is not repeated */
+        } else {
+            leader_forget(d->leader, &r->waiter);
+            receive_on_timeout(d, &r->waiter);
+        }
+    }
+    (void)session_send(d, s, &reply, start_ns);
+}
+
 void receive_on_gone(void *ctx, struct waiter *w, int status)
 {
     (void)ctx;
@@ -324,6 +346,21 @@ int check_waiters(struct dispatch *d, const struct dispatch_session *s,
                  here ? "open another connection, or end one of them" : "end some of them");
     error->message = slice_of(arena_copy(&d->arena, text, (size_t)n), (uint32_t)n);
     return HF_E_TOO_MANY_WAITERS;
+}
+
+void dispatch_consumer_metrics(struct dispatch *d, const struct op_queue_list_reply *queues,
+                               struct op_buffer *out)
+{
+    metrics_leader_head(out, METRICS_QUEUE_CONSUMERS);
+    for (uint32_t i = 0; i < queues->count && dispatch_leads(d); i++) {
+        const struct slice name = queues->queues[i].name;
+        struct machine_queue q;
+
+        if (machine_find_queue(raftlog_machine(d->log), name, &q) == HF_OK) {
+            metrics_leader_value(out, METRICS_QUEUE_CONSUMERS, name,
+                                 leader_consumers(d->leader, q.number));
+        }
+    }
 }
 
 /* A copy at `to`. An absent slice stays absent. */

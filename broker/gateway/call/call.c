@@ -20,6 +20,7 @@ struct step {
     int expected;     /* a status that is no error for the door; HF_OK: none */
     bool waits;       /* a receive that waits for messages */
     const char *user; /* in the cluster client, which fills it in at login */
+    struct client_ticket ticket;
 };
 
 static const char no_memory_text[] = "the gateway is out of memory";
@@ -65,6 +66,7 @@ void *call_open_http(struct http_request *http, size_t bytes, call_refuse_fn ref
                           .http = http,
                           .visitor = &http->visitor,
                           .gone = &http->gone,
+                          .on_gone = &http->on_gone,
                           .stopping = http_stops(http)};
     return call;
 }
@@ -153,7 +155,7 @@ static void on_released(void *ctx, int status)
     const struct op_error error = {
         .status = HF_E_INVALID_ARGUMENT,
         .message = slice_text("the client closed its side of the connection before the "
-                              "response, so the messages were released")};
+                              "response, so it gets no messages")};
 
     (void)status; /* after a failure the leases expire */
     finish(ctx, &error, NULL);
@@ -248,6 +250,9 @@ static void on_done(struct client_call *sent, const struct hf_error *error,
     const struct op_receive_reply *received;
 
     (void)kept;
+    if (call->on_gone != NULL && call->on_gone->ctx == step) {
+        *call->on_gone = (struct gone_hook){0};
+    }
     call->retried = sent->doubt;
     if (reply == NULL) {
         on_error(step, sent, error);
@@ -256,7 +261,8 @@ static void on_done(struct client_call *sent, const struct hf_error *error,
     received = reply->op == OP_RECEIVE ? &reply->receive : NULL;
     if (!*call->gone) {
         visitor_note(call->visitor, step->user, &sent->request, received);
-    } else if (received != NULL && received->count > 0 && !call->door_releases) {
+    } else if (received != NULL && !call->door_releases &&
+               (received->count > 0 || (step->waits && call->http != NULL))) {
         release_received(step, received);
         return;
     }
@@ -264,6 +270,13 @@ static void on_done(struct client_call *sent, const struct hf_error *error,
         hide_retry(sent, reply);
     }
     finish(step, NULL, reply);
+}
+
+static void withdraw(void *ctx)
+{
+    const struct step *step = ctx;
+
+    client_withdraw(step->ticket);
 }
 
 static void begin_wait(struct step *step)
@@ -340,8 +353,12 @@ static void begin(struct step wanted, const struct op_request *request)
     if (step->waits) {
         begin_wait(step);
     }
-    if (client_forward(call->cluster, &named, on_done, step) != HF_OK) {
+    if (client_forward(call->cluster, &named, on_done, step, &step->ticket) != HF_OK) {
         finish(step, &no_memory, NULL);
+    } else if (step->waits && *call->gone) {
+        withdraw(step);
+    } else if (step->waits && call->on_gone != NULL) {
+        *call->on_gone = (struct gone_hook){withdraw, step};
     }
 }
 

@@ -7,13 +7,15 @@
  * Every function here may run its callback, or refuse the call, before it returns.
  *
  * The client library follows the leader and retries what is safe to retry. This layer adds
- * two rules: messages received for a client that has left are released, and a waiting
- * receive ends with no messages when the gateway stops. */
+ * three rules: a waiting receive is withdrawn when its client leaves, messages received for
+ * such a client are released, and a waiting receive ends with no messages when the gateway
+ * stops. */
 #ifndef HF_BROKER_GATEWAY_CALL_CALL_H
 #define HF_BROKER_GATEWAY_CALL_CALL_H
 
 #include "broker/gateway/call/error.h"
 #include "broker/gateway/codec/pairs.h"
+#include "broker/gateway/net/gone.h"
 
 struct hf_client;
 struct http_request;
@@ -35,6 +37,7 @@ struct call {
     struct http_request *http;     /* NULL on the other ports */
     const struct visitor *visitor; /* NULL: the call is not counted */
     const bool *gone;              /* the client has left */
+    struct gone_hook *on_gone;     /* runs when it leaves; NULL: it never does */
     const bool *stopping;          /* the gateway is shutting down */
     bool
         door_releases; /* the door itself releases the messages of a client that left */

@@ -67,7 +67,7 @@ static void send_batch(struct batch *b)
     request.settle.kind = b->mode == RELEASE_ACK ? SETTLE_ACK : SETTLE_RELEASE;
     request.settle.untouched = b->mode == RELEASE_UNSEEN || b->mode == RELEASE_FORCED;
     r->references++;
-    if (client_forward(r->cluster, &request, on_settled, b) != HF_OK) {
+    if (client_forward(r->cluster, &request, on_settled, b, NULL) != HF_OK) {
         r->references--;
         r->status = HF_E_MEMORY_LOW;
         free(b);

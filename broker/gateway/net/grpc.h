@@ -14,6 +14,7 @@
 #ifndef HF_BROKER_GATEWAY_NET_GRPC_H
 #define HF_BROKER_GATEWAY_NET_GRPC_H
 
+#include "broker/gateway/net/gone.h"
 #include "broker/gateway/net/visitors.h"
 #include "proto/arena.h"
 #include "proto/buffer.h"
@@ -57,7 +58,8 @@ struct grpc_call {
     int64_t opened_ms; /* Unix time */
     struct slice message; /* until grpc_next or grpc_end, and so is the arena */
     struct arena arena;
-    bool gone;                     /* nobody is there any more to read an answer */
+    bool gone; /* nobody is there any more to read an answer */
+    struct gone_hook on_gone;
     const bool *stopping;          /* the gateway is stopping */
     struct visitor_socket *socket; /* borrowed until it is `gone` */
     /* Set by a handler that wants to use grpc_push: the call is then valid until `closed`

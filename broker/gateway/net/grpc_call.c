@@ -135,6 +135,7 @@ void h2_call_leave(struct h2_connection *c, struct h2_call *x)
     c->waiting -= x->waits;
     x->connection = NULL;
     x->call.gone = true;
+    gone_hook_run(&x->call.on_gone);
     stop_keeping(x);
     if (!x->owed) {
         call_free(x);

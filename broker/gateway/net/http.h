@@ -11,6 +11,7 @@
 #ifndef HF_BROKER_GATEWAY_NET_HTTP_H
 #define HF_BROKER_GATEWAY_NET_HTTP_H
 
+#include "broker/gateway/net/gone.h"
 #include "broker/gateway/net/visitors.h"
 #include "proto/arena.h"
 #include "proto/buffer.h"
@@ -29,8 +30,9 @@ struct http_request {
     const char *public_path; /* "/mq", which precedes `target` */
     bool lacks_slash; /* it asked for the public path itself, without a final slash */
     struct slice body;
-    struct arena arena;     /* for the handler; freed with the request */
-    bool gone;              /* nobody is there any more to read the answer */
+    struct arena arena; /* for the handler; freed with the request */
+    bool gone;          /* nobody is there any more to read the answer */
+    struct gone_hook on_gone;
     bool waits;             /* http_wait was called */
     unsigned door;          /* for the metrics */
     void *data;             /* of the handler */

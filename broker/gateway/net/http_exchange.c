@@ -58,6 +58,7 @@ void exchange_drop_unparsed(struct http_connection *client)
 void exchange_lose_client(struct exchange *x)
 {
     x->request.gone = true;
+    gone_hook_run(&x->request.on_gone);
     if (x->answered) {
         exchange_resume(x); /* a stream, which ends now */
     }

@@ -184,6 +184,8 @@ const (
 	OpFailedRetry Op = 95
 	// OpFailedDelete: FAILED_DELETE.
 	OpFailedDelete Op = 96
+	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
+	OpReceiveWithdraw Op = 127
 )
 
 func (v Op) String() string {
@@ -364,6 +366,8 @@ func (v Op) String() string {
 		return "FAILED_RETRY"
 	case OpFailedDelete:
 		return "FAILED_DELETE"
+	case OpReceiveWithdraw:
+		return "RECEIVE_WITHDRAW"
 	}
 	return fmt.Sprintf("Op(%d)", uint32(v))
 }
@@ -1205,6 +1209,8 @@ const (
 	PushTrying PushState = 3
 	// PushStopped: stopped.
 	PushStopped PushState = 4
+	// PushUnreachable: no gateway can connect to the endpoint; only the leader reports this.
+	PushUnreachable PushState = 5
 )
 
 func (v PushState) String() string {
@@ -1217,6 +1223,8 @@ func (v PushState) String() string {
 		return "trying"
 	case PushStopped:
 		return "stopped"
+	case PushUnreachable:
+		return "unreachable"
 	}
 	return fmt.Sprintf("PushState(%d)", uint32(v))
 }

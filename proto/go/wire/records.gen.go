@@ -1157,7 +1157,8 @@ type SettleEntry struct {
 	// Delay: extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message
 	// is ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds.
 	Delay *time.Duration
-	// Reason: why the message failed; a longer string loses its middle. Only for fail, reject and park.
+	// Reason: why the message failed; a longer string loses its middle. Only for fail, reject and park, and from
+	// cluster level 5 on for release.
 	Reason string
 	// Rank: the message's new rank or priority. Only for release and park.
 	Rank *int64
@@ -3775,6 +3776,8 @@ type PushReportEntry struct {
 	Reason string
 	// Secret: the signing secret; only from a development gateway.
 	Secret string
+	// Unreachable: with reason: the gateway may deliver the target, but cannot connect to its endpoint.
+	Unreachable bool
 }
 
 func (r *PushReportEntry) encode(e *encoder) {
@@ -3791,6 +3794,10 @@ func (r *PushReportEntry) encode(e *encoder) {
 		e.field(&m, 417)
 		e.text(r.Secret)
 	}
+	if r.Unreachable {
+		e.field(&m, 601)
+		e.bool(r.Unreachable)
+	}
 	e.endRecord(m)
 }
 
@@ -3805,6 +3812,8 @@ func (r *PushReportEntry) decode(d *decoder) {
 			r.Reason = d.text()
 		case 417:
 			r.Secret = d.text()
+		case 601:
+			r.Unreachable = d.bool()
 		default:
 			d.skip()
 		}
@@ -4471,6 +4480,30 @@ func (r *FailedDeleteRequest) decode(d *decoder) {
 			r.All = d.bool()
 		case 30:
 			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// ReceiveWithdrawRequest is the protocol's record receive_withdraw.
+type ReceiveWithdrawRequest struct {
+	// RequestID: id of the request that waits.
+	RequestID uint64
+}
+
+func (r *ReceiveWithdrawRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 600)
+	e.uint(r.RequestID)
+	e.endRecord(m)
+}
+
+func (r *ReceiveWithdrawRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 600:
+			r.RequestID = d.uint()
 		default:
 			d.skip()
 		}
@@ -8631,7 +8664,7 @@ type PushTarget struct {
 	PreviousUntil time.Time
 	// MaxInflight: the queue's max_inflight.
 	MaxInflight uint64
-	// State: 1 active, 2 held, 3 trying, 4 stopped.
+	// State: 1 active, 2 held, 3 trying, 4 stopped, 5 unreachable.
 	State PushState
 	// Until: Unix ms when the hold ends; only if the target is held.
 	Until time.Time

@@ -181,6 +181,8 @@ func Records(op Op) (Request, Record) {
 		return &FailedRetryRequest{}, &FailedReply{}
 	case OpFailedDelete:
 		return &FailedDeleteRequest{}, &FailedReply{}
+	case OpReceiveWithdraw:
+		return &ReceiveWithdrawRequest{}, &Empty{}
 	}
 	return nil, nil
 }
@@ -1508,5 +1510,20 @@ func (r *FailedDeleteRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *FailedDeleteRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpReceiveWithdraw.
+func (r *ReceiveWithdrawRequest) Op() Op {
+	return OpReceiveWithdraw
+}
+
+// Repeatable implements [Request].
+func (r *ReceiveWithdrawRequest) Repeatable() bool {
+	return false
+}
+
+// ReadOnly implements [Request].
+func (r *ReceiveWithdrawRequest) ReadOnly() bool {
 	return false
 }

@@ -171,6 +171,8 @@ export const PushState: {
   /** one message at a time tests the endpoint */
   readonly TRYING: 3;
   readonly STOPPED: 4;
+  /** no gateway can connect to the endpoint; only the leader reports this */
+  readonly UNREACHABLE: 5;
 };
 
 export const PushControl: {

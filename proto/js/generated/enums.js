@@ -150,6 +150,7 @@ const PushState = Object.freeze({
   HELD: 2,
   TRYING: 3,
   STOPPED: 4,
+  UNREACHABLE: 5,
 });
 
 const PushControl = Object.freeze({

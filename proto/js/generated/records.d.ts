@@ -346,7 +346,10 @@ export interface SettleEntryInput {
    * ready again; absent = at once for release, by the retry policy for fail. Rejected with other kinds
    */
   delay?: Duration;
-  /** why the message failed; a longer string loses its middle. Only for fail, reject and park */
+  /**
+   * why the message failed; a longer string loses its middle. Only for fail, reject and park, and from cluster
+   * level 5 on for release
+   */
   reason?: string;
   /** the message's new rank or priority. Only for release and park */
   rank?: number | bigint;
@@ -935,6 +938,8 @@ export interface PushReportEntryInput {
   reason?: string;
   /** the signing secret; only from a development gateway */
   secret?: string;
+  /** with `reason`: the gateway may deliver the target, but cannot connect to its endpoint */
+  unreachable?: boolean;
 }
 
 export interface PushReportInput {
@@ -1094,6 +1099,11 @@ export interface FailedDeleteInput {
   all?: boolean;
   /** from the previous response; not together with `entries` */
   cursor?: Uint8Array;
+}
+
+export interface ReceiveWithdrawInput {
+  /** id of the request that waits */
+  requestId: number | bigint;
 }
 
 export interface ErrorDetails {
@@ -2103,7 +2113,7 @@ export interface PushTarget {
   previousUntil?: Date;
   /** the queue's `max_inflight` */
   maxInflight: number;
-  /** 1 active, 2 held, 3 trying, 4 stopped (see `PushState`) */
+  /** 1 active, 2 held, 3 trying, 4 stopped, 5 unreachable (see `PushState`) */
   state: number;
   /** Unix ms when the hold ends; only if the target is held */
   until?: Date;
@@ -2607,4 +2617,10 @@ export interface Ops {
    * kept. While the response has a `cursor`, repeat the request with it.
    */
   failedDelete(request: FailedDeleteInput): Promise<FailedReply>;
+  /**
+   * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait`
+   * were over, so it may still return messages that were being leased. Nothing is logged, and an unknown request
+   * is not an error.
+   */
+  receiveWithdraw(request: ReceiveWithdrawInput): Promise<unknown>;
 }

@@ -645,6 +645,7 @@ const pushReportEntryRecord = {
   version: { number: 64, type: "uint" },
   reason: { number: 25, type: "text" },
   secret: { number: 417, type: "text" },
+  unreachable: { number: 601, type: "bool" },
 };
 
 /** @type {Table} */
@@ -753,6 +754,11 @@ const failedDeleteRecord = {
   lastError: { number: 98, type: "text" },
   all: { number: 498, type: "bool" },
   cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+const receiveWithdrawRecord = {
+  requestId: { number: 600, type: "uint" },
 };
 
 /** @type {Table} */
@@ -2080,6 +2086,13 @@ const Op = {
     reply: failedReplyRecord,
     mayRepeat: () => false,
   },
+  RECEIVE_WITHDRAW: {
+    number: 127,
+    kind: "other",
+    request: receiveWithdrawRecord,
+    reply: noFields,
+    mayRepeat: () => false,
+  },
 };
 
 const publicOperations = {
@@ -2164,6 +2177,7 @@ const publicOperations = {
   failedList: Op.FAILED_LIST,
   failedRetry: Op.FAILED_RETRY,
   failedDelete: Op.FAILED_DELETE,
+  receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
 
 const Limit = {
@@ -2357,6 +2371,7 @@ module.exports = {
   failedEntryRecord,
   failedRetryRecord,
   failedDeleteRecord,
+  receiveWithdrawRecord,
   helloReplyRecord,
   memberRecord,
   nodeSampleRecord,

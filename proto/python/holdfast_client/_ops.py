@@ -1756,6 +1756,20 @@ def failed_delete(
     return records.FailedReply.decode((yield Request(Op.FAILED_DELETE, fields)).fields)
 
 
+def receive_withdraw(
+    _: Caller,
+    /,
+    *,
+    request_id: int,
+) -> Plan[None]:
+    """End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait` were
+    over, so it may still return messages that were being leased. Nothing is logged, and an unknown request is not an
+    error."""
+    fields: Fields = {}
+    fields[600] = request_id
+    yield Request(Op.RECEIVE_WITHDRAW, fields)
+
+
 class Ops(SyncCaller):
     """Every operation of the protocol, with its fields as keyword arguments."""
     ping = blocking(ping)
@@ -1839,6 +1853,7 @@ class Ops(SyncCaller):
     failed_list = blocking(failed_list)
     failed_retry = blocking(failed_retry)
     failed_delete = blocking(failed_delete)
+    receive_withdraw = blocking(receive_withdraw)
 
 
 class AsyncOps(AsyncCaller):
@@ -1924,3 +1939,4 @@ class AsyncOps(AsyncCaller):
     failed_list = awaitable(failed_list)
     failed_retry = awaitable(failed_retry)
     failed_delete = awaitable(failed_delete)
+    receive_withdraw = awaitable(receive_withdraw)

@@ -96,6 +96,7 @@ class Op:
     FAILED_LIST: Final = 94
     FAILED_RETRY: Final = 95
     FAILED_DELETE: Final = 96
+    RECEIVE_WITHDRAW: Final = 127
 
 
 class Field:
@@ -415,6 +416,8 @@ class Field:
     ENSURE: Final = 557
     RETRYING: Final = 558
     ACCESS: Final = 559
+    REQUEST_ID: Final = 600
+    UNREACHABLE: Final = 601
 
 
 class Limit:

@@ -181,6 +181,8 @@ class PushState(OpenEnum):
     TRYING = 3
     """one message at a time tests the endpoint"""
     STOPPED = 4
+    UNREACHABLE = 5
+    """no gateway can connect to the endpoint; only the leader reports this"""
 
 
 class PushControl(OpenEnum):
@@ -415,7 +417,8 @@ class SettleEntry:
     """extend: the new lease in ms from now (required, at most 43200000). release, fail: ms until the message is ready
     again; absent = at once for release, by the retry policy for fail. Rejected with other kinds"""
     reason: str | None = None
-    """why the message failed; a longer string loses its middle. Only for fail, reject and park"""
+    """why the message failed; a longer string loses its middle. Only for fail, reject and park, and from cluster level
+    5 on for release"""
     rank: int | None = None
     """the message's new rank or priority. Only for release and park"""
 
@@ -524,6 +527,8 @@ class PushReportEntry:
     """why the gateway does not deliver it; absent = it does"""
     secret: str | None = None
     """the signing secret; only from a development gateway"""
+    unreachable: bool | None = None
+    """with `reason`: the gateway may deliver the target, but cannot connect to its endpoint"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -532,6 +537,7 @@ class PushReportEntry:
             version=fields.get(64, 0),
             reason=fields.get(25),
             secret=fields.get(417),
+            unreachable=fields.get(601),
         )
 
     def encode(self) -> Fields:
@@ -542,6 +548,8 @@ class PushReportEntry:
             fields[25] = self.reason
         if self.secret is not None:
             fields[417] = self.secret
+        if self.unreachable is not None:
+            fields[601] = self.unreachable
         return fields
 
 
@@ -2287,7 +2295,7 @@ class PushTarget:
     max_inflight: int
     """the queue's `max_inflight`"""
     state: PushState
-    """1 active, 2 held, 3 trying, 4 stopped"""
+    """1 active, 2 held, 3 trying, 4 stopped, 5 unreachable"""
     until: datetime | None
     """Unix ms when the hold ends; only if the target is held"""
     since: datetime | None

@@ -6,8 +6,8 @@ from fixture import ANY, CLUSTER, DENIED, DONE, MANAGE, RECEIVE, SCHEDULE, SEND,
 from servers import OPERATIONS, Text, api, native
 
 LOGINS = {"HELLO", "AUTH_START", "AUTH_CONTINUE", "AUTH_TOKEN"}
-OPEN = {"PING", "NODE_STATUS", "SESSION_OPEN", "SESSION_CLOSE", "CREDIT", "UNSUBSCRIBE"}
-NOT_OVER_HTTP = {"CREDIT", "UNSUBSCRIBE", "BACKUP", "BACKUP_READ", "SIGN_IN_SET"}
+OPEN = {"PING", "NODE_STATUS", "SESSION_OPEN", "SESSION_CLOSE", "CREDIT", "UNSUBSCRIBE", "RECEIVE_WITHDRAW"}
+NOT_OVER_HTTP = {"CREDIT", "UNSUBSCRIBE", "RECEIVE_WITHDRAW", "BACKUP", "BACKUP_READ", "SIGN_IN_SET"}
 NOT_ADMINISTRATIVE = {"NOOP"}  # logged, but changes nothing
 RECEIPT = {"receipt": bytes(32)}
 
@@ -144,7 +144,9 @@ def row(op, given, needs, send):
         status = send(op.name, fixture.token, **fields_of(op, fixture, given(fixture)))
         return {"AccessDenied": DENIED, "AuthFailed": status}.get(status, DONE)
 
-    administers = op.kind == "logged" and op.name not in NOT_ADMINISTRATIVE and {SCHEDULE, MANAGE, CLUSTER} & set(needs.values())
+    administers = (
+        op.kind == "logged" and op.name not in NOT_ADMINISTRATIVE and {SCHEDULE, MANAGE, CLUSTER} & set(needs.values())
+    )
     audit = op.name if administers or op.permission.audited else ""
     return Row(op.name, run, needs, audit, either=op.name == "TOPIC_UNSUBSCRIBE")
 

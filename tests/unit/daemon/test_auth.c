@@ -308,7 +308,7 @@ static void every_operation_wants_a_right(void **state)
 {
     static const enum op_code open[] = {
         OP_HELLO,        OP_PING,   OP_AUTH_START,  OP_AUTH_CONTINUE, OP_AUTH_TOKEN,
-        OP_SESSION_OPEN, OP_SESSION_CLOSE, OP_CREDIT, OP_UNSUBSCRIBE,
+        OP_SESSION_OPEN, OP_SESSION_CLOSE, OP_CREDIT, OP_UNSUBSCRIBE, OP_RECEIVE_WITHDRAW,
         OP_REDRIVE_CONTROL, /* of a redrive that is not there */
         OP_HEARTBEAT /* of its own leases; queues that are named are asked for */};
     struct dice dice = {.state = 42};

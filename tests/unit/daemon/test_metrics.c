@@ -26,9 +26,9 @@ static char *text_of(const struct op_queue_list_reply *queues)
     struct op_buffer out = {0};
 
     metrics_text(&metrics, &gauges, 3, queues, &out);
-    for (enum metrics_push figure = 0; figure < METRICS_PUSH_FIGURES; figure++) {
-        metrics_push_head(&out, figure);
-        metrics_push_value(&out, figure, slice_text("q"), 1);
+    for (enum metrics_leader figure = 0; figure < METRICS_LEADER_FIGURES; figure++) {
+        metrics_leader_head(&out, figure);
+        metrics_leader_value(&out, figure, slice_text("q"), 1);
     }
     metrics_topics(&(struct op_topic_info){.name = slice_text("t")}, queues != NULL, &out);
     op_buffer_append(&out, "", 1);

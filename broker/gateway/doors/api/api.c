@@ -288,6 +288,7 @@ bool api_has(enum op_code op)
     case OP_PUSH_REPORT:
     case OP_CREDIT:
     case OP_UNSUBSCRIBE:
+    case OP_RECEIVE_WITHDRAW:
     case OP_BACKUP:
     case OP_BACKUP_READ:
         return false;

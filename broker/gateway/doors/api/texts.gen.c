@@ -698,8 +698,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Fails with NotFound if the queue has no target.\n"
         "\n"
         "An operator sends `stop` and `resume`; `resume` also ends a hold early. Both are audited. Gateways send the other\n"
-        "kinds. `hold` without `id` holds an active target. `hold` and `recover` with the `id` of the current probe begin the\n"
-        "next hold or make the target active. `note` only records an error. In any other state these change nothing.\n"
+        "kinds. `hold` without `id` holds an active target. `hold` and `recover` with the `id` of a probe begin the next hold or\n"
+        "make the target active; below cluster level 5, it must be the latest probe. `note` only records an error. In any other state these change nothing.\n"
         "\n"
         "Permission: `receive` on `queue`; also `manage` to stop or resume.\n",
     },
@@ -810,5 +810,13 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "the response has a `cursor`, repeat the request with it.\n"
         "\n"
         "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
+    },
+    [OP_RECEIVE_WITHDRAW] = {
+        "Consuming",
+        "End the wait of a RECEIVE or TOPIC_CHECK of this connection",
+        "That request gets its response as if its `wait` were over,\n"
+        "so it may still return messages that were being leased. Nothing is logged, and an unknown request is not an error.\n"
+        "\n"
+        "Permission: none.\n",
     },
 };

@@ -53,6 +53,7 @@ static void mark_gone(struct connection *c)
 {
     if (!c->gone) {
         c->gone = true;
+        gone_hook_run(&c->on_gone);
         beanstalk_wanted_remove(&c->port->wanted, c->used);
         for (unsigned i = 0; i < c->watched_count; i++) {
             beanstalk_wanted_remove(&c->port->wanted, c->watched[i]);
@@ -467,6 +468,7 @@ static bool on_accepted(void *ctx, int fd)
                             .cluster = b->config.cluster,
                             .visitor = &c->visitor,
                             .gone = &c->gone,
+                            .on_gone = &c->on_gone,
                             .stopping = &b->config.listener->net->stopping};
     visitor_init(&c->visitor, b->config.visitors, "beanstalk",
                  net_stream_client(l->stream), NULL);

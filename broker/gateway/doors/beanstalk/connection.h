@@ -45,6 +45,7 @@ struct connection {
     unsigned held_count, held_room;
     int64_t last_ttr_ms; /* of the last job that it reserved; 0: none yet */
     bool gone;
+    struct gone_hook on_gone;
     bool busy;     /* a command runs */
     bool producer; /* it has put a job */
     bool worker;   /* it has asked for one */

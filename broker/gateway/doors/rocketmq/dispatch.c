@@ -103,6 +103,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
                  .arena = &grpc->arena,
                  .visitor = &c->visitor,
                  .gone = &grpc->gone,
+                 .on_gone = &grpc->on_gone,
                  .stopping = grpc->stopping},
         .grpc = grpc,
         .door = ctx,

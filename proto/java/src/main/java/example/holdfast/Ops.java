@@ -659,4 +659,13 @@ public final class Ops {
     public Wire.FailedReply failedDelete(Wire.FailedDeleteRequest request) {
         return caller.call(request);
     }
+
+    /**
+     * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its
+     * wait were over, so it may still return messages that were being leased. Nothing is logged, and an
+     * unknown request is not an error.
+     */
+    public void receiveWithdraw(Wire.ReceiveWithdrawRequest request) {
+        caller.call(request);
+    }
 }

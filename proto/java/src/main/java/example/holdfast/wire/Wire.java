@@ -911,6 +911,8 @@ public final class Wire {
         TRYING(3, "trying"),
         /** Stopped. */
         STOPPED(4, "stopped"),
+        /** No gateway can connect to the endpoint; only the leader reports this. */
+        UNREACHABLE(5, "unreachable"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -928,6 +930,7 @@ public final class Wire {
                 case 2 -> HELD;
                 case 3 -> TRYING;
                 case 4 -> STOPPED;
+                case 5 -> UNREACHABLE;
                 default -> UNRECOGNIZED;
             };
         }
@@ -2146,7 +2149,10 @@ public final class Wire {
         public SettleEntry delay(Duration value) { delay = value; return this; }
 
         String reason;
-        /** Why the message failed; a longer string loses its middle. Only for fail, reject and park. */
+        /**
+         * Why the message failed; a longer string loses its middle. Only for fail, reject and park, and from
+         * cluster level 5 on for release.
+         */
         public String reason() { return reason == null ? "" : reason; }
         public SettleEntry reason(String value) { reason = value; return this; }
 
@@ -4832,12 +4838,18 @@ public final class Wire {
         public String secret() { return secret == null ? "" : secret; }
         public PushReportEntry secret(String value) { secret = value; return this; }
 
+        Boolean unreachable;
+        /** With reason: the gateway may deliver the target, but cannot connect to its endpoint. */
+        public boolean unreachable() { return unreachable == null ? false : unreachable; }
+        public PushReportEntry unreachable(boolean value) { unreachable = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, version, reason, secret});
+            out.begin(new Object[] {queue, version, reason, secret, unreachable});
             out.text(1, queue);
             out.unsigned(64, version);
             out.text(25, reason);
             out.text(417, secret);
+            out.bool(601, unreachable);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4846,6 +4858,7 @@ public final class Wire {
                 case 64 -> version = in.unsigned();
                 case 25 -> reason = in.text();
                 case 417 -> secret = in.text();
+                case 601 -> unreachable = in.bool();
                 default -> in.skip();
             }
         }
@@ -5502,6 +5515,33 @@ public final class Wire {
                 case 98 -> lastError = in.text();
                 case 498 -> all = in.bool();
                 case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record receive_withdraw. */
+    public static final class ReceiveWithdrawRequest extends Request<Empty> {
+        Long requestId;
+        /** Id of the request that waits. */
+        public long requestId() { return requestId == null ? 0 : requestId; }
+        public ReceiveWithdrawRequest requestId(long value) { requestId = value; return this; }
+
+        @Override public int operation() { return 127; }
+        @Override public Empty newReply() { return new Empty(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return false;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {requestId});
+            out.unsigned(600, requestId);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 600 -> requestId = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8924,7 +8964,7 @@ public final class Wire {
         public PushTarget maxInflight(long value) { maxInflight = value; return this; }
 
         Long state;
-        /** 1 active, 2 held, 3 trying, 4 stopped. */
+        /** 1 active, 2 held, 3 trying, 4 stopped, 5 unreachable. */
         public PushState state() { return PushState.of(state == null ? 0 : state); }
         public PushTarget state(PushState value) { state = value.number(); return this; }
 
