@@ -1194,8 +1194,7 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
 {
     bool takes_delay =
         kind == SETTLE_EXTEND || kind == SETTLE_RELEASE || kind == SETTLE_FAIL;
-    bool takes_reason =
-        kind == SETTLE_FAIL || kind == SETTLE_REJECT || kind == SETTLE_PARK;
+    bool takes_reason = kind != SETTLE_ACK && kind != SETTLE_EXTEND;
     int64_t longest = kind == SETTLE_EXTEND ? LIMIT_LEASE_MAX_MS : LIMIT_DELAY_HARD_MS;
 
     if (kind == SETTLE_EXTEND && !entry->delay.set) {
@@ -1222,7 +1221,11 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
     }
     if (entry->reason.data != NULL && !takes_reason) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "reason",
-                      "is not allowed here: it applies only to fail, reject and park");
+                      "is not allowed here: it applies only to release, fail, reject "
+                      "and park");
+    }
+    if (entry->reason.data != NULL && kind == SETTLE_RELEASE && d->needs < 5) {
+        d->needs = 5;
     }
     return HF_OK;
 }

@@ -280,6 +280,35 @@ bool line_before(struct line *l, const struct spot *bound, struct spot *out)
     return out->found && store_status(l->m->store) == HF_OK;
 }
 
+bool line_after(struct machine *m, const struct queue *q, const struct spot *bound,
+                struct spot *out)
+{
+    const struct spot start = {0};
+    uint8_t from[READY_KEY_BYTES];
+    uint8_t first[READY_KEY_BYTES];
+    struct slice key;
+    struct slice value;
+
+    bound = bound != NULL ? bound : &start;
+    *out = start;
+    for (int heads = 0; heads < 2; heads++) {
+        if (store_seek_within(
+                m->store, heads ? TREE_HEAD : TREE_READY,
+                ready_key(from, q->number, bound->priority, bound->at, bound->id + 1),
+                &key, &value) &&
+            key.len == sizeof first &&
+            (!out->found || memcmp(key.data, first, sizeof first) < 0)) {
+            memcpy(first, key.data, sizeof first);
+            *out = (struct spot){.found = true,
+                                 .is_head = heads,
+                                 .priority = bytes_get_u32(first + 4),
+                                 .at = bytes_get_i64(first + 8),
+                                 .id = bytes_get_u64(first + 16)};
+        }
+    }
+    return out->found && store_status(m->store) == HF_OK;
+}
+
 void line_moved(struct line *l, struct slice group)
 {
     uint8_t copy[LIMIT_TAG];

@@ -41,6 +41,9 @@ bool line_next(struct line *l, struct spot *out);
 /* The last one before `bound` by priority, place and id, or with NULL the last of all. The
  * line has no filter. False: there is none. It takes a few hundred seeks. */
 bool line_before(struct line *l, const struct spot *bound, struct spot *out);
+/* The first one after `bound` in the same order, or with NULL the first of all. */
+bool line_after(struct machine *m, const struct queue *q, const struct spot *bound,
+                struct spot *out);
 /* Something of this group was taken or removed: it has another head, or none. */
 void line_moved(struct line *l, struct slice group);
 /* The head that was given last is left over from before a purge: remove it. */

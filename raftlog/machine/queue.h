@@ -91,7 +91,7 @@ struct queue {
     uint8_t paused; /* enum pause_mode; pause.h */
     int64_t paused_until;
     uint64_t push_version;      /* push/target.h; 0 = it has no target */
-    int64_t push_held_until_ms; /* 0 = the target is not held */
+    int64_t push_due_ms; /* when the target's breaker needs a FIRE; 0 = never */
 
     /* Memory only. */
     bool dirty;

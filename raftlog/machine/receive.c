@@ -279,6 +279,9 @@ static void take_probe(struct taking *t, struct queue *q)
     struct spot spot;
     bool more = line_open(&line, t->m, q, (struct slice){0}, false);
 
+    if (more && breaker_choose_probe(t->m, q, &spot)) {
+        more = take_spot(t, q, &line, &spot, 1);
+    }
     while (more && may_go_on(t) && t->count == 0) {
         more = breaker_next_probe(t->m, q, &line, &spot) && take_spot(t, q, &line, &spot, 1);
     }

@@ -409,7 +409,7 @@ static void make_settle_entry(enum settle_kind kind, struct op_settle_entry *ent
         entry->has_rank = false;
         entry->rank = 0;
     }
-    if (kind <= SETTLE_RELEASE) {
+    if (kind < SETTLE_RELEASE) {
         entry->reason = (struct slice){0};
     } else if (entry->reason.data != NULL) {
         /* Random bytes may be cut in an odd place, but only when there are too many. */

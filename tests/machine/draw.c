@@ -282,7 +282,8 @@ static void draw_settle(struct episode *e, struct op_request *q)
             entry->delay.value = one_in(e, 5) ? 0 : (int64_t)below(e, 30000);
         }
         if (op->kind == SETTLE_FAIL || op->kind == SETTLE_REJECT ||
-            op->kind == SETTLE_PARK) {
+            op->kind == SETTLE_PARK ||
+            (op->kind == SETTLE_RELEASE && e->model.level >= 5 && one_in(e, 2))) {
             entry->reason = slice_text(reasons[below(e, 3)]);
         }
         if (op->kind == SETTLE_RELEASE || op->kind == SETTLE_PARK) {

@@ -157,6 +157,8 @@ struct model_push {
     uint64_t window, settled;
     struct model_spot probe;
     uint32_t probe_epoch; /* 0 = no probe waits for its result */
+    uint32_t probes;
+    int64_t review_ms;
 };
 
 struct model_queue {

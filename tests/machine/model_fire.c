@@ -149,6 +149,7 @@ void model_fire(struct model *m, uint32_t queue_number)
     for (int i = 0; i < MODEL_QUEUES; i++) {
         if (m->queues[i].exists && m->queues[i].number == queue_number) {
             model_rate_fire(m, i);
+            model_push_fire(m, i);
             model_fire_times(m, i);
             model_once_fire(m, i);
             model_stranded_fire(m, i);

@@ -201,6 +201,7 @@ bool model_push_admits(struct model *m, int queue);
 bool model_push_probes(const struct model *m, int queue);
 struct model_message *model_push_next_probe(struct model *m, int queue,
                                             struct model_spot *spot);
+void model_push_fire(struct model *m, int queue);
 void model_push_probed(struct model *m, const struct model_message *msg,
                        struct model_spot spot);
 bool model_push_is_probe(const struct model *m, const struct model_message *msg);
@@ -300,6 +301,7 @@ bool model_recur_bring(struct model *m, int queue, int to, int key, bool dry_run
 
 bool model_rate_allows(const struct model *m, int queue, int group);
 void model_rate_charge(struct model *m, int queue, int group);
+void model_rate_refund(struct model *m, int queue, int group, int64_t taken_ms);
 /* Before the queue gets these attributes. */
 void model_rate_configure(struct model *m, int queue, const struct model_config *c);
 void model_rate_fire(struct model *m, int queue);

@@ -1,6 +1,9 @@
 /* model_push.c: push targets and their circuit breaker. */
+#include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/machine/model_inside.h"
+
+#include <stdlib.h>
 
 /* ---- state ---- */
 
@@ -16,7 +19,8 @@ static uint64_t window_of(const struct model_queue *q)
 {
     uint64_t window = q->push.window + q->acked_total + q->failed - q->push.settled;
 
-    if (q->config.max_inflight != 0 && window >= (uint64_t)q->config.max_inflight) {
+    if (window >= (q->config.max_inflight != 0 ? (uint64_t)q->config.max_inflight
+                                               : LIMIT_CREDIT)) {
         return 0;
     }
     return q->push.window != 0 ? window : 0;
@@ -26,6 +30,11 @@ static void activate(struct model_push *p)
 {
     *p = (struct model_push){
         .version = p->version, .url = p->url, .breaker = p->breaker};
+}
+
+static int64_t next_review_ms(const struct model *m)
+{
+    return m->level >= 5 ? m->now_ms + 3000 : 0;
 }
 
 void model_push_drop(struct model *m, int queue)
@@ -106,6 +115,7 @@ static void hold(const struct model *m, struct model_push *p,
     p->stopped = p->gone >= 5;
     p->holds += !p->stopped;
     p->until_ms = m->now_ms + ms;
+    p->review_ms = op->retry_after_ms == 0 ? next_review_ms(m) : 0;
     p->probe_epoch = 0;
     p->window = 0;
 }
@@ -116,7 +126,10 @@ static bool control(struct model *m, int queue, const struct op_push_control *op
     struct model_queue *q = &m->queues[queue];
     struct model_push *p = &q->push;
     const bool of_probe =
-        op->has_id && p->probe_epoch != 0 && op->id.low == p->probe.id;
+        op->has_id && (m->level < 5 ? p->probe_epoch != 0 && op->id.low == p->probe.id
+                                    : state_of(m, p) == PUSH_TRYING ||
+                                          (state_of(m, p) == PUSH_HELD &&
+                                           op->kind == PUSH_CONTROL_RECOVER));
     const uint64_t leased = model_count_state(m, queue, MESSAGE_LEASED);
 
     if (op->version != 0 && op->version != p->version) {
@@ -131,6 +144,7 @@ static bool control(struct model *m, int queue, const struct op_push_control *op
     } else if ((op->kind == PUSH_CONTROL_RECOVER && of_probe) ||
                (op->kind == PUSH_CONTROL_RESUME && p->stopped)) {
         activate(p);
+        p->review_ms = next_review_ms(m);
         p->window = leased > 0 ? leased : 1;
         p->settled = q->acked_total + q->failed;
     } else if (op->kind == PUSH_CONTROL_RESUME) {
@@ -217,14 +231,20 @@ bool model_push_is_probe(const struct model *m, const struct model_message *msg)
            p->probe_epoch == msg->epoch;
 }
 
+static bool probe_is_leased(struct model *m, int queue)
+{
+    const struct model_message *probe = model_find(m, m->queues[queue].push.probe.id);
+
+    return probe != NULL && probe->queue == queue && probe->state == MESSAGE_LEASED &&
+           model_push_is_probe(m, probe);
+}
+
 bool model_push_admits(struct model *m, int queue)
 {
     const struct model_queue *q = &m->queues[queue];
-    const struct model_message *probe = model_find(m, q->push.probe.id);
 
     if (model_push_probes(m, queue)) {
-        return probe == NULL || probe->queue != queue ||
-               probe->state != MESSAGE_LEASED || !model_push_is_probe(m, probe);
+        return !probe_is_leased(m, queue);
     }
     return state_of(m, &q->push) == PUSH_ACTIVE &&
            (window_of(q) == 0 ||
@@ -259,13 +279,86 @@ static struct model_message *last_before(struct model *m, int queue,
     return last;
 }
 
+struct candidate {
+    struct model_message *msg;
+    struct model_spot spot;
+};
+
+static int by_spot(const void *one, const void *other)
+{
+    const struct candidate *a = one, *b = other;
+
+    return is_before(&b->spot, &a->spot) - is_before(&a->spot, &b->spot);
+}
+
+/* From level 5 on. The model's lines are shorter than the machine's limit on candidates. */
+static struct candidate choose_probe(struct model *m, int queue)
+{
+    const struct model_push *p = &m->queues[queue].push;
+    struct candidate *line = calloc(m->count + 1, sizeof *line);
+    struct candidate best = {0};
+    uint32_t count = 0;
+    uint32_t passed = 0;
+
+    CHECK(line != NULL);
+    for (uint32_t i = 0; i < m->count; i++) {
+        struct candidate one = {.msg = &m->messages[i]};
+
+        if (one.msg->queue == queue && model_line_spot(m, one.msg, &one.spot) &&
+            !model_is_expired(m, one.msg)) {
+            line[count++] = one;
+            passed += !is_before(&p->probe, &one.spot);
+        }
+    }
+    qsort(line, count, sizeof *line, by_spot);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct candidate one = line[(passed + count * 3 / 8 + i) % count];
+
+        best = i == 0 || one.msg->deliveries < best.msg->deliveries ? one : best;
+    }
+    if (count > 0 && p->probes % 2 == 0 && line[count - 1].msg->deliveries == 0) {
+        best = line[count - 1];
+    }
+    free(line);
+    return best;
+}
+
+void model_push_fire(struct model *m, int queue)
+{
+    struct model_queue *q = &m->queues[queue];
+    struct model_push *p = &q->push;
+
+    if (p->review_ms == 0 || p->review_ms > m->now_ms) {
+        return;
+    }
+    p->review_ms = 0;
+    if (window_of(q) != 0) {
+        p->window += window_of(q);
+        p->review_ms = next_review_ms(m);
+    } else if (state_of(m, p) == PUSH_HELD || probe_is_leased(m, queue)) {
+        const struct model_message *next = choose_probe(m, queue).msg;
+
+        if (next != NULL && next->deliveries == 0) {
+            p->until_ms = 0;
+            p->probe_epoch = 0;
+        } else {
+            p->review_ms = next_review_ms(m);
+        }
+    }
+}
+
 struct model_message *model_push_next_probe(struct model *m, int queue,
                                             struct model_spot *spot)
 {
     const struct model_spot *previous = &m->queues[queue].push.probe;
-    struct model_message *msg =
-        previous->id != 0 ? last_before(m, queue, previous, spot) : NULL;
+    const struct candidate chosen =
+        m->level >= 5 ? choose_probe(m, queue) : (struct candidate){0};
+    struct model_message *msg = chosen.msg;
 
+    *spot = chosen.spot;
+    if (msg == NULL && previous->id != 0) {
+        msg = last_before(m, queue, previous, spot);
+    }
     return msg != NULL ? msg : last_before(m, queue, NULL, spot);
 }
 
@@ -275,4 +368,6 @@ void model_push_probed(struct model *m, const struct model_message *msg,
     spot.id = msg->id;
     m->queues[msg->queue].push.probe = spot;
     m->queues[msg->queue].push.probe_epoch = msg->epoch;
+    m->queues[msg->queue].push.probes += m->level >= 5;
+    m->queues[msg->queue].push.review_ms = next_review_ms(m);
 }

@@ -77,6 +77,27 @@ void model_rate_charge(struct model *m, int queue, int group)
     }
 }
 
+/* `next` goes back one step, less the time between that delivery and the last one. */
+void model_rate_refund(struct model *m, int queue, int group, int64_t taken_ms)
+{
+    struct model_queue *q = &m->queues[queue];
+    struct model_rate *r = &q->rates[group];
+    const int64_t step = step_ns(&q->config, group);
+    const int64_t back = step - (r->last_ms - taken_ms) * NS_PER_MS;
+    const int64_t least = r->last_ms * NS_PER_MS - depth_ns(&q->config, group);
+
+    if (step == 0 || r->last_ms == 0) {
+        return;
+    }
+    if (back >= 0 && back <= step) {
+        r->next_ns = stored_next_ns(q, group) - back;
+        r->next_ns = r->next_ns > least ? r->next_ns : least;
+    }
+    if (group != 0) {
+        plan(m, queue, group, q);
+    }
+}
+
 void model_rate_configure(struct model *m, int queue, const struct model_config *c)
 {
     struct model_queue *q = &m->queues[queue];

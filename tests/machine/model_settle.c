@@ -78,6 +78,12 @@ static bool expect_settle(struct model *m, const struct op_settle_result *got,
 
 void model_undelivered(struct model *m, struct model_message *msg)
 {
+    if (m->level >= 5) {
+        model_rate_refund(m, msg->queue, 0, msg->since_ms);
+        if (msg->group != 0) {
+            model_rate_refund(m, msg->queue, msg->group, msg->since_ms);
+        }
+    }
     m->queues[msg->queue].received--;
     if (msg->deliveries == 0) {
         msg->first_received_ms = 0;
@@ -122,6 +128,9 @@ static bool end_attempt(struct model *m, struct model_message *msg,
         if (op->undelivered) {
             msg->deliveries--;
             model_undelivered(m, msg);
+        } else if (e->reason.len > 0) {
+            (void)snprintf(msg->error, sizeof msg->error, "%.*s", (int)e->reason.len,
+                           (const char *)e->reason.data);
         }
         break;
     default:

@@ -107,4 +107,19 @@ static inline struct bucket bucket_take(struct bucket b, struct bucket_rule rule
     return (struct bucket){now_ms, bucket_credit_ns(b, rule, now_ms) - rule.step_ns};
 }
 
+/* The bucket without the delivery at `taken_ms`. Until the last delivery, such a bucket might
+ * have been full and earned nothing, so that time is not returned and the limit still holds. */
+static inline struct bucket bucket_refund(struct bucket b, struct bucket_rule rule,
+                                          int64_t taken_ms)
+{
+    if (b.at_ms == 0 || rule.step_ns == 0 || b.at_ms < taken_ms ||
+        b.at_ms - taken_ms > rule.step_ns / BUCKET_NS_PER_MS) {
+        return b;
+    }
+    b.credit_ns = bucket_credit_ns(b, rule, b.at_ms) + rule.step_ns -
+                  (b.at_ms - taken_ms) * BUCKET_NS_PER_MS;
+    b.credit_ns = b.credit_ns < rule.depth_ns ? b.credit_ns : rule.depth_ns;
+    return b;
+}
+
 #endif

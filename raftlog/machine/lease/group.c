@@ -578,7 +578,7 @@ void group_return_run(struct machine *m, struct queue *q, uint64_t id,
         }
         place_drop(m, q, MESSAGE_LEASED);
         if (undelivered) {
-            lease_take_back(q, &later);
+            lease_take_back(m, q, other, &later);
         } else {
             later.deliveries -= later.deliveries > 0;
         }

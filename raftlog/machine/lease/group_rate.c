@@ -197,6 +197,18 @@ void group_rate_charge(struct machine *m, struct queue *q, struct slice name)
     replace(m, q, name, &was, &r);
 }
 
+void group_rate_refund(struct machine *m, struct queue *q, struct slice name,
+                       int64_t taken_ms)
+{
+    struct record was = load(m, q, name);
+    struct record r =
+        record_for(m, q, bucket_refund(was.bucket, rule_of(&q->config), taken_ms));
+
+    if (was.due_ms != 0) {
+        replace(m, q, name, &was, &r);
+    }
+}
+
 void group_rate_configure(struct machine *m, struct queue *q,
                           const struct queue_config *config)
 {

@@ -55,6 +55,15 @@ void lease_locate(struct machine *m, struct queue *q, const struct receipt *rece
     locate_gone(m, q, receipt->message, hold);
 }
 
+/* The name of the message's group, if `group_rate` applies to it. */
+static bool has_group_rate(struct machine *m, const struct queue *q, uint64_t id,
+                           const struct slot *slot, uint8_t copy[LIMIT_GROUP],
+                           struct slice *name)
+{
+    return q->config.value[QUEUE_group_rate] != 0 && (slot->flags & SLOT_GROUPED) != 0 &&
+           group_name_of(m, id, copy, name);
+}
+
 static void charge_rates(struct machine *m, struct queue *q, uint64_t id,
                          const struct slot *slot)
 {
@@ -62,9 +71,20 @@ static void charge_rates(struct machine *m, struct queue *q, uint64_t id,
     struct slice name;
 
     rate_charge(m, q);
-    if (q->config.value[QUEUE_group_rate] != 0 && (slot->flags & SLOT_GROUPED) != 0 &&
-        group_name_of(m, id, copy, &name)) {
+    if (has_group_rate(m, q, id, slot, copy, &name)) {
         group_rate_charge(m, q, name);
+    }
+}
+
+static void refund_rates(struct machine *m, struct queue *q, uint64_t id,
+                         const struct slot *slot)
+{
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
+
+    rate_refund(m, q, slot->since_ms);
+    if (has_group_rate(m, q, id, slot, copy, &name)) {
+        group_rate_refund(m, q, name, slot->since_ms);
     }
 }
 
@@ -164,8 +184,11 @@ bool lease_is_last_try(const struct queue *q, const struct slot *slot)
     return given_up(q, &failed, LEASE_FAILED) != DEAD_NOT;
 }
 
-void lease_take_back(struct queue *q, struct slot *slot)
+void lease_take_back(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
 {
+    if (m->level >= 5) {
+        refund_rates(m, q, id, slot);
+    }
     q->redelivered -= slot->deliveries > 1 && q->redelivered > 0;
     slot->deliveries -= slot->deliveries > 0;
     q->received -= q->received > 0;
@@ -174,8 +197,8 @@ void lease_take_back(struct queue *q, struct slot *slot)
     }
 }
 
-static void count_end(struct queue *q, struct slot *slot, enum lease_end end,
-                      struct slice reason)
+static void count_end(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
+                      enum lease_end end, struct slice reason)
 {
     q->stalled |= end == LEASE_LAPSED || end == LEASE_RECLAIMED;
     switch (end) {
@@ -191,13 +214,17 @@ static void count_end(struct queue *q, struct slot *slot, enum lease_end end,
         slot_set_error(slot, slice_text("lease_expired"));
         break;
     case LEASE_UNDELIVERED:
-        lease_take_back(q, slot);
+        lease_take_back(m, q, id, slot);
         break;
     case LEASE_REJECTED:
     case LEASE_PARKED:
         slot_set_error(slot, reason);
         break;
     case LEASE_RELEASED:
+        if (m->level >= 5 && reason.len > 0) {
+            slot_set_error(slot, reason);
+        }
+        break;
     case LEASE_RECLAIMED:
         break;
     }
@@ -224,7 +251,8 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
     enum dead_reason dead;
     bool expired;
 
-    count_end(q, slot, end, m->level >= 4 ? reason : error_text_head(reason, LIMIT_REASON));
+    count_end(m, q, id, slot, end,
+              m->level >= 4 ? reason : error_text_head(reason, LIMIT_REASON));
     dead = given_up(q, slot, end);
     expired = place_is_expired(m, q, slot);
     if (expired && (dead == DEAD_NOT || !moves_on(q, slot))) {

@@ -44,7 +44,7 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
                     struct slice consumer, int64_t lease_ms, uint64_t session);
 
 /* A delivery that never reached anybody counts for nothing. */
-void lease_take_back(struct queue *q, struct slot *slot);
+void lease_take_back(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
 
 enum lease_end {
     LEASE_FAILED,

@@ -41,6 +41,18 @@ void rate_charge(struct machine *m, struct queue *q)
     queue_touch(&m->queues, q);
 }
 
+void rate_refund(struct machine *m, struct queue *q, int64_t taken_ms)
+{
+    if (q->config.value[QUEUE_rate] == 0) {
+        return;
+    }
+    q->rate.limited_ms = rate_limited_ms(q, m->now_ms);
+    q->rate.bucket = bucket_refund(q->rate.bucket, rate_rule(q), taken_ms);
+    q->rate.limited_since_ms = rate_room(m, q) == 0 ? m->now_ms : 0;
+    queue_changed(&m->queues, q);
+    queue_touch(&m->queues, q);
+}
+
 void rate_configure(struct machine *m, struct queue *q,
                     const struct queue_config *config)
 {

@@ -1,7 +1,7 @@
 /* rate.h: the attribute `rate` of a queue (level 4). The arithmetic is in bucket.h.
  *
- * Every delivery counts, retries too. A repeated receive does not, and nothing is given back:
- * not for a message that never arrived, and not by a purge. No command ends a wait: the leader
+ * Every delivery counts, retries too. A repeated receive does not. From level 5 on, a delivery
+ * that is taken back is refunded; a purge gives nothing back. No command ends a wait: the leader
  * computes from machine_queue when the next delivery is allowed.
  *
  * A queue is at its limit from a delivery that uses up the bucket until the next delivery, but
@@ -16,6 +16,8 @@ struct bucket_rule rate_rule(const struct queue *q);
 uint64_t rate_room(const struct machine *m, const struct queue *q);
 /* Count one delivery. */
 void rate_charge(struct machine *m, struct queue *q);
+/* Take back the delivery that was counted at `taken_ms`. */
+void rate_refund(struct machine *m, struct queue *q, int64_t taken_ms);
 /* Call before the queue gets these attributes. */
 void rate_configure(struct machine *m, struct queue *q,
                     const struct queue_config *config);

@@ -4,11 +4,13 @@
 #include "proto/receipt.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/push/probe.h"
 #include "raftlog/machine/refuse.h"
 
 #define HOLD_FIRST_MS     1000
 #define HOLD_LONGEST_MS   60000
 #define HOLD_REQUESTED_MS 3600000 /* the longest that Retry-After may ask for */
+#define REVIEW_MS         3000
 #define HTTP_GONE         410u
 #define GONE_TO_STOP      5u
 
@@ -43,6 +45,12 @@ static void enter(struct target *t, enum push_state state)
     t->settled_before = 0;
     t->probe_epoch = 0;
     t->probe_deadline_ms = 0;
+    t->review_ms = 0;
+}
+
+static void plan_review(const struct machine *m, struct target *t)
+{
+    t->review_ms = m->level >= 5 ? m->now_ms + REVIEW_MS : 0;
 }
 
 static void activate(struct target *t)
@@ -52,11 +60,14 @@ static void activate(struct target *t)
     t->holds = 0;
     t->gone_count = 0;
     t->probe = (struct spot){0};
+    t->probes = 0;
 }
 
-static void activate_slowly(const struct queue *q, struct target *t)
+static void activate_slowly(const struct machine *m, const struct queue *q,
+                            struct target *t)
 {
     activate(t);
+    plan_review(m, t);
     t->first_window = q->leased > 1 ? q->leased : 1;
     t->settled_before = settled(q);
 }
@@ -105,17 +116,59 @@ static void hold(const struct machine *m, struct target *t,
     t->gone_count = (uint8_t)gone;
     t->until_ms = m->now_ms + hold_ms(t->holds, op->retry_after_ms);
     t->holds += t->holds < UINT32_MAX;
+    if (op->retry_after_ms == 0) {
+        plan_review(m, t);
+    }
+}
+
+/* ---- time ---- */
+
+static bool probe_is_leased(struct machine *m, struct queue *q, const struct target *t)
+{
+    const struct receipt receipt = {.queue = q->number,
+                                    .message = t->probe.id,
+                                    .epoch = t->probe_epoch,
+                                    .deadline_ms = t->probe_deadline_ms};
+    struct hold found;
+
+    if (t->probe_deadline_ms == 0) {
+        return false;
+    }
+    lease_locate(m, q, &receipt, &found);
+    return found.kind == HOLD_CURRENT && found.place.state == MESSAGE_LEASED;
+}
+
+static void review(struct machine *m, struct queue *q, struct target *t)
+{
+    const uint64_t window = breaker_window(q, t);
+    struct probe next;
+
+    t->review_ms = 0;
+    if (window != 0) {
+        t->first_window += window;
+        plan_review(m, t);
+    } else if (t->state == PUSH_HELD || probe_is_leased(m, q, t)) {
+        if (probe_choose(m, q, t, &next) && next.deliveries == 0) {
+            enter(t, PUSH_TRYING);
+        } else {
+            plan_review(m, t);
+        }
+    }
 }
 
 void breaker_sweep(struct machine *m, struct queue *q)
 {
     struct target t;
 
-    if (q->push_held_until_ms != 0 && q->push_held_until_ms <= m->now_ms &&
-        target_get(m, q, &t)) {
-        enter(&t, PUSH_TRYING);
-        target_put(m, q, &t);
+    if (q->push_due_ms == 0 || q->push_due_ms > m->now_ms || !target_get(m, q, &t)) {
+        return;
     }
+    if (breaker_state(&t, m->now_ms) != t.state) {
+        enter(&t, PUSH_TRYING);
+    } else {
+        review(m, q, &t);
+    }
+    target_put(m, q, &t);
 }
 
 /* ---- PUSH_CONTROL ---- */
@@ -146,18 +199,27 @@ int check_push_control(struct machine *m, const struct op_push_control *op,
     return q->push_version != 0 ? HF_OK : breaker_refuse_missing(m, error);
 }
 
-static bool is_about_probe(const struct target *t, const struct op_push_control *op)
+/* From level 5 on several probes can be open. A success counts even if the next hold has begun. */
+static bool is_about_probe(const struct machine *m, const struct target *t,
+                           const struct op_push_control *op)
 {
+    if (m->level >= 5) {
+        const enum push_state state = breaker_state(t, m->now_ms);
+
+        return op->has_id && (state == PUSH_TRYING ||
+                              (state == PUSH_HELD && op->kind == PUSH_CONTROL_RECOVER));
+    }
     return t->probe_deadline_ms != 0 && op->has_id && op->id.low == t->probe.id;
 }
 
-static bool may_hold(const struct target *t, const struct op_push_control *op)
+static bool may_hold(const struct machine *m, const struct target *t,
+                     const struct op_push_control *op)
 {
     struct push_settings settings;
 
     target_settings(t, &settings);
     return settings.breaker &&
-           (op->has_id ? is_about_probe(t, op) : t->state == PUSH_ACTIVE);
+           (op->has_id ? is_about_probe(m, t, op) : t->state == PUSH_ACTIVE);
 }
 
 static size_t copy_text(uint8_t *to, size_t size, struct slice text)
@@ -184,15 +246,15 @@ static void note_error(const struct machine *m, struct target *t,
 static bool control(const struct machine *m, const struct queue *q, struct target *t,
                     const struct op_push_control *op)
 {
-    if (op->kind == PUSH_CONTROL_HOLD && may_hold(t, op)) {
+    if (op->kind == PUSH_CONTROL_HOLD && may_hold(m, t, op)) {
         hold(m, t, op);
     } else if (op->kind == PUSH_CONTROL_STOP && t->state != PUSH_STOPPED) {
         stop(m, t);
     } else if (op->kind == PUSH_CONTROL_RESUME && t->state == PUSH_HELD) {
         enter(t, PUSH_TRYING);
     } else if ((op->kind == PUSH_CONTROL_RESUME && t->state == PUSH_STOPPED) ||
-               (op->kind == PUSH_CONTROL_RECOVER && is_about_probe(t, op))) {
-        activate_slowly(q, t);
+               (op->kind == PUSH_CONTROL_RECOVER && is_about_probe(m, t, op))) {
+        activate_slowly(m, q, t);
     } else if (op->kind != PUSH_CONTROL_NOTE) {
         return false;
     }
@@ -231,21 +293,6 @@ int breaker_check_receive(struct machine *m, const struct op_receive *op,
                : refuse_stale(m, error, "push_version");
 }
 
-static bool probe_is_leased(struct machine *m, struct queue *q, const struct target *t)
-{
-    const struct receipt receipt = {.queue = q->number,
-                                    .message = t->probe.id,
-                                    .epoch = t->probe_epoch,
-                                    .deadline_ms = t->probe_deadline_ms};
-    struct hold found;
-
-    if (t->probe_deadline_ms == 0) {
-        return false;
-    }
-    lease_locate(m, q, &receipt, &found);
-    return found.kind == HOLD_CURRENT && found.place.state == MESSAGE_LEASED;
-}
-
 uint64_t breaker_room(struct machine *m, struct queue *q, bool *probes)
 {
     struct target t;
@@ -267,6 +314,18 @@ uint64_t breaker_room(struct machine *m, struct queue *q, bool *probes)
     }
 }
 
+bool breaker_choose_probe(struct machine *m, const struct queue *q, struct spot *out)
+{
+    struct target t;
+    struct probe probe;
+
+    if (m->level < 5 || !target_get(m, q, &t) || !probe_choose(m, q, &t, &probe)) {
+        return false;
+    }
+    *out = probe.spot;
+    return true;
+}
+
 bool breaker_next_probe(struct machine *m, const struct queue *q, struct line *line,
                         struct spot *out)
 {
@@ -284,6 +343,8 @@ void breaker_note_probe(struct machine *m, const struct spot *spot,
 
     if (target_get(m, claim->queue, &t)) {
         enter(&t, PUSH_TRYING);
+        plan_review(m, &t);
+        t.probes += m->level >= 5;
         t.probe = *spot;
         t.probe.id = claim->id; /* differs if the head of its group has just expired */
         t.probe_epoch = claim->slot.epoch;

@@ -7,13 +7,18 @@
  *
  *   any state --stop, or a hold for the fifth 410--> STOPPED --resume--> ACTIVE, with a window
  *
- * A trying target gets one lease at a time, the probe. Bad messages gather at the front of the
- * line, so the first probe is the last message, and each further one is the message before the
- * previous probe, in a ring.
+ * A trying target gets one lease at a time, the probe, which probe.h chooses. Below level 5 the
+ * first probe is the last message, and each further one is the message before the previous
+ * probe, in a ring.
  *
  * The window limits the leases of the queue. It starts at those that are out, at least one, and
  * grows by one with each ack or failure. It follows from the queue's totals, so a settle does
- * not write the target. */
+ * not write the target.
+ *
+ * From level 5 on, a FIRE reviews each wait every 3 s, so that bad messages cannot keep others
+ * waiting for long. If a message that was never delivered is ready, a hold ends, unless the
+ * endpoint asked for it, and a probe without a result no longer keeps the next one back. A
+ * window doubles. */
 #ifndef HF_RAFTLOG_PUSH_BREAKER_H
 #define HF_RAFTLOG_PUSH_BREAKER_H
 
@@ -26,7 +31,7 @@ enum push_state breaker_state(const struct target *t, int64_t now_ms);
 uint64_t breaker_window(const struct queue *q, const struct target *t);
 /* Make the target active without a window, unless it is stopped. The caller stores it. */
 void breaker_reset(struct target *t);
-/* Store the end of a hold that is over, which wakes the receives that wait. */
+/* Store the end of a hold that is over, or review a wait. This wakes the receives that wait. */
 void breaker_sweep(struct machine *m, struct queue *q);
 /* Returns HF_E_NOT_FOUND. */
 int breaker_refuse_missing(struct machine *m, struct op_error *error);
@@ -38,7 +43,10 @@ int breaker_check_receive(struct machine *m, const struct op_receive *op,
                           struct op_error *error);
 /* How many messages it may take. *probes: the one that it may take is a probe. */
 uint64_t breaker_room(struct machine *m, struct queue *q, bool *probes);
-/* Find the next probe. False: the line is empty. */
+/* Choose the next probe. False: the level is below 5, or use breaker_next_probe to remove the
+ * purged and expired messages that are in the way. */
+bool breaker_choose_probe(struct machine *m, const struct queue *q, struct spot *out);
+/* The message before the previous probe. False: the line is empty. */
 bool breaker_next_probe(struct machine *m, const struct queue *q, struct line *line,
                         struct spot *out);
 /* The message at `spot` was leased as a probe. */

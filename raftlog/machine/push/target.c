@@ -40,19 +40,34 @@ uint64_t target_set_advance(struct machine *m)
     return set.version;
 }
 
+static uint32_t head_bytes(uint8_t format)
+{
+    return TARGET_HEAD_BYTES + (format == 2 ? TARGET_REVIEW_BYTES : 0);
+}
+
+/* The end of the hold or the next review, whichever is first; 0 = neither. */
+static int64_t due_ms(const struct target *t)
+{
+    return t->until_ms == 0 || (t->review_ms != 0 && t->review_ms < t->until_ms)
+               ? t->review_ms
+               : t->until_ms;
+}
+
 static bool decode(struct slice value, struct target *t)
 {
     const uint8_t *at = value.data;
+    uint32_t head;
     uint32_t texts;
 
-    if (value.len < TARGET_HEAD_BYTES || at[0] != 1 || at[1] < PUSH_ACTIVE ||
-        at[1] > PUSH_STOPPED) {
+    if (value.len < TARGET_HEAD_BYTES || at[0] < 1 || at[0] > 2 ||
+        at[1] < PUSH_ACTIVE || at[1] > PUSH_STOPPED) {
         return false;
     }
+    head = head_bytes(at[0]);
     t->error_len = bytes_get_u16(at + 144);
     t->gateway_len = at[3];
     t->user_len = at[146];
-    texts = TARGET_HEAD_BYTES + t->error_len + t->gateway_len + t->user_len;
+    texts = head + t->error_len + t->gateway_len + t->user_len;
     if (t->error_len > sizeof t->error || t->gateway_len > sizeof t->gateway ||
         t->user_len > sizeof t->user || value.len < texts ||
         value.len - texts > sizeof t->settings) {
@@ -77,21 +92,25 @@ static bool decode(struct slice value, struct target *t)
     t->probe_epoch = bytes_get_u32(at + 124);
     t->probe_deadline_ms = bytes_get_i64(at + 128);
     t->error_ms = bytes_get_i64(at + 136);
+    t->review_ms = at[0] == 2 ? bytes_get_i64(at + 147) : 0;
+    t->probes = at[0] == 2 ? bytes_get_u32(at + 155) : 0;
     t->settings_len = (uint16_t)(value.len - texts);
-    memcpy(t->error, at + TARGET_HEAD_BYTES, t->error_len);
-    memcpy(t->gateway, at + TARGET_HEAD_BYTES + t->error_len, t->gateway_len);
+    memcpy(t->error, at + head, t->error_len);
+    memcpy(t->gateway, at + head + t->error_len, t->gateway_len);
     memcpy(t->user, at + texts - t->user_len, t->user_len);
     memcpy(t->settings, at + texts, t->settings_len);
     return t->version != 0 && t->probe.at >= 0 && t->probe_deadline_ms >= 0 &&
+           t->review_ms >= 0 &&
            (t->state == PUSH_HELD ? t->until_ms > 0 : t->until_ms == 0);
 }
 
 static uint32_t encode(const struct target *t, uint8_t at[TARGET_BYTES_MAX])
 {
-    const uint32_t texts =
-        TARGET_HEAD_BYTES + t->error_len + t->gateway_len + t->user_len;
+    const uint8_t format = t->review_ms != 0 || t->probes != 0 ? 2 : 1;
+    const uint32_t head = head_bytes(format);
+    const uint32_t texts = head + t->error_len + t->gateway_len + t->user_len;
 
-    at[0] = 1;
+    at[0] = format;
     at[1] = (uint8_t)t->state;
     at[2] = t->gone_count;
     at[3] = t->gateway_len;
@@ -114,8 +133,12 @@ static uint32_t encode(const struct target *t, uint8_t at[TARGET_BYTES_MAX])
     bytes_put_i64(at + 136, t->error_ms);
     bytes_put_u16(at + 144, t->error_len);
     at[146] = t->user_len;
-    memcpy(at + TARGET_HEAD_BYTES, t->error, t->error_len);
-    memcpy(at + TARGET_HEAD_BYTES + t->error_len, t->gateway, t->gateway_len);
+    if (format == 2) {
+        bytes_put_i64(at + 147, t->review_ms);
+        bytes_put_u32(at + 155, t->probes);
+    }
+    memcpy(at + head, t->error, t->error_len);
+    memcpy(at + head + t->error_len, t->gateway, t->gateway_len);
     memcpy(at + texts - t->user_len, t->user, t->user_len);
     memcpy(at + texts, t->settings, t->settings_len);
     return texts + t->settings_len;
@@ -155,7 +178,7 @@ void target_put(struct machine *m, struct queue *q, const struct target *t)
     store_put(m->store, TREE_PUSH, slice_of(q->name, q->name_len),
               slice_of(value, encode(t, value)));
     q->push_version = t->version;
-    q->push_held_until_ms = t->until_ms;
+    q->push_due_ms = due_ms(t);
     queue_touch(&m->queues, q);
     m->chain = machine_mix(machine_mix(m->chain, t->version << 8 | t->state),
                            (uint64_t)t->until_ms);
@@ -174,7 +197,7 @@ void target_forget(struct machine *m, struct queue *q)
                  store_delete(m->store, TREE_PUSH, slice_of(q->name, q->name_len)));
     m->chain = machine_mix(m->chain, q->push_version);
     q->push_version = 0;
-    q->push_held_until_ms = 0;
+    q->push_due_ms = 0;
     queue_touch(&m->queues, q);
 }
 
@@ -197,7 +220,7 @@ static int load_one(void *ctx, struct slice key, struct slice value)
         return HF_E_CORRUPT;
     }
     q->push_version = t.version;
-    q->push_held_until_ms = t.until_ms;
+    q->push_due_ms = due_ms(&t);
     return HF_OK;
 }
 
@@ -227,7 +250,7 @@ static int count_one(void *ctx, struct slice key, struct slice value)
 
     c->stored++;
     return q != NULL && decode(value, &t) && t.version <= c->set.version &&
-                   t.version == q->push_version && t.until_ms == q->push_held_until_ms
+                   t.version == q->push_version && due_ms(&t) == q->push_due_ms
                ? HF_OK
                : HF_E_CORRUPT;
 }

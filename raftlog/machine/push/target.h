@@ -1,7 +1,7 @@
 /* target.h: the push target of a queue (level 4).
  *
  * `push`, key: the name of the queue:
- *     0  u8 format = 1    1  u8 enum push_state    2  u8 consecutive 410 responses
+ *     0  u8 format         1  u8 enum push_state    2  u8 consecutive 410 responses
  *     3  u8 length of the gateway's name           4  u32 consecutive holds
  *     8  u64 version     16  i64 created          24  i64 changed
  *    32  salt, 16 bytes  48  previous salt        64  i64 until when that is used
@@ -11,11 +11,13 @@
  *        i64 first deadline (0 once its result is known)
  *   136  i64 time of the last error              144  u16 its length
  *   146  u8 length of the name of the user who set the URL
- *   147  the error, the gateway's name, the user's name, the settings (push_settings_pack)
+ *   147  only in format 2 (level 5): i64 time of the next review, u32 number of probes. Format 1
+ *        is written while both are 0.
+ *  then  the error, the gateway's name, the user's name, the settings (push_settings_pack)
  * `meta`, key 'H': u64 version of the set of all targets, u32 their number. A target takes its
  * version from this counter, so a version is never reused, not even by another queue.
  *
- * I25: a queue mirrors the version and the end of the hold of its target. Targets are counted
+ * I25: a queue mirrors the version and the next due time of its target. Targets are counted
  *      exactly, and none has a version above that of the set. */
 #ifndef HF_RAFTLOG_PUSH_TARGET_H
 #define HF_RAFTLOG_PUSH_TARGET_H
@@ -24,10 +26,11 @@
 #include "proto/push_settings.h"
 #include "raftlog/machine/line.h"
 
-#define TARGET_HEAD_BYTES 147u
+#define TARGET_HEAD_BYTES   147u
+#define TARGET_REVIEW_BYTES 12u
 #define TARGET_BYTES_MAX                                                               \
-    (TARGET_HEAD_BYTES + LIMIT_REASON + LIMIT_ADDRESS + LIMIT_USER +                   \
-     PUSH_SETTINGS_BYTES)
+    (TARGET_HEAD_BYTES + TARGET_REVIEW_BYTES + LIMIT_REASON + LIMIT_ADDRESS +          \
+     LIMIT_USER + PUSH_SETTINGS_BYTES)
 
 struct target {
     uint64_t version;
@@ -44,6 +47,8 @@ struct target {
     struct spot probe; /* id 0: there was none since the target was last active */
     uint32_t probe_epoch;
     int64_t probe_deadline_ms;
+    uint32_t probes;   /* since the target was last active; counted from level 5 on */
+    int64_t review_ms; /* see breaker.h; 0 = none */
 
     int64_t error_ms;
     uint16_t error_len, settings_len;

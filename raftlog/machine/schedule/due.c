@@ -96,8 +96,8 @@ int64_t due_next_ms(const struct machine *m, const struct queue *q)
     if (q->paused != PAUSE_NONE && q->paused_until != 0 && q->paused_until < next) {
         next = q->paused_until;
     }
-    if (q->push_held_until_ms != 0 && q->push_held_until_ms < next) {
-        next = q->push_held_until_ms;
+    if (q->push_due_ms != 0 && q->push_due_ms < next) {
+        next = q->push_due_ms;
     }
     return age_is_due(m, q) && m->now_ms < next ? m->now_ms : next;
 }

@@ -733,8 +733,8 @@ static void long_reasons_keep_their_ends(void **state)
     assert_int_equal(kept.data[kept.len - 1], 'z');
     refuses(x, settle_of(SETTLE_ACK, &entry, 1), HF_E_INVALID_ARGUMENT,
             "entries[0].reason");
-    refuses(x, settle_of(SETTLE_RELEASE, &entry, 1), HF_E_INVALID_ARGUMENT,
-            "entries[0].reason");
+    accepts(x, settle_of(SETTLE_RELEASE, &entry, 1));
+    assert_int_equal(x->back.level, 5);
 }
 
 /* A long reason that a foreign client sent is cut as well. */

@@ -235,6 +235,151 @@ static void the_end_of_a_hold_is_a_deadline_also_after_a_restart(void **state)
     assert_true(machine_may_push(r->machine, q.number, show(r).version));
 }
 
+/* Wait as the leader would, and return the next probe. */
+static const struct op_message *next_probe(struct rig *r)
+{
+    const struct op_receive_reply *got;
+    struct machine_queue q;
+
+    while ((got = receive(r))->count == 0) {
+        assert_int_equal(machine_find_queue(r->machine, slice_text("q"), &q), HF_OK);
+        r->now_ms = q.next_due_ms;
+        rig_fire(r, q.number);
+    }
+    assert_true(got->probe);
+    return got->messages;
+}
+
+/* Returns its id. */
+static uint64_t fail_next_probe(struct rig *r)
+{
+    const struct op_message *probe = next_probe(r);
+
+    control(r, PUSH_CONTROL_HOLD, probe, 404);
+    rig_settle(r, "q", SETTLE_RELEASE, probe->receipt, -1);
+    return probe->id.low;
+}
+
+static void prepare_held(struct rig *r, int count)
+{
+    prepare(r, count);
+    rig_level(r, 5);
+    control(r, PUSH_CONTROL_HOLD, NULL, 404);
+}
+
+static void probes_are_spread_and_try_each_message_once(void **state)
+{
+    struct rig *r = *state;
+    bool tried[100] = {false};
+    unsigned fifths = 0;
+
+    prepare_held(r, 100);
+    for (int i = 0; i < 100; i++) {
+        const int64_t before_ms = r->now_ms;
+        const uint64_t place = fail_next_probe(r) - 1;
+
+        assert_in_range(r->now_ms - before_ms, 1000, 3000);
+        assert_false(tried[place]);
+        tried[place] = true;
+        fifths |= 1u << place / 20;
+        assert_true(i < 7 || fifths == 0x1f);
+    }
+}
+
+static void a_new_message_ends_a_long_hold_also_after_a_restart(void **state)
+{
+    struct rig *r = *state;
+    int64_t sent_ms;
+    uint64_t id;
+
+    prepare_held(r, 5);
+    for (int i = 0; i < 10; i++) {
+        (void)fail_next_probe(r);
+    }
+    assert_int_equal(show(r).until - r->now_ms, 60000);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    sent_ms = r->now_ms;
+    id = rig_send(r, "q", "new");
+    assert_int_equal(next_probe(r)->id.low, id);
+    assert_int_equal(r->now_ms - sent_ms, 3000);
+}
+
+static void a_new_message_is_probed_soon_behind_a_long_line(void **state)
+{
+    struct rig *r = *state;
+    uint64_t id;
+
+    prepare_held(r, 3000);
+    (void)fail_next_probe(r);
+    id = rig_send(r, "q", "new");
+    assert_true(fail_next_probe(r) == id || fail_next_probe(r) == id);
+}
+
+static void a_hold_that_the_endpoint_asked_for_is_kept(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request hold = {.op = OP_PUSH_CONTROL,
+                                    .push_control = {.queue = slice_text("q"),
+                                                     .kind = PUSH_CONTROL_HOLD,
+                                                     .count = 1,
+                                                     .retry_after_ms = 90000}};
+    int64_t until_ms;
+
+    prepare(r, 5);
+    rig_level(r, 5);
+    until_ms = rig_apply(r, &hold)->push_control.until;
+    (void)next_probe(r);
+    assert_int_equal(r->now_ms, until_ms);
+}
+
+static void a_slow_probe_keeps_no_other_back_and_still_counts(void **state)
+{
+    struct rig *r = *state;
+    const struct op_message *slow;
+    int64_t begun_ms;
+
+    prepare_held(r, 100);
+    slow = next_probe(r);
+    begun_ms = r->now_ms;
+    (void)fail_next_probe(r);
+    assert_int_equal(r->now_ms - begun_ms, 3000);
+    assert_int_equal(control(r, PUSH_CONTROL_RECOVER, slow, 0).state, PUSH_ACTIVE);
+    for (uint64_t window = 1; window < 16;
+         window *= 2) { /* although nothing is settled */
+        assert_int_equal(show(r).window, window);
+        r->now_ms += 3000;
+        rig_fire_due(r);
+    }
+    assert_int_equal(show(r).window, 0);
+}
+
+static void a_release_keeps_its_reason_from_level_5_on(void **state)
+{
+    struct rig *r = *state;
+    struct op_settle_entry entry = {.reason = slice_text("503 locked")};
+    const struct op_request release = {.op = OP_SETTLE,
+                                       .settle = {.queue = slice_text("q"),
+                                                  .kind = SETTLE_RELEASE,
+                                                  .entries = &entry,
+                                                  .count = 1}};
+    struct op_buffer fields = {0};
+    struct op_request decoded;
+    struct op_error error = {0};
+
+    prepare(r, 1);
+    entry.receipt = receive(r)->messages[0].receipt;
+    assert_int_equal(op_encode_fields(&release, &fields), HF_OK);
+    assert_int_equal(op_decode_fields(slice_of(fields.data, fields.len), OP_SETTLE,
+                                      &r->arena, &decoded, &error),
+                     HF_OK);
+    assert_int_equal(machine_check(r->machine, &decoded, &error), HF_E_UNSUPPORTED);
+    op_buffer_done(&fields);
+    rig_level(r, 5);
+    rig_apply(r, &release);
+    assert_true(slice_equal(receive(r)->messages[0].last_error, entry.reason));
+}
+
 static void a_timeout_must_fit_into_the_lease(void **state)
 {
     struct rig *r = *state;
@@ -287,6 +432,12 @@ int main(void)
         TEST(after_a_good_probe_the_window_grows_with_each_ack),
         TEST(five_times_410_stop_a_target_until_it_is_resumed),
         TEST(the_end_of_a_hold_is_a_deadline_also_after_a_restart),
+        TEST(probes_are_spread_and_try_each_message_once),
+        TEST(a_new_message_ends_a_long_hold_also_after_a_restart),
+        TEST(a_new_message_is_probed_soon_behind_a_long_line),
+        TEST(a_hold_that_the_endpoint_asked_for_is_kept),
+        TEST(a_slow_probe_keeps_no_other_back_and_still_counts),
+        TEST(a_release_keeps_its_reason_from_level_5_on),
         TEST(a_timeout_must_fit_into_the_lease),
         TEST(targets_are_listed_in_pages_and_limited_in_number),
     };

@@ -190,6 +190,55 @@ static struct op_reply *take_by_id(struct rig *r, uint64_t id)
     return rig_apply(r, &request);
 }
 
+static void take_back(struct rig *r, const struct op_message *m)
+{
+    struct op_settle_entry entry = {.receipt = m->receipt};
+    const struct op_request request = {.op = OP_SETTLE,
+                                       .settle = {.queue = slice_text("q"),
+                                                  .kind = SETTLE_RELEASE,
+                                                  .undelivered = true,
+                                                  .entries = &entry,
+                                                  .count = 1}};
+
+    assert_int_equal(rig_apply(r, &request)->settle.results[0].error.status, HF_OK);
+    rig_verify(r);
+}
+
+LIMIT_TEST(a_delivery_that_is_taken_back_is_refunded_from_level_5_on)
+{
+    struct op_receive_reply *got;
+
+    set(r, "rate_period", 60000);
+    set(r, limit, 1);
+    fill(r, "g", 3);
+    for (uint32_t level = 4; level <= 5; level++) {
+        r->now_ms += 60000;
+        (void)rig_fire_due(r);
+        if (level == 5) {
+            rig_level(r, level);
+        }
+        (void)take(r, 1, &got);
+        r->now_ms += 5000;
+        take_back(r, got->messages);
+        assert_int_equal(after(r, 0), level == 5);
+        assert_int_equal(after(r, 1000), 0);
+    }
+}
+
+static void a_late_refund_allows_no_burst(void **state)
+{
+    struct rig *r = *state;
+    struct op_receive_reply *got;
+
+    rig_level(r, 5);
+    set(r, "rate", 1);
+    fill(r, NULL, 3);
+    (void)take(r, 1, &got);
+    assert_int_equal(after(r, 5000), 1);
+    take_back(r, got->messages);
+    assert_int_equal(after(r, 0), 0);
+}
+
 LIMIT_TEST(a_take_is_a_delivery)
 {
     uint64_t first = put(r, "g", "g");
@@ -403,6 +452,8 @@ int main(void)
         TEST(a_stamp_from_the_past_earns_nothing),
         TEST(a_changed_limit_applies_at_once),
         TEST(retries_count_and_a_repeated_receive_does_not),
+        TEST(a_delivery_that_is_taken_back_is_refunded_from_level_5_on),
+        TEST(a_late_refund_allows_no_burst),
         TEST(a_take_is_a_delivery),
         TEST(a_late_extend_is_no_delivery),
         TEST(a_policy_sets_the_limit),

@@ -30,7 +30,7 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
 #define SETTLING(in)                                                                   \
     "kind=extend " in ".!delay, kind=extend " in ".delay>43200000, "                   \
     "!kind=extend|release|fail " in ".delay, "                                         \
-    "!kind=release|park " in ".rank, !kind=fail|reject|park " in ".reason"
+    "!kind=release|park " in ".rank, !kind=release|fail|reject|park " in ".reason"
 #define SELECTING                                                                      \
     "entries error_id, entries last_error, entries all=true, error_id last_error, "    \
     "error_id all=true, last_error all=true, entries cursor, "                         \
