@@ -53,6 +53,32 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.queue }} is dead-lettering messages"
+      - alert: HoldfastBacklogAging
+        # Messages are meant to wait in a dead-letter queue, and while deliveries are paused (1 and 3).
+        expr: >-
+          max by (queue) (holdfast_queue_oldest_ready_seconds) > 900
+          unless on (queue) holdfast_queue_dead_letters_held > 0
+          unless on (queue) holdfast_queue_paused % 2 == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The oldest ready message of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"
+      - alert: HoldfastNoConsumer
+        # A consumer that polls without waiting shows only in the leases and deliveries, and a rate limit can
+        # keep those away. Push targets have their own alerts.
+        expr: >-
+          max by (queue) (holdfast_queue_messages{state="ready"}) > 0
+          unless on (queue) holdfast_queue_consumers > 0
+          unless on (queue) holdfast_queue_messages{state="leased"} > 0
+          unless on (queue) delta(holdfast_queue_received_total[2m]) > 0
+          unless on (queue) delta(holdfast_queue_rate_limited_seconds_total[2m]) > 0
+          unless on (queue) holdfast_push_target_state
+          unless on (queue) holdfast_queue_dead_letters_held > 0
+          unless on (queue) holdfast_queue_paused % 2 == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.queue }} has {{ $value }} ready messages and no consumer"
       - alert: HoldfastUndecided
         expr: max by (topic) (holdfast_topic_messages{state="parked"}) > 0
         labels: {severity: warning}
@@ -66,11 +92,20 @@ groups:
         annotations:
           summary: "Retention will delete unprocessed messages from {{ $labels.queue }} within a day"
       - alert: HoldfastPushNoGateway
-        expr: max by (queue) (holdfast_push_target_gateways) == 0
+        expr: max by (queue) (holdfast_push_target_gateways) == 0 unless on (queue) holdfast_push_target_state == 5
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "No gateway delivers the push target of {{ $labels.queue }}"
+      - alert: HoldfastPushUnreachable
+        # Only a request can show that the endpoint is back, so an emptied queue stays unreachable (5).
+        expr: >-
+          max by (queue) (holdfast_push_target_state) == 5
+          unless sum by (queue) (holdfast_queue_messages{state=~"ready|leased|scheduled"}) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No gateway can reach the endpoint of {{ $labels.queue }}"
       - alert: HoldfastPushHeld
         # A failing target alternates between held (2) and trying (3). With an empty queue it stays trying.
         expr: >-

@@ -74,6 +74,97 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, queue: gone}
             exp_annotations: {summary: "The push target of gone is stopped"}
+  - name: backlogs age
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="slow"}', values: "0+60x40"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="fresh"}', values: "30x40"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="drained"}', values: "0+60x17 0x22"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="dead"}', values: "0+60x40"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="paused"}', values: "0+60x40"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="both"}', values: "0+60x40"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="closed"}', values: "0+60x40"}
+      - {series: 'holdfast_queue_dead_letters_held{instance="a", queue="dead"}', values: "4x40"}
+      - {series: 'holdfast_queue_dead_letters_held{instance="a", queue="slow"}', values: "0x40"}
+      - {series: 'holdfast_queue_paused{instance="a", queue="slow"}', values: "0x40"}
+      - {series: 'holdfast_queue_paused{instance="a", queue="paused"}', values: "1x40"}
+      - {series: 'holdfast_queue_paused{instance="a", queue="closed"}', values: "2x40"}
+      - {series: 'holdfast_queue_paused{instance="a", queue="both"}', values: "3x40"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: HoldfastBacklogAging, exp_alerts: []}
+      - eval_time: 30m
+        alertname: HoldfastBacklogAging
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: slow}
+            exp_annotations: {summary: "The oldest ready message of slow has waited for 30m 0s"}
+          - exp_labels: {severity: warning, queue: closed}
+            exp_annotations: {summary: "The oldest ready message of closed has waited for 30m 0s"}
+  - name: queues with and without consumers
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_queue_messages{instance="a", queue="forgotten", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="deserted", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="waiting", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="busy", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="polled", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="limited", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="pushed", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="dead", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="paused", state="ready"}', values: "7x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="empty", state="ready"}', values: "0x20"}
+      - {series: 'holdfast_queue_consumers{instance="a", queue="forgotten"}', values: "0x20"}
+      - {series: 'holdfast_queue_received_total{instance="a", queue="forgotten"}', values: "5x20"}
+      - {series: 'holdfast_queue_consumers{instance="a", queue="deserted"}', values: "2x9 0x10"}
+      - {series: 'holdfast_queue_consumers{instance="a", queue="waiting"}', values: "1x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="busy", state="leased"}', values: "1x20"}
+      - {series: 'holdfast_queue_received_total{instance="a", queue="polled"}', values: "0+1x20"}
+      - {series: 'holdfast_queue_rate_limited_seconds_total{instance="a", queue="limited"}', values: "0+60x20"}
+      - {series: 'holdfast_push_target_state{instance="a", queue="pushed"}', values: "2x20"}
+      - {series: 'holdfast_queue_dead_letters_held{instance="a", queue="dead"}', values: "7x20"}
+      - {series: 'holdfast_queue_paused{instance="a", queue="paused"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: HoldfastNoConsumer, exp_alerts: []}
+      - eval_time: 12m
+        alertname: HoldfastNoConsumer
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: forgotten}
+            exp_annotations: {summary: "forgotten has 7 ready messages and no consumer"}
+      - eval_time: 18m
+        alertname: HoldfastNoConsumer
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: forgotten}
+            exp_annotations: {summary: "forgotten has 7 ready messages and no consumer"}
+          - exp_labels: {severity: warning, queue: deserted}
+            exp_annotations: {summary: "deserted has 7 ready messages and no consumer"}
+  - name: endpoints cannot be reached
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_push_target_state{instance="a", queue="down"}', values: "1 5x10"}
+      - {series: 'holdfast_push_target_state{instance="a", queue="restarted"}', values: "1 5 1x9"}
+      - {series: 'holdfast_push_target_state{instance="a", queue="emptied"}', values: "5x11"}
+      - {series: 'holdfast_push_target_gateways{instance="a", queue="down"}', values: "1 0x10"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="down", state="ready"}', values: "3x11"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="emptied", state="ready"}', values: "0x11"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: HoldfastPushUnreachable, exp_alerts: []}
+      - eval_time: 5m
+        alertname: HoldfastPushUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: down}
+            exp_annotations: {summary: "No gateway can reach the endpoint of down"}
+      - {eval_time: 5m, alertname: HoldfastPushNoGateway, exp_alerts: []}
+  - name: only new dead letters count
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_queue_dead_lettered_total{instance="a", queue="mail"}', values: "4x5 5x20"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: HoldfastDeadLetters, exp_alerts: []}
+      - eval_time: 7m
+        alertname: HoldfastDeadLetters
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: mail}
+            exp_annotations: {summary: "mail is dead-lettering messages"}
+      - {eval_time: 20m, alertname: HoldfastDeadLetters, exp_alerts: []}
   - name: a certificate ends in a week
     interval: 5s
     input_series:

@@ -8,7 +8,9 @@ cd "$(dirname "$0")/../.."
 . tests/lib/harness.sh
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
-trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
+worker=""
+trap '[ -z "$worker" ] || kill "$worker" || true
+    deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 fail() { printf 'monitoring: %s\n' "$*" >&2; exit 1; }
 
 names() { grep -oE 'holdfast_[a-z_]+' "$@" | sed -E 's/_(bucket|sum|count)$//' | sort -u; }
@@ -31,6 +33,35 @@ missing=$(comm -13 "$work/there" "$work/asked")
 while read -r alarm; do
     grep -q "^| \`$alarm\` |" docs/operations/monitoring.md || fail "docs/operations/monitoring.md does not say what to do about $alarm"
 done < <(sed -n 's/.*- alert: //p' deploy/monitoring/alerts.yml)
+
+# The values by which the alerts tell a neglected queue from a dead-letter queue and from one with a consumer.
+has() {
+    for node in ${HOLDFAST_CLUSTER//,/ }; do
+        curl -sS "http://${node%:*}:$((${node##*:} + 2))/metrics"
+    done >"$work/metrics"
+    grep -qxF "holdfast_$1" "$work/metrics"
+}
+expect() {
+    local end=$((SECONDS + 60))
+    until has "$1"; do
+        [ $SECONDS -lt $end ] || fail "no node reports $1"
+        sleep 0.05
+    done
+}
+"$build/holdfast" queue create dead >/dev/null
+"$build/holdfast" queue create jobs dead_letter=dead max_failures=1 >/dev/null
+expect 'queue_consumers{queue="jobs"} 0'
+expect 'queue_dead_letters_held{queue="dead"} 0'
+"$build/holdfast" worker jobs -- false >/dev/null 2>&1 &
+worker=$!
+expect 'queue_consumers{queue="jobs"} 1'
+"$build/holdfast" send jobs bad >/dev/null
+expect 'queue_dead_letters_held{queue="dead"} 1'
+expect 'queue_dead_lettered_total{queue="jobs"} 1'
+kill $worker
+wait $worker || true
+worker=""
+expect 'queue_consumers{queue="jobs"} 0'
 
 export PATH=$PATH:$tools/promtool/usr/bin
 if can_use promtool; then
