@@ -12,7 +12,7 @@
 # - The doors of the gateway (broker/gateway/doors/*/) stand on its floor and never on each other; its main.c opens them.
 # - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
 #   hashes in proto/secret.c and raftlog/peer/handshake.c, its TLS in proto/tls.c, its RSA in
-#   broker/gateway/push/mns_key.c.
+#   broker/gateway/push/mns_key.c, and the alerts of libcurl's connections in tls_watch.c beside it.
 # - <nghttp2/nghttp2.h> lives in broker/gateway/net/grpc_inside.h.
 # - libcurl lives in broker/gateway/push/transfer.c, and its URL parser in url.c beside it.
 # - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/net/server_tls.c.
@@ -132,7 +132,7 @@ while IFS=: read -r file line text; do
         raft.h|raft/*)
             [ "$file" = raftlog/consensus/core.c ] || refuse "$where" "<$target> belongs to raftlog/consensus/core.c" ;;
         openssl/ssl.h|openssl/x509*|openssl/bio.h|openssl/pem.h|openssl/err.h)
-            case "$file" in proto/tls.c|broker/gateway/push/mns_key.c) ;;
+            case "$file" in proto/tls.c|broker/gateway/push/mns_key.c|broker/gateway/push/tls_watch.c) ;;
                 *) refuse "$where" "<$target> belongs to proto/tls.c" ;;
             esac ;;
         nghttp2/*)

@@ -309,7 +309,7 @@ int tool_push_show(struct tool *t)
     return TOOL_DONE;
 }
 
-/* A target whose endpoint cannot be reached stays active, so its state does not show that. */
+/* The state does not give the cause, and stays active while only some gateways or messages fail. */
 static bool warn_of_error(const struct tool *t, const struct hf_push_target *target)
 {
     struct hf_stamp stamp;
@@ -423,7 +423,7 @@ static void tell_gateway_wait(const struct tool *t)
     if (hf_push_show(t->client, t->words[0], &shown, &ignored) != HF_OK) {
         return;
     }
-    if (warn_of_error(t, shown->items)) {
+    if (warn_of_error(t, shown->items) && shown->items->state == HF_PUSH_UNREACHABLE) {
         (void)fputs("a gateway that could not connect tries again within a minute\n",
                     stderr);
     }

@@ -36,9 +36,10 @@ static struct hf_bytes without_query(struct hf_bytes url)
 
 static const char *state_name(int state)
 {
-    static const char *const names[] = {"active", "held", "trying", "stopped"};
+    static const char *const names[] = {"active", "held", "trying", "stopped",
+                                        "unreachable"};
 
-    return state >= HF_PUSH_ACTIVE && state <= HF_PUSH_STOPPED
+    return state >= HF_PUSH_ACTIVE && state <= HF_PUSH_UNREACHABLE
                ? names[state - HF_PUSH_ACTIVE]
                : "unknown";
 }
@@ -135,7 +136,7 @@ void push_view_gateways(const struct hf_push_target *target)
         return;
     }
     puts("no gateway delivers it, so messages wait in the queue");
-    if (!advised) {
+    if (!advised && target->state != HF_PUSH_UNREACHABLE) {
         (void)fputs(
             "run holdfast-gateway with --push-allow FILE, and this line in FILE: ",
             stdout);
@@ -150,11 +151,11 @@ void push_view_gateways(const struct hf_push_target *target)
 void push_view_row(const struct hf_push_target *target, int queue_width)
 {
     if (target == NULL) {
-        printf("%-*s  %-7s  %8s  %s\n", queue_width, "QUEUE", "STATE", "GATEWAYS",
+        printf("%-*s  %-11s  %8s  %s\n", queue_width, "QUEUE", "STATE", "GATEWAYS",
                "URL");
         return;
     }
-    format_print(stdout, "%-*.*s  %-7s  %8u  ", queue_width, (int)target->queue.len,
+    format_print(stdout, "%-*.*s  %-11s  %8u  ", queue_width, (int)target->queue.len,
                  (const char *)target->queue.data, state_name(target->state),
                  target->served_by);
     push_view_url(target);

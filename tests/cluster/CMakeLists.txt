@@ -108,6 +108,7 @@ add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_c
 add_cluster_test(gateway_results ${CMAKE_SOURCE_DIR}/tests/doors/results/results.sh cluster 180)
 add_cluster_test(gateway_edges ${CMAKE_SOURCE_DIR}/tests/doors/proxy/edges.sh cluster 240)
 add_cluster_test(gateway_proxies ${CMAKE_SOURCE_DIR}/tests/doors/proxy/proxy.sh cluster 300)
+add_cluster_test(closed_polls ${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py "cluster;full" 600)
 add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh cluster 300)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh cluster 180)
@@ -137,6 +138,8 @@ add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_respo
 add_cluster_test(push_guards ${CMAKE_SOURCE_DIR}/tests/push/guards.py cluster 300)
 add_cluster_test(push_breaker "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Breaker;Changes" cluster 400)
 add_cluster_test(push_failures "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Failures" cluster 400)
+add_cluster_test(push_connections "${CMAKE_SOURCE_DIR}/tests/push/blame.py;Connections" cluster 300)
+add_cluster_test(push_bad_messages "${CMAKE_SOURCE_DIR}/tests/push/blame.py;BadMessages" "cluster;full" 400)
 add_cluster_test(push_page ${CMAKE_SOURCE_DIR}/tests/push/page.py "cluster;full" 300)
 add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k;outage" "cluster;slow" 600
                  HOLDFAST_LONG=1)

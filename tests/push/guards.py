@@ -5,6 +5,7 @@ test_gateway_push has the others.
 usage: HOLDFAST_BUILD=build tests/push/guards.py [TEST...]
 """
 
+import itertools
 import os
 import socket
 import ssl
@@ -160,6 +161,27 @@ class Guards(unittest.TestCase):
         with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE="server.pem"):
             self.gateway(f"system {more}\n")
         queues[2].wait(acked_total=1)
+
+    def test_a_rejected_client_certificate_costs_no_try(self):
+        """In TLS 1.3 the rejection comes after the request was written, or while a long one is."""
+        for name in ("server", "client", "other"):
+            certificate(name)
+        line = "https://*:* addresses=127.0.0.1 ca=server.pem"
+        self.gateway(f"none-* {line}\nother-* {line} cert=other.pem key=other.key\n")
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile="client.pem")
+            context.load_cert_chain("server.pem", "server.key")
+            context.verify_mode, context.maximum_version = ssl.CERT_REQUIRED, version
+            endpoint = Endpoint(self, tls=context)
+            queues = []
+            for name, size in itertools.product(("none", "other"), (1, 1_000_000)):
+                queue = Queue(self, f"{name}-{size}-{version.value}", max_failures=1, max_message_bytes=size)
+                queue.push(f"https://localhost:{endpoint.port}").send("x" * size)
+                queues.append(queue)
+            for queue in queues:
+                until(lambda q=queue: q.target()["state_name"] == "unreachable" or q.show()["parked"])
+                self.assertEqual([message["last_error"] for message in queue.peek("parked")], [])
+                self.assert_unsent(queue, endpoint, "client certificate" if version.name == "TLSv1_3" else "")
 
     def test_only_the_line_chooses_a_proxy_and_headers(self):
         endpoint, proxy, unwanted = Endpoint(self), Endpoint(self), Endpoint(self)

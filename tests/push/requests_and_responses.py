@@ -107,6 +107,18 @@ class Requests(unittest.TestCase):
         self.assertEqual(second.headers["ce-subject"], "o/1")
         self.assertEqual(len([name for name in second.headers if name.startswith("ce-")]), 6)
 
+    def test_the_content_encoding_becomes_a_header(self):
+        for name in ("raw", "cloudevents"):
+            entries = [{"body": "x", "attributes": {"content-encoding": value}} for value in ("gzip", "a\r\nX: 1")]
+            requests = self.deliver(*entries, "x", format=name)
+            self.assertEqual([request.headers["Content-Encoding"] for request in requests], ["gzip", None, None])
+
+    def test_the_datacontenttype_of_a_cloudevent_is_its_content_type(self):
+        attributes = {"ce-datacontenttype": "text/xml; charset=utf-8", "content-type": "text/plain"}
+        (request,) = self.deliver({"body": "<a/>", "attributes": attributes}, format="cloudevents")
+        self.assertEqual(request.headers.get_all("Content-Type"), ["text/xml; charset=utf-8"])
+        self.assertIsNone(request.headers["ce-datacontenttype"])
+
     def test_headers_beyond_8_kib_reject_the_message(self):
         endpoint = Endpoint(self)
         queue = Queue(self).push(endpoint.url)
@@ -163,11 +175,13 @@ class Responses(unittest.TestCase):
             self.assertEqual((message["state_name"], message["failures"]), (state, failures), name)
             if wait_s:
                 self.assertAlmostEqual(message["next_visible_at"] / 1000, time.time() + wait_s, delta=100, msg=name)
-        self.assertEqual(left["rejects"]["last_error"], "500 no such user")
-        self.assertEqual(left["text"]["last_error"], "500 <b>??" + "é" * 95)
+        self.assertEqual(left["rejects"]["last_error"], "500 no such user more")
+        self.assertEqual(left["text"]["last_error"], "500 <b>??" + "é" * 97)
         self.assertIn("connection broken", left["broken"]["last_error"])
-        # The last one broke a connection in use, on which libcurl would have sent it again.
-        self.assertEqual(endpoint.texts(), list(rows))
+        self.assertEqual(left["to 301"]["last_error"], f"301 redirect to {elsewhere.url}")
+        self.assertEqual(left["503"]["last_error"], "503")
+        # The last one broke a reused connection, so it was sent again on a new one.
+        self.assertEqual(endpoint.texts(), [*rows, "broken"])
         self.assertEqual(elsewhere.connections, 0)
 
         history = gateway.history(queue)
@@ -182,6 +196,28 @@ class Responses(unittest.TestCase):
         for line in metrics.splitlines():
             if line.startswith("# TYPE holdfast_gateway_push"):
                 self.assertIn(f"`{line.split()[2]}`", page)
+
+    def test_the_stored_error_keeps_the_useful_part(self):
+        page = f"""<!doctype html>\n<html><head><style>{"p > b {color: red}" * 50}</style><!-- a > b -->
+            <title>KeyError at /jobs</title></head><body><script>a<b</script><p>No user <b>7</b></p>"""
+        rows = {
+            "500 KeyError at /jobs No user 7": (500, {}, page.encode()),
+            '500 { "error": "no user" }': (500, {}, b'{\r\n\t"error":   "no user"\n}\n'),
+            "500 " + "x" * 200: (500, {}, b" " * 300 + b"x" * 5000),
+            "308 redirect to /jobs/": (308, {"Location": "/jobs/?token=hidden"}, b"<html>token=hidden"),
+        }
+        queue = Queue(self, max_failures=1).push(Endpoint(self, lambda request: rows[request.text]).url)
+        queue.send(*rows)
+        queue.wait(parked=len(rows))
+        self.assertEqual([message["last_error"] for message in queue.peek("parked")], list(rows))
+
+    def test_a_message_that_always_gets_503_has_a_reason_and_a_limit(self):
+        endpoint = Endpoint(self, lambda request: (503, {}, b"locked") if request.text == "bad" else 204)
+        queue = Queue(self, max_failures=6, max_failures_by="deliveries").push(endpoint.url)
+        queue.send({"body": "bad", "group": "g"})
+        queue.wait(parked=1, failed=0)
+        self.assertEqual(queue.peek("parked")[0]["last_error"], "503 locked")
+        self.assertEqual(queue.target()["last_error"], "503 locked")
 
     def test_a_release_waits_by_the_deliveries_and_within_max_delay(self):
         endpoint = Endpoint(self, lambda r: 429 if r.text == "policy" else (429, {"Retry-After": "3000"}, b""))

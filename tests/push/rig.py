@@ -14,6 +14,7 @@ import tempfile
 import threading
 import time
 import unittest
+import urllib.request
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -68,6 +69,12 @@ def call(operation, **fields):
     response = control.request("POST", f"/v1/{operation}", fields, login)
     assert response.status == 200, response.text
     return json.loads(response.text)
+
+
+def node_metrics():
+    """Those of all nodes. A node's HTTP port is two above its client port."""
+    ports = (int(node.split(":")[1]) + 2 for node in os.environ["HOLDFAST_CLUSTER"].split(","))
+    return "".join(urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics").read().decode() for port in ports)
 
 
 def until(condition, patience_s=PATIENCE_S):

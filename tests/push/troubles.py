@@ -62,7 +62,7 @@ class Breaker(unittest.TestCase):
         endpoints[2].listen()
         for queue in queues:
             queue.wait(acked_total=200, dead_lettered=0)
-            self.assertEqual(state(queue), "active")
+            until(lambda q=queue: state(q) == "active")
         self.assertEqual([queue.show()["failed"] for queue in queues[::2]], [0, 0])
         self.assertEqual({request.delivery for request in endpoints[2].requests}, {1})
 
@@ -73,11 +73,27 @@ class Breaker(unittest.TestCase):
         queue = Queue(self).push(Endpoint(self, listen=False).url)
         self.assertEqual(said("push", "list").stderr, "")
         queue.send("x")
-        until(lambda: "attempt failed" in (text := said("explain").stdout) and "connect" in text)
+        until(lambda: "is unreachable" in (text := said("explain").stdout) and "connect" in text)
+        self.assertRegex(said("push", "list").stdout, f"{queue.name} +unreachable +0 ")
+        self.assertNotIn("this line in FILE", said("push", "show").stdout)
+        self.assertIn(f'holdfast_push_target_state{{queue="{queue.name}"}} 5\n', rig.node_metrics())
         self.assertRegex(said("push", "list").stderr, f"warning: {queue.name}: an attempt failed at .*connect")
         self.assertIn("within a minute", said("push", "resume").stderr)
         queue.push(Endpoint(self).url).wait(acked_total=1)
         self.assertEqual(said("push", "list").stderr, "")
+
+    def test_a_target_is_unreachable_only_while_no_gateway_can_connect(self):
+        endpoint = Endpoint(self, listen=False)
+        queue = Queue(self).push(endpoint.url)
+        queue.send("x")
+        until(lambda: state(queue) == "unreachable")
+        with Gateway(f"* http://127.0.0.1:* proxy={Endpoint(self).url}\n"):
+            queue.wait(acked_total=1)
+            until(lambda: state(queue) == "active")
+        until(lambda: state(queue) == "unreachable")
+        endpoint.listen()
+        queue.send("y")
+        until(lambda: state(queue) == "active")
 
     def test_bad_messages_do_not_stop_good_ones(self):
         for status in (503, 500):

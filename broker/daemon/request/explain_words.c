@@ -307,6 +307,12 @@ static void say_ready(struct words *w)
 
 static void say_no_gateway(struct words *w, const struct op_push_target *push)
 {
+    if (push->state == PUSH_UNREACHABLE) {
+        say(w, ", but the queue's push target is unreachable");
+        say_error(w, "; its last error was ", push->last_error);
+        say(w, ". Check the endpoint; each gateway tries again within a minute.");
+        return;
+    }
     say(w, ", but no gateway delivers to the queue's push target");
     if (push->gateway_count == 0) {
         say(w, ". Start a gateway whose --push-allow file permits its URL.");

@@ -1,15 +1,70 @@
 /* answer.c: see answer.h. */
 #include "broker/gateway/push/answer.h"
 
-#include "broker/base/invisible.h"
-#include "proto/encoding.h"
+#include "broker/gateway/push/reason.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 
 #define RETRY_AFTER_MIN_S 1
 #define RETRY_AFTER_MAX_S 3600
+
+/* The value of a header line if it has this name, without the blanks around it; else absent. */
+static struct slice value_of(const char *line, size_t len, const char *name)
+{
+    size_t at = strlen(name);
+
+    if (len <= at || line[at] != ':' || strncasecmp(line, name, at) != 0) {
+        return (struct slice){0};
+    }
+    for (at++; at < len && (line[at] == ' ' || line[at] == '\t'); at++) {
+    }
+    while (len > at && (unsigned char)line[len - 1] <= ' ') {
+        len--;
+    }
+    return slice_of(line + at, len - at);
+}
+
+static void copy_value(char *to, size_t size, struct slice value)
+{
+    if (value.data != NULL) {
+        (void)snprintf(to, size, "%.*s", (int)value.len, (const char *)value.data);
+    }
+}
+
+static void read_keep_alive(struct push_answer *answer, struct slice value)
+{
+    char text[64];
+    const char *at;
+
+    copy_value(text, sizeof text, value);
+    at = value.data != NULL ? strcasestr(text, "timeout=") : NULL;
+    if (at != NULL) {
+        const long seconds = strtol(at + strlen("timeout="), NULL, 10);
+
+        answer->keep_alive_s = seconds < 1         ? 1
+                               : seconds > INT_MAX ? INT_MAX
+                                                   : (int)seconds;
+    }
+}
+
+void push_answer_read_header(struct push_answer *answer, const char *line, size_t len)
+{
+    struct slice outcome = value_of(line, len, "Holdfast-Outcome");
+
+    copy_value(answer->retry_after, sizeof answer->retry_after,
+               value_of(line, len, "Retry-After"));
+    copy_value(answer->location, sizeof answer->location,
+               value_of(line, len, "Location"));
+    read_keep_alive(answer, value_of(line, len, "Keep-Alive"));
+    if (outcome.len == strlen("reject") &&
+        strncasecmp((const char *)outcome.data, "reject", outcome.len) == 0) {
+        answer->rejects = true;
+    }
+}
 
 /* Seconds, or a date in one of the three forms of RFC 9110. 0: it is neither. */
 static int64_t retry_after_ms(const char *text, int64_t now_ms)
@@ -34,34 +89,6 @@ static int64_t retry_after_ms(const char *text, int64_t now_ms)
     return 1000 * (seconds > RETRY_AFTER_MAX_S ? RETRY_AFTER_MAX_S : seconds);
 }
 
-/* The status and the first line of the text, which is untrusted. */
-static void write_reason(const struct push_answer *a, char out[PUSH_REASON_BYTES])
-{
-    const char *line = a->text + strspn(a->text, " \t\r\n");
-    struct slice rest = slice_of(line, strcspn(line, "\r\n"));
-    size_t len = 0;
-
-    if (a->status != 0) {
-        len = (size_t)snprintf(out, PUSH_REASON_BYTES, rest.len > 0 ? "%u " : "%u",
-                               a->status);
-    }
-    while (rest.len > 0) {
-        uint32_t code;
-        unsigned taken = encoding_utf8_next(rest, &code);
-        bool shown = taken > 0 && !invisible_is_control(code);
-        struct slice piece = shown ? slice_of(rest.data, taken) : slice_text("?");
-
-        if (len + piece.len >= PUSH_REASON_BYTES) {
-            break;
-        }
-        memcpy(out + len, piece.data, piece.len);
-        len += piece.len;
-        taken = taken > 0 ? taken : 1;
-        rest = slice_of(rest.data + taken, rest.len - taken);
-    }
-    out[len] = '\0';
-}
-
 /* Would the endpoint answer every message in this way? */
 static bool is_endpoint_fault(unsigned status)
 {
@@ -77,7 +104,7 @@ void push_answer_judge(const struct push_answer *answer,
     const unsigned status = answer->status;
 
     *out = (struct push_ruling){0};
-    write_reason(answer, out->reason);
+    push_reason_write(answer, out->reason);
     if (!answer->left) {
         out->outcome = PUSH_OUTCOME_UNSENT;
     } else if (status / 100 == 2) {

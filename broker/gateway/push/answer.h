@@ -5,7 +5,8 @@
 
 #include "proto/push_settings.h"
 
-#define PUSH_REASON_BYTES 201u
+#define PUSH_REASON_BYTES 205u /* a status, and 200 bytes of text */
+#define PUSH_TEXT_BYTES   4096u
 
 /* How a request ended. */
 struct push_answer {
@@ -14,8 +15,10 @@ struct push_answer {
     unsigned status; /* 0: no complete response head arrived */
     bool rejects;    /* Holdfast-Outcome: reject */
     char retry_after[48];
+    char location[PUSH_REASON_BYTES];
+    int keep_alive_s; /* the timeout of Keep-Alive; 0: there is none */
     /* The start of the response's body; without a status, what went wrong. */
-    char text[PUSH_REASON_BYTES];
+    char text[PUSH_TEXT_BYTES];
 };
 
 /* X(name, label): what becomes of the message, and its label in metrics and JSON. */
@@ -40,6 +43,9 @@ struct push_ruling {
     int64_t retry_after_ms;         /* 0: the response named no time */
     char reason[PUSH_REASON_BYTES]; /* valid UTF-8, without control characters */
 };
+
+/* Take what matters from one line of a response's head. */
+void push_answer_read_header(struct push_answer *answer, const char *line, size_t len);
 
 /* `now_ms` is Unix time, for a Retry-After that is a date. */
 void push_answer_judge(const struct push_answer *answer,

@@ -7,7 +7,10 @@
  *      `---------------------------------------request sent------------'
  *
  * An endpoint that answers badly is the business of all gateways, so the breaker asks the
- * cluster to hold the target. The cluster decides for how long, and chooses the probes. */
+ * cluster to hold the target. The cluster decides for how long, and chooses the probes.
+ *
+ * If a probe then gets through, the messages may have been at fault. So for a minute it takes
+ * twice as many failures to ask again, and a long run of bad messages causes only a few holds. */
 #ifndef HF_BROKER_GATEWAY_PUSH_BREAKER_H
 #define HF_BROKER_GATEWAY_PUSH_BREAKER_H
 
@@ -22,6 +25,9 @@ struct breaker {
     unsigned run;        /* first deliveries in a row whose answers count */
     unsigned status;     /* of the last answer that counted */
     unsigned same;       /* answers in a row with that status */
+    uint64_t good;       /* answers that did not count */
+    unsigned recoveries; /* each within a minute of the one before */
+    int64_t recovered_ms;
 };
 
 enum breaker_action {
@@ -38,6 +44,7 @@ struct breaker_event {
     bool first_delivery;
     bool probe;
     unsigned steps_back; /* the breaker's, when the request began */
+    uint64_t good;       /* likewise */
 };
 
 enum breaker_action breaker_note(struct breaker *b, const struct breaker_event *e,

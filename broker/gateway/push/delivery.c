@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#define NOTE_EVERY_MS 30000
+
 struct push_delivery {
     struct push_delivery *prev, *next;
     struct push_feed *feed;
@@ -19,6 +21,7 @@ struct push_delivery {
     uint32_t number; /* of this delivery of the message */
     bool probe;
     unsigned steps_back;
+    uint64_t good; /* see struct breaker_event */
     int64_t begun_us;
     uint8_t receipt[LIMIT_RECEIPT];
     size_t receipt_len;
@@ -93,13 +96,32 @@ static void hold(const struct push_delivery *d, const struct push_ruling *ruling
         len = snprintf(reason, sizeof reason, "%u times ", t->breaker.same);
     }
     (void)snprintf(reason + len, sizeof reason - (size_t)len, "%s", ruling->reason);
-    log_line(LOG_WARN, "push", "the endpoint is failing queue=%s: %s", t->queue,
-             reason);
+    log_line(d->probe ? LOG_DEBUG : LOG_WARN, "push",
+             "the endpoint is failing queue=%s: %s", t->queue, reason);
     send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_HOLD,
                                              .http_status = t->breaker.status,
                                              .count = t->breaker.same,
                                              .retry_after_ms = ruling->retry_after_ms,
                                              .reason = slice_text(reason)});
+}
+
+static void note_error(const struct push_delivery *d, const struct push_ruling *ruling)
+{
+    send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_NOTE,
+                                             .reason = slice_text(ruling->reason)});
+}
+
+/* A message that is put off again and again neither fails nor moves the breaker. */
+static void note_if_put_off(const struct push_delivery *d,
+                            const struct push_ruling *ruling)
+{
+    struct push_target *t = d->feed->target;
+
+    if (ruling->outcome == PUSH_OUTCOME_RELEASE && d->number >= BREAKER_RUN &&
+        (t->noted_ms == 0 || client_now_ms() - t->noted_ms >= NOTE_EVERY_MS)) {
+        t->noted_ms = client_now_ms();
+        note_error(d, ruling);
+    }
 }
 
 static void tell_breaker(const struct push_delivery *d, unsigned status,
@@ -110,7 +132,8 @@ static void tell_breaker(const struct push_delivery *d, unsigned status,
                                         .status = status,
                                         .first_delivery = d->number == 1,
                                         .probe = d->probe,
-                                        .steps_back = d->steps_back};
+                                        .steps_back = d->steps_back,
+                                        .good = d->good};
 
     if (d->route->version != t->route->version) {
         return;
@@ -119,8 +142,8 @@ static void tell_breaker(const struct push_delivery *d, unsigned status,
     case BREAKER_STEP_BACK:
         log_line(LOG_WARN, "push", "cannot reach the endpoint queue=%s: %s", t->queue,
                  ruling->reason);
-        send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_NOTE,
-                                                 .reason = slice_text(ruling->reason)});
+        note_error(d, ruling);
+        push_target_unreachable(t, ruling->reason);
         push_target_touch(t);
         break;
     case BREAKER_HOLD:
@@ -132,14 +155,15 @@ static void tell_breaker(const struct push_delivery *d, unsigned status,
         send_control(d, (struct op_push_control){.kind = PUSH_CONTROL_RECOVER});
         break;
     case BREAKER_NOTHING:
+        note_if_put_off(d, ruling);
         break;
     }
 }
 
 /* ---- the end ---- */
 
-static struct client_settlement settlement_of(const struct push_ruling *ruling,
-                                              bool probe)
+static struct client_settlement settlement_of(const struct push_delivery *d,
+                                              const struct push_ruling *ruling)
 {
     const struct hf_settle_entry wait = {.has_delay = ruling->retry_after_ms > 0,
                                          .delay_ms = ruling->retry_after_ms};
@@ -148,10 +172,9 @@ static struct client_settlement settlement_of(const struct push_ruling *ruling,
     if (ruling->outcome == PUSH_OUTCOME_UNSENT) {
         return untouched;
     }
-    if (probe && ruling->counts) {
-        return how; /* the hold does the waiting */
-    }
-    if (ruling->outcome == PUSH_OUTCOME_ACK) {
+    if (d->probe && ruling->counts) {
+        /* The hold does the waiting. */
+    } else if (ruling->outcome == PUSH_OUTCOME_ACK) {
         how.outcome = HF_OUTCOME_ACK;
     } else if (ruling->outcome == PUSH_OUTCOME_RELEASE) {
         how.entry = wait;
@@ -159,9 +182,11 @@ static struct client_settlement settlement_of(const struct push_ruling *ruling,
     } else if (ruling->outcome == PUSH_OUTCOME_FAIL) {
         how = (struct client_settlement){
             .outcome = HF_OUTCOME_FAIL, .entry = wait, .backoff = true};
-        how.entry.reason = hf_text(ruling->reason);
     } else {
         how.outcome = HF_OUTCOME_REJECT;
+    }
+    if (how.outcome != HF_OUTCOME_ACK && (how.outcome != HF_OUTCOME_RELEASE ||
+                                          d->feed->target->pusher->sync.level >= 5)) {
         how.entry.reason = hf_text(ruling->reason);
     }
     return how;
@@ -190,16 +215,31 @@ static void end(struct push_delivery *d, struct push_try result, const char *rea
     free(d);
 }
 
+static void on_sent(void *ctx)
+{
+    const struct push_delivery *d = ctx;
+
+    if (d->route == d->feed->target->route) {
+        push_target_connected(d->feed->target);
+    }
+}
+
 static void on_done(void *ctx, const struct push_answer *answer)
 {
     struct push_delivery *d = ctx;
     struct push_try result = {.status = (uint16_t)answer->status};
     struct push_ruling ruling;
 
+    if (answer->status != 0) {
+        d->feed->target->keep_alive_s = answer->keep_alive_s;
+    }
+    if (answer->left) {
+        on_sent(d);
+    }
     push_answer_judge(answer, &d->route->settings, cluster_ms(d->feed), &ruling);
     tell_breaker(d, answer->status, &ruling);
     result.outcome = d->probe && ruling.counts ? PUSH_OUTCOME_RELEASE : ruling.outcome;
-    end(d, result, ruling.reason, settlement_of(&ruling, d->probe));
+    end(d, result, ruling.reason, settlement_of(d, &ruling));
 }
 
 static void abort_one(struct push_delivery *d, enum hf_outcome outcome,
@@ -234,15 +274,6 @@ void push_deliveries_abort(struct push_feed *f)
 
 /* ---- the beginning ---- */
 
-static void on_sent(void *ctx)
-{
-    const struct push_delivery *d = ctx;
-
-    if (d->route == d->feed->target->route) {
-        push_target_connected(d->feed->target);
-    }
-}
-
 static int send_request(struct push_delivery *d, const struct hf_message *m)
 {
     const struct push_route *route = d->route;
@@ -261,6 +292,7 @@ static int send_request(struct push_delivery *d, const struct hf_message *m)
                                        .line = route->line,
                                        .request = &d->request,
                                        .timeout_ms = route->settings.timeout_ms,
+                                       .keep_alive_s = d->feed->target->keep_alive_s,
                                        .sent = on_sent,
                                        .done = on_done,
                                        .ctx = d};
@@ -293,6 +325,7 @@ void push_delivery_begin(struct push_feed *f, const struct hf_message *m)
                                 .number = m->deliveries,
                                 .probe = client_consumer_is_probe(f->consumer),
                                 .steps_back = t->breaker.steps_back,
+                                .good = t->breaker.good,
                                 .begun_us = clock_mono_us(),
                                 .receipt_len = m->receipt.len};
     CHECK(m->receipt.len <= sizeof d->receipt); /* the consumer takes no longer one */
@@ -305,7 +338,7 @@ void push_delivery_begin(struct push_feed *f, const struct hf_message *m)
     rc = send_request(d, m);
     if (rc == HF_E_TOO_LARGE) {
         end(d, (struct push_try){.outcome = PUSH_OUTCOME_REJECT}, too_large.reason,
-            settlement_of(&too_large, false));
+            settlement_of(d, &too_large));
     } else if (rc != HF_OK) {
         on_done(d, &(struct push_answer){.text = "the gateway is out of memory"});
     }

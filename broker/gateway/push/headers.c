@@ -48,6 +48,19 @@ void push_header_add_plain(struct op_buffer *list, const char *name, struct slic
     op_buffer_append(list, "", 1);
 }
 
+bool push_headers_have(struct slice list, const char *start)
+{
+    for (size_t at = 0; at < list.len;) {
+        const char *line = (const char *)list.data + at;
+
+        if (strncasecmp(line, start, strlen(start)) == 0) {
+            return true;
+        }
+        at += strlen(line) + 1;
+    }
+    return false;
+}
+
 bool push_header_is_printable(struct slice value)
 {
     for (uint32_t i = 0; i < value.len; i++) {

@@ -13,6 +13,8 @@ void push_header_add_number(struct op_buffer *list, const char *name, int64_t va
 void push_header_add_plain(struct op_buffer *list, const char *name,
                            struct slice value);
 
+/* Does a line of the list begin with this text, in any case? */
+bool push_headers_have(struct slice list, const char *start);
 /* Only printable ASCII, spaces and tabs? */
 bool push_header_is_printable(struct slice value);
 /* The length of the HTTP token, such as a header's name, with which the text begins. */

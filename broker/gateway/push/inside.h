@@ -24,6 +24,10 @@ struct push_target {
     bool reported; /* the leader knows whether this gateway delivers it */
     /* Why its host cannot be reached, as far as a lookup shows; or NULL. It is still tried. */
     char *doubt;
+    bool unresolved;  /* the doubt is that the lookup failed */
+    char *outage;     /* why the last request did not reach the endpoint; or NULL */
+    int keep_alive_s; /* as in the last response */
+    int64_t noted_ms; /* when a message that is always put off was last reported */
     struct resolver_wait lookup;
     struct breaker breaker;
     struct push_history history;
@@ -51,6 +55,7 @@ struct push_sync {
     struct client_call *call;
     int64_t nodes_ms, list_ms, report_ms; /* when each request is due */
     bool knows_nodes;
+    uint32_t level;   /* of the cluster, as last seen */
     uint64_t version; /* of the set of targets that is known completely; 0: none */
     uint64_t first_version; /* of the listing in progress */
     uint64_t listing;
@@ -100,6 +105,8 @@ void push_targets_rejudge(struct pusher *p);
 void push_targets_recheck(struct pusher *p);
 /* A request has reached the endpoint. */
 void push_target_connected(struct push_target *t);
+/* A request has not. Copies `why`. */
+void push_target_unreachable(struct push_target *t, const char *why);
 void push_target_free(struct push_target *t);
 
 /* ---- feed.c ---- */

@@ -11,8 +11,9 @@
 #include "broker/gateway/codec/mns_document.h"
 #include "broker/gateway/push/headers.h"
 #include "broker/gateway/push/mns_key.h"
+#include "proto/encoding.h"
 
-#include <strings.h>
+#include <ctype.h>
 #include <time.h>
 
 #define PREFIX      "x-mns-"
@@ -26,20 +27,9 @@ bool push_format_is_mns(enum push_format format)
 
 bool push_mns_clashes(struct slice headers)
 {
-    static const char *const starts[] = {
-        "Authorization:", "Content-md5:", "Date:", PREFIX};
-
-    for (size_t at = 0; at < headers.len;) {
-        const char *line = (const char *)headers.data + at;
-
-        for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
-            if (strncasecmp(line, starts[i], strlen(starts[i])) == 0) {
-                return true;
-            }
-        }
-        at += strlen(line) + 1;
-    }
-    return false;
+    return push_headers_have(headers, "Authorization:") ||
+           push_headers_have(headers, "Content-md5:") ||
+           push_headers_have(headers, "Date:") || push_headers_have(headers, PREFIX);
 }
 
 /* ---- the body ---- */
@@ -124,6 +114,26 @@ static void add_mns_headers(const struct push_source *from, const struct notice 
     push_header_add(list, PREFIX "version", slice_text(MNS_VERSION));
 }
 
+/* The receivers of XML want the base64 of the digest in lower-case hex. */
+static void add_digest(const struct notice *n, struct push_request *out)
+{
+    char hex[MNS_ID_BYTES];
+    char base64[2 * MNS_ID_BYTES];
+    struct slice value;
+
+    mns_md5(slice_of(out->body.data, out->body.len), hex);
+    value = slice_text(hex);
+    if (n->format == NOTICE_XML) {
+        for (uint32_t i = 0; i < value.len; i++) {
+            hex[i] = (char)tolower((unsigned char)hex[i]);
+        }
+        value = slice_of(base64, encoding_to_base64(value, base64));
+    }
+    /* Without MD5 in OpenSSL the digest is empty. */
+    push_header_add(&out->headers, "Content-md5",
+                    value.len > 0 ? value : slice_text("-"));
+}
+
 static void append(struct op_buffer *out, const char *text)
 {
     op_buffer_append(out, text, strlen(text));
@@ -167,7 +177,6 @@ void push_write_mns(const struct push_source *from, struct push_request *out)
     const struct notice n = notice_of(from);
     const struct op_message *m = from->received;
     const time_t now_s = from->now_ms / 1000;
-    char md5[MNS_ID_BYTES];
     char date[64];
     struct tm parts;
     size_t first;
@@ -177,13 +186,10 @@ void push_write_mns(const struct push_source *from, struct push_request *out)
     } else {
         write_notice(&n, m, out);
     }
-    mns_md5(slice_of(out->body.data, out->body.len), md5);
     (void)strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT",
                    gmtime_r(&now_s, &parts));
     first = out->headers.len;
-    /* Without MD5 in OpenSSL the digest is empty. */
-    push_header_add(&out->headers, "Content-md5",
-                    slice_text(md5[0] != '\0' ? md5 : "-"));
+    add_digest(&n, out);
     push_header_add_plain(&out->headers, "Content-Type",
                           slice_text(n.format == NOTICE_XML
                                          ? "text/xml;charset=utf-8"

@@ -15,6 +15,8 @@
 #define HEX_DIGITS       "0123456789abcdef"
 #define TRACEPARENT      "00-00000000000000000000000000000000-0000000000000000-00"
 #define TRACESTATE_BYTES 512u
+/* The HTTP binding of CloudEvents carries this attribute only as Content-Type. */
+#define EVENT_TYPE "ce-datacontenttype"
 
 /* ---- attributes ---- */
 
@@ -114,11 +116,16 @@ static void add_trace(const struct hf_message *m, struct op_buffer *headers)
 
 /* ---- formats ---- */
 
-static void write_raw(const struct push_source *from, struct push_request *out)
+/* The body as it is. The first valid one of `type` and the usual sources is its media type. */
+static void write_body(const struct push_source *from, struct slice type,
+                       struct push_request *out)
 {
     const struct hf_message *m = from->message;
-    struct slice type = find_text(m, "content-type");
+    const struct slice encoding = find_text(m, "content-encoding");
 
+    if (!push_is_media_type(type)) {
+        type = find_text(m, "content-type");
+    }
     if (!push_is_media_type(type)) {
         type = slice_text(from->settings->content_type);
     }
@@ -126,7 +133,16 @@ static void write_raw(const struct push_source *from, struct push_request *out)
         type = slice_text("application/json");
     }
     push_header_add_plain(&out->headers, "Content-Type", type);
+    if (encoding.len > 0 && push_header_is_printable(encoding) &&
+        !push_headers_have(from->more_headers, "Content-Encoding:")) {
+        push_header_add_plain(&out->headers, "Content-Encoding", encoding);
+    }
     op_buffer_append(&out->body, m->body.data, m->body.len);
+}
+
+static void write_raw(const struct push_source *from, struct push_request *out)
+{
+    write_body(from, (struct slice){0}, out);
 }
 
 /* "ce-" and lower-case letters or digits, as CloudEvents requires. */
@@ -167,12 +183,13 @@ static void write_cloudevent(const struct push_source *from, struct push_request
     struct tm parts;
     size_t len;
 
-    write_raw(from, out);
+    write_body(from, find_text(m, EVENT_TYPE), out);
     for (size_t i = 0; i < m->attribute_count; i++) {
         const struct hf_attribute *a = &m->attributes[i];
         char digits[TEXT_NUMBER_BYTES];
 
-        if (is_event_attribute(a)) {
+        if (is_event_attribute(a) &&
+            !slice_equal(client_slice(a->name), slice_text(EVENT_TYPE))) {
             (void)snprintf(text, sizeof text, "%.*s", (int)a->name.len,
                            (const char *)a->name.data);
             push_header_add(&out->headers, text, text_of(a, digits));

@@ -99,6 +99,7 @@ static void on_nodes(struct client_call *call, const struct hf_error *error,
     } else if (!learn_ports(p, &reply->node_status)) {
         fail_for_memory(p);
     } else {
+        p->sync.level = reply->node_status.level;
         p->sync.nodes_ms = client_now_ms() + NODES_MS;
         push_targets_recheck(p);
         resolver_sweep(&p->resolver);
@@ -192,13 +193,17 @@ static struct op_push_report_entry entry_of(const struct push_target *t,
                                             struct client_call *call)
 {
     const struct push_route *r = t->route;
-    const char *reason = r->refusal != NULL ? r->refusal : t->doubt;
+    const char *reason = r->refusal != NULL ? r->refusal
+                         : t->doubt != NULL ? t->doubt
+                                            : t->outage;
     struct op_push_report_entry entry = {
         .queue = client_keep(call, slice_text(t->queue), true), .version = r->version};
     char secret[PUSH_SECRET_TEXT_BYTES];
 
     if (reason != NULL) {
         entry.reason = client_keep(call, slice_text(reason), true);
+        entry.unreachable =
+            reason == t->outage || (reason == t->doubt && t->unresolved);
     }
     if (t->pusher->config.shows_secrets && r->keys.sign) {
         (void)encoding_to_base64(slice_of(r->keys.current, sizeof r->keys.current),
@@ -208,7 +213,8 @@ static struct op_push_report_entry entry_of(const struct push_target *t,
     return entry;
 }
 
-/* A target whose host is being looked up is reported after the lookup. */
+/* A target whose host is being looked up is reported after the lookup, or after a request has
+ * failed to wait for it. */
 static bool add_news(struct pusher *p, struct client_call *call)
 {
     const size_t entry_bytes =
@@ -222,7 +228,7 @@ static bool add_news(struct pusher *p, struct client_call *call)
         return false;
     }
     for (; t != NULL && report->count < LIMIT_BATCH; t = t->hh.next) {
-        if (!t->reported && t->lookup.name == NULL) {
+        if (!t->reported && (t->lookup.name == NULL || t->outage != NULL)) {
             t->reported = true;
             report->reports[report->count++] = entry_of(t, call);
         }

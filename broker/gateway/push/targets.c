@@ -23,6 +23,7 @@ static void set_doubt(struct push_target *t, const char *why)
 {
     free(t->doubt);
     t->doubt = why != NULL ? strdup(why) : NULL;
+    t->unresolved = false;
     report_again(t);
 }
 
@@ -49,6 +50,7 @@ static void on_resolved(void *ctx, const struct resolved *found)
         push_address_explain(&a, verdict, why, sizeof why);
     }
     set_doubt(t, why);
+    t->unresolved = found->error != NULL;
 }
 
 /* Only for the report. Looking up the names of all targets at a start would delay the lookups
@@ -77,12 +79,27 @@ void push_targets_recheck(struct pusher *p)
     }
 }
 
+void push_target_unreachable(struct push_target *t, const char *why)
+{
+    free(t->outage);
+    t->outage = strdup(why);
+    report_again(t);
+}
+
+static void end_outage(struct push_target *t)
+{
+    free(t->outage);
+    t->outage = NULL;
+    report_again(t);
+}
+
 void push_target_connected(struct push_target *t)
 {
     if (t->breaker.steps_back > 0) {
         log_line(LOG_INFO, "push", "the endpoint is reachable again queue=%s",
                  t->queue);
         breaker_connected(&t->breaker);
+        end_outage(t);
         push_target_touch(t);
     }
     if (t->doubt != NULL) {
@@ -103,7 +120,8 @@ static void set_route(struct push_target *t, struct push_route *route, bool fres
     push_route_release(t->route);
     t->route = route;
     t->breaker = (struct breaker){0};
-    report_again(t);
+    t->keep_alive_s = 0;
+    end_outage(t);
     check_host(t, fresh || t->doubt != NULL);
     push_target_touch(t);
 }
@@ -205,5 +223,6 @@ void push_target_free(struct push_target *t)
     push_route_release(t->route);
     push_history_done(&t->history);
     free(t->doubt);
+    free(t->outage);
     free(t);
 }

@@ -4,19 +4,19 @@
  * connection. */
 #include "broker/gateway/push/transfer.h"
 
+#include "broker/gateway/push/tls_watch.h"
 #include "proto/check.h"
 
 #include <curl/curl.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <utlist.h>
 
-#define CONNECT_MS         5000 /* for the name, the connection and TLS together */
+#define CONNECT_MS         5000 /* for the name, and again for the connection with TLS */
 #define RESPONSE_BYTES_MAX 65536u
-/* A request that meets a connection which the server is just closing counts as a failure. Many
- * servers close idle connections after 5 s. */
-#define IDLE_S       3L
-#define HANDLES_KEPT 256u
+#define IDLE_S             3L /* many servers close idle connections after 5 s */
+#define HANDLES_KEPT       256u
+#define HTTP_IDLE_TIMEOUT                                                              \
+    408u /* some servers send it before they close an idle connection */
 
 struct transfers {
     uv_loop_t *loop;
@@ -26,6 +26,7 @@ struct transfers {
     uv_timer_t timer;
     uv_idle_t soon; /* a timer of 0 ms, which libuv 1.44 could run without end */
     struct watched *sockets;
+    struct tls_watch *tls_watches;
     CURL *kept[HANDLES_KEPT]; /* for reuse */
     size_t kept_count;
     unsigned closing; /* handles whose close callback is to come */
@@ -49,9 +50,21 @@ struct transfer {
     struct push_answer answer;
     size_t read_bytes;
     size_t text_len;
+    struct tls_watch tls;
+    bool fresh;     /* it has opened a connection of its own */
     bool explained; /* answer.text says what went wrong */
     char error[CURL_ERROR_SIZE];
 };
+
+static bool has_proxy(const struct transfer *t)
+{
+    return t->plan.line->proxy.handle != NULL;
+}
+
+static const struct parsed_url *first_hop(const struct transfer *t)
+{
+    return has_proxy(t) ? &t->plan.line->proxy : t->plan.url;
+}
 
 /* ---- the end of a transfer ---- */
 
@@ -73,6 +86,7 @@ static void put_handle(struct transfers *set, CURL *easy)
 bool transfer_abort(struct transfer *t)
 {
     resolver_cancel(&t->lookup);
+    tls_watch_end(&t->tls);
     if (t->easy != NULL) {
         (void)curl_multi_remove_handle(t->set->multi, t->easy); /* it is ours */
         put_handle(t->set, t->easy);
@@ -97,8 +111,8 @@ static void explain(struct transfer *t, const char *what, const char *why)
             (size_t)snprintf(t->answer.text, sizeof t->answer.text, "%.120s%s", what,
                              *what != '\0' ? ": " : "");
 
-        memcpy(t->answer.text + len, why,
-               strnlen(why, sizeof t->answer.text - 1 - len));
+        (void)snprintf(t->answer.text + len, sizeof t->answer.text - len, "%.256s",
+                       why);
         t->explained = true;
     }
 }
@@ -106,8 +120,13 @@ static void explain(struct transfer *t, const char *what, const char *why)
 static void on_deadline(uv_timer_t *timer)
 {
     struct transfer *t = timer->data;
-    char why[64];
+    char why[PARSED_HOST_BYTES + 64];
 
+    if (t->lookup.name != NULL) {
+        (void)snprintf(why, sizeof why, "cannot resolve %s: no answer within %d ms",
+                       first_hop(t)->host, CONNECT_MS);
+        explain(t, "", why);
+    }
     t->answer.timed_out = t->answer.left && t->answer.status == 0;
     (void)snprintf(why, sizeof why, "no %s within %lld ms",
                    t->answer.left ? "response" : "connection",
@@ -128,6 +147,68 @@ static void fail_soon(struct transfer *t, const char *what, const char *why)
     end_in(t, 1);
 }
 
+/* The request went out on a reused connection that the endpoint may have closed before. */
+static bool met_stale_connection(const struct transfer *t)
+{
+    return t->answer.left && !t->fresh &&
+           (t->read_bytes == 0 || t->answer.status == HTTP_IDLE_TIMEOUT);
+}
+
+static void forget_try(struct transfer *t)
+{
+    t->answer = (struct push_answer){0};
+    t->read_bytes = 0;
+    t->text_len = 0;
+    t->explained = false;
+    t->error[0] = '\0';
+    end_in(t, CONNECT_MS);
+}
+
+static void try_new_connection(struct transfer *t)
+{
+    forget_try(t);
+    t->fresh = true;
+    if (curl_multi_remove_handle(t->set->multi, t->easy) != CURLM_OK ||
+        curl_easy_setopt(t->easy, CURLOPT_FRESH_CONNECT, 1L) != CURLE_OK ||
+        curl_multi_add_handle(t->set->multi, t->easy) != CURLM_OK) {
+        fail_soon(t, "", "libcurl is out of memory");
+    }
+}
+
+/* The endpoint had closed the connection before the first byte of the request. */
+static bool wrote_nothing(const struct transfer *t, CURLcode result)
+{
+    long bytes = -1;
+
+    return result == CURLE_SEND_ERROR &&
+           curl_easy_getinfo(t->easy, CURLINFO_REQUEST_SIZE, &bytes) == CURLE_OK &&
+           bytes == 0;
+}
+
+/* libcurl has ended the transfer, with or without a response. */
+static void conclude(struct transfer *t, CURLcode result)
+{
+    const char *why = t->error[0] != '\0' ? t->error : curl_easy_strerror(result);
+
+    if (met_stale_connection(t)) {
+        try_new_connection(t);
+        return;
+    }
+    if (t->read_bytes == 0 && (t->tls.alert != NULL || wrote_nothing(t, result))) {
+        t->answer.left = false;
+    }
+    if (t->read_bytes == 0 && t->tls.alert != NULL) {
+        explain(
+            t, "the endpoint rejected the client certificate (cert= in the allow-list)",
+            t->tls.alert);
+    } else if (t->read_bytes == 0 && tls_watch_is_on(&t->tls)) {
+        explain(t, "connection broken, perhaps because of the client certificate", why);
+    } else {
+        explain(t, t->answer.left ? "connection broken" : "", why);
+    }
+    finish(t);
+}
+
 /* ---- libcurl on the loop ---- */
 
 static void act(struct transfers *set, curl_socket_t fd, int events)
@@ -142,10 +223,7 @@ static void act(struct transfers *set, curl_socket_t fd, int events)
 
         CHECK(curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &t) ==
               CURLE_OK);
-        explain(t, t->answer.left ? "connection broken" : "",
-                t->error[0] != '\0' ? t->error
-                                    : curl_easy_strerror(message->data.result));
-        finish(t);
+        conclude(t, message->data.result);
     }
 }
 
@@ -228,11 +306,6 @@ static int on_timeout_change(CURLM *multi, long ms, void *ctx)
 
 /* ---- addresses ---- */
 
-static bool has_proxy(const struct transfer *t)
-{
-    return t->plan.line->proxy.handle != NULL;
-}
-
 /* The operator chose the proxy, and the proxy is responsible for the addresses behind it. */
 static enum push_verdict judge(const struct transfer *t, const struct push_address *a)
 {
@@ -256,17 +329,33 @@ static bool admit(struct transfer *t, const struct push_address *a)
 static curl_socket_t on_open_socket(void *ctx, curlsocktype type,
                                     struct curl_sockaddr *to)
 {
+    struct transfer *t = ctx;
     struct push_address a;
 
     (void)type;
-    if (!push_address_from_socket(&to->addr, &a) || judge(ctx, &a) != PUSH_ADDRESS_OK) {
+    if (met_stale_connection(t)) { /* libcurl repeats the request by itself */
+        forget_try(t);
+    }
+    if (t->answer.left || !push_address_from_socket(&to->addr, &a) ||
+        judge(t, &a) != PUSH_ADDRESS_OK) {
         return CURL_SOCKET_BAD;
     }
+    t->fresh = true;
     return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
 }
 
-/* libcurl calls this again if it wants to repeat the request because a reused connection has
- * died. The endpoint may have seen the first one, so that must be a counted try. */
+static void watch_tls(struct transfer *t)
+{
+    const struct curl_tlssessioninfo *tls = NULL;
+
+    if (curl_easy_getinfo(t->easy, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK &&
+        tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals != NULL) {
+        tls_watch_begin(&t->tls, &t->set->tls_watches, tls->internals);
+    }
+}
+
+/* When a reused connection has died, libcurl repeats the request, perhaps on another reused
+ * one. That could be stale too, so the repeat is left to try_new_connection. */
 static int on_before_request(void *ctx, char *ip, char *own_ip, int port, int own_port)
 {
     struct transfer *t = ctx;
@@ -275,7 +364,6 @@ static int on_before_request(void *ctx, char *ip, char *own_ip, int port, int ow
     (void)own_ip;
     (void)own_port;
     if (t->answer.left) {
-        explain(t, "connection broken", "closed before the response");
         return CURL_PREREQFUNC_ABORT;
     }
     if (!push_address_parse(ip, (uint16_t)port, &a) || !admit(t, &a)) {
@@ -283,7 +371,12 @@ static int on_before_request(void *ctx, char *ip, char *own_ip, int port, int ow
     }
     t->answer.left = true;
     end_in(t, t->plan.timeout_ms);
-    t->plan.sent(t->plan.ctx);
+    if (t->fresh) {
+        watch_tls(t);
+    }
+    if (t->fresh && !tls_watch_is_on(&t->tls)) {
+        t->plan.sent(t->plan.ctx);
+    }
     return CURL_PREREQFUNC_OK;
 }
 
@@ -312,37 +405,6 @@ static bool list_addresses(struct transfer *t, const struct parsed_url *to,
 
 /* ---- the response ---- */
 
-/* The value of a header line if it has this name, without the blanks around it; else absent. */
-static struct slice value_of(const char *line, size_t len, const char *name)
-{
-    size_t at = strlen(name);
-
-    if (len <= at || line[at] != ':' || strncasecmp(line, name, at) != 0) {
-        return (struct slice){0};
-    }
-    for (at++; at < len && (line[at] == ' ' || line[at] == '\t'); at++) {
-    }
-    while (len > at && (unsigned char)line[len - 1] <= ' ') {
-        len--;
-    }
-    return slice_of(line + at, len - at);
-}
-
-static void read_header(struct push_answer *answer, const char *line, size_t len)
-{
-    struct slice wait = value_of(line, len, "Retry-After");
-    struct slice outcome = value_of(line, len, "Holdfast-Outcome");
-
-    if (wait.data != NULL) {
-        (void)snprintf(answer->retry_after, sizeof answer->retry_after, "%.*s",
-                       (int)wait.len, (const char *)wait.data);
-    }
-    if (outcome.len == strlen("reject") &&
-        strncasecmp((const char *)outcome.data, "reject", outcome.len) == 0) {
-        answer->rejects = true;
-    }
-}
-
 /* The status counts once its head is complete, whatever becomes of the body. */
 static size_t on_header(char *line, size_t one, size_t len, void *ctx)
 {
@@ -359,12 +421,12 @@ static size_t on_header(char *line, size_t one, size_t len, void *ctx)
         return len;
     }
     if (len > 2 || (line[0] != '\r' && line[0] != '\n')) {
-        read_header(&t->answer, line, len);
+        push_answer_read_header(&t->answer, line, len);
     } else if (curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status) ==
                    CURLE_OK &&
                status >= 200) {
         t->answer.status = (unsigned)status;
-        memset(t->answer.text, 0, sizeof t->answer.text);
+        t->answer.text[0] = '\0';
     } else { /* the end of an interim response */
         t->answer.rejects = false;
         t->answer.retry_after[0] = '\0';
@@ -381,6 +443,7 @@ static size_t on_body(char *data, size_t one, size_t len, void *ctx)
     (void)one;
     memcpy(t->answer.text + t->text_len, data, taken);
     t->text_len += taken;
+    t->answer.text[t->text_len] = '\0';
     t->read_bytes += len;
     return t->read_bytes < RESPONSE_BYTES_MAX ? len : 0;
 }
@@ -443,6 +506,10 @@ static bool set_tls(struct transfer *t)
 static bool set_connection(struct transfer *t)
 {
     const struct allow_line *line = t->plan.line;
+    /* libcurl rounds the age of a connection down to whole seconds. */
+    const long idle_s = t->plan.keep_alive_s > 0 && t->plan.keep_alive_s <= IDLE_S
+                            ? t->plan.keep_alive_s - 1
+                            : IDLE_S;
 
     return SET(CURLOPT_PROTOCOLS_STR, "http,https") &&
            SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
@@ -450,7 +517,7 @@ static bool set_connection(struct transfer *t)
            (!has_proxy(t) || SET(CURLOPT_PROXYPORT, (long)line->proxy.port)) &&
            SET(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L) &&
            SET(CURLOPT_RESOLVE, t->addresses) && SET(CURLOPT_NOSIGNAL, 1L) &&
-           SET(CURLOPT_MAXAGE_CONN, IDLE_S) && SET(CURLOPT_TCP_KEEPALIVE, 1L);
+           SET(CURLOPT_MAXAGE_CONN, idle_s) && SET(CURLOPT_TCP_KEEPALIVE, 1L);
 }
 
 static bool set_callbacks(struct transfer *t)
@@ -462,11 +529,6 @@ static bool set_callbacks(struct transfer *t)
            SET(CURLOPT_PREREQDATA, t) && SET(CURLOPT_HEADERFUNCTION, on_header) &&
            SET(CURLOPT_HEADERDATA, t) && SET(CURLOPT_WRITEFUNCTION, on_body) &&
            SET(CURLOPT_WRITEDATA, t);
-}
-
-static const struct parsed_url *first_hop(const struct transfer *t)
-{
-    return has_proxy(t) ? &t->plan.line->proxy : t->plan.url;
 }
 
 static void on_resolved(void *ctx, const struct resolved *found)
@@ -487,6 +549,7 @@ static void on_resolved(void *ctx, const struct resolved *found)
         end_in(t, 1);
         return;
     }
+    end_in(t, CONNECT_MS);
     t->easy = set->kept_count > 0 ? set->kept[--set->kept_count] : curl_easy_init();
     if (t->easy == NULL ||
         (!push_address_parse(to->host, 0, &literal) &&

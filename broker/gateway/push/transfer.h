@@ -3,8 +3,11 @@
  *     begun --name resolved--> connecting --address checked again--> sent --> done
  *
  * An address is judged after the name is resolved, when a socket is opened, and before each
- * request, also on a connection that is reused. A request is sent at most once, and a redirect
- * is never followed. */
+ * request, also on a connection that is reused. A redirect is never followed.
+ *
+ * An endpoint may close an idle connection just as a request is written to it. So if a reused
+ * connection ends before a response, the request is sent once more, on a new connection. Only
+ * that second try decides how the transfer ends. */
 #ifndef HF_BROKER_GATEWAY_PUSH_TRANSFER_H
 #define HF_BROKER_GATEWAY_PUSH_TRANSFER_H
 
@@ -22,7 +25,9 @@ struct transfer_plan {
     const struct allow_line *line;
     const struct push_request *request;
     int64_t timeout_ms; /* from when the request leaves */
-    /* The request leaves now. Must not begin or abort a transfer. */
+    int keep_alive_s;   /* how long the endpoint keeps an idle connection; 0: unknown */
+    /* The endpoint has accepted a connection. Not called if only the response shows that.
+     * Must not begin or abort a transfer. */
     void (*sent)(void *ctx);
     /* Called once, from the loop and never from transfer_begin. The transfer is then gone. */
     void (*done)(void *ctx, const struct push_answer *answer);

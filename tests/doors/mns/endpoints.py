@@ -123,7 +123,9 @@ class Subscriptions(unittest.TestCase):
         names = {name for name in request.headers if name in ALWAYS or name.lower().startswith("x-mns-")}
         self.assertEqual(names, ALWAYS | set(more))
         self.assertEqual(request.headers["Content-Type"], content_type)
-        self.assertEqual(request.headers["Content-md5"], hashlib.md5(request.body).hexdigest().upper())
+        digest = hashlib.md5(request.body).hexdigest()
+        wanted = base64.b64encode(digest.encode()).decode() if "xml" in content_type else digest.upper()
+        self.assertEqual(request.headers["Content-md5"], wanted)
         self.assertEqual(request.headers["x-mns-version"], "2015-06-06")
         self.assertRegex(request.headers["Date"], r"^\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT$")
         date = email.utils.parsedate_to_datetime(request.headers["Date"]).timestamp()

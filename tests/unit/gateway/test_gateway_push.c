@@ -324,7 +324,8 @@ static enum breaker_action note(struct breaker *b, unsigned status, bool first,
                                 bool probe)
 {
     const struct push_ruling ruling = ruling_of(status, "");
-    const struct breaker_event event = {&ruling, status, first, probe, b->steps_back};
+    const struct breaker_event event = {&ruling, status,        first,
+                                        probe,   b->steps_back, b->good};
 
     return breaker_note(b, &event, 0);
 }
@@ -347,6 +348,44 @@ static void five_first_deliveries_in_a_row_hold(void **state)
     assert_int_equal(note(&b, 410, false, true), BREAKER_HOLD);
     assert_int_equal(b.same, 1);
     assert_int_equal(note(&b, 500, false, true), BREAKER_RECOVER);
+}
+
+static void requests_that_hang_beside_good_ones_do_not_hold(void **state)
+{
+    const struct push_ruling timeout = ruling_of(0, "");
+    const struct breaker_event hung = {.ruling = &timeout, .first_delivery = true};
+    struct breaker b = {0};
+
+    (void)state;
+    assert_int_equal(note(&b, 204, true, false), BREAKER_NOTHING);
+    for (int i = 0; i < 16; i++) {
+        assert_int_equal(breaker_note(&b, &hung, 0), BREAKER_NOTHING);
+    }
+}
+
+static unsigned answers_until_hold(struct breaker *b, unsigned status)
+{
+    unsigned count = 1;
+
+    while (note(b, status, true, false) != BREAKER_HOLD) {
+        count++;
+    }
+    return count;
+}
+
+static void a_long_run_of_bad_messages_causes_few_holds(void **state)
+{
+    static const unsigned runs[] = {5, 10, 20, 40, 80, 160, 320, 320};
+    struct breaker b = {0};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(runs); i++) {
+        assert_int_equal(answers_until_hold(&b, 404), runs[i]);
+        assert_int_equal(note(&b, 204, true, true), BREAKER_RECOVER);
+    }
+    assert_int_equal(answers_until_hold(&b, 429), 5);
+    b.recovered_ms -= 60000;
+    assert_int_equal(answers_until_hold(&b, 404), 5);
 }
 
 static void a_gateway_steps_back_for_longer_each_time(void **state)
@@ -399,6 +438,8 @@ int main(void)
         cmocka_unit_test(only_some_statuses_count_for_the_breaker),
         cmocka_unit_test(retry_after_is_seconds_or_a_date),
         cmocka_unit_test(five_first_deliveries_in_a_row_hold),
+        cmocka_unit_test(requests_that_hang_beside_good_ones_do_not_hold),
+        cmocka_unit_test(a_long_run_of_bad_messages_causes_few_holds),
         cmocka_unit_test(a_gateway_steps_back_for_longer_each_time),
         cmocka_unit_test(the_previous_key_signs_until_its_time),
     };

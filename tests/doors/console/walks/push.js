@@ -52,6 +52,18 @@ exports.a_push_target_is_set_watched_and_removed = async (reader) => {
   server.close();
 };
 
+exports.an_unreachable_endpoint_is_not_shown_as_healthy = async (reader) => {
+  const queue = "many/0072";
+  const { url, server } = await endpoint(() => [200, "ok"]);
+  server.close();
+  await call("push-set", { queue, attributes: { url } });
+  await fill(queue, 1);
+  await reader.open(`queue/${queue}?tab=push`, "The endpoint is unreachable");
+  await reader.sees("not delivering", "#tab dl");
+  await reader.sees("Push is active", "main", false);
+  await call("push-remove", { queue });
+};
+
 exports.a_queue_at_its_rate_says_how_long_it_takes = async (reader) => {
   const queue = "many/0071";
   await call("queue-set", { queue, attributes: { rate: 2, rate_period: "1h", lease: "1h" } });

@@ -8,7 +8,7 @@ import { count, DURATIONS, exact, span, time } from "./format.js";
 import { badge, button, empty, facts, notice, section, soft, table } from "./parts.js";
 import { plot } from "./plot.js";
 
-const [HELD, TRYING, STOPPED] = [2, 3, 4];
+const [HELD, TRYING, STOPPED, UNREACHABLE] = [2, 3, 4, 5];
 const MINUTE_MS = 60000;
 const FORMATS = ["raw", "cloudevents", "mns_xml", "mns_json", "mns_simplified"];
 const CLASSES = { "3xx": "3xx", "4xx": "4xx", "2xx": "2xx", "5xx": "5xx", none: "no response" }; // by line colour
@@ -53,6 +53,9 @@ export function pushTrouble({ state, until, since, served_by, last_error }) {
   const cause = [since && [" Failing since ", time(since), "."], last_error && ` Last error: ${last_error}`];
   if (state === STOPPED) {
     return notice("bad", "Push is stopped until you resume it.", cause[1]);
+  }
+  if (state === UNREACHABLE) {
+    return notice("bad", "The endpoint is unreachable: no gateway can connect to it.", cause[1]);
   }
   if (!served_by) {
     return notice("bad", "No gateway is delivering to the push target.");
