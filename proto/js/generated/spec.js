@@ -2088,7 +2088,7 @@ const Op = {
   },
   RECEIVE_WITHDRAW: {
     number: 127,
-    kind: "other",
+    readOnly: false,
     request: receiveWithdrawRecord,
     reply: noFields,
     mayRepeat: () => false,
