@@ -17,8 +17,8 @@ async def encode(message: holdfast.AsyncMessage) -> None:
 async def main() -> None:
     async with holdfast.AsyncClient() as client:
         videos = client.queue("videos")
-        await videos.create(lease=timedelta(seconds=3))
-        await client.queue("encoded").create()
+        await videos.ensure(lease=timedelta(seconds=3))
+        await client.queue("encoded").ensure()
         await videos.send("holiday.mov")
 
         worker = asyncio.create_task(videos.work(encode, concurrency=4, give_up_after=timedelta(hours=1)))

@@ -28,7 +28,7 @@ def time_out(message: holdfast.Message) -> None:
         print(f"{order} was not paid in time", flush=True)
 
 
-timeouts.create()
+timeouts.ensure()
 place("order-1", timedelta(minutes=30))
 place("order-2", timedelta(minutes=30))
 pay("order-1")

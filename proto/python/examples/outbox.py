@@ -35,7 +35,7 @@ def relay(crash: bool = False) -> None:
                 database.execute("DELETE FROM outbox WHERE id = ?", [row])
 
 
-welcome.create(dedup_window=timedelta(days=1))  # longer than the relay can be down
+welcome.ensure(dedup_window=timedelta(days=1))  # longer than the relay can be down
 sign_up("ann")
 sign_up("bob")
 relay(crash=True)

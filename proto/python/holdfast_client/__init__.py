@@ -2,13 +2,15 @@
 
 from . import errors, records
 from ._async import AsyncClient, AsyncQueue, AsyncTopic
+from ._async_worker import AsyncConsumer
 from ._core.job import WorkOptions
+from ._error import HandlersAbandoned
 from ._hooks import Hooks
 from ._message import AsyncMessage, BaseMessage, Message
 from ._outgoing import Outgoing, SendOptions
 from ._settings import ClientOptions
 from ._sync import Client, Queue, Topic
-from ._sync_worker import Worker
+from ._sync_worker import Consumer, Worker
 from ._values import AttributeValue, Duration
 from ._verdict import Later, Reject, Retry
 
@@ -59,6 +61,7 @@ from .errors import (
 
 __all__ = [
     "AsyncClient",
+    "AsyncConsumer",
     "AsyncMessage",
     "AsyncQueue",
     "AsyncTopic",
@@ -66,7 +69,9 @@ __all__ = [
     "BaseMessage",
     "Client",
     "ClientOptions",
+    "Consumer",
     "Duration",
+    "HandlersAbandoned",
     "Hooks",
     "Later",
     "Message",

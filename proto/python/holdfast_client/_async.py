@@ -5,8 +5,9 @@ from typing import Self, Unpack
 
 from . import _calls as calls
 from . import _topic_calls as topic_calls
-from ._async_worker import AsyncHandler, TaskWorker
+from ._async_worker import AsyncConsumer, AsyncHandler, TaskPool, serve, stop
 from ._core.job import Policy, WorkOptions
+from ._executor import running_workers
 from ._message import AsyncMessage, tx
 from ._ops import AsyncOps
 from ._plan import AsyncCaller, awaitable
@@ -26,7 +27,6 @@ class AsyncClient(AsyncCaller):
     def __init__(self, cluster: str | Sequence[str] | None = None, **options: Unpack[ClientOptions]) -> None:
         super().__init__(LoopRunner(resolve(cluster, options)))
         self._background = ThreadRunner(self._runner.settings)  # starts with the first worker
-        self._workers: set[TaskWorker] = set()
         self.ops = AsyncOps(self._runner)
         """Every operation of the protocol."""
 
@@ -40,13 +40,18 @@ class AsyncClient(AsyncCaller):
 
     tx = awaitable(tx)
 
+    async def serve(self, *consumers: AsyncConsumer) -> None:
+        """Like `AsyncQueue.work`, for several queues. If one worker ends with an error, stop all and raise it.
+
+        It also stops and returns on SIGTERM, unless the program handles that signal itself.
+        """
+        await serve(consumers, until_sigterm=True)
+
     async def close(self) -> None:
         """Stop the workers gracefully, and disconnect. Calls that are still open fail."""
-        workers = list(self._workers)
-        for worker in workers:
-            worker.stop()
-        for worker in workers:
-            await worker.done.wait()
+        await stop(
+            [pool for pool in running_workers() if isinstance(pool, TaskPool) and self._background.owns(pool.io)]
+        )
         self._background.close()  # it is idle and has no session, so this does not wait for the network
         await self._runner.close()
 
@@ -65,6 +70,8 @@ class AsyncQueue(calls.Named, AsyncCaller):
         self._client = client
 
     create = awaitable(calls.create)
+    ensure = awaitable(calls.ensure)
+    set = awaitable(calls.set)
     stats = awaitable(calls.stats)
     send = awaitable(calls.send)
     send_batch = awaitable(calls.send_batch)
@@ -88,13 +95,11 @@ class AsyncQueue(calls.Named, AsyncCaller):
         `Retry`, `Later` and `Reject`. A cancellation stops the worker gracefully before it propagates, and a second
         one skips the grace period.
         """
-        policy, client = Policy(self.name, options), self._client
-        worker = TaskWorker(self._runner, client._background.thread(), policy, handler)
-        client._workers.add(worker)
-        try:
-            await worker.work()
-        finally:
-            client._workers.discard(worker)
+        await serve([self.consumer(handler, **options)], until_sigterm=False)
+
+    def consumer(self, handler: AsyncHandler, **options: Unpack[WorkOptions]) -> AsyncConsumer:
+        """Describe a worker for `AsyncClient.serve`. This does not start it."""
+        return AsyncConsumer(self._runner, self._client._background, Policy(self.name, options), handler)
 
 
 class AsyncTopic(calls.Named, AsyncCaller):

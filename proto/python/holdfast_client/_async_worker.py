@@ -1,97 +1,199 @@
-"""A worker whose handlers are tasks.
+"""Workers whose handlers are tasks.
 
-Its subscription and its leases live on another thread with a connection of its own, so a handler that blocks the
-event loop costs no lease.
+Their subscriptions and leases live on another thread with a connection of its own, so a handler that blocks the event
+loop costs no lease.
 """
 
 import asyncio
 import inspect
-from collections.abc import Awaitable, Callable
-from contextlib import nullcontext
+import signal
+import sys
+import threading
+import time
+import weakref
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass
 from functools import partial
 
 from ._core.job import Job, Policy
-from ._core.worker import Verdict, Worker
+from ._core.worker import Verdict
 from ._error import HoldfastError
+from ._executor import (
+    POLL,
+    Executor,
+    exit_forked_child,
+    override_default,
+    raise_first_error,
+    start_together,
+    stop_signals,
+)
 from ._io import Mailbox
 from ._message import AsyncMessage
-from ._runners import EngineThread, LoopRunner
+from ._runners import LoopRunner, ThreadRunner
+from ._signals import Override, raised_by_a_signal_handler
+from ._spec import Field
 from ._verdict import check_handler, check_result, verdict
 from .records import SettleKind
 
 AsyncHandler = Callable[[AsyncMessage], Awaitable[object]]
 
+RELEASE: Verdict = SettleKind.RELEASE, {}
+EXPIRE: Verdict = SettleKind.EXTEND, {Field.DELAY: 1}
 
-async def handle(runner: LoopRunner, handler: AsyncHandler, message: AsyncMessage) -> Verdict:
-    hooks = runner.settings.hooks
-    try:
-        with hooks.handling(message) if hooks else nullcontext():
-            result: object = handler(message)
-            if inspect.isawaitable(result):
-                result = await result
-            if result is not None:
-                check_result(result)
-    except Exception as error:
-        return verdict(message, error)
-    except asyncio.CancelledError as error:
-        task = asyncio.current_task()
-        if task and task.cancelling():
-            raise
-        return verdict(message, error)  # it came from something that the handler awaited
-    return verdict(message, None)
+_abandoned: weakref.WeakSet[asyncio.Task[None]] = weakref.WeakSet()
 
 
-class TaskWorker:
+def _interrupt_abandoned_task() -> None:
+    """The handler of SIGURG. A task that blocks the loop never sees its cancellation, and stops all the others."""
+    with suppress(RuntimeError):
+        if asyncio.current_task() in _abandoned:
+            raise asyncio.CancelledError("the handler blocked the event loop beyond give_up_after")
+
+
+@dataclass(frozen=True)
+class AsyncConsumer:
+    """A queue with a handler and its options, from `AsyncQueue.consumer`. `AsyncClient.serve` runs it."""
+
+    _runner: LoopRunner
+    _background: ThreadRunner
+    _policy: Policy
+    _handler: AsyncHandler
+
+    def __post_init__(self) -> None:
+        check_handler(self._handler, asynchronous=True)
+        if self._policy.in_processes:
+            raise TypeError("processes needs a plain handler and Client; the handler can call asyncio.run")
+
+
+class TaskPool(Executor):
     """The methods of `Executor` are called on the engine's thread, and everything else on the event loop."""
 
-    def __init__(self, runner: LoopRunner, io: EngineThread, policy: Policy, handler: AsyncHandler) -> None:
-        check_handler(handler, asynchronous=True)
-        self._runner, self._io, self._handler = runner, io, handler
-        self.slots = policy.concurrency
-        self._loop = asyncio.get_running_loop()
+    def __init__(self, consumer: AsyncConsumer) -> None:
+        self._runner, self._handler = consumer._runner, consumer._handler
+        self._loop, self._owner = asyncio.get_running_loop(), asyncio.current_task()
         self._mailbox = Mailbox(self._loop)
-        self._worker = Worker(io.engine.dispatcher, policy, self)
-        self._tasks: dict[Job, asyncio.Task[Verdict]] = {}
-        self._error: HoldfastError | None = None
+        self._tasks: dict[Job, asyncio.Task[None]] = {}
+        self._in_main_thread = threading.current_thread() is threading.main_thread()
         self.done = asyncio.Event()
-
-    async def work(self) -> None:
-        self._io.mailbox.post(self._worker.start)
-        cancellation: asyncio.CancelledError | None = None
-        while not self.done.is_set():
-            try:
-                await self.done.wait()
-            except asyncio.CancelledError as error:
-                self.stop(at_once=cancellation is not None)
-                cancellation = error
-        if reason := cancellation or self._error:
-            raise reason
-
-    def stop(self, at_once: bool = False) -> None:
-        self._io.mailbox.post(partial(self._worker.stop, at_once))
+        super().__init__(consumer._background.thread(), consumer._policy, consumer._policy.concurrency)
+        if hasattr(signal, "SIGURG"):
+            override_default(signal.SIGURG, _interrupt_abandoned_task)
 
     def run(self, job: Job) -> None:
-        self._mailbox.post(partial(self._start_task, job))
-
-    def withdraw(self) -> list[Job]:
-        return []
+        self._queued.append(job)
+        self._mailbox.post(self._start_task)
 
     def cancel(self, job: Job) -> None:
         self._mailbox.post(lambda: job in self._tasks and self._tasks[job].cancel())
 
+    def give_up(self, job: Job) -> None:
+        """Another task can start at any time."""
+
+    def abandon(self, job: Job) -> None:
+        if (task := self._tasks.get(job)) and self._in_main_thread and hasattr(signal, "SIGURG"):
+            if isinstance(signal.getsignal(signal.SIGURG), Override):
+                _abandoned.add(task)
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGURG)
+
     def ended(self, error: HoldfastError | None) -> None:
-        self._error = error
-        self._mailbox.post(self.done.set)
+        super().ended(error)
+        self._mailbox.post(self._finish)
 
-    def _start_task(self, job: Job) -> None:
-        if not self._worker.begin(job):
-            return self._io.mailbox.post(partial(self._worker.returned, job, None))
-        message = AsyncMessage(self._runner, job.fields, job)
-        task = self._tasks[job] = self._loop.create_task(handle(self._runner, self._handler, message))
-        task.add_done_callback(partial(self._returned, job))
+    def join(self) -> None:
+        while self.running and self._loop.is_running():
+            time.sleep(POLL)
 
-    def _returned(self, job: Job, task: asyncio.Task[Verdict]) -> None:
-        del self._tasks[job]
-        # The task was cancelled, or the program is exiting: neither is the message's fault.
-        outcome = (SettleKind.RELEASE, {}) if task.cancelled() or task.exception() else task.result()
-        self._io.mailbox.post(partial(self._worker.returned, job, outcome))
+    def _finish(self) -> None:
+        for task in self._tasks.values():
+            asyncio._unregister_task(task)  # or asyncio.run would wait for a task that ignores its cancellation
+        self.done.set()
+
+    def _start_task(self) -> None:
+        with suppress(IndexError):  # the job was withdrawn
+            job = self._queued.popleft()
+            task = self._tasks[job] = self._loop.create_task(self._handle(job))
+            task.add_done_callback(partial(self._report, job, None))  # it may be cancelled before its first step
+
+    def _report(self, job: Job, outcome: Verdict | None, _: object = None) -> None:
+        if self._tasks.pop(job, None):
+            self.io.mailbox.post(partial(self.worker.returned, job, outcome))
+
+    async def _handle(self, job: Job) -> None:
+        """Begins and reports in the handler's own steps, because another handler may block the loop in between."""
+        if not self.worker.begin(job):
+            return
+        message, hooks = AsyncMessage(self._runner, job.fields, job), self._runner.settings.hooks
+        error = None
+        try:
+            with hooks.handling(message) if hooks else nullcontext():
+                result: object = self._handler(message)
+                if inspect.isawaitable(result):
+                    result = await result
+                if result is not None:
+                    check_result(result)
+        except BaseException as raised:
+            error = raised
+        if self.io.host.inherited:
+            exit_forked_child(error)
+        if error is None or isinstance(error, Exception):
+            self._report(job, verdict(message, error))
+        else:
+            self._interrupted(job, message, error)
+
+    def _interrupted(self, job: Job, message: AsyncMessage, error: BaseException) -> None:
+        """The handler is at fault, unless the worker cancelled it or the program is ending."""
+        if not self._loop.is_running():  # the garbage collector closes an abandoned handler
+            raise error
+        if isinstance(error, asyncio.CancelledError):
+            if job.cancellation:
+                return self._report(job, RELEASE)
+            if self._owner and self._owner.cancelling():
+                # All tasks are being cancelled. After sys.exit in an unknown task, only isolation finds the culprit.
+                cause = sys.exception()
+                crashed = isinstance(cause, SystemExit) and cause.code and not raised_by_a_signal_handler(cause)
+                self.stop()
+                return self._report(job, EXPIRE if crashed else RELEASE)
+        elif raised_by_a_signal_handler(error):
+            self._report(job, RELEASE)
+            raise error
+        self._report(job, verdict(message, error))
+        if isinstance(error, KeyboardInterrupt) and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+            if self._in_main_thread:  # it may come from Ctrl-C
+                raise error
+
+
+async def serve(consumers: Sequence[AsyncConsumer], *, until_sigterm: bool) -> None:
+    if not consumers or not all(isinstance(consumer, AsyncConsumer) for consumer in consumers):
+        raise TypeError("serve takes one or more results of queue.consumer(handler)")
+    handler = signal.getsignal(signal.SIGTERM)
+    takes_sigterm = until_sigterm and (handler == signal.SIG_DFL or isinstance(handler, Override))
+    pools: list[TaskPool] = []
+    with stop_signals([signal.SIGTERM] * takes_sigterm, pools) as seen:
+        try:
+            pools.extend(map(TaskPool, consumers))
+            if not seen:
+                start_together(pools)
+                await pools[0].done.wait()
+        except GeneratorExit:  # the loop was closed, so nothing can be awaited
+            for pool in pools:
+                pool.stop(at_once=True)
+            pools = []
+            raise
+        finally:
+            await stop(pools)
+    raise_first_error(pools)
+
+
+async def stop(pools: Sequence[TaskPool]) -> None:
+    """Stop the workers and wait for them. A cancellation skips the grace period, and is raised at the end."""
+    cancellation = None
+    while waiting := [pool for pool in pools if not pool.done.is_set()]:
+        for pool in waiting:
+            pool.stop(at_once=cancellation is not None)
+        try:
+            await waiting[0].done.wait()
+        except asyncio.CancelledError as error:
+            cancellation = error
+    if cancellation:
+        raise cancellation

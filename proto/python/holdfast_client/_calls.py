@@ -12,7 +12,7 @@ from ._outgoing import Body, Outgoing, SendOptions, entry, hooked
 from ._plan import Caller, Plan
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import DURATION_ATTRIBUTES, Field, Op
-from ._values import Duration, Fields, milliseconds, pack, unix_ms
+from ._values import Duration, Fields, id_bytes, milliseconds, pack, unix_ms
 from .errors import InFlight, InvalidArgument, MessageNotFound, UnknownOutcome
 from .records import (
     ModifyKind,
@@ -68,15 +68,28 @@ def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[Se
     return [result if isinstance(result, HoldfastError) else SendResult.decode(result) for result in results]
 
 
+def _with_attributes(self: Named, attributes: Mapping[str, Any]) -> Fields:
+    values = {
+        name: milliseconds(value, name) if name in DURATION_ATTRIBUTES and value is not None else value
+        for name, value in attributes.items()
+    }
+    return {Field.QUEUE: self.name, Field.ATTRIBUTES: values}
+
+
 def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     """Create the queue. Returns False if it already existed, and raises `QueueExists` if its attributes differ."""
-    given: Mapping[str, Any] = attributes
-    values = {
-        name: milliseconds(value) if name in DURATION_ATTRIBUTES and value is not None else value
-        for name, value in given.items()
-    }
-    reply = yield Request(Op.QUEUE_CREATE, {Field.QUEUE: self.name, Field.ATTRIBUTES: values})
-    return not reply.fields.get(Field.EXISTED)
+    return not (yield Request(Op.QUEUE_CREATE, _with_attributes(self, attributes))).fields.get(Field.EXISTED)
+
+
+def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
+    """Create the queue with these attributes if it is missing. Otherwise change nothing, and return False."""
+    fields = {**_with_attributes(self, attributes), Field.ENSURE: True}
+    return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
+
+
+def set(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[None]:
+    """Change these attributes of the queue. The others keep their values."""
+    yield Request(Op.QUEUE_SET, _with_attributes(self, attributes))
 
 
 def stats(self: Named) -> Plan[QueueInfo]:
@@ -88,8 +101,8 @@ def receive(self: Named, max: int, wait: Duration, lease: Duration | None, filte
     fields = {
         Field.QUEUES: [self.name],
         Field.MAX: max,
-        Field.WAIT: milliseconds(wait),
-        Field.LEASE: None if lease is None else milliseconds(lease),
+        Field.WAIT: milliseconds(wait, "wait"),
+        Field.LEASE: None if lease is None else milliseconds(lease, "lease"),
         Field.FILTER: filter,
         Field.ATTEMPT: os.urandom(16),
     }
@@ -100,7 +113,7 @@ def modify(op: int, kind: ModifyKind, key: str | None, id: str | None, fields: F
     if (key is None) == (id is None):
         raise TypeError("give either key= or id=")
     fields |= {Field.KIND: kind}
-    fields |= {Field.KEY: key} if id is None else {Field.ID: bytes.fromhex(id)}
+    fields |= {Field.KEY: key} if id is None else {Field.ID: id_bytes(id)}
     count = 0
     while True:
         try:
@@ -132,8 +145,8 @@ def cancel(
 
 def new_time(delay: Duration | None, deliver_at: datetime | None) -> Fields:
     return {
-        Field.DELAY: None if delay is None else milliseconds(delay),
-        Field.DELIVER_AT: None if deliver_at is None else unix_ms(deliver_at),
+        Field.DELAY: None if delay is None else milliseconds(delay, "delay"),
+        Field.DELIVER_AT: None if deliver_at is None else unix_ms(deliver_at, "deliver_at"),
     }
 
 
@@ -169,12 +182,12 @@ def recur(
         Field.QUEUE: self.name,
         Field.KEY: key,
         Field.TEMPLATE: message._fields if isinstance(message, Outgoing) else entry(message, {}),
-        Field.EVERY: None if every is None else milliseconds(every),
+        Field.EVERY: None if every is None else milliseconds(every, "every"),
         Field.CRON: cron,
         Field.ZONE: zone,
         Field.CATCH_UP: RecurCatchUp[catch_up.upper()],
         Field.OVERLAP: RecurOverlap[overlap.upper()],
-        Field.UNTIL: None if until is None else unix_ms(until),
+        Field.UNTIL: None if until is None else unix_ms(until, "until"),
         Field.COUNT: count,
     }
     return RecurSetReply.decode((yield Request(Op.RECUR_SET, fields)).fields)
@@ -187,7 +200,7 @@ def remove_recurring(self: Named, *, key: str) -> Plan[None]:
 
 def set_push(self: Named, /, url: str, *, timeout: Duration | None = None, **settings: str | bool | None) -> Plan[None]:
     """Have the gateways POST the queue's messages to `url`. The settings are those of `holdfast push set`."""
-    attributes = {**settings, "url": url} | ({} if timeout is None else {"timeout": milliseconds(timeout)})
+    attributes = {**settings, "url": url} | ({} if timeout is None else {"timeout": milliseconds(timeout, "timeout")})
     yield Request(Op.PUSH_SET, {Field.QUEUE: self.name, Field.ATTRIBUTES: attributes})
 
 

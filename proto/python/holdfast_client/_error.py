@@ -4,6 +4,7 @@ from datetime import timedelta
 from typing import ClassVar
 
 from ._values import Fields
+from ._wording import restate
 from .records import Error
 
 
@@ -43,9 +44,18 @@ class HoldfastError(Exception):
         return self.details.retry_after
 
 
+class HandlersAbandoned(HoldfastError):
+    """A worker ended, because as many handlers as its `concurrency` were still running after `give_up_after`."""
+
+    @property
+    def status(self) -> str:
+        return type(self).__name__
+
+
 def rejection(code: int, fields: Fields) -> HoldfastError:
     """The error for a reply, or an entry of a reply, with a status other than 0."""
     kind, details = HoldfastError._by_code.get(code), Error.decode(fields)
-    error = (kind or HoldfastError)(details.message or (kind and kind.__doc__) or f"unknown status {code}", details)
+    message = restate(details.message) if details.element else details.message
+    error = (kind or HoldfastError)(message or (kind and kind.__doc__) or f"unknown status {code}", details)
     error.code = code
     return error

@@ -10,7 +10,10 @@ if TYPE_CHECKING:
 
 
 class Hooks(Protocol):
-    """Context managers that the client enters in the thread or task that sends or handles a message."""
+    """Context managers that the client enters in the thread or task that sends or handles a message.
+
+    With `processes`, `handling` runs in the child. If the hooks have a method `flush()`, a child calls it at its end.
+    """
 
     def sending(self, destination: str, attributes: list[dict[str, AttributeValue]]) -> AbstractContextManager[object]:
         """Wrap a send. On entry it may add to `attributes`, which has one dictionary for each message."""

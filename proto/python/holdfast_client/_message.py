@@ -16,7 +16,7 @@ from ._outgoing import Outgoing, hooked
 from ._plan import Caller, Plan, awaitable, blocking
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import Field, Op
-from ._values import AttributeValue, Duration, Fields, milliseconds, to_datetime
+from ._values import AttributeValue, Duration, Fields, milliseconds, seconds, to_datetime
 from .errors import MessageNotFound, StaleReceipt
 from .records import GoneReason, SettleKind, TxKind
 
@@ -102,21 +102,19 @@ class BaseMessage(Caller):
 def _settling(messages: Sequence[BaseMessage], results: list[Fields]) -> Iterator[None]:
     """Tell the worker that a handler settles its message itself. The body of the block fills in `results`."""
     for job in filter(None, (message._job for message in messages)):
-        job.self_settling = True
+        job.report(True)
     try:
         yield
     finally:
         for index, message in enumerate(messages):
-            if message._job and results:
-                message._job.result = results[index]
-            elif message._job:
-                message._job.self_settling = False
+            if message._job:
+                message._job.report(bool(results), results[index] if results else None)
 
 
 def _settle(message: BaseMessage, kind: SettleKind, delay: Duration | None = None, reason: str = "") -> Plan[None]:
     entry = {
         Field.RECEIPT: message.receipt,
-        Field.DELAY: None if delay is None else milliseconds(delay),
+        Field.DELAY: None if delay is None else milliseconds(delay, "delay"),
         Field.REASON: reason or None,
     }
     results: list[Fields] = []
@@ -158,7 +156,7 @@ def reject(self: BaseMessage, reason: str = "") -> Plan[None]:
 
 def extend(self: BaseMessage, lease: Duration) -> Plan[None]:
     """Keep the message for this long from now. A worker does that by itself."""
-    return _settle(self, SettleKind.EXTEND, lease)
+    return _settle(self, SettleKind.EXTEND, seconds(lease, "lease"))
 
 
 def finish(self: BaseMessage, *, send: Iterable[Outgoing] = ()) -> Plan[list[records.TxResult]]:

@@ -67,9 +67,9 @@ def entry(body: Body | None, options: SendOptions) -> Fields:
         if name in _PLAIN:
             fields[_PLAIN[name]] = value
         elif name in _DURATIONS:
-            fields[_DURATIONS[name]] = milliseconds(value)
+            fields[_DURATIONS[name]] = milliseconds(value, name)
         elif name == "deliver_at":
-            fields[Field.DELIVER_AT] = unix_ms(value)
+            fields[Field.DELIVER_AT] = unix_ms(value, name)
         elif name == "attributes":
             fields.setdefault(Field.ATTRIBUTES, {}).update(value)
         elif name in ("key", "keys"):

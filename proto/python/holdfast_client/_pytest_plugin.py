@@ -4,14 +4,17 @@ from collections.abc import Iterator
 
 import pytest
 
-from .testing import Server
+from .testing import VARIABLES, Server
+
+
+class FixtureServer(Server):
+    _overrules = True  # a `Server` that a wider fixture has started
 
 
 @pytest.fixture
 def holdfast(monkeypatch: pytest.MonkeyPatch) -> Iterator[Server]:
-    """An empty Holdfast node. HOLDFAST_CLUSTER names it, so a `Client()` without arguments uses it."""
-    with Server() as server:
-        monkeypatch.setenv("HOLDFAST_CLUSTER", server.address)
-        for name in ("TLS", "TLS_CA", "TLS_CERT", "TLS_KEY", "TLS_SERVER_NAME"):
-            monkeypatch.delenv("HOLDFAST_" + name, raising=False)
+    """An empty Holdfast node. Every client without an explicit address uses it, whenever it was created."""
+    for name in VARIABLES:
+        monkeypatch.setenv(name, "")  # so that monkeypatch restores today's value, even if the test sets another
+    with FixtureServer() as server:
         yield server

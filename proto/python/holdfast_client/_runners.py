@@ -1,44 +1,98 @@
 """The two ways to run the core: on a thread of its own, and on the caller's event loop."""
 
 import asyncio
+import atexit
 import os
+import select
 import selectors
 import threading
 import weakref
 from functools import partial
-from queue import SimpleQueue
+from queue import Empty
 
 from ._core.call import Call, Outcome, Request
 from ._core.engine import Engine
 from ._core.producer import Send
+from ._core.repeat import unknown
 from ._io import LoopHost, Mailbox
-from ._settings import Settings
-from .errors import Closed
+from ._settings import Redirection, Settings
+from ._threads import Inbox, Join, inbox, original, patched, start_thread
+from .errors import Closed, Timeout
+
+WAIT_STEP = 0.5
+ENGINE_SLACK = 2.0  # seconds beyond its time limit for which a caller waits for the engine to end a call
+CLOSE_WAIT = 5.0
+
+
+def _selector() -> selectors.BaseSelector:
+    """Not epoll or kqueue, whose state a forked child would share, and not gevent's poll."""
+    if not hasattr(select, "poll"):
+        return selectors.SelectSelector()
+
+    class Selector(selectors.PollSelector):
+        _selector_cls = staticmethod(original("select", "poll"))
+
+    return Selector()
 
 
 class EngineThread:
     """An engine on a private event loop in a daemon thread."""
 
     def __init__(self, settings: Settings) -> None:
-        # Not epoll or kqueue, whose state a forked child would share.
-        selector = selectors.PollSelector() if hasattr(selectors, "PollSelector") else selectors.SelectSelector()
-        self._loop = asyncio.SelectorEventLoop(selector)
-        self.host = LoopHost(self._loop, settings)
-        self.engine = Engine(self.host, settings)
-        self.mailbox = Mailbox(self._loop)
-        self._thread = threading.Thread(target=self._run, name="holdfast-io", daemon=True)
-        self._thread.start()
+        self.redirection = settings.redirection()
+        self.loop = asyncio.SelectorEventLoop(_selector())
+        self.host = LoopHost(self.loop, settings.redirected(self.redirection))
+        self.engine = Engine(self.host, self.host.settings)
+        self.mailbox = Mailbox(self.loop)
+        self._join: Join | None = None
+
+    @property
+    def is_current(self) -> bool:
+        return asyncio._get_running_loop() is self.loop
+
+    def start(self) -> None:
+        try:
+            self._join = start_thread(self._run, "holdfast-io")
+        except RuntimeError:
+            self.loop.close()
+            raise
+        _threads.add(self)
+
+    def call_once(self, request: Request) -> Outcome:
+        """Instead of `start`: make one call on the caller's thread, and close."""
+        outcomes: list[Outcome] = []
+
+        def done(outcome: Outcome) -> None:
+            outcomes.append(outcome)
+            self.close()
+
+        self.engine.start(request, done)
+        self._run()
+        return outcomes[0]
 
     def _run(self) -> None:
-        self._loop.run_forever()
-        self._loop.run_until_complete(self.host.wait_closed())
-        self._loop.close()
+        self.loop.run_forever()
+        self.loop.run_until_complete(self.host.wait_closed())
+        self.loop.close()
 
-    def close(self) -> None:
+    def close(self, abort: bool = False) -> None:
         if not self.host.inherited:
-            self.mailbox.post(partial(self.engine.close, self._loop.stop))
-            if threading.current_thread() is not self._thread:  # the garbage collector may call this on any thread
-                self._thread.join()
+            self.mailbox.post(partial(self.engine.abort if abort else self.engine.close, self.loop.stop))
+            if self._join and not self.is_current:  # the garbage collector may call this on any thread
+                self._join(CLOSE_WAIT)
+
+
+_threads: weakref.WeakSet[EngineThread] = weakref.WeakSet()
+_exiting = False
+
+
+@atexit.register
+def close_engines() -> None:
+    """Close the clients that the program left open. Each later call connects by itself."""
+    global _exiting
+    _exiting = True
+    for thread in list(_threads):
+        thread.close()
 
 
 class ThreadRunner:
@@ -47,6 +101,7 @@ class ThreadRunner:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._thread: EngineThread | None = None
+        self._finalizer: weakref.finalize[[], ThreadRunner]  # closes the engine of a client that is collected
         self._locks: dict[int, threading.RLock] = {}  # by process, since a child may inherit a held lock
         self._closed = False
 
@@ -57,29 +112,61 @@ class ThreadRunner:
         with self._lock():
             if self._closed:
                 raise Closed("the client is closed")
-            if self._thread is None or self._thread.host.inherited:
-                self._thread = EngineThread(self.settings)
-                # For a client that is never closed: at its collection, or when the program ends.
-                self._finalizer = weakref.finalize(self, self._thread.close)
-            return self._thread
+            thread = self._thread
+            if thread and (thread.host.inherited or thread.redirection is not self.settings.redirection()):
+                self._finalizer.detach()
+                thread.close(abort=True)
+                thread = self._thread = None
+            if thread is None:
+                thread = EngineThread(self.settings)
+                thread.start()
+                self._thread, self._finalizer = thread, weakref.finalize(self, thread.close)
+                self._finalizer.atexit = False
+            return thread
 
     def call(self, request: Request) -> Outcome:
-        outcomes: SimpleQueue[Outcome] = SimpleQueue()
+        outcomes: Inbox[Outcome] = inbox(patched("socket"))
         started: list[Call | Send] = []
+        limit = self.settings.timeout + request.wait() + ENGINE_SLACK
         with self._lock():  # so that the call reaches the engine before a close does
-            thread = self.thread()
-            thread.mailbox.post(lambda: started.append(thread.engine.start(request, outcomes.put)))
+            if thread := self._thread_for_call():
+                engine = thread.engine
+                thread.mailbox.post(lambda: started.append(engine.start(request, outcomes.put)))
+        if thread is None:
+            return EngineThread(self.settings).call_once(request)
         try:
-            return outcomes.get()
-        except BaseException:  # KeyboardInterrupt
-            thread.mailbox.post(lambda: thread.engine.abandon(started[0]))
+            # The engine ends the call in time, unless it is blocked. Counting steps omits a stop of the process.
+            while limit > 0:
+                try:
+                    return outcomes.get(timeout=WAIT_STEP)
+                except Empty:
+                    limit -= WAIT_STEP
+            raise unknown(Timeout("the client's background thread is blocked"))
+        except BaseException:  # also KeyboardInterrupt
+            thread.mailbox.post(lambda: engine.abandon(started[0]) if started else None)
             raise
+
+    def _thread_for_call(self) -> EngineThread | None:
+        """None if the interpreter is exiting, or cannot start a thread."""
+        if _exiting and not self._closed:
+            return None
+        try:
+            thread = self.thread()
+        except RuntimeError:
+            return None
+        if thread.is_current:
+            raise RuntimeError("a log handler or finalizer on the client's own thread cannot call that client")
+        return thread
+
+    def owns(self, thread: EngineThread) -> bool:
+        return self._thread is thread
 
     def close(self) -> None:
         with self._lock():
             thread, self._thread, self._closed = self._thread, None, True
         if thread:
-            self._finalizer()
+            self._finalizer.detach()
+            thread.close()
 
 
 class LoopRunner:
@@ -88,11 +175,15 @@ class LoopRunner:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._started: tuple[LoopHost, Engine] | None = None
+        self._redirection: Redirection | None = None
         self._closed = False
 
     def _current(self) -> tuple[LoopHost, Engine] | None:
         if self._started and (self._started[0].inherited or self._started[0].loop.is_closed()):
             self._started = None
+        if self._started and self._redirection is not self.settings.redirection():
+            (host, engine), self._started = self._started, None
+            host.loop.call_soon_threadsafe(engine.abort)
         if self._started and self._started[0].loop is not asyncio.get_running_loop():
             raise RuntimeError("this AsyncClient belongs to another event loop")
         return self._started
@@ -101,8 +192,9 @@ class LoopRunner:
         if self._closed:
             raise Closed("the client is closed")
         if (started := self._current()) is None:
-            host = LoopHost(asyncio.get_running_loop(), self.settings)
-            started = self._started = host, Engine(host, self.settings)
+            self._redirection = self.settings.redirection()
+            host = LoopHost(asyncio.get_running_loop(), self.settings.redirected(self._redirection))
+            started = self._started = host, Engine(host, host.settings)
         host, engine = started
         future: asyncio.Future[Outcome] = host.loop.create_future()
         call = engine.start(request, lambda outcome: None if future.done() else future.set_result(outcome))

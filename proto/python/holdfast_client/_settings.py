@@ -5,9 +5,9 @@ import re
 import socket
 import ssl
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TypedDict
+from typing import TypedDict, cast
 
 from ._hooks import Hooks
 from ._values import Duration, seconds
@@ -41,6 +41,8 @@ class ClientOptions(TypedDict, total=False):
 @dataclass(frozen=True)
 class Settings:
     addresses: list[str]
+    explicit: bool
+    """The program gave the addresses."""
     timeout: float
     name: str
     user: str
@@ -51,11 +53,27 @@ class Settings:
     tls_server_name: str
     hooks: Hooks | None
 
+    def redirection(self) -> "Redirection | None":
+        return redirections[-1] if redirections and not self.explicit else None
+
+    def redirected(self, redirection: "Redirection | None") -> "Settings":
+        return replace(self, addresses=[redirection.address], tls=None) if redirection else self
+
     def read_token(self) -> str:
         return self.token_file.read_text("utf-8-sig").partition("\n")[0].strip() if self.token_file else self.token
 
     def actor(self) -> str:
         return self.name or f"{socket.gethostname()[:50]}:{os.getpid()}"
+
+
+@dataclass(eq=False)
+class Redirection:
+    """A test's node, which clients without an explicit address use instead of the environment's cluster."""
+
+    address: str
+
+
+redirections: list[Redirection] = []  # the last one applies
 
 
 def split_address(address: str) -> tuple[str, int]:
@@ -70,8 +88,8 @@ def _variable(name: str) -> str:
 
 
 def _tls_context(choice: ssl.SSLContext | bool | None, server_name: str) -> ssl.SSLContext | None:
-    if isinstance(choice, ssl.SSLContext):
-        return choice
+    if hasattr(choice, "wrap_bio"):  # not isinstance, because gevent replaces the class
+        return cast(ssl.SSLContext, choice)
     ca, certificate, key = _variable("TLS_CA"), _variable("TLS_CERT"), _variable("TLS_KEY")
     if choice is None:
         switched_on = _variable("TLS").strip().lower() not in ("", "0", "no", "false", "off")
@@ -92,6 +110,7 @@ def _tls_context(choice: ssl.SSLContext | bool | None, server_name: str) -> ssl.
 def resolve(cluster: str | Sequence[str] | None, options: ClientOptions) -> Settings:
     if unknown := options.keys() - ClientOptions.__optional_keys__:
         raise TypeError(f"unknown option: {', '.join(sorted(unknown))}")
+    explicit = cluster is not None
     if cluster is None:
         cluster = _variable("CLUSTER") or f"127.0.0.1:{DEFAULT_PORT}"
     addresses = (cluster if isinstance(cluster, str) else ",".join(cluster)).replace(",", " ").split()
@@ -99,7 +118,7 @@ def resolve(cluster: str | Sequence[str] | None, options: ClientOptions) -> Sett
         raise ValueError("the cluster needs at least one address")
     for address in addresses:
         split_address(address)
-    timeout = seconds(options.get("timeout", 10))
+    timeout = seconds(options.get("timeout", 10), "timeout")
     if not timeout > 0:
         raise ValueError("timeout must be positive")
     server_name = options.get("tls_server_name") or _variable("TLS_SERVER_NAME")
@@ -108,6 +127,7 @@ def resolve(cluster: str | Sequence[str] | None, options: ClientOptions) -> Sett
     token = options.get("token") or ("" if options.get("user") else _variable("TOKEN"))
     return Settings(
         addresses=addresses,
+        explicit=explicit,
         timeout=timeout,
         name=options.get("name", ""),
         user=options.get("user") or _variable("USER"),

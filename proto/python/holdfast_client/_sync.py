@@ -6,12 +6,14 @@ from typing import Self, Unpack
 from . import _calls as calls
 from . import _topic_calls as topic_calls
 from ._core.job import Policy, WorkOptions
+from ._executor import stop_workers
 from ._message import Message, tx
 from ._ops import Ops
 from ._plan import SyncCaller, blocking
 from ._runners import ThreadRunner
 from ._settings import ClientOptions, resolve
-from ._sync_worker import Handler, Worker, stop_signals
+from ._sync_worker import Consumer, Worker, serve
+from ._thread_pool import Handler
 from ._values import Duration
 
 _receive = blocking(calls.receive)
@@ -26,7 +28,6 @@ class Client(SyncCaller):
 
     def __init__(self, cluster: str | Sequence[str] | None = None, **options: Unpack[ClientOptions]) -> None:
         super().__init__(ThreadRunner(resolve(cluster, options)))
-        self._workers: set[Worker] = set()
         self.ops = Ops(self._runner)
         """Every operation of the protocol."""
 
@@ -40,13 +41,13 @@ class Client(SyncCaller):
 
     tx = blocking(tx)
 
+    def serve(self, *consumers: Consumer) -> None:
+        """Like `Queue.work`, for several queues. If one worker ends with an error, stop all and raise it."""
+        serve(consumers)
+
     def close(self) -> None:
         """Stop the workers gracefully, and disconnect. Calls that are still open fail."""
-        workers = list(self._workers)
-        for worker in workers:
-            worker.stop()
-        for worker in workers:
-            worker._join()
+        stop_workers(lambda executor: self._runner.owns(executor.io))
         self._runner.close()
 
     def __enter__(self) -> Self:
@@ -61,9 +62,10 @@ class Queue(calls.Named, SyncCaller):
 
     def __init__(self, client: Client, name: str) -> None:
         super().__init__(client._runner, name)
-        self._client = client
 
     create = blocking(calls.create)
+    ensure = blocking(calls.ensure)
+    set = blocking(calls.set)
     stats = blocking(calls.stats)
     send = blocking(calls.send)
     send_batch = blocking(calls.send_batch)
@@ -86,19 +88,15 @@ class Queue(calls.Named, SyncCaller):
         If the handler returns, the message is acked. If it raises, the message fails and comes again later; see also
         `Retry`, `Later` and `Reject`. Signals are handled only if this is the main thread.
         """
-        workers: list[Worker] = []
-        with stop_signals(workers) as seen, self.worker(handler, **options) as worker:
-            workers.append(worker)
-            if not seen:
-                worker.wait()
+        serve([self.consumer(handler, **options)])
 
     def worker(self, handler: Handler, **options: Unpack[WorkOptions]) -> Worker:
-        """Like `work`, but return at once and leave signals alone."""
-        worker = Worker(self._runner, Policy(self.name, options), handler)
-        workers = self._client._workers
-        workers -= {other for other in workers.copy() if not other.running}
-        workers.add(worker)
-        return worker
+        """Like `work`, but return at once. The worker stops gracefully before the program exits or dies of SIGTERM."""
+        return Worker(self.consumer(handler, **options))
+
+    def consumer(self, handler: Handler, **options: Unpack[WorkOptions]) -> Consumer:
+        """Describe a worker for `Client.serve`. This does not start it."""
+        return Consumer(self._runner, Policy(self.name, options), handler)
 
 
 class Topic(calls.Named, SyncCaller):

@@ -10,7 +10,7 @@ from ._message import BaseMessage
 from ._outgoing import Body, SendOptions, entry, hooked
 from ._plan import Plan
 from ._spec import Field, Op
-from ._values import Duration, Fields, milliseconds
+from ._values import Duration, Fields, id_bytes, milliseconds
 from .records import Decision, ModifyKind, PublishResult
 
 
@@ -64,7 +64,7 @@ def prepare(self: Named, body: Body | None = None, **options: Unpack[SendOptions
 
 
 def _decide(self: Named, id: str, decision: Decision) -> Plan[None]:
-    yield Request(Op.TOPIC_DECIDE, {Field.TOPIC: self.name, Field.ID: bytes.fromhex(id), Field.KIND: decision})
+    yield Request(Op.TOPIC_DECIDE, {Field.TOPIC: self.name, Field.ID: id_bytes(id), Field.KIND: decision})
 
 
 def commit(self: Named, id: str) -> Plan[None]:
@@ -77,10 +77,12 @@ def rollback(self: Named, id: str) -> Plan[None]:
     return _decide(self, id, Decision.ROLLBACK)
 
 
-def check(self: Named, *, max: int = 1, wait: Duration = 0) -> Plan[list[BaseMessage]]:
+def check(self: Named, *, max: int = 1, wait: Duration = 0, filter: str | None = None) -> Plan[list[BaseMessage]]:
     """Get up to `max` prepared messages that are still undecided, waiting up to `wait` (at most 60 s).
 
-    Commit or roll back each by its `id`. One that you leave undecided is offered again later.
+    Commit or roll back each by its `id`. One that you leave undecided is offered again later. With a tag
+    `filter`, you get only the messages that match it.
     """
-    reply = yield Request(Op.TOPIC_CHECK, {Field.TOPIC: self.name, Field.MAX: max, Field.WAIT: milliseconds(wait)})
+    fields = {Field.TOPIC: self.name, Field.MAX: max, Field.WAIT: milliseconds(wait, "wait")}
+    reply = yield Request(Op.TOPIC_CHECK, fields if filter is None else {**fields, Field.FILTER: filter})
     return [BaseMessage(self._runner, fields) for fields in reply.fields.get(Field.MESSAGES, ())]

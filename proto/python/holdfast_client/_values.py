@@ -29,24 +29,31 @@ class OpenEnum(enum.IntEnum):
         return member
 
 
-def seconds(duration: Duration) -> float:
+def seconds(duration: Duration, name: str = "a duration") -> float:
     if isinstance(duration, timedelta):
         return duration.total_seconds()
     if not isinstance(duration, int | float):
-        raise TypeError(f"a duration is a timedelta or a number of seconds, not {duration!r}")
+        raise TypeError(f"{name} must be a timedelta or a number of seconds, not {duration!r}")
     return duration
 
 
-def milliseconds(duration: Duration) -> int:
-    return round(seconds(duration) * 1000)
+def milliseconds(duration: Duration, name: str = "a duration") -> int:
+    return round(seconds(duration, name) * 1000)
 
 
-def unix_ms(time: datetime) -> int:
+def unix_ms(time: datetime, name: str = "a time") -> int:
     if not isinstance(time, datetime):
-        raise TypeError(f"a time is a datetime, not {time!r}")
+        raise TypeError(f"{name} must be a datetime, not {time!r}")
     if time.utcoffset() is None:
-        raise ValueError(f"{time} has no time zone; use datetime.now(UTC) or astimezone()")
+        raise ValueError(f"{name} ({time}) has no time zone; use datetime.now(UTC) or astimezone()")
     return (time - _EPOCH) // _MILLISECOND
+
+
+def id_bytes(id: str) -> bytes:
+    try:
+        return bytes.fromhex(id)
+    except (TypeError, ValueError) as error:
+        raise type(error)(f"id must be a string of 32 hex digits, not {id!r}") from None
 
 
 @lru_cache(maxsize=16)  # the results of a batch share their times

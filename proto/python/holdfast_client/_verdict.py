@@ -45,7 +45,7 @@ class Reject(Exception):
 
 
 def _delay(after: Duration) -> int:
-    return min(max(milliseconds(after), 0), Limit.DELAY_HARD_MS)
+    return min(max(milliseconds(after, "after"), 0), Limit.DELAY_HARD_MS)
 
 
 def _reason(text: object) -> str:

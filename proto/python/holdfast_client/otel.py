@@ -1,7 +1,7 @@
 """OpenTelemetry tracing: `Client(hooks=Tracing())`. Needs the extra `holdfast-client[otel]`."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 
 from opentelemetry import trace
@@ -10,7 +10,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 
 from ._message import BaseMessage
 from ._values import AttributeValue
-from ._verdict import Later
+from ._verdict import Later, find_verdict
 
 CHILD_WITHIN = timedelta(minutes=1)
 
@@ -24,6 +24,7 @@ class Tracing:
 
     def __init__(self, tracer_provider: trace.TracerProvider | None = None) -> None:
         self._tracer = trace.get_tracer("holdfast_client", tracer_provider=tracer_provider)
+        self._provider = tracer_provider
         self._propagator = TraceContextTextMapPropagator()
 
     @contextmanager
@@ -31,7 +32,7 @@ class Tracing:
         labels = _labels("send", destination)
         if len(attributes) > 1:
             labels["messaging.batch.message_count"] = len(attributes)
-        with self._tracer.start_as_current_span(f"send {destination}", kind=trace.SpanKind.PRODUCER, attributes=labels):
+        with self._span(f"send {destination}", trace.SpanKind.PRODUCER, labels):
             carrier: dict[str, str] = {}
             self._propagator.inject(carrier)
             for own in attributes:
@@ -48,16 +49,40 @@ class Tracing:
         if sender.is_valid and (message.deliveries > 1 or received_at - message.sent_at > CHILD_WITHIN):
             context, links = Context(), [trace.Link(sender)]
         labels = _labels("process", message.queue) | {"messaging.message.id": message.id}
-        postponed = None
+        with self._span(f"process {message.queue}", trace.SpanKind.CONSUMER, labels, context, links):
+            yield
+
+    def flush(self) -> None:
+        """Export the finished spans. A worker's child process calls this before it ends."""
+        if flush := getattr(self._provider or trace.get_tracer_provider(), "force_flush", None):
+            flush()
+
+    @contextmanager
+    def _span(
+        self,
+        name: str,
+        kind: trace.SpanKind,
+        labels: dict[str, str | int],
+        context: Context | None = None,
+        links: Sequence[trace.Link] = (),
+    ) -> Iterator[None]:
         with self._tracer.start_as_current_span(
-            f"process {message.queue}", context, trace.SpanKind.CONSUMER, labels, links
-        ):
+            name, context, kind, labels, links, record_exception=False, set_status_on_exception=False
+        ) as span:
             try:
                 yield
-            except Later as later:  # not an error of the span
-                postponed = later
-        if postponed:
-            raise postponed
+            except BaseException as error:
+                if not isinstance(find_verdict(error), Later):
+                    _record(span, error)
+                raise
+
+
+def _record(span: trace.Span, error: BaseException) -> None:
+    span.set_attribute("error.type", type(error).__qualname__)
+    span.set_status(trace.StatusCode.ERROR)
+    with suppress(Exception):  # the error's text may raise
+        span.set_status(trace.StatusCode.ERROR, f"{type(error).__name__}: {error}")
+        span.record_exception(error)
 
 
 def _labels(operation: str, destination: str) -> dict[str, str | int]:

@@ -7,24 +7,92 @@ import shutil
 import subprocess
 import tempfile
 import time
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from datetime import timedelta
 from pathlib import Path
 from typing import Self
 
 from ._async import AsyncClient
 from ._async_worker import AsyncHandler
+from ._executor import stop_workers
+from ._message import BaseMessage
+from ._settings import ClientOptions, Redirection, redirections
 from ._sync import Client
-from ._sync_worker import Handler
-from ._values import Duration, seconds
+from ._thread_pool import Handler
+from ._values import AttributeValue, Duration, seconds
+from ._verdict import find_verdict
 from .errors import InFlight, InvalidArgument, MessageNotFound
 from .records import MessageState, ModifyKind
 
 POLL = 0.01
+VARIABLES = tuple(
+    "HOLDFAST_" + name
+    for name in ("CLUSTER", "TLS", "TLS_CA", "TLS_CERT", "TLS_KEY", "TLS_SERVER_NAME", "USER", "PASSWORD", "TOKEN")
+)
+"""The variables that lead a client to a cluster."""
+
+_outside: dict[str, str] = {}  # their values before the first redirection
+
+
+@contextmanager
+def _redirect(address: str, overrules: bool) -> Iterator[None]:
+    """Lead the clients without an explicit address to a node. An earlier redirection stays, unless this overrules."""
+    own = Redirection(address)
+    if not redirections:
+        _outside.clear()
+        _outside.update((name, os.environ[name]) for name in VARIABLES if name in os.environ)
+    _switch([*redirections, own] if overrules else [own, *redirections])
+    try:
+        yield
+    finally:
+        _switch([other for other in redirections if other is not own])
+
+
+def _switch(new: list[Redirection]) -> None:
+    if new[-1:] != redirections[-1:]:
+        # A worker holds messages of one cluster, so it cannot move to another.
+        stop_workers(lambda worker: not worker.io.host.settings.explicit, at_once=True)
+        for name in VARIABLES:
+            os.environ.pop(name, None)
+        os.environ.update({"HOLDFAST_CLUSTER": new[-1].address} if new else _outside)
+    redirections[:] = new
+
+
+class _Failures:
+    """Hooks that collect what handlers raise, except for their verdicts."""
+
+    def __init__(self) -> None:
+        self.errors: list[BaseException] = []
+
+    def sending(self, destination: str, attributes: list[dict[str, AttributeValue]]) -> AbstractContextManager[object]:
+        return nullcontext()
+
+    @contextmanager
+    def handling(self, message: BaseMessage) -> Iterator[None]:
+        try:
+            yield
+        except BaseException as error:
+            by_worker = isinstance(error, asyncio.CancelledError) and message._job and message._job.cancellation
+            if not by_worker and find_verdict(error) is None:
+                self.errors.append(error)
+            raise
+
+    def options(self, strict: bool) -> ClientOptions:
+        return {"tls": False, "hooks": self} if strict else {"tls": False}
+
+    def raise_first(self) -> None:
+        if self.errors:
+            raise self.errors[0]
 
 
 class Server:
-    """Starts a single node with an empty data directory. It runs HOLDFASTD, or else the `holdfastd` on the PATH."""
+    """Starts a single node with an empty data directory. It runs HOLDFASTD, or else the `holdfastd` on the PATH.
+
+    Until it is closed, every client without an explicit address uses it, even one that is already connected.
+    """
+
+    _overrules = False
 
     def __init__(self) -> None:
         name = os.environ.get("HOLDFASTD") or "holdfastd"
@@ -52,6 +120,7 @@ class Server:
             """The node's HOST:PORT."""
             self.client = stack.enter_context(Client(self.address, tls=False))
             """A client of the node."""
+            stack.enter_context(_redirect(self.address, self._overrules))
             self._cleanup = stack.pop_all()
 
     def fire_all(self, queue: str) -> int:
@@ -66,28 +135,36 @@ class Server:
                 ops.modify(queue=queue, kind=ModifyKind.FIRE_NOW, id=message_id)
         return len(ids)
 
-    def drain(self, queue: str, handler: Handler, *, timeout: Duration = timedelta(seconds=30)) -> None:
-        """Run a worker until no message is ready or leased. One that fails is scheduled; see `fire_all`."""
-        deadline = time.monotonic() + seconds(timeout)
-        with self.client.queue(queue).worker(handler, grace=0):
-            while self._busy(queue, deadline):
-                time.sleep(POLL)
+    def drain(
+        self, queue: str, handler: Handler, *, strict: bool = False, timeout: Duration = timedelta(seconds=30)
+    ) -> None:
+        """Run a worker until no message is ready or leased. One that fails is scheduled; see `fire_all`.
+
+        With `strict`, raise the handler's first error that is not a `Retry`, `Later` or `Reject`.
+        """
+        deadline, failures = time.monotonic() + seconds(timeout, "timeout"), _Failures()
+        with Client(self.address, **failures.options(strict)) if strict else nullcontext(self.client) as client:
+            with client.queue(queue).worker(handler, grace=0):
+                while not failures.errors and self._busy(queue, deadline):
+                    time.sleep(POLL)
+        failures.raise_first()
 
     async def drain_async(
-        self, queue: str, handler: AsyncHandler, *, timeout: Duration = timedelta(seconds=30)
+        self, queue: str, handler: AsyncHandler, *, strict: bool = False, timeout: Duration = timedelta(seconds=30)
     ) -> None:
         """Like `drain`, for an async handler."""
-        deadline = time.monotonic() + seconds(timeout)
-        async with AsyncClient(self.address, tls=False) as client:
+        deadline, failures = time.monotonic() + seconds(timeout, "timeout"), _Failures()
+        async with AsyncClient(self.address, **failures.options(strict)) as client:
             worker = asyncio.create_task(client.queue(queue).work(handler, grace=0))
             try:
-                while not worker.done() and await asyncio.to_thread(self._busy, queue, deadline):
+                while not (worker.done() or failures.errors) and await asyncio.to_thread(self._busy, queue, deadline):
                     await asyncio.sleep(POLL)
             finally:
                 worker.cancel()
                 await asyncio.wait([worker])
             if not worker.cancelled():
                 worker.result()
+        failures.raise_first()
 
     def _busy(self, queue: str, deadline: float) -> bool:
         stats = self.client.queue(queue).stats()

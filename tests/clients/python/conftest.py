@@ -1,5 +1,6 @@
 """What the tests of the Python client share."""
 
+import asyncio
 import os
 import signal
 import subprocess
@@ -8,6 +9,7 @@ import textwrap
 import time
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -30,12 +32,24 @@ def jobs(holdfast):
     return queue
 
 
+@pytest.fixture(params=["threads", "asyncio"])
+def drain(request, holdfast):
+    """Drains `jobs` with either kind of worker."""
+    if request.param == "threads":
+        return partial(holdfast.drain, "jobs")
+    return lambda handler, **options: asyncio.run(holdfast.drain_async("jobs", handler, **options))
+
+
 def until(condition):
     deadline = time.monotonic() + PATIENCE
     while not (result := condition()):
         assert time.monotonic() < deadline, "timed out"
         time.sleep(0.01)
     return result
+
+
+def await_stats(queue, **expected):
+    until(lambda: all(getattr(queue.stats(), name) == value for name, value in expected.items()))
 
 
 def stored_errors(holdfast):

@@ -43,6 +43,23 @@ def test_mistakes_are_named_before_anything_is_sent(holdfast):
         queue.stats()
 
 
+def test_errors_name_the_argument_and_its_unit(jobs):
+    for text, mistake in {
+        "^key is an integer but must be a string$": lambda: jobs.send("x", key=17),
+        "^key has 999 bytes": lambda: jobs.send("x", key="k" * 999),
+        "max_message_bytes.* 262144 bytes|262144 bytes.*max_message_bytes": lambda: jobs.send(bytes(300_000)),
+        "^delay is -1 s but must be 0 s to": lambda: jobs.send("x", delay=-1),
+        "^wait is 100 s but must be 0 s to 60 s": lambda: jobs.receive(wait=100),
+        "^ttl must be a timedelta or a number of seconds": lambda: jobs.send("x", ttl="3d"),
+        "^id must be": lambda: jobs.cancel(id="order-17"),
+        "^give_up_after must be": lambda: jobs.work(print, give_up_after="1s"),
+        "^concurrency must be an integer": lambda: jobs.work(print, concurrency="2"),
+        "leave out concurrency": lambda: jobs.work(print, processes=2, concurrency=8),
+    }.items():
+        with pytest.raises((TypeError, ValueError, hf.InvalidArgument, hf.TooLarge), match=text):
+            mistake()
+
+
 def test_a_node_that_is_down_is_named_in_the_error():
     with socket.socket() as reserved:
         reserved.bind(("127.0.0.1", 0))

@@ -21,14 +21,6 @@ class CallableGenerator:
         yield
 
 
-@pytest.fixture(params=["threads", "asyncio"])
-def drain(request, holdfast):
-    """Drains `jobs` with either kind of worker."""
-    if request.param == "threads":
-        return partial(holdfast.drain, "jobs")
-    return lambda handler, **options: asyncio.run(holdfast.drain_async("jobs", handler, **options))
-
-
 def test_generators_are_refused(jobs, drain):
     jobs.send("x")
     callable_object = CallableGenerator()

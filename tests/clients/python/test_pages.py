@@ -40,9 +40,14 @@ def test_first_lines_with_asyncio(holdfast):
     expect_all_done(holdfast.client.queue("mail"))
 
 
+def test_several_queues(holdfast):
+    assert run_until("encoded holiday.mov", signal.SIGTERM, "-c", BLOCKS[2]) == (0, "")
+    expect_all_done(holdfast.client.queue("videos"))
+
+
 def test_the_test_on_the_page(holdfast):
     names = {}
-    exec(BLOCKS[2], names)
+    exec(BLOCKS[3], names)
     names["test_reminder"](holdfast)
 
 

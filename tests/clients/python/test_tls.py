@@ -86,6 +86,28 @@ def test_the_ca_of_the_setup_passes_strict_checks(tmp_path, monkeypatch):
         round_trip(tls=ssl.create_default_context(cafile=ca))
 
 
+def test_all_kinds_of_workers_with_tls_and_a_login(tmp_path, monkeypatch, run):
+    source = """
+        jobs.ensure()
+        jobs.send("thread", tag="thread")
+        def forward(body):
+            return lambda message: message.finish(send=[holdfast.Outgoing(body, tag=body)])
+        with jobs.worker(forward("task"), processes=1, filter="process"), jobs.worker(forward("process"), filter="thread"):
+            while jobs.stats().acked_total < 2:
+                time.sleep(0.01)
+        async def main():
+            async with holdfast.AsyncClient() as client:
+                async def handle(message):
+                    await message.ack()
+                    print(message.text())
+                    os.kill(os.getpid(), signal.SIGTERM)
+                await client.serve(client.queue("jobs").consumer(handle))
+        asyncio.run(main())
+        """
+    with cluster(tmp_path, monkeypatch):
+        assert run(source).ends() == ["task"]
+
+
 def test_a_ca_without_key_usage_works_and_can_be_reissued(tmp_path, monkeypatch):
     authority = tmp_path / "1/etc/authority"
     authority.mkdir(parents=True)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from .._error import HoldfastError
-from .._spec import Op
+from .._spec import Field, Op
 from .._values import Fields
 from ..errors import InvalidArgument, SequenceTooOld
 
@@ -22,6 +22,10 @@ class Request:
     fields: Fields
     entries: list[bytes] | None = None
     """The packed messages of a SEND or PUBLISH, which the producer may regroup into other requests."""
+
+    def wait(self) -> float:
+        """Seconds for which a long poll may wait, in addition to the client's timeout."""
+        return max(0, int(self.fields.get(Field.WAIT, 0))) / 1000 if self.op in LONG_POLLS else 0
 
 
 @dataclass(slots=True)

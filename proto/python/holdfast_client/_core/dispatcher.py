@@ -7,7 +7,7 @@ from .._error import HoldfastError
 from .._settings import Settings
 from .._spec import Field, may_repeat
 from ..errors import Closed, InvalidArgument, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
-from .call import LONG_POLLS, Call, Outcome, Reply, backoff, ends_session
+from .call import LONG_POLLS, Call, Outcome, Reply, backoff
 from .finder import Finder
 from .host import Host, Timer
 from .link import Link, Lost
@@ -137,9 +137,7 @@ class Dispatcher:
             if pause is not None:
                 call.rejections, call.last_error = call.rejections + 1, error
                 return self._resume_after(call, pause)
-        if not call.in_doubt:
-            return self._end(call, error)
-        self._end(call, unknown(error) if ends_session(error) else judge(call.request, error))
+        self._end(call, judge(call.request, error) if call.in_doubt else error)
 
     def _resume_after(self, call: Call, pause: float) -> None:
         def resume() -> None:

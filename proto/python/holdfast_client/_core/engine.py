@@ -5,9 +5,10 @@ from collections.abc import Callable
 from .._settings import Settings
 from .._spec import Field, Op
 from ..records import SettleKind
-from .call import LONG_POLLS, Call, Done, Outcome, Reply, Request, ignore
+from .call import Call, Done, Outcome, Reply, Request, ignore
 from .dispatcher import Dispatcher
 from .host import Host
+from .isolation import Isolation
 from .producer import Producer, Send
 from .repeat import NUMBERED
 
@@ -16,14 +17,14 @@ class Engine:
     def __init__(self, host: Host, settings: Settings) -> None:
         self.host = host
         self.dispatcher = Dispatcher(host, settings)
+        self.isolation_turns: list[Isolation] = []
         self._producer = Producer(self.dispatcher)
 
     def start(self, request: Request, done: Done) -> Call | Send:
         """Begin a call. The result identifies it to `abandon`."""
         if request.op in NUMBERED and Field.SESSION not in request.fields:
             return self._producer.start(request, done)
-        wait_ms = request.fields.get(Field.WAIT, 0) if request.op in LONG_POLLS else 0
-        call = Call(request, done, self.dispatcher.deadline() + max(0, wait_ms) / 1000)
+        call = Call(request, done, self.dispatcher.deadline() + request.wait())
         self.dispatcher.start(call)
         return call
 
@@ -42,6 +43,11 @@ class Engine:
             then()
 
         self._producer.close(lambda: self.host.soon(disconnect))
+
+    def abort(self, then: Callable[[], None] = lambda: None) -> None:
+        """Close without sending anything more."""
+        self.dispatcher.close()
+        self.close(then)
 
     def _release(self, outcome: Outcome) -> None:
         """Give back the messages of a receive that nobody waits for."""

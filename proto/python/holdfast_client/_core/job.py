@@ -2,6 +2,7 @@
 
 import enum
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypedDict
 
@@ -9,19 +10,26 @@ from .._spec import Field, Limit
 from .._values import Duration, Fields, milliseconds, seconds
 
 
+SHORT_RUN = 16  # messages of one group that a delivery may have, unless `ahead` asks for more
+
+
 class WorkOptions(TypedDict, total=False):
     """The keyword arguments of `work`."""
 
     concurrency: int
     """How many handlers run at a time. Default: 1."""
+    processes: int
+    """Run the handlers in this many child processes, one at a time in each, instead of on threads."""
     ahead: int
-    """How many further messages are fetched in advance. Default: 0."""
+    """How many further messages are fetched in advance, unless the queue has a rate limit. Default: 0."""
     filter: str
     """Only messages with one of these tags, as in "a || b"."""
     grace: Duration
     """For how long a stop lets running handlers continue before it cancels them. Default: 20 s."""
     give_up_after: Duration
     """A handler that runs for this long is cancelled, and its delivery fails. Default: 12 hours."""
+    isolate_suspects: bool
+    """Run a message alone if its last lease expired, because it may have killed its worker. Default: True."""
     lease: Duration
     """The length of each lease. Default: the queue's `lease`."""
     interval: Duration
@@ -37,19 +45,33 @@ class Policy:
         if unknown := options.keys() - WorkOptions.__optional_keys__:
             raise TypeError(f"unknown option: {', '.join(sorted(unknown))}")
         self.queue = queue
-        self.concurrency = options.get("concurrency", 1)
-        self.capacity = self.concurrency + options.get("ahead", 0)
-        if not 1 <= self.concurrency <= self.capacity <= Limit.CREDIT:
-            raise ValueError(f"concurrency must be at least 1, ahead at least 0, and their sum at most {Limit.CREDIT}")
-        self.grace = seconds(options.get("grace", 20))
-        self.give_up_after = seconds(options.get("give_up_after", 12 * 3600))
-        self.subscription: Fields = {Field.QUEUE: queue, Field.FILTER: options.get("filter")}
+        given: Mapping[str, object] = options
+        for name, least in ("processes", 1), ("concurrency", 1), ("ahead", 0):
+            if not isinstance(value := given.get(name, least), int):
+                raise TypeError(f"{name} must be an integer, not {value!r}")
+            if value < least:
+                raise ValueError(f"{name} must be at least {least}")
+        self.in_processes = "processes" in options
+        self.concurrency, ahead = options.get("concurrency", options.get("processes", 1)), options.get("ahead", 0)
+        if options.get("processes", self.concurrency) != self.concurrency:
+            raise ValueError("each process runs one handler at a time, so leave out concurrency if you give processes")
+        self.capacity = self.concurrency + ahead
+        if self.capacity > Limit.CREDIT:
+            raise ValueError(f"concurrency plus ahead must be at most {Limit.CREDIT}")
+        self.grace = seconds(options.get("grace", 20), "grace")
+        self.give_up_after = seconds(options.get("give_up_after", 12 * 3600), "give_up_after")
+        self.subscription: Fields = {
+            Field.QUEUE: queue,
+            Field.FILTER: options.get("filter"),
+            Field.MAX_RUN: min(Limit.BATCH, max(SHORT_RUN, 1 + ahead)),
+        }
+        if options.get("isolate_suspects", True):
+            self.subscription[Field.ISOLATE] = True
         self.interval_share, self.min_life_share = 1 / 3, 1 / 6
         if "lease" in options:
-            lease = seconds(options["lease"])
-            interval, min_life = seconds(options.get("interval", lease / 3)), seconds(
-                options.get("min_life", lease / 6)
-            )
+            lease = seconds(options["lease"], "lease")
+            interval = seconds(options.get("interval", lease / 3), "interval")
+            min_life = seconds(options.get("min_life", lease / 6), "min_life")
             if not 0 < interval <= interval + min_life < lease:
                 raise ValueError("lease must be longer than interval plus min_life, and interval must be positive")
             self.interval_share, self.min_life_share = interval / lease, min_life / lease
@@ -67,7 +89,7 @@ class State(enum.Enum):
 
 class Cancellation(enum.Enum):
     LEASE_LOST = "its lease was lost"
-    GAVE_UP = "the handler ran for longer than give_up_after"
+    GAVE_UP = "it exceeded give_up_after"
     STOPPING = "the worker is stopping"
 
 
@@ -81,14 +103,23 @@ class Job:
     fields: Fields
     lease: float
     expires_at: float
+    suspicion: int = 0
     state: State = State.WAITING
     give_up_at: float = math.inf
     renewing: bool = False
     renewable: bool = True
     follower: "Job | None" = None
     """The next message of its run."""
+    follows: bool = False
+    """It waits behind another message of its run."""
     cancellation: Cancellation | None = None
     self_settling: bool = False
     """The handler is settling the message, or has done so. A rejected renewal then means nothing."""
     result: Fields | None = None
     """The result of the handler's own settle."""
+
+    def report(self, settling: bool, result: Fields | None = None) -> None:
+        """The handler begins to settle the message itself, has done so with this result, or has failed to."""
+        self.self_settling = settling
+        if result is not None:
+            self.result = result

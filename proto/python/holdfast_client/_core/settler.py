@@ -11,6 +11,8 @@ from ..records import SettleKind
 from .call import Call, Done, Outcome, Reply, Request
 from .dispatcher import Dispatcher
 
+Flag = tuple[int, int]
+"""A field that applies to all entries of a request, and its value."""
 
 ACK_REQUESTS = 2  # while this many are unanswered, further acks collect until they fill a request
 
@@ -18,13 +20,13 @@ ACK_REQUESTS = 2  # while this many are unanswered, further acks collect until t
 class Settler:
     def __init__(self, dispatcher: Dispatcher, queue: str, after_replies: Callable[[], None]) -> None:
         self._dispatcher, self._queue, self._after_replies = dispatcher, queue, after_replies
-        self._waiting: defaultdict[tuple[int, bool], list[tuple[Fields, Done]]] = defaultdict(list)
+        self._waiting: defaultdict[tuple[int, Flag | None], list[tuple[Fields, Done]]] = defaultdict(list)
         self._unanswered: Counter[int] = Counter()  # requests, by kind
         self._scheduled = False
 
-    def settle(self, kind: int, entry: Fields, done: Done, untouched: bool = False) -> None:
+    def settle(self, kind: int, entry: Fields, done: Done, flag: Flag | None = None) -> None:
         """`done` gets the result of this entry."""
-        self._waiting[kind, untouched].append((entry, done))
+        self._waiting[kind, flag].append((entry, done))
         self._schedule()
 
     def _schedule(self) -> None:
@@ -34,13 +36,13 @@ class Settler:
 
     def _flush(self) -> None:
         self._scheduled = False
-        for (kind, untouched), items in list(self._waiting.items()):
+        for (kind, flag), items in list(self._waiting.items()):
             while items and not self._collects(kind, len(items)):
                 entries, callbacks = zip(*items[: Limit.BATCH], strict=True)
                 del items[: Limit.BATCH]
                 fields: Fields = {Field.QUEUE: self._queue, Field.KIND: kind, Field.ENTRIES: entries}
-                if untouched:
-                    fields[Field.UNTOUCHED] = True
+                if flag:
+                    fields[flag[0]] = flag[1]
                 self._unanswered[kind] += 1
                 done = partial(self._answered, kind, callbacks)
                 self._dispatcher.start(Call(Request(Op.SETTLE, fields), done, self._dispatcher.deadline()))

@@ -24,7 +24,10 @@ class Consumer(Protocol):
     def deliver(self, messages: list[Fields], reply: Reply) -> None:
         """Take messages, which use up room."""
 
-    def refused(self, error: HoldfastError) -> None:
+    def advance(self) -> None:
+        """The stream has ended after `interrupt`."""
+
+    def fail(self, error: HoldfastError) -> None:
         """The first attempt to subscribe failed for a lasting reason. There is no other."""
 
 
@@ -34,11 +37,18 @@ class Subscription:
         self._call: Call | None = None
         self._timer: Timer | None = None
         self._on_end: Callable[[], None] | None = None
-        self._confirmed = self._ever_confirmed = False
+        self._confirmed = self._ever_confirmed = self._ending = False
+        self.rate_limited = True
+        """What the latest reply said. Until the first, the queue may have a rate limit."""
         self._credit = 0  # given and not yet seen to be used
         self._failures = 0
         # Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
         self._attempt_prefix, self._attempt = os.urandom(8), 1
+
+    @property
+    def quiet(self) -> bool:
+        """No message can arrive."""
+        return self._credit <= 0 and not self._ending
 
     def refill(self) -> None:
         """Give credit for all of the consumer's room, subscribing first if necessary."""
@@ -58,13 +68,25 @@ class Subscription:
     def stop(self, on_end: Callable[[], None]) -> None:
         """End the stream. Messages may still be delivered until `on_end` runs."""
         self._on_end = on_end
-        if self._timer:
+        if self._timer and not self._ending:
             self._timer.cancel()
+        self._end_stream()
+        if not self._ending:
+            on_end()
+
+    def interrupt(self) -> None:
+        """Take back the unused credit. A later `refill` subscribes again."""
+        if self._credit > 0:
+            self._end_stream()
+
+    def _end_stream(self) -> None:
         call = self._call
-        if call is None or call.link is None:
-            if call:
-                self._dispatcher.abandon(call)
-            return on_end()
+        if call is None or self._ending:
+            return
+        if call.link is None:
+            self._call, self._credit = None, 0
+            return self._dispatcher.abandon(call)
+        self._ending = True
         if self._confirmed:
             self._tell(Op.UNSUBSCRIBE, {})
         link = call.link
@@ -76,25 +98,29 @@ class Subscription:
 
     def _pushed(self, reply: Reply) -> None:
         first, self._confirmed, self._ever_confirmed, self._failures = not self._confirmed, True, True, 0
+        self.rate_limited = bool(reply.fields.get(Field.RATE_LIMITED))
+        if first and self._ending:
+            self._tell(Op.UNSUBSCRIBE, {})
         if messages := reply.fields.get(Field.MESSAGES):
             self._attempt += 1
             self._credit -= len(messages)
             self._consumer.deliver(messages, reply)
-        if first and self._on_end:
-            self._tell(Op.UNSUBSCRIBE, {})
         self.refill()
 
     def _ended(self, outcome: Outcome) -> None:
         was_confirmed = self._confirmed
         self._call, self._confirmed, self._credit = None, False, 0
-        if self._on_end:
+        if self._ending:
             if self._timer:
                 self._timer.cancel()
-            return self._on_end()
+            self._timer, self._ending = None, False
+            if isinstance(outcome, Reply):  # nothing was lost, and the node has released what it had not sent
+                self._attempt_prefix = os.urandom(8)
+            return (self._on_end or self._consumer.advance)()
         pause = 0.0
         if isinstance(outcome, HoldfastError) and not isinstance(outcome, Lost | NotLeader):
             if outcome.category in ("client", "fatal") and not self._ever_confirmed:
-                return self._consumer.refused(outcome)
+                return self._consumer.fail(outcome)
             if not was_confirmed:
                 log.warning("cannot receive from %s, trying again: %s", self._fields[Field.QUEUE], outcome)
                 pause, self._failures = backoff(self._failures, outcome), self._failures + 1

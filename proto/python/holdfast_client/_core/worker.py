@@ -1,21 +1,25 @@
 """A worker: starts handlers, renews their leases, settles their outcomes, and stops gracefully.
 
 A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node.
+A job that waits behind another of its run takes no place, so that free slots are filled from other groups.
 """
 
 import logging
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from typing import Protocol
 
-from .._error import HoldfastError
+from .. import records
+from .._error import HandlersAbandoned, HoldfastError
 from .._spec import Field, Limit
 from .._values import Fields
 from ..errors import LeaseCapReached, MessageNotFound, QueueNotFound, StaleReceipt
 from ..records import MessageState, SettleKind
 from .call import Outcome, Reply
-from .dispatcher import Dispatcher
+from .engine import Engine
 from .host import Timer
+from .isolation import Isolation
 from .job import Cancellation, Job, Policy, State
 from .settler import Settler
 from .subscription import Subscription
@@ -23,7 +27,8 @@ from .subscription import Subscription
 log = logging.getLogger("holdfast")
 
 LEASE_TICK = 0.1
-AFTER_CANCEL = 5.0  # for how long a stop waits for cancelled handlers
+AFTER_CANCEL = 5.0  # seconds for which a cancelled handler is awaited, in a stop or after its time limit
+MOST_HELD = 17  # times the capacity, for nodes that do not limit the length of a run
 FAILOVER_GRACE = Limit.GRACE_MS / 1000  # a new leader prolongs leases, so an overdue one may still be valid
 GONE = (StaleReceipt, MessageNotFound, QueueNotFound)
 
@@ -46,18 +51,28 @@ class Executor(Protocol):
     def cancel(self, job: Job) -> None:
         """Ask a handler to end."""
 
+    def give_up(self, job: Job) -> None:
+        """A cancelled handler has exceeded its time limit. Its slot belongs to the next job."""
+
+    def abandon(self, job: Job) -> None:
+        """That handler has still not ended, and nothing waits for it any longer."""
+
     def ended(self, error: HoldfastError | None) -> None:
         """The worker has stopped, or could not start."""
 
 
 class Worker:
-    def __init__(self, dispatcher: Dispatcher, policy: Policy, executor: Executor) -> None:
+    def __init__(self, engine: Engine, policy: Policy, executor: Executor) -> None:
+        dispatcher = engine.dispatcher
         self._host, self._policy, self._executor = dispatcher.host, policy, executor
         self._subscription = Subscription(dispatcher, policy.subscription, self)
-        self._settler = Settler(dispatcher, policy.queue, self._advance)
+        self._settler = Settler(dispatcher, policy.queue, self.advance)
         self._jobs: dict[bytes, Job] = {}  # by receipt
         self._startable: deque[Job] = deque()
-        self._running = 0
+        self._running = self._followers = 0
+        self._isolation = Isolation(self._host, engine.isolation_turns, self)
+        self._overdue: dict[Job, Timer] = {}  # handlers past their time limit that are not abandoned yet
+        self._abandoned: set[Job] = set()
         self._lease_timer: Timer | None = None
         self._stop_timer: Timer | None = None
         self._stopping = self._unsubscribed = self._cancelled = self._ended = False
@@ -71,8 +86,7 @@ class Worker:
         if not self._stopping:
             self._stopping = True
             self._stop_timer = self._host.after(self._policy.grace, self._cancel_all)
-            for job in self._executor.withdraw():
-                self.returned(job, None)
+            self._withdraw()
             self._subscription.stop(self._subscription_ended)
         if at_once and not self._cancelled and not self._ended:
             self._cancel_all()
@@ -82,32 +96,41 @@ class Worker:
         now = self._host.now()
         if self._stopping or job.cancellation or job.expires_at - now < job.lease * self._policy.min_life_share:
             return False
+        if self._isolation.suspect not in (None, job):
+            return False
         job.give_up_at = now + self._policy.give_up_after
         return True
 
     def returned(self, job: Job, verdict: Verdict | None) -> None:
         """Without a verdict, the handler was not started."""
         if job.state is not State.RUNNING:
-            return  # a stop has left it to its lease
+            # It exceeded its time limit, or a stop has left it to its lease.
+            self._abandoned.discard(job)
+            if timer := self._overdue.pop(job, None):
+                timer.cancel()
+            return self.advance()
         self._running -= 1
         if job.result is not None:
             self._settled(job, Reply(job.result))
-            return self._advance()
+            return self.advance()
         if verdict is None:
             self._release(job)
             return self._start_handlers()
         # A cancelled handler may have returned before its work was done, so its verdict does not count.
-        if job.cancellation is Cancellation.GAVE_UP:
-            verdict = SettleKind.FAIL, {Field.REASON: job.cancellation.value}
-        elif job.cancellation:
+        if job.cancellation:
             verdict = SettleKind.RELEASE, {}
         self._settle(job, verdict)
         self._start_handlers()
 
-    # The subscription calls these three.
+    # The subscription calls these four.
 
     def room(self) -> int:
-        return self._policy.capacity - len(self._jobs)
+        policy, held = self._policy, len(self._jobs)
+        capacity = policy.concurrency if self._subscription.rate_limited else policy.capacity
+        room = min(capacity - held + self._followers, MOST_HELD * capacity - held)
+        if self._isolation.one_at_a_time:
+            return 0 if self._isolation.suspect else min(room, 1)
+        return room
 
     def deliver(self, messages: list[Fields], reply: Reply) -> None:
         previous = None
@@ -118,37 +141,83 @@ class Worker:
             ends = fields[Field.NEXT_VISIBLE_AT]
             lease_ms = ends - fields.get(Field.LEASED_SINCE, reply.cluster_ms)
             job = self._jobs[fields[Field.RECEIPT]] = Job(fields, lease_ms / 1000, reply.host_time(ends))
+            if fields.get(Field.SUSPECT):
+                job.suspicion = fields[Field.SUSPECT]
+                self._isolation.note_arrival()
             if previous and fields.get(Field.FOLLOWS):
-                previous.follower = job
+                previous.follower, job.follows = job, True
+                self._followers += 1
             else:
-                self._startable.append(job)
+                self._admit(job)
             previous = job
         if self._lease_timer is None:
             self._lease_timer = self._host.after(LEASE_TICK, self._watch_leases)
-        self._start_handlers()
+        self.advance()
 
-    def refused(self, error: HoldfastError) -> None:
+    def fail(self, error: HoldfastError) -> None:
+        log.error("the worker of %s is ending: %s: %s", self._policy.queue, error.status, error)
         self._error = error
         self.stop()
 
-    # Starting and settling.
-
-    def _advance(self) -> None:
+    def advance(self) -> None:
+        if (suspect := self._isolation.suspect) and not self._stopping:
+            for job in self._in_state(State.WAITING):
+                if job is not suspect:
+                    self._release(job)
+        self._isolation.advance()
         self._start_handlers()
         self._subscription.refill()
-        if self._unsubscribed and not self._jobs and not self._ended:
+        if self._unsubscribed and not self._jobs and not self._overdue and not self._ended:
             self._ended = True
             for timer in filter(None, (self._lease_timer, self._stop_timer)):
                 timer.cancel()
             self._executor.ended(self._error)
 
+    # The isolation calls these four.
+
+    def make_way(self) -> None:
+        self._subscription.interrupt()
+        self._withdraw()
+
+    def is_quiet(self, suspect: Job, ignore_ordinary: bool) -> bool:
+        if self._stopping or not self._subscription.quiet or self._running >= self._policy.concurrency:
+            return False
+        others = (job for job in self._jobs.values() if job is not suspect)
+        return all(ignore_ordinary and job.state is State.RUNNING and not job.suspicion for job in others)
+
+    def renew(
+        self, job: Job, isolation: records.Isolation | None = None, then: Callable[[], None] | None = None
+    ) -> None:
+        def answered(outcome: Outcome) -> None:
+            self._renewed(job, outcome)
+            if then:
+                then()
+
+        job.renewing = True
+        entry = {Field.RECEIPT: job.fields[Field.RECEIPT], Field.DELAY: round(job.lease * 1000)}
+        self._settler.settle(SettleKind.EXTEND, entry, answered, (Field.ISOLATION, isolation) if isolation else None)
+
+    def start_handler(self, job: Job) -> None:
+        if job.state is State.WAITING and not self._stopping:
+            job.state = State.RUNNING
+            self._running += 1
+            self._executor.run(job)
+
+    # Starting and settling.
+
+    def _admit(self, job: Job) -> None:
+        """No message of its group is before it."""
+        self._startable.append(job)
+        if (job.suspicion or self._isolation.one_at_a_time) and not self._stopping:
+            self._isolation.consider(job)
+
     def _start_handlers(self) -> None:
-        while self._startable and self._running < self._executor.slots and not self._stopping:
-            job = self._startable.popleft()
-            if job.state is State.WAITING:
-                job.state = State.RUNNING
-                self._running += 1
-                self._executor.run(job)
+        while self._startable and self._running < self._executor.slots and not self._isolation.suspect:
+            self.start_handler(self._startable.popleft())
+
+    def _withdraw(self) -> None:
+        for job in self._executor.withdraw():
+            self.returned(job, None)
 
     def _release(self, job: Job) -> None:
         """Give back a message that was not started, without counting its delivery."""
@@ -165,16 +234,19 @@ class Worker:
             self._settled(job, outcome)
 
         job.state, (kind, entry) = State.SETTLING, verdict
-        self._settler.settle(kind, {Field.RECEIPT: job.fields[Field.RECEIPT], **entry}, answered, untouched)
+        flag = (Field.UNTOUCHED, True) if untouched else None
+        self._settler.settle(kind, {Field.RECEIPT: job.fields[Field.RECEIPT], **entry}, answered, flag)
 
-    def _settled(self, job: Job, outcome: Outcome) -> None:
+    def _settled(self, job: Job, outcome: Outcome | None) -> None:
         self._drop(job)
         if job.follower is None or job.follower.state is not State.WAITING:
             return
         if isinstance(outcome, Reply):
             state = outcome.fields.get(Field.STATE, MessageState.DELETED)
             if state == MessageState.DELETED and not outcome.fields.get(Field.LATE):
-                return self._startable.append(job.follower)
+                job.follower.follows = False
+                self._followers -= 1
+                return self._admit(job.follower)
             if state in (MessageState.READY, MessageState.SCHEDULED):
                 return self._forget_run(job.follower)
         self._release(job.follower)
@@ -188,6 +260,9 @@ class Worker:
     def _drop(self, job: Job) -> None:
         job.state = State.ENDED
         del self._jobs[job.fields[Field.RECEIPT]]
+        self._followers -= job.follows
+        if job is self._isolation.suspect:
+            self._isolation.end()
 
     def _name(self, job: Job) -> str:
         return f"message {job.fields[Field.ID].hex()} of {self._policy.queue}"
@@ -198,18 +273,15 @@ class Worker:
         self._lease_timer = self._host.after(LEASE_TICK, self._watch_leases) if self._jobs else None
         now, due_share = self._host.now(), self._policy.interval_share + self._policy.min_life_share
         for job in list(self._jobs.values()):
-            if job.state not in (State.WAITING, State.RUNNING) or job.result is not None:
+            if job.state is State.RUNNING and now >= job.give_up_at:
+                self._give_up(job)
+            elif job.state not in (State.WAITING, State.RUNNING) or job.result is not None:
                 continue
-            if now >= job.give_up_at:
-                job.renewable = False
-                self._cancel(job, Cancellation.GAVE_UP)
             elif now >= job.expires_at + FAILOVER_GRACE * job.renewable:
                 self._lose(job)
             elif job.renewable and not job.renewing and job.expires_at - now <= job.lease * due_share:
-                job.renewing = True
-                entry = {Field.RECEIPT: job.fields[Field.RECEIPT], Field.DELAY: round(job.lease * 1000)}
-                self._settler.settle(SettleKind.EXTEND, entry, partial(self._renewed, job))
-        self._advance()
+                self.renew(job)
+        self.advance()
 
     def _renewed(self, job: Job, outcome: Outcome) -> None:
         job.renewing = False
@@ -238,13 +310,41 @@ class Worker:
             job.cancellation = reason
             self._executor.cancel(job)
 
+    # The time limit.
+
+    def _give_up(self, job: Job) -> None:
+        reason = f"the handler exceeded give_up_after ({self._policy.give_up_after:g}s)"
+        log.error("giving up on %s: %s", self._name(job), reason)
+        if job.cancellation is None:
+            job.cancellation = Cancellation.GAVE_UP
+            self._executor.cancel(job)
+        self._running -= 1
+        self._overdue[job] = self._host.after(AFTER_CANCEL, partial(self._abandon, job))
+        self._executor.give_up(job)
+        if job.result is not None:
+            self._settled(job, Reply(job.result))
+        elif job.cancellation is Cancellation.LEASE_LOST:
+            self._settled(job, None)
+        else:
+            self._settle(job, (SettleKind.FAIL, {Field.REASON: reason}))
+
+    def _abandon(self, job: Job) -> None:
+        log.warning("abandoning the handler of %s, which ignores its cancellation", self._name(job))
+        del self._overdue[job]
+        self._abandoned.add(job)
+        self._executor.abandon(job)
+        if len(self._abandoned) >= self._policy.concurrency and not self._stopping:
+            problem = f"all slots of {self._policy.queue} were lost to handlers that still run after give_up_after"
+            self.fail(HandlersAbandoned(f"{problem}; restart the process"))
+        self.advance()
+
     # Stopping.
 
     def _subscription_ended(self) -> None:
         self._unsubscribed = True
         for job in self._in_state(State.WAITING):
             self._release(job)
-        self._advance()
+        self.advance()
 
     def _cancel_all(self) -> None:
         self._cancelled = True
@@ -258,7 +358,7 @@ class Worker:
         for job in self._in_state(State.RUNNING):
             log.warning("the handler of %s is still running; its lease will expire", self._name(job))
             self._drop(job)
-        self._advance()
+        self.advance()
 
     def _in_state(self, state: State) -> list[Job]:
         return [job for job in self._jobs.values() if job.state is state]

@@ -29,6 +29,12 @@ async def flood(target, lanes, count):
     return {"errors": errors}
 
 
+async def ignore_cancellations(inbox):
+    while True:
+        with suppress(asyncio.CancelledError):
+            return await inbox.get()
+
+
 async def handle(command, message):
     receipt = message.receipt.hex()
     inbox = orders[receipt] = asyncio.Queue()
@@ -39,18 +45,25 @@ async def handle(command, message):
         order = await inbox.get()
     except asyncio.CancelledError:
         emit(event="cancelled", receipt=receipt)
-        order = await inbox.get()
+        order = await ignore_cancellations(inbox)
+    if order["outcome"] == "odd" and order["n"] == len(common.ODD):
+        asyncio.current_task().cancel()
+        await asyncio.Event().wait()
     common.act(order)
     if order["outcome"] == "forward":
         await message.finish(send=[outgoing(order["message"], order["to"])])
+
+
+def consumer(client, worker):
+    return client.queue(worker["queue"]).consumer(partial(handle, worker), **common.work_options(worker))
 
 
 async def run(command):
     client = clients.of(command)
     target = client.queue(command.get("queue"))
     match command["do"]:
-        case "create":
-            await target.create(max_failures=command["max_failures"], lease=ms(command["lease_ms"]))
+        case "create" | "ensure" | "set":
+            await getattr(target, command["do"])(**common.attributes(command))
         case "stats":
             stats = await target.stats()
             return {"ready": stats.ready, "leased": stats.leased, "scheduled": stats.scheduled}
@@ -70,6 +83,8 @@ async def run(command):
             await client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
         case "operation":
             await common.operation(client, command)
+        case "check":
+            return common.describe_checks(await client.topic(command["topic"]).check(**common.check_arguments(command)))
         case "flood":
             return await flood(target, command["lanes"], command["count"])
         case "receive":
@@ -90,6 +105,10 @@ async def run(command):
             tasks["work"] = asyncio.current_task()
             with suppress(asyncio.CancelledError):
                 await target.work(partial(handle, command), **common.work_options(command))
+        case "serve":
+            tasks["work"] = asyncio.current_task()
+            with suppress(asyncio.CancelledError):
+                await client.serve(*(consumer(client, worker) for worker in command["workers"]))
         case "finish":
             orders[command["receipt"]].put_nowait(command)
         case "stop":

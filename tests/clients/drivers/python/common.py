@@ -1,5 +1,6 @@
 """What the drivers `python` and `asyncio` share: the driver protocol's values, and the calls that need no waiting."""
 
+import asyncio
 import json
 import os
 import stat
@@ -79,7 +80,32 @@ def describe_batch(results):
 def work_options(command):
     names = ("grace", "give_up_after", "lease")
     durations = {name: ms(command[name + "_ms"]) for name in names if name + "_ms" in command}
-    return durations | {"concurrency": command["concurrency"], "ahead": command.get("ahead", 0)}
+    return durations | {name: command[name] for name in ("concurrency", "ahead", "isolate_suspects") if name in command}
+
+
+def attributes(command):
+    return {"max_failures": command["max_failures"], "lease": ms(command["lease_ms"])}
+
+
+def check_arguments(command):
+    return {"filter": command["filter"], "max": command["max"], "wait": ms(command["wait_ms"])}
+
+
+def describe_checks(messages):
+    return {"bodies": [message.body.hex() for message in messages]}
+
+
+class Unprintable(Exception):
+    def __str__(self):
+        raise SystemExit("no text")
+
+
+class Hostile(Exception):
+    def __getattribute__(self, name):
+        raise RuntimeError("no " + name)
+
+
+ODD = [asyncio.CancelledError, KeyboardInterrupt, BaseException, GeneratorExit, StopIteration, Unprintable, Hostile]
 
 
 def act(order):
@@ -89,13 +115,20 @@ def act(order):
         pass
     match order["outcome"]:
         case "error":
-            raise RuntimeError(order["reason"])
+            error = RuntimeError(order["reason"])
         case "retry":
-            raise holdfast.Retry(ms(order["delay_ms"]))
+            error = holdfast.Retry(ms(order["delay_ms"]))
         case "later":
-            raise holdfast.Later(ms(order["delay_ms"]))
+            error = holdfast.Later(ms(order["delay_ms"]))
         case "reject":
-            raise holdfast.Reject(order["reason"])
+            error = holdfast.Reject(order["reason"])
+        case "exit":
+            sys.exit(2)
+        case "odd":
+            raise ODD[order["n"] % len(ODD)]
+        case _:
+            return
+    raise ExceptionGroup("in a task group", [error]) if order.get("wrapped") else error
 
 
 class Clients:
@@ -111,9 +144,20 @@ class Clients:
             from opentelemetry.sdk.trace import TracerProvider
 
             provider = TracerProvider()
+            provider.add_span_processor(span_printer())
             self.tracer = provider.get_tracer("driver")
             self.all.append(self.kind(timeout=self.timeout, hooks=Tracing(provider)))
         return self.all[bool(command.get("trace"))]
+
+
+def span_printer():
+    from opentelemetry.sdk.trace import SpanProcessor
+
+    class Printer(SpanProcessor):
+        def on_end(self, span):
+            emit(event="span", name=span.name, error=not span.status.is_ok, attributes=dict(span.attributes))
+
+    return Printer()
 
 
 def trace_id(command):
@@ -124,8 +168,9 @@ def trace_id(command):
     return {"trace_id": f"{trace.get_current_span().get_span_context().trace_id:032x}"}
 
 
-def exit_if_anything_is_left():
-    left = [thread.name for thread in threading.enumerate() if thread.name.startswith("holdfast")]
+def exit_if_anything_is_left(abandoned=()):
+    threads = set(threading.enumerate()) - set(abandoned)
+    left = [thread.name for thread in threads if thread.name.startswith("holdfast")]
     for name in os.listdir("/proc/self/fd"):
         with suppress(OSError):
             left += ["a socket"] * (int(name) > 2 and stat.S_ISSOCK(os.fstat(int(name)).st_mode))

@@ -6,6 +6,7 @@ import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
+from functools import partial
 
 import common
 import holdfast_client as holdfast
@@ -14,6 +15,7 @@ from common import emit, message_arguments, ms, outgoing
 clients = common.Clients(holdfast.Client)
 received = {}  # by receipt
 orders = {}  # the `finish` commands for each running handler, by receipt
+waiting = set()  # the threads of those handlers
 stop_requested = threading.Event()
 
 
@@ -50,22 +52,28 @@ def handle(command, message):
     emit(event="begin", message=common.describe(message), **common.trace_id(command))
     if command.get("auto"):
         return
+    waiting.add(threading.current_thread())
     while inbox.empty():
         if message.cancelled.wait(0.005):
             emit(event="cancelled", receipt=receipt)
             break
     order = inbox.get()
+    waiting.remove(threading.current_thread())
     common.act(order)
     if order["outcome"] == "forward":
         message.finish(send=[outgoing(order["message"], order["to"])])
+
+
+def consumer(client, worker):
+    return client.queue(worker["queue"]).consumer(partial(handle, worker), **common.work_options(worker))
 
 
 def run(command):
     client = clients.of(command)
     target = client.queue(command.get("queue"))
     match command["do"]:
-        case "create":
-            target.create(max_failures=command["max_failures"], lease=ms(command["lease_ms"]))
+        case "create" | "ensure" | "set":
+            getattr(target, command["do"])(**common.attributes(command))
         case "stats":
             stats = target.stats()
             return {"ready": stats.ready, "leased": stats.leased, "scheduled": stats.scheduled}
@@ -80,6 +88,8 @@ def run(command):
             client.topic(command["topic"]).prepare(**message_arguments(command["message"]))
         case "operation":
             common.operation(client, command)
+        case "check":
+            return common.describe_checks(client.topic(command["topic"]).check(**common.check_arguments(command)))
         case "flood":
             return flood(target, command["lanes"], command["count"])
         case "fork":
@@ -99,7 +109,9 @@ def run(command):
         case "recur":
             target.recur(outgoing(command["message"]), key=command["key"], every=ms(command["every_ms"]))
         case "work":
-            target.work(lambda message: handle(command, message), **common.work_options(command))
+            target.work(partial(handle, command), **common.work_options(command))
+        case "serve":
+            client.serve(*(consumer(client, worker) for worker in command["workers"]))
         case "finish":
             orders[command["receipt"]].put(command)
         case "stop":
@@ -124,13 +136,13 @@ def close():
 
 
 def main():
-    """`work` runs on the main thread, where it handles signals. Any other command gets a thread."""
+    """`work` and `serve` run on the main thread, where they handle signals. Any other command gets a thread."""
     for_main = queue.SimpleQueue()
 
     def deliver(command):
         if command is None:
             close()
-        if command is None or command["do"] == "work":
+        if command is None or command["do"] in ("work", "serve"):
             for_main.put(command)
         else:
             threading.Thread(target=answer, args=(command,)).start()
@@ -141,7 +153,7 @@ def main():
             break
         stop_requested.clear()
     close()
-    common.exit_if_anything_is_left()
+    common.exit_if_anything_is_left(abandoned=waiting)
 
 
 main()

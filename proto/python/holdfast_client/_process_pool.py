@@ -1,0 +1,194 @@
+"""Runs a worker's handlers in child processes. Each thread of the pool passes its job to a child and waits.
+
+The parent keeps the leases and settles the messages. A child that dies fails only its own message, and the next job
+gets a new one.
+"""
+
+import os
+import signal
+import threading
+import time
+from contextlib import suppress
+from functools import partial
+from multiprocessing.connection import Connection, wait
+from queue import SimpleQueue
+from typing import NoReturn, cast
+
+from ._core.job import Cancellation, Job, Policy
+from ._core.worker import AFTER_CANCEL, Verdict
+from ._error import HoldfastError
+from ._executor import exit_forked_child, flush_output
+from ._fork_server import Child, ForkServer, kill_own_group
+from ._message import Message
+from ._runners import ThreadRunner, close_engines
+from ._spec import Field
+from ._thread_pool import Handler, ThreadPool, call_handler
+from ._threads import patched, start_thread
+from ._values import Fields
+from ._verdict import verdict
+from .records import SettleKind
+
+CHECK_EVERY = 0.05  # how often a waiting thread looks for a cancellation
+KILL_AFTER_CANCEL = AFTER_CANCEL - 1  # early enough for a stop to release the message
+EXIT_WITHIN = 5.0  # for an idle child, when the worker ends
+CANCEL = "cancel"
+
+
+class ProcessDied(Exception):
+    """The process of a handler ended before the handler did."""
+
+
+def _describe(code: int | None) -> str:
+    if code is None:
+        return "the handler's process was lost, because the process that started it was killed"
+    if code >= 0:
+        return f"the handler's process exited with code {code}"
+    name = next((known.name for known in signal.Signals if known == -code), "a signal")
+    return f"the handler's process was killed by {name} (signal {-code})"
+
+
+class ProcessPool(ThreadPool):
+    def __init__(self, runner: ThreadRunner, policy: Policy, handler: Handler) -> None:
+        if patched("threading") or patched("socket"):
+            raise ValueError("processes cannot be used with gevent, whose greenlets would run in each child as well")
+        self._server = ForkServer(partial(_child_main, runner, handler))
+        self._idle: list[Child] = []
+        self._children: dict[Job, Child] = {}
+        try:
+            super().__init__(runner, policy, handler)
+        except BaseException:
+            self._server.close()
+            raise
+
+    def give_up(self, job: Job) -> None:
+        if child := self._children.get(job):
+            child.kill()
+        super().give_up(job)
+
+    def ended(self, error: HoldfastError | None) -> None:
+        end = partial(self._end_children, error)
+        try:
+            start_thread(end, "stopping-holdfast-processes")
+        except RuntimeError:
+            end()
+
+    def _end_children(self, error: HoldfastError | None) -> None:
+        deadline = time.monotonic() + EXIT_WITHIN
+        for child in self._idle:
+            with suppress(OSError):
+                child.channel.send(None)
+        for child in self._idle:
+            wait([child.watch], max(0, deadline - time.monotonic()))
+            child.close()
+        self._server.close()
+        super().ended(error)
+
+    def _handle(self, job: Job, message: Message) -> Verdict:
+        try:
+            return self._run_in_child(job)
+        except (ProcessDied, OSError) as error:
+            # The hooks in the child could not record this.
+            failure = call_handler(self._runner.settings.hooks, partial(_raise, error), message) or error
+            return (SettleKind.RELEASE, {}) if job.cancellation else verdict(message, failure.with_traceback(None))
+
+    def _run_in_child(self, job: Job) -> Verdict:
+        child = self._children[job] = self._hand_over(job)
+        try:
+            outcome = self._await_verdict(job, child)
+        finally:
+            del self._children[job]
+        if outcome is None or _is_given_up(job):
+            raise ProcessDied(_describe(child.close()))
+        self._idle.append(child)
+        return outcome
+
+    def _hand_over(self, job: Job) -> Child:
+        """A child that died while it was idle is no reason to fail the message."""
+        while True:
+            try:
+                child, new = self._idle.pop(), False
+            except IndexError:
+                child, new = self._server.fork(), True
+            with suppress(OSError):
+                if not wait([child.watch], 0):
+                    child.channel.send(job.fields)
+                    return child
+            code = child.close()
+            if new:
+                raise ProcessDied(_describe(code))
+
+    def _await_verdict(self, job: Job, child: Child) -> Verdict | None:
+        """None if the child has died or must be killed."""
+        cancelled_at = None
+        with suppress(EOFError, OSError):
+            while True:
+                ready = wait([child.channel, child.watch], CHECK_EVERY)
+                if child.channel in ready:
+                    receipt, outcome, settling, result = child.channel.recv()
+                    if receipt == job.fields[Field.RECEIPT]:
+                        if outcome:
+                            return cast(Verdict, outcome)
+                        job.report(settling, result)
+                elif ready:
+                    break
+                if job.cancellation and cancelled_at is None:
+                    cancelled_at = time.monotonic()
+                    child.channel.send(CANCEL)
+                stopping = job.cancellation is Cancellation.STOPPING
+                if _is_given_up(job):
+                    break
+                if stopping and cancelled_at is not None and time.monotonic() > cancelled_at + KILL_AFTER_CANCEL:
+                    break
+        return None
+
+
+def _is_given_up(job: Job) -> bool:
+    return job.cancellation is not None and time.monotonic() >= job.give_up_at
+
+
+def _raise(error: BaseException, _: Message) -> NoReturn:
+    raise error
+
+
+class ParentsJob(Job):
+    """In a child: the parent's job, to which it passes on what happens to the message."""
+
+    def __init__(self, fields: Fields, channel: Connection, sending: threading.Lock) -> None:
+        super().__init__(fields, 0, 0)
+        self._channel, self._sending = channel, sending
+
+    def report(self, settling: bool, result: Fields | None = None, outcome: Verdict | None = None) -> None:
+        with self._sending:
+            self._channel.send((self.fields[Field.RECEIPT], outcome, settling, result))
+
+
+def _child_main(runner: ThreadRunner, handler: Handler, channel: Connection) -> None:
+    """Handlers run on the main thread. Another thread listens to the parent."""
+    work: SimpleQueue[tuple[ParentsJob, Message] | None] = SimpleQueue()
+    pid, hooks, sending = os.getpid(), runner.settings.hooks, threading.Lock()
+
+    def listen() -> None:
+        try:
+            while (order := channel.recv()) is not None:
+                if order != CANCEL:
+                    job = ParentsJob(order, channel, sending)
+                    message = Message(runner, order, job)
+                    work.put((job, message))
+                else:
+                    message.cancelled.set()
+        except (EOFError, OSError):
+            kill_own_group()
+        work.put(None)
+
+    start_thread(listen, "holdfast-parent")
+    while task := work.get():
+        job, message = task
+        error = call_handler(hooks, handler, message)
+        if os.getpid() != pid:
+            exit_forked_child(error)
+        outcome = verdict(message, error)
+        flush_output()
+        job.report(job.self_settling, outcome=outcome)
+    if flush := getattr(hooks, "flush", None):
+        flush()
+    close_engines()
