@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The HTTP API of this tree in front of a node of a release: it rejects the fields that the node would skip.
 #
-# usage: HOLDFAST_RELEASE=VERSION tests/upgrade/gateway.sh BUILD
+# usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/gateway.sh BUILD
 #
 # Needs released.sh to have run.
 set -euo pipefail
@@ -26,11 +26,16 @@ expect()
 
 expect 200 topic-create '{"topic": "t"}'
 expect 200 queue-create '{"queue": "q"}'
-expect 501 topic-subscribe '{"topic": "t", "queue": "q", "where": "a = 1"}'
-grep -q 'level 4' "$work/response"
+expect 501 queue-create '{"queue": "q", "ensure": true}'
+grep -q 'level 5' "$work/response"
+expect 501 topic-check '{"topic": "t", "filter": "a"}'
 expect 200 topic-subscribe '{"topic": "t", "queue": "q", "where": null}'
-expect 501 publish '{"topic": "t", "entries": [{"body": "x"}], "route_when_due": true}'
-expect 501 'topics/t/messages?route_when_due=true' x
+if [ "$HOLDFAST_RELEASE_LEVEL" -lt 4 ]; then
+    expect 501 topic-subscribe '{"topic": "t", "queue": "q", "where": "a = 1"}'
+    grep -q 'level 4' "$work/response"
+    expect 501 publish '{"topic": "t", "entries": [{"body": "x"}], "route_when_due": true}'
+    expect 501 'topics/t/messages?route_when_due=true' x
+fi
 expect 204 queues/q/receive ''
 expect 201 'topics/t/messages?route_when_due=false' x
 expect 200 queues/q/receive ''

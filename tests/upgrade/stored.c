@@ -29,7 +29,8 @@ char *stored_unpack(const char *archive)
 
 static bool is_age(const char *key)
 {
-    return strcmp(key, "oldest_ready_ms") == 0 || strcmp(key, "overdue") == 0;
+    return strcmp(key, "oldest_ready_ms") == 0 || strcmp(key, "overdue") == 0 ||
+           strcmp(key, "rate_limited_ms") == 0;
 }
 
 static bool array_holds(const json_t *now, const json_t *then)
