@@ -152,6 +152,9 @@ static struct held *first_waiting(const struct hf_consumer *c)
 {
     struct held *first = NULL;
 
+    if (c->count[HELD_WAITING] == 0) {
+        return NULL;
+    }
     for (struct held *h = c->first; h != NULL; h = h->next) {
         first = h->state == HELD_WAITING ? h : first;
     }

@@ -34,7 +34,6 @@ static void on_renewed(void *ctx, const struct hf_error *error,
     struct hf_consumer *c = r->consumer;
     int64_t now_ms = client_now_ms();
 
-    (void)error; /* no answer: tried again */
     for (size_t i = 0; i < r->count; i++) {
         struct keeper_lease *lease = r->leases[i];
 
@@ -60,7 +59,8 @@ static void on_renewed(void *ctx, const struct hf_error *error,
         }
     }
     c->renewal = NULL;
-    if (r->marks) {
+    if (r->marks &&
+        error->status != HF_E_CLOSED) { /* Not in a close or after a fork. */
         client_isolation_marked(c);
     }
     c->calls--;
