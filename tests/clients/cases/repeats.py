@@ -39,11 +39,11 @@ def commands(name, receipt):
         ("TX", "tx", sent | {"receipt": receipt, "to": name}),
         ("RECEIVE", "receive", {"queue": name, "max": 1, "wait_ms": 0}),
         ("MODIFY", "reschedule", {"queue": name, "key": "k", "delay_ms": 1}),
-        ("RECUR_SET", "recur", sent | {"key": "k", "every_ms": 60_000}),
         *(operation("MODIFY", queue=name, kind=CANCEL, **target) for target in targets),
         *(operation("TOPIC_MODIFY", topic=name, kind=CANCEL, **target) for target in targets),
         operation("TOPIC_DECIDE", topic=name, kind=COMMIT, id=ID),
         operation("TOPIC_CHECK", topic=name),
+        operation("TOPIC_SET", topic=name),  # It has no rule.
         operation("HEARTBEAT", session=ID),
         operation("QUEUE_DELETE", queue=name),
         operation("TOPIC_DELETE", topic=name),

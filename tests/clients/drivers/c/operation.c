@@ -24,6 +24,8 @@ void operation_run(struct hf_client *client, const json_t *command,
         (void)hf_queue_delete(client, queue, 0, NULL, error);
     } else if (strcmp(op, "topic_delete") == 0) {
         (void)hf_topic_delete(client, topic, 0, error);
+    } else if (strcmp(op, "topic_set") == 0) {
+        (void)hf_topic_set(client, topic, NULL, 0, 0, NULL, error);
     } else if (strcmp(op, "topic_unsubscribe") == 0) {
         (void)hf_topic_unsubscribe(client, topic, queue, error);
     } else if (strcmp(op, "recur_remove") == 0) {
