@@ -26,7 +26,6 @@
 #include "proto/slice.h"
 #include "proto/status.h"
 
-#include <openssl/opensslv.h>
 #include <stdint.h>
 
 #define TLS_HANDSHAKE_BYTES (64u << 10) /* fed before it is established, and one feed  \
@@ -40,9 +39,6 @@
 #define TLS_PIECE_BYTES (15u * TLS_RECORD_BYTES)
 /* Changes of keys that one end may ask for: each costs more than the bytes that ask. */
 #define TLS_KEY_UPDATES 1000u
-/* What OpenSSL takes for one connection, handshake over, nothing on the way: measured,
- * for accounts of memory. OpenSSL 3.5 takes much more than 3.0. */
-#define TLS_OBJECT_BYTES ((OPENSSL_VERSION_PREREQ(3, 2) ? 29u : 16u) << 10)
 
 enum tls_end { TLS_ACCEPT, TLS_CONNECT };
 
