@@ -111,8 +111,7 @@ target_link_libraries(proto PUBLIC PkgConfig::MSGPACK PkgConfig::OPENSSL Threads
 
 file(GLOB_RECURSE RAFTLOG_SOURCES CONFIGURE_DEPENDS raftlog/*.c)
 # The state machine's checks that need no state. `holdfast apply` checks a file with them too.
-set(RULES_SOURCES attribute labels pattern policy_order refuse lease/retry routing/filter schedule/calendar schedule/zone)
-list(TRANSFORM RULES_SOURCES REPLACE ".+" "${CMAKE_SOURCE_DIR}/raftlog/machine/\\0.c")
+file(GLOB RULES_SOURCES CONFIGURE_DEPENDS raftlog/rules/*.c)
 add_library(rules STATIC ${RULES_SOURCES})
 target_link_libraries(rules PUBLIC proto)
 set(STATEFUL_SOURCES ${RAFTLOG_SOURCES})

@@ -7,7 +7,7 @@
 # except for the drawers of raftlog/machine, which are one room with it.
 #
 # - broker sees of raftlog only raftlog.h and command.h (and machine.h, which raftlog.h brings); broker/tool is a client
-#   like any other, and sees only "rules": the state machine's checks that need no state.
+#   like any other, and sees only raftlog/rules: the state machine's checks that need no state.
 # - holdfast.h, which is installed, includes nothing of ours.
 # - The doors of the gateway (broker/gateway/doors/*/) stand on its floor and never on each other; its main.c opens them.
 # - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
@@ -51,7 +51,7 @@ broker/json:        proto broker/base broker/message
 broker/daemon/leader: proto rules interface broker/base
 broker/daemon/request: proto proto/client rules interface broker/base broker/daemon/leader
 broker/daemon:      proto proto/client rules interface broker/base broker/daemon/leader broker/daemon/request
-broker/tool:        proto proto/client broker/base broker/message
+broker/tool:        proto proto/client rules broker/base broker/message
 broker/tool/bench:  proto proto/client broker/base broker/tool
 broker/tool/definitions: proto proto/client rules broker/base broker/json broker/message broker/tool
 broker/gateway/codec: proto broker/message
@@ -60,7 +60,7 @@ broker/gateway/call: proto proto/client broker/base broker/gateway/codec broker/
 broker/gateway/push: proto proto/client rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/api: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/json
 broker/gateway/doors/sqs: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/rocketmq: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/rocketmq: proto proto/client rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/mns: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push
 broker/gateway/doors/beanstalk: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
@@ -81,10 +81,7 @@ room_of()
     case "$1" in
         raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h) room=interface ;;
         raftlog/machine/explain.h) room=interface ;;
-        raftlog/machine/attribute.[ch]|raftlog/machine/labels.[ch]|raftlog/machine/pattern.[ch]) room=rules ;;
-        raftlog/machine/policy_order.[ch]|raftlog/machine/refuse.[ch]|raftlog/machine/lease/retry.[ch]) room=rules ;;
-        raftlog/machine/routing/filter.[ch]|raftlog/machine/schedule/calendar.[ch]) room=rules ;;
-        raftlog/machine/schedule/zone.[ch]|raftlog/machine/lease/bucket.h) room=rules ;;
+        raftlog/rules/*) room=rules ;;
         raftlog/machine/*) room=raftlog/machine ;;
         *) room=${1%/*} ;;
     esac

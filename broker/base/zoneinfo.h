@@ -6,7 +6,7 @@
 #define HF_BROKER_BASE_ZONEINFO_H
 
 #include "proto/status.h"
-#include "raftlog/machine/schedule/zone.h"
+#include "raftlog/rules/zone.h"
 
 /* HF_OK, with *len bytes in out. HF_E_INVALID_ARGUMENT: there is no such zone, or it
  * cannot be read; `why` says what to do. HF_E_MEMORY_LOW. */

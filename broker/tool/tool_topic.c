@@ -1,5 +1,5 @@
 /* tool_topic.c: topic create, delete, label, list, show, subscribe, unsubscribe. */
-#include "proto/where_inside.h" /* first: its statuses replace those of holdfast.h */
+#include "raftlog/rules/where_inside.h" /* first: its statuses replace those of holdfast.h */
 
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"

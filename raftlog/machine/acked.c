@@ -4,7 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
 
 /* So many of the oldest go with one ack when space is short; the rest is a chore. */

@@ -4,7 +4,7 @@
 #ifndef HF_RAFTLOG_MACHINE_APPLY_GEN_H
 #define HF_RAFTLOG_MACHINE_APPLY_GEN_H
 
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 
 struct apply;

@@ -4,7 +4,7 @@
  * LIMIT_CONTENTS index entries and no body. The cursor is the key of the next entry. */
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
 struct counting {

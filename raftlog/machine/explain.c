@@ -10,7 +10,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
 struct explaining {

@@ -8,7 +8,7 @@
 
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/routing/tags.h"
 

@@ -3,7 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,
                   struct lookup *out)

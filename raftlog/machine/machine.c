@@ -21,7 +21,7 @@
 #include "raftlog/machine/lease/attempt.h"
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/store/roots.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/user.h"

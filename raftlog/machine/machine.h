@@ -26,8 +26,8 @@
 
 #include "proto/op.h"
 #include "raftlog/command.h"
-#include "raftlog/machine/lease/bucket.h"
-#include "raftlog/machine/schedule/zone.h" /* a RECUR_SET is proposed with its zone compiled */
+#include "raftlog/rules/bucket.h"
+#include "raftlog/rules/zone.h" /* a RECUR_SET is proposed with its zone compiled */
 
 #include <stdatomic.h>
 

@@ -29,7 +29,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"

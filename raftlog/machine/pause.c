@@ -2,7 +2,7 @@
 #include "raftlog/machine/pause.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define HEAD_BYTES 12u
 

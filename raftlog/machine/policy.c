@@ -4,9 +4,9 @@
 #include "proto/bytes.h"
 #include "proto/pack.h"
 #include "raftlog/machine/lease/dead_letter.h"
-#include "raftlog/machine/pattern.h"
-#include "raftlog/machine/policy_order.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/pattern.h"
+#include "raftlog/rules/policy_order.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>
 

@@ -16,7 +16,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define CURSOR_BYTES 41u
 

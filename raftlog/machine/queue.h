@@ -38,8 +38,8 @@
 #ifndef HF_RAFTLOG_QUEUE_H
 #define HF_RAFTLOG_QUEUE_H
 
-#include "raftlog/machine/attribute.h"
-#include "raftlog/machine/lease/bucket.h"
+#include "raftlog/rules/attribute.h"
+#include "raftlog/rules/bucket.h"
 #include "raftlog/store/store.h"
 
 /* 1..LIMIT_QUEUE_NAME bytes of letters, digits and . _ - : / beginning with a letter,

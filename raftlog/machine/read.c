@@ -15,7 +15,7 @@
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/unused.h"
 #include "raftlog/machine/lease/rate.h"

@@ -6,9 +6,9 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_delay.h"
-#include "raftlog/machine/lease/retry.h"
+#include "raftlog/rules/retry.h"
 #include "raftlog/machine/session.h"
 
 void *apply_array(struct machine *m, size_t count, size_t size)

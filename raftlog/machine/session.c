@@ -6,7 +6,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define SESSION_BYTES    48u
 #define SENT_HEAD_BYTES  10u

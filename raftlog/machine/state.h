@@ -26,7 +26,7 @@
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H
 
-#include "proto/where_cache.h"
+#include "raftlog/rules/where_cache.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/lease/attempt_index.h"
 #include "raftlog/machine/machine.h"

@@ -11,7 +11,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/modify.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/store/undo.h"

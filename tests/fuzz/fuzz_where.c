@@ -4,7 +4,7 @@
  * Input: the expression; then, each after a NUL, the values of the attributes a, b and c. */
 #include "proto/check.h"
 #include "proto/limits.h"
-#include "proto/where.h"
+#include "raftlog/rules/where.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct where_message message;

@@ -3,7 +3,7 @@
 
 static const char *const key_names[MODEL_KEYS] = {"k0", "k1", "k2", "k3", "k4", "k5"};
 
-/* Always so far ahead of UTC, in the words of raftlog/machine/schedule/zone.h. */
+/* Always so far ahead of UTC, in the words of raftlog/rules/zone.h. */
 static void draw_zone(struct episode *e, struct op_recur_set *op)
 {
     static const uint8_t kathmandu[8] = {1, 0, 0, 0, 0, 0, 0x50, 0xdc};

@@ -1,6 +1,6 @@
 /* model_fire.c: time passes: leases end, messages are given up, chores. */
 #include "tests/machine/model_inside.h"
-#include "raftlog/machine/lease/retry.h"
+#include "raftlog/rules/retry.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include "broker/gateway/push/headers.h"
 #include "proto/arena.h"
 #include "proto/secret.h"
-#include "raftlog/machine/pattern.h"
+#include "raftlog/rules/pattern.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* tool_kind_policy.c: policies in a file of definitions. */
 #include "broker/tool/definitions/tool_settings.h"
-#include "raftlog/machine/pattern.h"
+#include "raftlog/rules/pattern.h"
 
 #include <string.h>
 

@@ -7,8 +7,8 @@
 #include "broker/tool/definitions/tool_labels.h"
 #include "broker/tool/definitions/tool_settings.h"
 #include "proto/push_settings.h"
-#include "raftlog/machine/pattern.h"
-#include "raftlog/machine/policy_order.h"
+#include "raftlog/rules/pattern.h"
+#include "raftlog/rules/policy_order.h"
 
 #include <string.h>
 

@@ -8,8 +8,8 @@
 #include "proto/clock.h"
 #include "proto/encoding.h"
 #include "proto/pack.h"
-#include "raftlog/machine/lease/retry.h"
-#include "raftlog/machine/schedule/calendar.h"
+#include "raftlog/rules/retry.h"
+#include "raftlog/rules/calendar.h"
 
 #include <string.h>
 

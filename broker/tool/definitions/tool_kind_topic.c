@@ -2,7 +2,7 @@
 #include "broker/base/invisible.h"
 #include "broker/tool/definitions/tool_labels.h"
 #include "broker/tool/definitions/tool_settings.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* tool_labels.c: see tool_labels.h. */
 #include "broker/tool/definitions/tool_labels.h"
 
-#include "raftlog/machine/labels.h"
+#include "raftlog/rules/labels.h"
 
 #include <string.h>
 

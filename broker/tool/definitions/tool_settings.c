@@ -3,7 +3,7 @@
 
 #include "broker/base/units.h"
 #include "broker/json/json_fields.h"
-#include "raftlog/machine/policy_order.h"
+#include "raftlog/rules/policy_order.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #define HF_BROKER_TOOL_DEFINITIONS_SETTINGS_H
 
 #include "broker/tool/definitions/tool_definitions.h"
-#include "raftlog/machine/attribute.h"
+#include "raftlog/rules/attribute.h"
 
 struct policy {
     struct op_policy_info info;

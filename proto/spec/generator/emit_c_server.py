@@ -58,7 +58,7 @@ def emit(spec: Spec) -> list[Output]:
         c_file(
             "raftlog/machine/apply.gen.h",
             "The two functions of each logged operation. Include raftlog/machine/apply.h.",
-            ['"raftlog/machine/refuse.h"', '"raftlog/machine/state.h"'],
+            ['"raftlog/rules/refuse.h"', '"raftlog/machine/state.h"'],
             ["struct apply;\n", *(functions(op, log) for op, log in logged)],
         ),
         c_file(

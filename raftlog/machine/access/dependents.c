@@ -9,7 +9,7 @@
 #include "proto/push_url.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/push/target.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 struct search {
     struct machine *m;

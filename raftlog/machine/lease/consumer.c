@@ -8,7 +8,7 @@
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/lease.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define CONSUMER_BYTES 68u
 #define LENT_BYTES     13u

@@ -6,7 +6,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
 
 #include <stdio.h>

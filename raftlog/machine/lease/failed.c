@@ -5,7 +5,7 @@
 #include "proto/error_text.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
 #define CURSOR_HEAD     13u

@@ -7,7 +7,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 /* The two requests have the same fields. */
 struct selection {

@@ -8,7 +8,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/lease/retry.h"
+#include "raftlog/rules/retry.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"

@@ -13,7 +13,7 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
 #define CURSOR_BYTES 16u

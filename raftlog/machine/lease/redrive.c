@@ -5,11 +5,11 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/recur.h"
 
 #include <stdio.h>

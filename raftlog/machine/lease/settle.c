@@ -36,7 +36,7 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 int check_settle(struct machine *m, const struct op_settle *op, struct op_error *error)
 {

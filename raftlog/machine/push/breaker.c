@@ -5,7 +5,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/push/probe.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define HOLD_FIRST_MS     1000
 #define HOLD_LONGEST_MS   60000

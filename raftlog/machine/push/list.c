@@ -1,7 +1,7 @@
 /* list.c: PUSH_LIST, and what the daemon reads about push targets. */
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/push/breaker.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define VERSION_BITS 52 /* JavaScript's numbers hold it exactly */
 

@@ -3,7 +3,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/policy.h"
 #include "raftlog/machine/push/breaker.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #define ROTATION_MS 86400000
 

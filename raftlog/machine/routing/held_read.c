@@ -3,7 +3,7 @@
  * A list of prepared messages goes through their states. Its cursor is the position in `states`,
  * one byte, and then the cursor of the peek within that state. */
 #include "raftlog/machine/read.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
 
 static const enum message_state states[] = {MESSAGE_PARKED, MESSAGE_LEASED,

@@ -1,7 +1,7 @@
 /* holding.c: see holding.h. */
 #include "raftlog/machine/routing/holding.h"
 
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
 
 static const uint32_t kinds[] = {QUEUE_TIMERS, QUEUE_PREPARED};

@@ -4,11 +4,11 @@
  * that queue whose lease nobody settles. A decision takes the message from any state and leaves a
  * tombstone, which tells a repeat from a conflict. */
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/session.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/publisher.h"
 
 int check_topic_prepare(struct machine *m, const struct op_topic_prepare *op,

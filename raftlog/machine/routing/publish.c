@@ -4,7 +4,7 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/notice.h"

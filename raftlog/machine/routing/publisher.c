@@ -1,8 +1,8 @@
 /* publisher.c: see publisher.h. */
 #include "raftlog/machine/routing/publisher.h"
 
-#include "raftlog/machine/refuse.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/refuse.h"
+#include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/tags.h"
 
 _Static_assert(LIMIT_USER <= LIMIT_TAG, "a user's name takes the place of a tag in the key");

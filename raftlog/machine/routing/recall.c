@@ -5,7 +5,7 @@
  * counts only if the same publish was found in a queue of the first kind. */
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/routing/publisher.h"
 

@@ -2,7 +2,7 @@
 #include "raftlog/machine/routing/tags.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 
 #define SPOT_BYTES 20u
 

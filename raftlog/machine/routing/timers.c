@@ -3,7 +3,7 @@
 
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/modify.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/routing/publisher.h"

@@ -3,10 +3,10 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/access/user.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/holding.h"
-#include "raftlog/machine/labels.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/labels.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>
 

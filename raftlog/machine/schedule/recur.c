@@ -4,11 +4,11 @@
 #include "proto/pack.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/schedule/calendar.h"
+#include "raftlog/rules/calendar.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/plan.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 
 /* Records that one answer looks at: at the first bound it ends with the last whole

@@ -1,7 +1,7 @@
 /* test_attribute.c: what can be set on a queue, and that docs/semantics.md says so. */
 #include "proto/pack.h"
 #include "raftlog/level.h"
-#include "raftlog/machine/attribute.h"
+#include "raftlog/rules/attribute.h"
 #include "tests/lib/page.h"
 #include "tests/lib/rig.h"
 

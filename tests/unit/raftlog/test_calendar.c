@@ -1,6 +1,6 @@
 /* test_calendar.c: calendars and time zones: known dates, changes of the clock, and a
  * search second by second that must agree. */
-#include "raftlog/machine/schedule/calendar.h"
+#include "raftlog/rules/calendar.h"
 #include "proto/bytes.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* test_lease.c: receipts, acks, extends, and how an attempt ends. */
 #include "proto/pack.h"
-#include "raftlog/machine/lease/retry.h"
+#include "raftlog/rules/retry.h"
 #include "tests/lib/rig.h"
 
 #include <setjmp.h>

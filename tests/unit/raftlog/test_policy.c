@@ -1,6 +1,6 @@
 /* test_policy.c: what policies do to the making of queues. The model draws more cases. */
 #include "proto/limits.h"
-#include "raftlog/machine/pattern.h"
+#include "raftlog/rules/pattern.h"
 #include "tests/lib/rig.h"
 
 #include <fnmatch.h>

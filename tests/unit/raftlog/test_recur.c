@@ -1,6 +1,6 @@
 /* test_recur.c: recurring messages: when they come, what becomes of those that were
  * missed, and that none comes twice. */
-#include "raftlog/machine/schedule/zone.h"
+#include "raftlog/rules/zone.h"
 #include "proto/pack.h"
 #include "tests/lib/rig.h"
 

@@ -1,7 +1,7 @@
 /* test_topic.c: topics, subscriptions, filters, and publishes that reach every queue or
  * none. */
 #include "proto/pack.h"
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 #include "raftlog/machine/state.h"
 #include "tests/lib/rig.h"
 

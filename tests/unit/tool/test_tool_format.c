@@ -1,5 +1,5 @@
 /* test_tool_format.c: what people type, at the edges, and what is printed for it. */
-#include "raftlog/machine/attribute.h" /* before holdfast.h: both have the statuses */
+#include "raftlog/rules/attribute.h" /* before holdfast.h: both have the statuses */
 
 #include "broker/tool/tool_format.h"
 #include "broker/base/units.h"

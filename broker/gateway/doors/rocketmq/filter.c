@@ -7,7 +7,7 @@
 #include "proto/crc32c.h"
 #include "proto/limits.h"
 #include "proto/tag_filter.h"
-#include "proto/where_cache.h"
+#include "raftlog/rules/where_cache.h"
 
 #define EXPRESSION_BYTES 65536u
 

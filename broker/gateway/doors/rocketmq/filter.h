@@ -4,7 +4,7 @@
  * `||` between them: blanks around a tag and empty parts do not count, and `*` is a tag like
  * any other. The gateway judges messages itself, so the cluster's limits do not apply.
  *
- * By SQL92: the language of proto/where.h. The filter belongs to the consumer and also applies
+ * By SQL92: the language of raftlog/rules/where.h. The filter belongs to the consumer and also applies
  * to the group's backlog, so it is not stored in the subscription. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_FILTER_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_FILTER_H

@@ -2,7 +2,7 @@
 #ifndef HF_PROTO_WHERE_CACHE_H
 #define HF_PROTO_WHERE_CACHE_H
 
-#include "proto/where.h"
+#include "raftlog/rules/where.h"
 
 /* A zeroed cache is empty. */
 struct where_cache {

@@ -2,7 +2,7 @@
 #ifndef HF_PROTO_WHERE_INSIDE_H
 #define HF_PROTO_WHERE_INSIDE_H
 
-#include "proto/where.h"
+#include "raftlog/rules/where.h"
 
 /* ---- tokens ---- */
 

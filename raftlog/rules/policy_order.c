@@ -1,8 +1,8 @@
 /* policy_order.c: see policy_order.h. */
-#include "raftlog/machine/policy_order.h"
+#include "raftlog/rules/policy_order.h"
 
 #include "proto/pack.h"
-#include "raftlog/machine/pattern.h"
+#include "raftlog/rules/pattern.h"
 
 static uint32_t strength(const struct op_policy_info *p)
 {

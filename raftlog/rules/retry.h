@@ -2,7 +2,7 @@
 #ifndef HF_RAFTLOG_RETRY_H
 #define HF_RAFTLOG_RETRY_H
 
-#include "raftlog/machine/attribute.h"
+#include "raftlog/rules/attribute.h"
 
 /* "1s 10s, 5m": 1 to LIMIT_RETRY_STEPS whole numbers with the units ms (or none), s, m,
  * h, d, each of 0 to LIMIT_DELAY_HARD_MS, with spaces or commas between. False: it is

@@ -1,4 +1,4 @@
-/* filter.h: refuse a tag filter (proto/tag_filter.h) or a filter expression (proto/where.h)
+/* filter.h: refuse a tag filter (proto/tag_filter.h) or a filter expression (raftlog/rules/where.h)
  * that is not well-formed. */
 #ifndef HF_RAFTLOG_FILTER_H
 #define HF_RAFTLOG_FILTER_H

@@ -8,7 +8,7 @@
 #include "proto/check.h"
 #include "proto/encoding.h"
 #include "proto/limits.h"
-#include "proto/where_inside.h"
+#include "raftlog/rules/where_inside.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* filter.c: see filter.h. */
-#include "raftlog/machine/routing/filter.h"
+#include "raftlog/rules/filter.h"
 
-#include "proto/where.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/where.h"
+#include "raftlog/rules/refuse.h"
 
 int filter_check(struct arena *arena, struct slice filter, struct op_error *error)
 {

@@ -3,11 +3,11 @@
  *
  * Subscriptions store the text of an expression, and every node evaluates it. So neither
  * the texts that are valid nor their results may change without a new cluster level;
- * tests/unit/proto/where_vectors.txt pins both. Nothing here recurses or allocates. */
+ * tests/unit/raftlog/where_vectors.txt pins both. Nothing here recurses or allocates. */
 #ifndef HF_PROTO_WHERE_H
 #define HF_PROTO_WHERE_H
 
-#include "proto/decimal.h"
+#include "raftlog/rules/decimal.h"
 #include "proto/limits.h"
 #include "proto/pack.h"
 

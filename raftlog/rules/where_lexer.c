@@ -1,6 +1,6 @@
 /* where_lexer.c: split a filter expression into tokens. */
 #include "proto/encoding.h"
-#include "proto/where_inside.h"
+#include "raftlog/rules/where_inside.h"
 
 struct spelling {
     const char *text;

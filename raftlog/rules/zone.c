@@ -1,5 +1,5 @@
 /* zone.c: time zones: reading the database, and reckoning by what was read. */
-#include "raftlog/machine/schedule/zone.h"
+#include "raftlog/rules/zone.h"
 
 #include "proto/bytes.h"
 

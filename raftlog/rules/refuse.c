@@ -1,5 +1,5 @@
 /* refuse.c: error details. */
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdarg.h>
 #include <stdio.h>

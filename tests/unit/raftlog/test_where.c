@@ -2,7 +2,7 @@
  * their limits. */
 #include "broker/message/text.h"
 #include "proto/limits.h"
-#include "proto/where_cache.h"
+#include "raftlog/rules/where_cache.h"
 
 #include <math.h>
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#define VECTORS HOLDFAST_SOURCE "/tests/unit/proto/where_vectors.txt"
+#define VECTORS HOLDFAST_SOURCE "/tests/unit/raftlog/where_vectors.txt"
 
 static struct where_message message;
 

@@ -1,5 +1,5 @@
 /* decimal.c: see decimal.h. */
-#include "proto/decimal.h"
+#include "raftlog/rules/decimal.h"
 
 #include "proto/check.h"
 

@@ -1,9 +1,9 @@
 /* retry.c: retry policies. */
-#include "raftlog/machine/lease/retry.h"
+#include "raftlog/rules/retry.h"
 
 #include "proto/check.h"
 #include "proto/pack.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
 /* attribute.c: queue attributes. */
-#include "raftlog/machine/attribute.h"
+#include "raftlog/rules/attribute.h"
 
 #include "proto/check.h"
 #include "proto/pack.h"
-#include "raftlog/machine/lease/retry.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/retry.h"
+#include "raftlog/rules/refuse.h"
 
 #include <ctype.h>
 #include <stdio.h>

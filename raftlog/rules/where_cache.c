@@ -1,5 +1,5 @@
 /* where_cache.c: see where_cache.h. */
-#include "proto/where_cache.h"
+#include "raftlog/rules/where_cache.h"
 
 #include "proto/crc32c.h"
 

@@ -3,7 +3,7 @@
  * Local times are seconds since 1970 as if local time were UTC, so that the search for
  * the next one knows nothing of zones; what a local time means is decided afterwards.
  */
-#include "raftlog/machine/schedule/calendar.h"
+#include "raftlog/rules/calendar.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * Every attribute is compared by its text. A number has the text of its digits and a boolean
  * that of its name, as a RocketMQ consumer would get them. */
 #include "proto/limits.h"
-#include "proto/where_inside.h"
+#include "raftlog/rules/where_inside.h"
 
 /* ---- messages ---- */
 

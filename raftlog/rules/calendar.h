@@ -18,7 +18,7 @@
 #ifndef HF_RAFTLOG_CALENDAR_H
 #define HF_RAFTLOG_CALENDAR_H
 
-#include "raftlog/machine/schedule/zone.h"
+#include "raftlog/rules/zone.h"
 
 struct calendar {
     uint64_t seconds; /* a bit for each that fits */

@@ -1,10 +1,10 @@
 /* labels.c: see labels.h. */
-#include "raftlog/machine/labels.h"
+#include "raftlog/rules/labels.h"
 
 #include "proto/check.h"
 #include "proto/limits.h"
 #include "proto/pack.h"
-#include "raftlog/machine/refuse.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>
 

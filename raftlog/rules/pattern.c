@@ -1,5 +1,5 @@
 /* pattern.c: see pattern.h. */
-#include "raftlog/machine/pattern.h"
+#include "raftlog/rules/pattern.h"
 
 static bool is_of_name(uint8_t c)
 {
