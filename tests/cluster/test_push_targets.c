@@ -236,7 +236,7 @@ static void push_set_tells_what_the_gateways_report(void **state)
     assert_has(said, "gateway two does not deliver it: add: mail http://app.test/.\n");
     assert_string_equal(tool(c, 0, "push secret mail"), "whsec_reported\n");
     assert_has(tool(c, 0, "push list ma"),
-               "mail   active          1  http://app.test/jobs?...\n");
+               "mail   active              1  http://app.test/jobs?...\n");
     assert_int_equal(leader_metric(c, "holdfast_push_target_gateways", "mail"), 1);
 
     assert_has(tool(c, 0, "push rotate mail --wait 100ms"),

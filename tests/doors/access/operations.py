@@ -32,6 +32,7 @@ SAMPLES = {
     "node": 77,
     "backup": 77,
     "subscription": 77,
+    "request_id": 77,
     "connection": 10**9,
     "session": b"s" * 16,
     "attempt": b"a" * 16,
