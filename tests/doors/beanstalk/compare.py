@@ -51,8 +51,6 @@ class Speaker:
         if put := re.fullmatch(rb"INSERTED (\d+)\r\n", answer):
             self.jobs.append(put[1].decode())
         shown = answer.decode("latin-1").replace(self.prefix, "@")
-        # beanstalkd 1.13 quotes every tube's name in its statistics, and 1.12 none. troubles.py tests the gateway's quotes.
-        shown = re.sub(r'^(name|tube): "(.*)"$', r"\1: \2", shown, flags=re.M)
         for number, job in enumerate(self.jobs, 1):
             shown = re.sub(rf"(INSERTED |RESERVED |FOUND |id: ){job}\b", rf"\g<1>%{number}", shown)
         return shown
@@ -240,11 +238,18 @@ CONVERSATIONS = {
 }  # fmt: skip
 
 
+def unquoted(answer):
+    """beanstalkd 1.13 quotes every tube's name in its statistics, and 1.12 none. troubles.py tests our quotes."""
+    if not isinstance(answer, str):
+        return answer
+    return re.sub(r'^(name|tube): "(.*)"$', r"\1: \2", answer, flags=re.M)
+
+
 def compare(name, addresses, prefix):
     speakers = [Speaker(address, prefix) for address in addresses]
     try:
         for step, (who, text, *shape) in enumerate(CONVERSATIONS[name]):
-            answers = [speaker.say(who, text) for speaker in speakers]
+            answers = [unquoted(speaker.say(who, text)) for speaker in speakers]
             if shape:
                 answers = [shape[0](answer) for answer in answers]
             assert (
