@@ -214,14 +214,6 @@ static int64_t retry_advice(const struct dispatch *d, int status)
     }
 }
 
-/* A full log is the only cause of RateLimited that brings no text of its own. */
-static const char *usual_message(int status)
-{
-    return status == HF_E_RATE_LIMITED
-               ? "requests arrive faster than the cluster can write them to its log: try again later"
-               : status_text(status);
-}
-
 /* Turn the answer into a refusal. "Not the leader" becomes what the client can use: the
  * leader's address, or that there is none. */
 void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
@@ -252,11 +244,19 @@ void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
         }
     }
     if (reply->error.message.data == NULL) {
-        reply->error.message = slice_text(usual_message(reply->error.status));
+        reply->error.message = slice_text(status_text(reply->error.status));
     }
     if (reply->error.retry_after_ms == 0) {
         reply->error.retry_after_ms = retry_advice(d, reply->error.status);
     }
+}
+
+void reply_refuse_proposal(struct dispatch *d, struct op_reply *reply, int status)
+{
+    if (status == HF_E_RATE_LIMITED) {
+        reply->error.message = slice_text(LOG_FULL_TEXT);
+    }
+    reply_refuse(d, reply, status);
 }
 
 /* Returns the microseconds since the request was read. */
@@ -363,7 +363,7 @@ void request_refuse(struct request *r, int status)
         return;
     }
     reply = reply_begin(r->dispatch, r->id, r->op);
-    reply_refuse(r->dispatch, &reply, status);
+    reply_refuse_proposal(r->dispatch, &reply, status);
     request_answer(r, &reply);
 }
 
@@ -485,6 +485,7 @@ static int release_leases(struct dispatch *d, struct slice queue,
 {
     struct op_request request;
     struct command command;
+    struct slice fields;
 
     memset(&request, 0, sizeof request);
     request.op = OP_SETTLE;
@@ -494,12 +495,10 @@ static int release_leases(struct dispatch *d, struct slice queue,
                                         .count = count,
                                         .undelivered = undelivered,
                                         .closed = !undelivered};
-    d->scratch.len = 0;
-    if (op_encode_fields(&request, &d->scratch) != HF_OK) {
-        op_buffer_done(&d->scratch);
+    if (dispatch_encode(d, &request, &fields) != HF_OK) {
         return HF_E_MEMORY_LOW;
     }
-    command = command_of(d, NULL, OP_SETTLE, slice_of(d->scratch.data, d->scratch.len));
+    command = command_of(d, NULL, OP_SETTLE, fields);
     command.records = count;
     return raftlog_propose(d->log, &command, done, ctx);
 }
@@ -817,6 +816,7 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
         error.message = slice_text(status.disk_why);
         rc = HF_E_DISK_LOW;
     } else if (share_sheds(&d->share, &s->account, fields.len)) {
+        error.message = slice_text(LOG_FULL_TEXT);
         rc = HF_E_RATE_LIMITED;
     } else {
         rc = machine_check(raftlog_machine(d->log), request, &error);
@@ -863,103 +863,161 @@ static void propose(struct dispatch *d, struct dispatch_session *s,
     }
 }
 
-/* A request that is logged otherwise than it came. */
-static void propose_anew(struct dispatch *d, struct dispatch_session *s,
-                         const struct op_request *request, uint64_t start_ns)
+/* ---- what is logged differently from how it came ---- */
+
+int dispatch_encode(struct dispatch *d, const struct op_request *request, struct slice *fields)
 {
     d->scratch.len = 0;
     if (op_encode_fields(request, &d->scratch) != HF_OK) {
         op_buffer_done(&d->scratch);
-        session_refuse(d, s, request, HF_E_MEMORY_LOW, NULL, start_ns);
-        return;
+        return HF_E_MEMORY_LOW;
     }
-    propose(d, s, request, slice_of(d->scratch.data, d->scratch.len), start_ns);
+    *fields = slice_of(d->scratch.data, d->scratch.len);
+    return HF_OK;
 }
 
-/* What nobody began to work on is as good as never delivered: the log has one word for
- * both. */
-static void propose_settle(struct dispatch *d, struct dispatch_session *s,
-                           const struct op_request *request, struct slice fields,
-                           uint64_t start_ns)
+/* Replace `fields` by those of a changed request. They live as long as the current request. */
+static int encode_again(struct dispatch *d, const struct op_request *request, struct slice *fields)
 {
-    struct op_request own = *request;
+    int rc = dispatch_encode(d, request, fields);
 
-    if (!request->settle.untouched) {
-        propose(d, s, request, fields, start_ns);
-        return;
+    if (rc == HF_OK) {
+        fields->data = arena_copy(&d->arena, fields->data, fields->len);
+        rc = fields->data != NULL ? HF_OK : HF_E_MEMORY_LOW;
     }
-    own.settle.untouched = false;
-    own.settle.undelivered = true;
-    propose_anew(d, s, &own, start_ns);
+    return rc;
 }
 
-/* An `ensure` of an existing queue needs neither disk space nor the permission to create. So it
- * must not create the queue if a deletion overtakes it. */
-static void propose_create(struct dispatch *d, struct dispatch_session *s,
-                           const struct op_request *request, struct slice fields,
-                           uint64_t start_ns)
+/* A rule with a time zone is logged with this node's data for that zone, whatever the client
+ * sent. */
+static int add_zone(struct dispatch *d, struct op_recur_set *rule, struct op_error *error)
 {
-    struct op_request own = *request;
-
-    own.queue_create.existed = access_only_ensures(raftlog_machine(d->log), request);
-    if (own.queue_create.existed) {
-        propose_anew(d, s, &own, start_ns);
-    } else {
-        propose(d, s, request, fields, start_ns);
-    }
-}
-
-/* A rule with a time zone is proposed with the zone as this node knows it now. What a
- * client says of it does not count. */
-static void propose_recur(struct dispatch *d, struct dispatch_session *s,
-                          const struct op_request *request, uint64_t start_ns)
-{
-    struct op_request own = *request;
-    struct op_error error = {0};
-    uint8_t zone[ZONE_BYTES_MAX];
+    enum { WHY_BYTES = 256 };
+    uint8_t *zone;
+    char *why;
     size_t len = 0;
-    char why[256];
-    int rc = HF_OK;
+    int rc;
 
-    own.recur_set.zone_data = (struct slice){NULL, 0};
-    if (own.recur_set.zone.data != NULL) {
-        rc = zoneinfo_read(own.recur_set.zone, zone, &len, why, sizeof why);
-        own.recur_set.zone_data = slice_of(zone, (uint32_t)len);
-        error.element = slice_text("zone");
-        error.message = slice_text(why);
+    rule->zone_data = (struct slice){0};
+    if (rule->zone.data == NULL) {
+        return HF_OK;
     }
+    zone = arena_get(&d->arena, ZONE_BYTES_MAX);
+    why = arena_get(&d->arena, WHY_BYTES);
+    if (zone == NULL || why == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    rc = zoneinfo_read(rule->zone, zone, &len, why, WHY_BYTES);
+    rule->zone_data = slice_of(zone, (uint32_t)len);
     if (rc != HF_OK) {
-        session_refuse(d, s, request, rc, &error, start_ns);
-        return;
+        error->element = slice_text("zone");
+        error->message = slice_text(why);
     }
-    propose_anew(d, s, &own, start_ns);
+    return rc;
 }
 
-/* A token that another token of the same user creates ends with that one. Tokens that an
- * administrator issues to other users do not: replacing the administrator's token would stop
- * every service, and a stolen one can change any user's grants anyway. */
-static void propose_token(struct dispatch *d, struct dispatch_session *s,
-                          const struct op_request *request, uint64_t start_ns)
+/* Add what only the leader knows about the caller and the state. True: the request changed. */
+static bool add_context(struct dispatch *d, struct dispatch_session *s, struct op_request *request)
 {
-    struct op_request own = *request;
+    struct machine *m = raftlog_machine(d->log);
 
-    if (s->auth.known && s->auth.by_token && !s->auth.root &&
-        slice_equal(request->token_create.user, slice_text(s->auth.user)) &&
-        machine_level(raftlog_machine(d->log)) >= 4) {
-        own.token_create.parent = slice_of(s->auth.token_hash, sizeof s->auth.token_hash);
+    switch (request->op) {
+    case OP_SETTLE: /* the log has one flag for "never started" and "never delivered" */
+        if (!request->settle.untouched) {
+            return false;
+        }
+        request->settle.untouched = false;
+        request->settle.undelivered = true;
+        return true;
+    case OP_QUEUE_CREATE:
+        /* An `ensure` of an existing queue needs neither disk space nor the permission to
+         * create. So it must not create the queue if a deletion overtakes it. */
+        request->queue_create.existed = access_only_ensures(m, request);
+        return request->queue_create.existed;
+    case OP_TOKEN_CREATE:
+        /* A token that another token of the same user creates ends with that one. Tokens that
+         * an administrator issues to other users do not: replacing the administrator's token
+         * would stop every service, and a stolen one can change any user's grants anyway. */
+        if (s->auth.known && s->auth.by_token && !s->auth.root &&
+            slice_equal(request->token_create.user, slice_text(s->auth.user)) &&
+            machine_level(m) >= 4) {
+            request->token_create.parent =
+                slice_of(s->auth.token_hash, sizeof s->auth.token_hash);
+        }
+        return true;
+    case OP_PUSH_SET:
+        if (s->auth.known && !s->auth.root) {
+            request->push_set.user = slice_text(s->auth.user);
+        }
+        return true;
+    /* Requests about the messages of a topic name their caller: see routing/publisher.h. */
+    case OP_PUBLISH:
+        request->publish.user = request->publish.route_when_due ||
+                                        machine_topic_is_restricted(m, request->publish.topic)
+                                    ? gate_publisher(d, s)
+                                    : (struct slice){0};
+        return request->publish.user.data != NULL;
+    case OP_TOPIC_PREPARE:
+        request->topic_prepare.user = gate_publisher(d, s);
+        return request->topic_prepare.user.data != NULL;
+    case OP_TOPIC_CHECK:
+        request->topic_check.user = gate_producer(d, s, request->topic_check.topic);
+        return request->topic_check.user.data != NULL;
+    case OP_TOPIC_DECIDE:
+        request->topic_decide.user = gate_producer(d, s, request->topic_decide.topic);
+        return request->topic_decide.user.data != NULL;
+    case OP_TOPIC_MODIFY:
+        request->topic_modify.user = gate_producer(d, s, request->topic_modify.topic);
+        return request->topic_modify.user.data != NULL;
+    default:
+        return false;
     }
-    propose_anew(d, s, &own, start_ns);
 }
 
-static void propose_push_set(struct dispatch *d, struct dispatch_session *s,
-                             const struct op_request *request, uint64_t start_ns)
+int rewrite_for_log(struct dispatch *d, struct dispatch_session *s, struct op_request *request,
+                    struct slice *fields, struct op_error *error)
 {
-    struct op_request own = *request;
+    struct op_request own;
 
-    if (s->auth.known && !s->auth.root) {
-        own.push_set.user = slice_text(s->auth.user);
+    if (request->op == OP_RECUR_SET) {
+        int rc = add_zone(d, &request->recur_set, error);
+
+        return rc == HF_OK ? encode_again(d, request, fields) : rc;
     }
-    propose_anew(d, s, &own, start_ns);
+    /* The name of a consumer is logged as the actor of its command, which every level has. So
+     * it leaves `fields`, and stays in the request. */
+    if (request->op == OP_RECEIVE && request->receive.consumer.data != NULL) {
+        own = *request;
+        own.receive.consumer = (struct slice){0};
+        return encode_again(d, &own, fields);
+    }
+    if (request->op == OP_MODIFY && request->modify.consumer.data != NULL) {
+        own = *request;
+        own.modify.consumer = (struct slice){0};
+        return encode_again(d, &own, fields);
+    }
+    return add_context(d, s, request) ? encode_again(d, request, fields) : HF_OK;
+}
+
+int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
+                            struct slice *fields, struct op_error *error)
+{
+    uint64_t id = request->id;
+    enum op_code op = request->op;
+    struct slice origin = request->origin;
+    int rc;
+
+    if (!request->skipped || !op_is_logged(op)) {
+        return HF_OK;
+    }
+    rc = encode_again(d, request, fields);
+    if (rc == HF_OK) {
+        rc = op_decode_fields(*fields, op, &d->arena, request, error);
+    }
+    request->id = id;
+    request->op = op;
+    request->origin = origin;
+    return rc;
 }
 
 /* ---- one request ---- */
@@ -988,10 +1046,11 @@ bool dispatch_leads(const struct dispatch *d)
 }
 
 static void route(struct dispatch *d, struct dispatch_session *s,
-                  const struct op_request *request, struct slice fields,
-                  uint64_t start_ns)
+                  struct op_request *request, struct slice fields, uint64_t start_ns)
 {
+    struct op_error error = {0};
     struct op_reply reply;
+    int rc;
 
     if (dispatch_is_for_leader(d, s, request->op) && !dispatch_leads(d)) {
         session_refuse(d, s, request, d->stopping ? HF_E_UNAVAILABLE : HF_E_NOT_LEADER,
@@ -1005,6 +1064,11 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     }
     if (op_is_read(request->op)) {
         read_answer(d, s, request, start_ns);
+        return;
+    }
+    rc = rewrite_for_log(d, s, request, &fields, &error);
+    if (rc != HF_OK) {
+        session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
     switch (request->op) {
@@ -1056,26 +1120,11 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     case OP_UNSUBSCRIBE:
         subscription_end(d, s, request, start_ns);
         break;
-    case OP_QUEUE_CREATE:
-        propose_create(d, s, request, fields, start_ns);
-        break;
-    case OP_RECUR_SET:
-        propose_recur(d, s, request, start_ns);
-        break;
     case OP_TOPIC_RECALL:
         recall_begin(d, s, request, start_ns);
         break;
-    case OP_TOKEN_CREATE:
-        propose_token(d, s, request, start_ns);
-        break;
-    case OP_PUSH_SET:
-        propose_push_set(d, s, request, start_ns);
-        break;
     case OP_PUSH_REPORT:
         push_reports_answer(d, s, request, start_ns);
-        break;
-    case OP_SETTLE:
-        propose_settle(d, s, request, fields, start_ns);
         break;
     default:
         if (op_is_logged(request->op)) {
@@ -1087,96 +1136,6 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         session_send(d, s, &reply, start_ns);
         break;
     }
-}
-
-/* Replace `fields` by those of a changed request. They live as long as the request at hand. */
-static int encode_again(struct dispatch *d, const struct op_request *request, struct slice *fields)
-{
-    const void *copy;
-
-    d->scratch.len = 0;
-    if (op_encode_fields(request, &d->scratch) != HF_OK) {
-        op_buffer_done(&d->scratch);
-        return HF_E_MEMORY_LOW;
-    }
-    copy = arena_copy(&d->arena, d->scratch.data, d->scratch.len);
-    *fields = slice_of(copy, d->scratch.len);
-    return copy != NULL ? HF_OK : HF_E_MEMORY_LOW;
-}
-
-/* What this program does not know must not reach the log: a later one would heed it when
- * it applies that log again, and decide otherwise than the nodes of today. So the request
- * becomes what was decoded of it. */
-static int log_only_what_is_known(struct dispatch *d, struct op_request *request,
-                                  struct slice *fields, struct op_error *error)
-{
-    uint64_t id = request->id;
-    enum op_code op = request->op;
-    struct slice origin = request->origin;
-    int rc;
-
-    if (!request->skipped || !op_is_logged(op)) {
-        return HF_OK;
-    }
-    rc = encode_again(d, request, fields);
-    if (rc == HF_OK) {
-        rc = op_decode_fields(*fields, op, &d->arena, request, error);
-    }
-    request->id = id;
-    request->op = op;
-    request->origin = origin;
-    return rc;
-}
-
-/* Requests about the messages of a topic name their caller: see routing/publisher.h. */
-static int log_with_caller(struct dispatch *d, struct dispatch_session *s,
-                           struct op_request *request, struct slice *fields)
-{
-    struct slice user;
-
-    switch (request->op) {
-    case OP_PUBLISH:
-        user = request->publish.user =
-            request->publish.route_when_due ||
-                    machine_topic_is_restricted(raftlog_machine(d->log), request->publish.topic)
-                ? gate_publisher(d, s)
-                : (struct slice){0};
-        break;
-    case OP_TOPIC_PREPARE:
-        user = request->topic_prepare.user = gate_publisher(d, s);
-        break;
-    case OP_TOPIC_CHECK:
-        user = request->topic_check.user = gate_producer(d, s, request->topic_check.topic);
-        break;
-    case OP_TOPIC_DECIDE:
-        user = request->topic_decide.user = gate_producer(d, s, request->topic_decide.topic);
-        break;
-    case OP_TOPIC_MODIFY:
-        user = request->topic_modify.user = gate_producer(d, s, request->topic_modify.topic);
-        break;
-    default:
-        return HF_OK;
-    }
-    return user.data != NULL ? encode_again(d, request, fields) : HF_OK;
-}
-
-/* The name of a consumer is logged as the actor of its command, which every level has. Take it
- * out of `fields`; the request keeps it. */
-static int log_without_consumer(struct dispatch *d, const struct op_request *request,
-                                struct slice *fields)
-{
-    struct op_request own;
-
-    if (request->op == OP_RECEIVE && request->receive.consumer.data != NULL) {
-        own = *request;
-        own.receive.consumer = (struct slice){0};
-    } else if (request->op == OP_MODIFY && request->modify.consumer.data != NULL) {
-        own = *request;
-        own.modify.consumer = (struct slice){0};
-    } else {
-        return HF_OK;
-    }
-    return encode_again(d, &own, fields);
 }
 
 int dispatch_request(struct dispatch *d, struct dispatch_session *s,
@@ -1201,16 +1160,11 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
         return hello(d, s, &request, start_ns);
     }
     if (rc == HF_OK) {
-        rc = log_only_what_is_known(d, &request, &fields, &error);
-    }
-    if (rc == HF_OK) {
-        rc = log_without_consumer(d, &request, &fields);
+        rc = rewrite_without_unknown(d, &request, &fields, &error);
     }
     if (rc == HF_OK) {
         rc = gate_pass(d, s, &request, start_ns, &answered);
-        if (!answered && log_with_caller(d, s, &request, &fields) != HF_OK) {
-            session_refuse(d, s, &request, HF_E_MEMORY_LOW, NULL, start_ns);
-        } else if (!answered) {
+        if (!answered) {
             route(d, s, &request, fields, start_ns);
         }
         return rc;

@@ -107,6 +107,9 @@ struct dispatch {
 struct op_reply reply_begin(struct dispatch *d, uint64_t id, enum op_code op);
 /* Turn it into a refusal. */
 void reply_refuse(struct dispatch *d, struct op_reply *reply, int status);
+/* The same for a status that raftlog_propose returned, or passed to its callback. */
+void reply_refuse_proposal(struct dispatch *d, struct op_reply *reply, int status);
+#define LOG_FULL_TEXT "requests arrive faster than the cluster can write them to its log: try again later"
 /* Send it. Returns the microseconds since the request was read. */
 uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
                       const struct op_reply *reply, uint64_t start_ns);
@@ -154,6 +157,18 @@ void release_undelivered(struct dispatch *d, const struct op_receive_reply *rece
  * cannot happen any more. */
 int release_pushed(struct dispatch *d, const struct op_receive_reply *receive,
                    raftlog_done_fn done, void *ctx);
+
+/* ---- rewrite.c ---- */
+
+/* Encode the fields of a request. They are valid until the next call. HF_E_MEMORY_LOW. */
+int dispatch_encode(struct dispatch *d, const struct op_request *request, struct slice *fields);
+/* Drop the fields that this program does not know. A later version would obey them when it
+ * applies the log again, and decide differently. */
+int rewrite_without_unknown(struct dispatch *d, struct op_request *request, struct slice *fields,
+                            struct op_error *error);
+/* On the leader: change the request and its `fields` to what is logged. */
+int rewrite_for_log(struct dispatch *d, struct dispatch_session *s, struct op_request *request,
+                    struct slice *fields, struct op_error *error);
 
 /* ---- backup.c ---- */
 

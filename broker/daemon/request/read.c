@@ -64,20 +64,18 @@ static void hold_read(struct dispatch *d, struct dispatch_session *s,
                       const struct op_request *request, uint64_t start_ns)
 {
     struct held_read *held = NULL;
+    struct slice fields;
 
-    d->scratch.len = 0;
-    if (op_encode_fields(request, &d->scratch) == HF_OK) {
-        held = malloc(sizeof *held + d->scratch.len);
-    } else {
-        op_buffer_done(&d->scratch);
+    if (dispatch_encode(d, request, &fields) == HF_OK) {
+        held = malloc(sizeof *held + fields.len);
     }
     if (held == NULL) {
         session_refuse(d, s, request, HF_E_MEMORY_LOW, NULL, start_ns);
         return;
     }
     memset(held, 0, sizeof *held);
-    held->fields_len = (uint32_t)d->scratch.len;
-    memcpy(held->fields, d->scratch.data, d->scratch.len);
+    held->fields_len = fields.len;
+    memcpy(held->fields, fields.data, fields.len);
     request_begin(d, s, &held->request, request->id, request->op, start_ns);
     s->in_doubt++;
     read_hold(&held->request);

@@ -54,14 +54,12 @@ static int propose_cancels(struct dispatch *d, struct request *r,
                            const struct op_request *tx, raftlog_done_fn done)
 {
     struct command command;
+    struct slice fields;
 
-    d->scratch.len = 0;
-    if (op_encode_fields(tx, &d->scratch) != HF_OK) {
-        op_buffer_done(&d->scratch);
+    if (dispatch_encode(d, tx, &fields) != HF_OK) {
         return HF_E_MEMORY_LOW;
     }
-    command =
-        command_of(d, r->session, tx->op, slice_of(d->scratch.data, d->scratch.len));
+    command = command_of(d, r->session, tx->op, fields);
     command.records = command_records(tx);
     return raftlog_propose(d->log, &command, done, r);
 }

@@ -158,12 +158,7 @@ static int receive_fields(struct dispatch *d, struct receive *r, uint32_t max,
     rc = op_decode_fields(*fields, r->request.op, &arena, &request, &error);
     if (rc == HF_OK) {
         *(request.op == OP_RECEIVE ? &request.receive.max : &request.topic_check.max) = max;
-        d->scratch.len = 0;
-        rc = op_encode_fields(&request, &d->scratch);
-        *fields = slice_of(d->scratch.data, d->scratch.len);
-        if (rc != HF_OK) {
-            op_buffer_done(&d->scratch);
-        }
+        rc = dispatch_encode(d, &request, fields);
     }
     arena_done(&arena);
     return rc;

@@ -131,9 +131,9 @@ static void finish(struct subscription *sub, int status)
     if (status == HF_E_RATE_LIMITED && sub->request.session != NULL &&
         session_is_full(sub->request.session)) {
         reply.error.message = slice_text(SESSION_FULL_TEXT);
-    }
-    if (status != HF_OK) {
         reply_refuse(d, &reply, status);
+    } else if (status != HF_OK) {
+        reply_refuse_proposal(d, &reply, status);
     }
     (void)request_answer(&sub->request, &reply);
 }
@@ -187,6 +187,7 @@ static void cancel_next(struct subscription *sub)
         .receive_cancel = {.queue = sub->wanted.queue,
                            .attempt = slice_of(sub->cancelled, sizeof sub->cancelled)}};
     struct command command;
+    struct slice fields;
     int rc;
 
     if (sub->request.session == NULL || !is_known(sub, request.receive_cancel.attempt)) {
@@ -197,15 +198,11 @@ static void cancel_next(struct subscription *sub)
         }
         return;
     }
-    d->scratch.len = 0;
-    rc = op_encode_fields(&request, &d->scratch);
+    rc = dispatch_encode(d, &request, &fields);
     if (rc == HF_OK) {
-        command = command_of(d, sub->request.session, OP_RECEIVE_CANCEL,
-                             slice_of(d->scratch.data, d->scratch.len));
+        command = command_of(d, sub->request.session, OP_RECEIVE_CANCEL, fields);
         command.records = LIMIT_BATCH;
         rc = raftlog_propose(d->log, &command, on_cancelled, sub);
-    } else {
-        op_buffer_done(&d->scratch);
     }
     if (rc != HF_OK) {
         finish(sub, rc);
@@ -382,6 +379,7 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
     struct subscription *sub = SUBSCRIPTION_OF(w);
     struct op_request request;
     struct command command;
+    struct slice fields;
     int rc;
 
     CHECK(!sub->claiming);
@@ -401,16 +399,12 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
         request.receive.isolate = false;
         request.receive.max_run = 0;
     }
-    d->scratch.len = 0;
-    rc = op_encode_fields(&request, &d->scratch);
+    rc = dispatch_encode(d, &request, &fields);
     if (rc == HF_OK) {
-        command = command_for_consumer(d, sub->request.session, OP_RECEIVE,
-                                       slice_of(d->scratch.data, d->scratch.len),
+        command = command_for_consumer(d, sub->request.session, OP_RECEIVE, fields,
                                        sub->wanted.consumer);
         command.records = request.receive.max;
         rc = raftlog_propose(d->log, &command, on_claimed, sub);
-    } else {
-        op_buffer_done(&d->scratch);
     }
     if (rc != HF_OK) {
         leader_unclaimed(d->leader, w);
