@@ -4,7 +4,8 @@
 #   broker -> raftlog -> proto -> libc, msgpack, OpenSSL
 #
 # The rooms table below says for each folder which others its files may include. So no two folders include each other,
-# except for the drawers of raftlog/machine, which are one room with it.
+# except for the subfolders of raftlog/machine, which count as part of it, and broker/daemon/inspect, which counts as
+# part of broker/daemon/request.
 #
 # - broker sees of raftlog only raftlog.h and command.h (and machine.h, which raftlog.h brings); broker/tool is a client
 #   like any other, and sees only raftlog/rules: the state machine's checks that need no state.
@@ -81,6 +82,7 @@ room_of()
     case "$1" in
         raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h) room=interface ;;
         raftlog/machine/explain.h) room=interface ;;
+        broker/daemon/inspect/*) room=broker/daemon/request ;;
         raftlog/rules/*) room=rules ;;
         raftlog/machine/*) room=raftlog/machine ;;
         *) room=${1%/*} ;;

@@ -4,13 +4,8 @@
  *       |                                  |                       |
  *       `--peer closes, breaks, stalls, overflows, time is over----'--> CLOSED
  *
- * CLOSED means uv_close was called; the memory goes in its callback.
- *
- * Two buffers: `out` collects answers, `sending` is what libuv is writing. First a
- * write without waiting is tried, which nearly always takes all. With TLS there is a
- * third between them, tls_out; what is read is made plain text in one go, so that none
- * waits as ciphertext. */
-#include "broker/daemon/request/conn.h"
+ * CLOSED means uv_close was called; the memory goes in its callback. */
+#include "broker/daemon/request/conn_inside.h"
 #include "broker/base/log.h"
 #include "proto/check.h"
 #include "proto/client/link.h"
@@ -22,46 +17,12 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-/* A buffer up to this size is kept for the next answers. */
-#define CONN_KEEP_BYTES (64u << 10)
 /* Ciphertext of one read. */
 #define CONN_CIPHER_BYTES (64u << 10)
 
 #define CONN_KEEPIDLE_S  10
 #define CONN_KEEPINTVL_S 5
 #define CONN_KEEPCNT     4
-
-enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_LINGERING, CONN_CLOSED };
-
-struct conn {
-    uv_tcp_t tcp;
-    uv_write_t write;
-    uv_shutdown_t shutdown;
-    struct conn_set *set;
-    struct conn *prev;
-    struct conn *next;
-    struct conn *dirty_prev;
-    struct conn *dirty_next;
-    enum conn_state state;
-    bool reading; /* libuv reads */
-    bool paused;  /* back-pressure: frames may wait in the reader */
-    bool dirty;   /* in the set's list */
-    bool writing; /* libuv writes `sending` */
-    bool broken;  /* a write failed: the next flush closes */
-    bool told_end; /* TLS has ended our side */
-    struct tls *tls; /* NULL: plain text */
-    struct frame_reader reader;
-    struct op_buffer out;
-    struct op_buffer sending;
-    uint64_t sent_bytes; /* of `sending`, as the kernel took them */
-    uint64_t since_ms;   /* when the state began */
-    uint64_t read_ms;    /* last bytes in */
-    uint64_t moved_ms;   /* last progress out, or when output began to wait */
-    size_t backlog;      /* of the socket at the last sweep */
-    size_t counted;      /* its part of set->unsent */
-    size_t reader_counted; /* its part of set->readers */
-    struct dispatch_session session;
-};
 
 static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf);
 static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf);
@@ -95,29 +56,8 @@ static void conn_on_closed(uv_handle_t *handle)
     }
 }
 
-static void conn_unmark(struct conn *c)
-{
-    struct conn_set *set = c->set;
-
-    if (!c->dirty) {
-        return;
-    }
-    if (c->dirty_prev != NULL) {
-        c->dirty_prev->dirty_next = c->dirty_next;
-    } else {
-        set->dirty = c->dirty_next;
-    }
-    if (c->dirty_next != NULL) {
-        c->dirty_next->dirty_prev = c->dirty_prev;
-    } else {
-        set->dirty_last = c->dirty_prev;
-    }
-    set->dirty_count--;
-    c->dirty = false;
-}
-
 /* Now, without sending anything more. Without effect the second time. */
-static void conn_close(struct conn *c, const char *why)
+void conn_close(struct conn *c, const char *why)
 {
     struct conn_set *set = c->set;
 
@@ -144,199 +84,6 @@ static void conn_close(struct conn *c, const char *why)
     c->reader_counted = 0;
     dispatch_session_close(set->dispatch, &c->session);
     uv_close((uv_handle_t *)&c->tcp, conn_on_closed);
-}
-
-/* ---- out ---- */
-
-static size_t conn_unsent(const struct conn *c)
-{
-    return c->out.len + (c->tls != NULL ? tls_out(c->tls)->len : 0) +
-           uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
-}
-
-/* Its part of what all of them have not sent. */
-static void conn_recount(struct conn *c)
-{
-    size_t now = c->state == CONN_CLOSED ? 0 : conn_unsent(c);
-
-    c->set->unsent += now;
-    c->set->unsent -= c->counted;
-    c->counted = now;
-}
-
-static void conn_mark(struct conn *c)
-{
-    struct conn_set *set = c->set;
-
-    if (c->dirty || c->state == CONN_CLOSED) {
-        return;
-    }
-    c->dirty = true;
-    c->dirty_next = NULL;
-    c->dirty_prev = set->dirty_last;
-    set->dirty_count++;
-    if (set->dirty_last != NULL) {
-        set->dirty_last->dirty_next = c;
-    } else {
-        set->dirty = c;
-    }
-    set->dirty_last = c;
-}
-
-/* Append one answer. What is too large for a frame becomes a refusal that says so. */
-static int conn_encode(struct conn *c, const struct op_reply *reply)
-{
-    size_t begin = frame_begin(&c->out);
-    int rc = op_encode_reply(reply, &c->out);
-
-    if (rc == HF_OK) {
-        return frame_end(&c->out, begin);
-    }
-    frame_cancel(&c->out, begin);
-    return rc;
-}
-
-static void conn_on_reply(void *ctx, const struct op_reply *reply)
-{
-    struct conn *c = ctx;
-    int rc;
-
-    CHECK(c->state != CONN_CLOSED);
-    rc = conn_encode(c, reply);
-    if (rc == HF_E_TOO_LARGE) {
-        struct op_reply refusal = {
-            .id = reply->id, .op = reply->op, .stamp = reply->stamp};
-
-        refusal.error.status = HF_E_TOO_LARGE;
-        refusal.error.message =
-            slice_text("the response would not fit into a frame: request fewer "
-                       "messages");
-        rc = conn_encode(c, &refusal);
-    }
-    if (rc != HF_OK) {
-        /* An answer is lost, and the stream may not go on without it. The flag makes
-         * the next flush close: a session must not go while it is being answered. */
-        c->out.failed = true;
-    }
-    conn_recount(c);
-    conn_mark(c);
-}
-
-static void conn_on_written(uv_write_t *write, int status)
-{
-    struct conn *c = write->data;
-
-    c->writing = false;
-    c->set->metrics->bytes_sent += status == 0 ? c->sending.len - c->sent_bytes : 0;
-    c->session.bytes_out += status == 0 ? c->sending.len - c->sent_bytes : 0;
-    c->sending.len = 0;
-    if (c->sending.capacity > CONN_KEEP_BYTES) {
-        op_buffer_done(&c->sending);
-    }
-    if (c->state == CONN_CLOSED) {
-        return;
-    }
-    if (status < 0) {
-        conn_close(c, NULL); /* the peer is gone */
-        return;
-    }
-    c->moved_ms = uv_now(c->set->loop);
-    conn_recount(c);
-    conn_mark(c); /* more may have come, and reading may go on */
-}
-
-/* Hand the rest of `sending` to libuv. */
-static void conn_write_rest(struct conn *c, size_t sent)
-{
-    uv_buf_t buf =
-        uv_buf_init((char *)c->sending.data + sent, (unsigned)(c->sending.len - sent));
-
-    c->sent_bytes = sent;
-    c->write.data = c;
-    c->moved_ms = uv_now(c->set->loop);
-    if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &buf, 1, conn_on_written) != 0) {
-        c->broken = true;
-        conn_mark(c);
-        return;
-    }
-    c->writing = true;
-}
-
-/* Send the contents of `from`, unless a write is in progress. */
-static void conn_put(struct conn *c, struct op_buffer *from)
-{
-    struct op_buffer swap = c->sending;
-    uv_buf_t buf;
-    int sent;
-
-    if (c->writing || from->len == 0) {
-        return;
-    }
-    c->sending = *from;
-    *from = swap;
-    from->len = 0;
-    buf = uv_buf_init((char *)c->sending.data, (unsigned)c->sending.len);
-    sent = uv_try_write((uv_stream_t *)&c->tcp, &buf, 1);
-    if (sent < 0 && sent != UV_EAGAIN) {
-        c->broken = true;
-        conn_mark(c);
-        return;
-    }
-    if (sent > 0) {
-        c->set->metrics->bytes_sent += (uint64_t)sent;
-        c->session.bytes_out += (uint64_t)sent;
-    }
-    if (sent == UV_EAGAIN || (size_t)sent < c->sending.len) {
-        conn_write_rest(c, sent > 0 ? (size_t)sent : 0);
-        return;
-    }
-    c->sending.len = 0;
-    if (c->sending.capacity > CONN_KEEP_BYTES) {
-        op_buffer_done(&c->sending);
-    }
-}
-
-/* Encrypt the responses. All pieces but the last are sent at once, while the socket takes them. */
-static void conn_seal(struct conn *c)
-{
-    if (c->out.len == 0 || !tls_established(c->tls)) {
-        return;
-    }
-    for (size_t at = 0; at < c->out.len && !c->broken; at += TLS_PIECE_BYTES) {
-        size_t left = c->out.len - at;
-
-        if (tls_write(c->tls, c->out.data + at, left < TLS_PIECE_BYTES ? left : TLS_PIECE_BYTES) != HF_OK) {
-            c->broken = true;
-            conn_mark(c);
-        } else if (left > TLS_PIECE_BYTES) {
-            conn_put(c, tls_out(c->tls));
-        }
-    }
-    c->out.len = 0;
-    if (c->out.capacity > CONN_KEEP_BYTES) {
-        op_buffer_done(&c->out);
-    }
-}
-
-static void conn_send(struct conn *c)
-{
-    if (!c->writing && c->tls != NULL) {
-        conn_seal(c);
-    }
-    conn_put(c, c->tls != NULL ? tls_out(c->tls) : &c->out);
-}
-
-/* Half of the hard limit is there for answers that cannot be refused. */
-static bool conn_is_full(void *ctx)
-{
-    struct conn *c = ctx;
-
-    if (conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2) {
-        conn_send(
-            c); /* perhaps the peer reads: a turn may bring more than it should hold */
-    }
-    return conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2 ||
-           (c->set->unsent_max != 0 && c->set->unsent > c->set->unsent_max);
 }
 
 static void conn_on_shutdown(uv_shutdown_t *shutdown, int status)

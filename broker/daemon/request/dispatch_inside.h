@@ -1,13 +1,12 @@
-/* dispatch_inside.h: requests on their way, as the files of the dispatch see them:
- * dispatch.c, gate.c, read.c, receive.c, subscription.c, handover.c, connections.c,
- * sampling.c, process_status.c, backup.c. Nobody else includes this. */
+/* dispatch_inside.h: requests on their way, as the files of this folder and of inspect/ see
+ * them. Nobody else includes this. */
 #ifndef HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
 #define HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
 
+#include "broker/daemon/inspect/inspect.h"
 #include "broker/daemon/request/audit.h"
 #include "broker/daemon/request/dispatch.h"
 #include "broker/daemon/request/lease_watch.h"
-#include "broker/daemon/request/node_history.h"
 
 /* What one request may decode to: LIMIT_BATCH entries of a send are the largest. */
 #define DISPATCH_ARENA_BYTES (8u << 20)
@@ -76,32 +75,18 @@ struct dispatch {
     struct share share;
     uint64_t in_flight;
     uint64_t backups; /* begun; the number of the last one */
-    uint64_t connections; /* opened; the number of the last one */
-    struct dispatch_session *listed; /* that are open, the newest first */
     struct request *in_doubt; /* reads until a majority has confirmed this leader, in order */
     struct request **in_doubt_end;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
     struct lease_watches watches;
-    struct push_reporter *push_reporters;
-    size_t push_report_bytes;
-    uint64_t opened_ns;
-    struct queue_history *history;
-    struct queue_history *day_history;
-    uint64_t rounds; /* of sampling that have ended */
-    uint8_t sampled[LIMIT_QUEUE_NAME]; /* the last queue of the round; sampling.c */
-    uint32_t sampled_len;              /* 0 = no round is under way */
-    uint64_t listed_count;
-    uint64_t process_due_ns; /* of the next sample; process_status.c */
-    size_t (*buffer_bytes)(void *ctx); /* may be NULL */
-    void *buffer_ctx;
-    struct node_history process;
+    struct inspect inspect;
 };
 
 #define WAITING_OF(w)                                                                  \
     ((struct waiting *)(void *)((char *)(w)-offsetof(struct waiting, waiter)))
 
-/* ---- dispatch.c ---- */
+/* ---- request.c ---- */
 
 /* An answer under construction: everything but its content. */
 struct op_reply reply_begin(struct dispatch *d, uint64_t id, enum op_code op);
@@ -117,12 +102,6 @@ uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
 void session_refuse(struct dispatch *d, struct dispatch_session *s,
                     const struct op_request *request, int status,
                     const struct op_error *error, uint64_t start_ns);
-/* So much waits to be taken that messages are better given back. */
-bool session_is_full(const struct dispatch_session *s);
-#define SESSION_FULL_TEXT "too many responses are unread on this connection: read them before receiving more"
-/* It was handed these: what is to be released when it is closed, and what it uses. */
-void session_hold(struct dispatch_session *s, uint64_t consumer,
-                  const struct op_receive_reply *receive);
 
 void request_begin(struct dispatch *d, struct dispatch_session *s, struct request *r,
                    uint64_t id, enum op_code op, uint64_t start_ns);
@@ -143,6 +122,11 @@ void request_charge_claim(struct request *r, const struct waiter *w);
 void request_settle(struct request *r, int status);
 /* The outcome of the machine as the answer to this request. */
 struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome);
+
+/* ---- propose.c ---- */
+
+void propose_request(struct dispatch *d, struct dispatch_session *s,
+                     const struct op_request *request, struct slice fields, uint64_t start_ns);
 struct command command_of(struct dispatch *d, const struct dispatch_session *s,
                           enum op_code op, struct slice fields);
 /* The same for a command that leases messages to `consumer`, unless that is empty. The name
@@ -150,6 +134,17 @@ struct command command_of(struct dispatch *d, const struct dispatch_session *s,
 struct command command_for_consumer(struct dispatch *d, const struct dispatch_session *s,
                                     enum op_code op, struct slice fields,
                                     struct slice consumer);
+
+/* ---- session.c ---- */
+
+/* So much waits to be taken that messages are better given back. */
+bool session_is_full(const struct dispatch_session *s);
+#define SESSION_FULL_TEXT "too many responses are unread on this connection: read them before receiving more"
+/* It was handed these: what is to be released when it is closed, and what it uses. */
+void session_hold(struct dispatch_session *s, uint64_t consumer,
+                  const struct op_receive_reply *receive);
+/* A callback that ignores the outcome: leases that were not released expire. */
+void release_on_done(void *ctx, int status, const struct op_reply *outcome);
 /* The receiver was gone before it had its messages: as if they had never been handed
  * out. */
 void release_undelivered(struct dispatch *d, const struct op_receive_reply *receive);
@@ -179,37 +174,6 @@ void backup_read(struct dispatch *d, struct dispatch_session *s,
 /* The session ends, or begins another one. Nothing is answered. */
 void backup_close(struct dispatch_session *s);
 
-/* ---- connections.c ---- */
-
-void connections_join(struct dispatch *d, struct dispatch_session *s);
-/* Without effect when it is not listed. */
-void connections_leave(struct dispatch *d, struct dispatch_session *s);
-void connections_list(struct dispatch *d, struct dispatch_session *s,
-                      const struct op_request *request, uint64_t start_ns);
-void connections_close(struct dispatch *d, struct dispatch_session *s,
-                       const struct op_request *request, uint64_t start_ns);
-
-/* ---- explain.c ---- */
-
-/* Fill the reply, which has its stamp; texts live in the arena or in sessions. */
-void explain_answer(struct dispatch *d, const struct dispatch_session *s,
-                    const struct op_explain *op, struct op_reply *reply);
-
-/* ---- process_status.c ---- */
-
-/* Add start time, memory and connections to a status that has its cluster time; with a range
- * also open files and, unless the arena is full, samples. */
-void process_status_add(struct dispatch *d, enum history_range range,
-                        struct op_node_status_reply *status);
-/* Note a sample of the process, if one is due. */
-void process_status_sample(struct dispatch *d);
-
-/* ---- sampling.c ---- */
-
-/* QUEUE_HISTORY and QUEUE_SEARCH. */
-void sampling_answer(struct dispatch *d, struct dispatch_session *s,
-                     const struct op_request *request, uint64_t start_ns);
-
 /* ---- read.c ---- */
 
 /* At once, or when this node is sure that it leads. */
@@ -231,15 +195,6 @@ void handover_seek(struct request *r, uint64_t after_term);
 void handover_go_on(struct dispatch *d);
 /* No session is open any more. */
 void handover_forget(struct dispatch *d);
-
-/* ---- push_reports.c ---- */
-
-void push_reports_answer(struct dispatch *d, struct dispatch_session *s,
-                         const struct op_request *request, uint64_t start_ns);
-/* Add what the gateways have reported to the targets of a list. HF_E_MEMORY_LOW. */
-int push_reports_add(struct dispatch *d, const struct op_push_list *op,
-                     struct op_push_list_reply *list);
-void push_reports_forget(struct dispatch *d, struct dispatch_session *s);
 
 /* ---- recall.c ---- */
 

@@ -74,8 +74,8 @@ void recall_begin(struct dispatch *d, struct dispatch_session *s,
     struct op_error error = {0};
     struct request *r;
     const struct slice user = gate_producer(d, s, op->topic);
-    int rc =
-        machine_recall_cancels(raftlog_machine(d->log), op, user, &d->arena, &tx.tx, &error);
+    int rc = machine_recall_cancels(raftlog_machine(d->log), op, user, &d->arena,
+                                    &tx.tx, &error);
 
     if (rc != HF_OK) {
         session_refuse(d, s, request, rc, &error, start_ns);

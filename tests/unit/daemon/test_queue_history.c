@@ -1,5 +1,5 @@
 /* test_queue_history.c: the last hour of every queue: what was noted is read, in bounded memory. */
-#include "broker/daemon/request/node_history.h"
+#include "broker/daemon/inspect/node_history.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* test_sampling.c: which rounds reach which history. The log is that of fake_raftlog.h. */
-#include "broker/daemon/request/queue_history.h"
+#include "broker/daemon/inspect/queue_history.h"
 #include "tests/unit/daemon/fake_client.h"
 
 static uint32_t samples;

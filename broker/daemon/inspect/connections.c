@@ -6,15 +6,15 @@
 
 void connections_join(struct dispatch *d, struct dispatch_session *s)
 {
-    s->number = ++d->connections;
+    s->number = ++d->inspect.connections;
     s->since_ns = uv_hrtime();
     s->used_ns = s->since_ns;
-    s->listed_next = d->listed;
-    if (d->listed != NULL) {
-        d->listed->listed_prev = s;
+    s->listed_next = d->inspect.listed;
+    if (d->inspect.listed != NULL) {
+        d->inspect.listed->listed_prev = s;
     }
-    d->listed = s;
-    d->listed_count++;
+    d->inspect.listed = s;
+    d->inspect.listed_count++;
 }
 
 void connections_leave(struct dispatch *d, struct dispatch_session *s)
@@ -25,7 +25,7 @@ void connections_leave(struct dispatch *d, struct dispatch_session *s)
     if (s->listed_prev != NULL) {
         s->listed_prev->listed_next = s->listed_next;
     } else {
-        d->listed = s->listed_next;
+        d->inspect.listed = s->listed_next;
     }
     if (s->listed_next != NULL) {
         s->listed_next->listed_prev = s->listed_prev;
@@ -33,7 +33,7 @@ void connections_leave(struct dispatch *d, struct dispatch_session *s)
     s->listed_prev = NULL;
     s->listed_next = NULL;
     s->number = 0;
-    d->listed_count--;
+    d->inspect.listed_count--;
 }
 
 /* The one with the lowest number above `after`; the newest is first in the list. */
@@ -41,7 +41,7 @@ static struct dispatch_session *first_after(struct dispatch *d, uint64_t after)
 {
     struct dispatch_session *found = NULL;
 
-    for (struct dispatch_session *s = d->listed; s != NULL && s->number > after;
+    for (struct dispatch_session *s = d->inspect.listed; s != NULL && s->number > after;
          s = s->listed_next) {
         found = s;
     }

@@ -1,9 +1,9 @@
 /* node_history.h: the figures of this node's process over the last hour and the last day, in
  * memory of a fixed size. Pure data. */
-#ifndef HF_BROKER_DAEMON_REQUEST_NODE_HISTORY_H
-#define HF_BROKER_DAEMON_REQUEST_NODE_HISTORY_H
+#ifndef HF_BROKER_DAEMON_INSPECT_NODE_HISTORY_H
+#define HF_BROKER_DAEMON_INSPECT_NODE_HISTORY_H
 
-#include "broker/daemon/request/queue_history.h"
+#include "broker/daemon/inspect/queue_history.h"
 
 /* Zero-initialise. */
 struct node_history {

@@ -1,5 +1,5 @@
 /* node_history.c: see node_history.h. */
-#include "broker/daemon/request/node_history.h"
+#include "broker/daemon/inspect/node_history.h"
 
 void node_history_note(struct node_history *h, const struct op_node_sample *sample)
 {

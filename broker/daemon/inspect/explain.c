@@ -5,7 +5,7 @@
  * the queue before. A gateway's connection outlives its clients, so its earlier receives count
  * only while it has work in hand, or for a moment after one that the next may follow. */
 #include "broker/daemon/request/dispatch_inside.h"
-#include "broker/daemon/request/explain_words.h"
+#include "broker/daemon/inspect/explain_words.h"
 #include "proto/push_settings.h"
 #include "proto/tag_filter.h"
 
@@ -227,7 +227,7 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
     v.held = e.message.state == MESSAGE_LEASED ? &e.message
              : e.other.state == MESSAGE_LEASED ? &e.other
                                                : NULL;
-    for (const struct dispatch_session *one = d->listed; one != NULL;
+    for (const struct dispatch_session *one = d->inspect.listed; one != NULL;
          one = one->listed_next) {
         add_session(&v, one);
     }

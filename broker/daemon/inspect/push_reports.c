@@ -33,7 +33,7 @@ struct push_reporter {
 static void free_text(struct dispatch *d, struct verdict *v)
 {
     if (v->text != NULL) {
-        d->push_report_bytes -= strlen(v->text) + 1;
+        d->inspect.push_report_bytes -= strlen(v->text) + 1;
         free(v->text);
         v->text = NULL;
     }
@@ -41,7 +41,7 @@ static void free_text(struct dispatch *d, struct verdict *v)
 
 void push_reports_forget(struct dispatch *d, struct dispatch_session *s)
 {
-    struct push_reporter **at = &d->push_reporters;
+    struct push_reporter **at = &d->inspect.push_reporters;
     struct push_reporter *r = s->push_reporter;
 
     if (r == NULL) {
@@ -54,7 +54,7 @@ void push_reports_forget(struct dispatch *d, struct dispatch_session *s)
     for (size_t i = 0; i < r->count; i++) {
         free_text(d, &r->verdicts[i]);
     }
-    d->push_report_bytes -= r->capacity * sizeof *r->verdicts;
+    d->inspect.push_report_bytes -= r->capacity * sizeof *r->verdicts;
     free(r->verdicts);
     free(r);
     s->push_reporter = NULL;
@@ -126,7 +126,7 @@ static bool make_room(struct dispatch *d, struct push_reporter *r, size_t more)
     if (grown == NULL) {
         return false;
     }
-    d->push_report_bytes += (capacity - r->capacity) * sizeof *grown;
+    d->inspect.push_report_bytes += (capacity - r->capacity) * sizeof *grown;
     r->verdicts = grown;
     r->capacity = capacity;
     return true;
@@ -180,7 +180,7 @@ static void take_entry(struct dispatch *d, struct push_reporter *r,
                           target.version, text.len > 0 ? malloc(text.len + 1) : NULL};
     if (v->text != NULL) {
         copy_text(v->text, text.len + 1, text);
-        d->push_report_bytes += strlen(v->text) + 1;
+        d->inspect.push_report_bytes += strlen(v->text) + 1;
     }
 }
 
@@ -195,15 +195,15 @@ static int take_report(struct dispatch *d, struct dispatch_session *s,
             return HF_E_MEMORY_LOW;
         }
         r->session = s;
-        r->next = d->push_reporters;
-        d->push_reporters = s->push_reporter = r;
+        r->next = d->inspect.push_reporters;
+        d->inspect.push_reporters = s->push_reporter = r;
     }
     r->reported_ns = now_ns;
     r->term = term;
     copy_text(r->name, sizeof r->name, op->gateway);
     copy_text(r->reason, sizeof r->reason, op->reason);
     if (op->count > 0 &&
-        (d->push_report_bytes > ALL_BYTES_MAX || !make_room(d, r, op->count))) {
+        (d->inspect.push_report_bytes > ALL_BYTES_MAX || !make_room(d, r, op->count))) {
         return HF_E_MEMORY_LOW;
     }
     for (uint32_t i = 0; i < op->count; i++) {
@@ -248,7 +248,8 @@ static struct service service_of(const struct dispatch *d,
     uint32_t count = 0;
     bool unreachable = false;
 
-    for (const struct push_reporter *r = d->push_reporters; r != NULL; r = r->next) {
+    for (const struct push_reporter *r = d->inspect.push_reporters; r != NULL;
+         r = r->next) {
         const struct verdict *v = find_verdict(r, target);
 
         if (v != NULL && !is_silent(r, now_ns)) {
@@ -294,7 +295,7 @@ static int add_gateways(struct dispatch *d, const struct machine_push_target *ta
     if (out->gateways == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    for (const struct push_reporter *r = d->push_reporters;
+    for (const struct push_reporter *r = d->inspect.push_reporters;
          r != NULL && out->gateway_count < LIMIT_PUSH_GATEWAYS; r = r->next) {
         if (!is_silent(r, now_ns)) {
             out->gateways[out->gateway_count++] =

@@ -59,8 +59,8 @@ static uint64_t ms_of(struct timeval time)
 
 void dispatch_watch_buffers(struct dispatch *d, size_t (*bytes)(void *ctx), void *ctx)
 {
-    d->buffer_bytes = bytes;
-    d->buffer_ctx = ctx;
+    d->inspect.buffer_bytes = bytes;
+    d->inspect.buffer_ctx = ctx;
 }
 
 void process_status_sample(struct dispatch *d)
@@ -70,20 +70,20 @@ void process_status_sample(struct dispatch *d)
     struct op_node_sample sample;
     struct rusage used;
 
-    if (uv_hrtime() < d->process_due_ns || m == NULL ||
+    if (uv_hrtime() < d->inspect.process_due_ns || m == NULL ||
         getrusage(RUSAGE_SELF, &used) != 0) {
         return;
     }
     /* A timer that comes a little early must not cost a whole step. */
-    d->process_due_ns =
+    d->inspect.process_due_ns =
         uv_hrtime() + (HISTORY_STEP_MS - DISPATCH_SAMPLE_RETRY_MS / 2) * 1000000ull;
     raftlog_status(d->log, &status);
     sample = (struct op_node_sample){
         .cluster_ms = raftlog_now_ms(d->log),
         .memory_bytes = memory_bytes("RssAnon:"),
         .disk_free = status.disk_free_bytes,
-        .connections = d->listed_count,
-        .opened = d->connections,
+        .connections = d->inspect.listed_count,
+        .opened = d->inspect.connections,
         .bytes_in = d->metrics->bytes_received,
         .bytes_out = d->metrics->bytes_sent,
         .disk_read = (uint64_t)used.ru_inblock * BLOCK_BYTES,
@@ -94,14 +94,16 @@ void process_status_sample(struct dispatch *d)
         .peer_out = status.peer_out,
         .unrouted = d->metrics->unrouted,
         .memory_log = status.log_memory,
-        .memory_queues = status.queue_memory + queue_history_bytes(d->history) +
-                         queue_history_bytes(d->day_history),
-        .memory_buffers = d->buffer_bytes != NULL ? d->buffer_bytes(d->buffer_ctx) : 0,
+        .memory_queues = status.queue_memory + queue_history_bytes(d->inspect.history) +
+                         queue_history_bytes(d->inspect.day_history),
+        .memory_buffers = d->inspect.buffer_bytes != NULL
+                              ? d->inspect.buffer_bytes(d->inspect.buffer_ctx)
+                              : 0,
         .memory_mapped = memory_bytes("RssFile:"),
         .cpu_ms = ms_of(used.ru_utime) + ms_of(used.ru_stime),
     };
     machine_queue_churn(m, &sample.queues_made, &sample.queues_deleted);
-    node_history_note(&d->process, &sample);
+    node_history_note(&d->inspect.process, &sample);
 }
 
 void process_status_add(struct dispatch *d, enum history_range range,
@@ -110,9 +112,9 @@ void process_status_add(struct dispatch *d, enum history_range range,
     struct rlimit files;
 
     status->started_at =
-        status->cluster_ms - (int64_t)((uv_hrtime() - d->opened_ns) / 1000000);
+        status->cluster_ms - (int64_t)((uv_hrtime() - d->inspect.opened_ns) / 1000000);
     status->memory_bytes = memory_bytes("RssAnon:");
-    status->connections = d->listed_count;
+    status->connections = d->inspect.listed_count;
     if (range == HISTORY_NONE) {
         return;
     }
@@ -120,6 +122,7 @@ void process_status_add(struct dispatch *d, enum history_range range,
     status->files_max = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : 0;
     status->samples = arena_get(&d->arena, HISTORY_ROUNDS * sizeof *status->samples);
     if (status->samples != NULL) {
-        status->sample_count = node_history_read(&d->process, range, status->samples);
+        status->sample_count =
+            node_history_read(&d->inspect.process, range, status->samples);
     }
 }

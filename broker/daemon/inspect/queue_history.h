@@ -6,8 +6,8 @@
  *
  * The last HISTORY_ROUNDS rounds are kept. A queue that a round does not note is forgotten.
  * Readers may come between any two calls. Nothing here is logged, stored or replicated. */
-#ifndef HF_BROKER_DAEMON_REQUEST_QUEUE_HISTORY_H
-#define HF_BROKER_DAEMON_REQUEST_QUEUE_HISTORY_H
+#ifndef HF_BROKER_DAEMON_INSPECT_QUEUE_HISTORY_H
+#define HF_BROKER_DAEMON_INSPECT_QUEUE_HISTORY_H
 
 #include "proto/op.h"
 

@@ -1,6 +1,6 @@
 /* explain_words.c: see explain_words.h. The first sentence says what is the case, and the
  * second what to do, where that is clear. */
-#include "broker/daemon/request/explain_words.h"
+#include "broker/daemon/inspect/explain_words.h"
 
 #include "broker/base/invisible.h"
 #include "broker/base/units.h"

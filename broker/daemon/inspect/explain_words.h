@@ -1,7 +1,7 @@
 /* explain_words.h: the sentences of EXPLAIN. The CLI, the HTTP API and the console all show
  * these. */
-#ifndef HF_BROKER_DAEMON_REQUEST_EXPLAIN_WORDS_H
-#define HF_BROKER_DAEMON_REQUEST_EXPLAIN_WORDS_H
+#ifndef HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
+#define HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
 
 #include "raftlog/machine/explain.h"
 

@@ -9,6 +9,24 @@
 #define STEP_QUEUES 64u
 #define BEHIND_MAX  10000u /* entries */
 
+int inspect_open(struct inspect *inspect)
+{
+    inspect->opened_ns = uv_hrtime();
+    inspect->history = queue_history_open(HISTORY_BYTES);
+    inspect->day_history = queue_history_open(HISTORY_DAY_BYTES);
+    if (inspect->history == NULL || inspect->day_history == NULL) {
+        inspect_close(inspect);
+        return HF_E_MEMORY_LOW;
+    }
+    return HF_OK;
+}
+
+void inspect_close(struct inspect *inspect)
+{
+    queue_history_close(inspect->history);
+    queue_history_close(inspect->day_history);
+}
+
 /* A node that is cut off or catches up would note old figures under the present time. */
 static bool is_current(struct dispatch *d)
 {
@@ -38,36 +56,36 @@ uint64_t dispatch_sample(struct dispatch *d)
 {
     struct op_request page = {.op = OP_QUEUE_LIST, .queue_list.limit = STEP_QUEUES};
     struct op_reply reply = {.op = OP_QUEUE_LIST};
-    struct queue_history *histories[] = {d->history, d->day_history};
-    unsigned noting = d->rounds % HISTORY_DAY_STEPS == 0 ? 2 : 1;
+    struct queue_history *histories[] = {d->inspect.history, d->inspect.day_history};
+    unsigned noting = d->inspect.rounds % HISTORY_DAY_STEPS == 0 ? 2 : 1;
     int64_t now_ms;
 
     if (!d->stopping) {
         process_status_sample(d);
     }
     if (d->stopping || !raftlog_may_show(d->log) ||
-        (d->sampled_len == 0 && !is_current(d))) {
+        (d->inspect.sampled_len == 0 && !is_current(d))) {
         return DISPATCH_SAMPLE_RETRY_MS;
     }
     now_ms = raftlog_now_ms(d->log);
-    page.queue_list.after = slice_of(d->sampled, d->sampled_len);
+    page.queue_list.after = slice_of(d->inspect.sampled, d->inspect.sampled_len);
     arena_reset(&d->arena);
     machine_read(raftlog_machine(d->log), &page, now_ms, &d->arena, &reply);
     if (reply.error.status != HF_OK) {
         return DISPATCH_SAMPLE_RETRY_MS;
     }
     for (unsigned i = 0; i < noting; i++) {
-        note_page(histories[i], &reply.queue_list, d->sampled_len == 0, now_ms);
+        note_page(histories[i], &reply.queue_list, d->inspect.sampled_len == 0, now_ms);
     }
     if (reply.queue_list.more) {
         struct slice last = reply.queue_list.queues[reply.queue_list.count - 1].name;
 
-        memcpy(d->sampled, last.data, last.len);
-        d->sampled_len = last.len;
+        memcpy(d->inspect.sampled, last.data, last.len);
+        d->inspect.sampled_len = last.len;
         return 1;
     }
-    d->rounds++;
-    d->sampled_len = 0;
+    d->inspect.rounds++;
+    d->inspect.sampled_len = 0;
     return HISTORY_STEP_MS;
 }
 
@@ -88,7 +106,7 @@ static int read_samples(struct dispatch *d, const struct op_queue_history *op,
                         struct op_reply *reply)
 {
     const struct queue_history *h =
-        op->range == HISTORY_DAY ? d->day_history : d->history;
+        op->range == HISTORY_DAY ? d->inspect.day_history : d->inspect.history;
     const struct op_queue_info *queue =
         op->queue.data != NULL ? show(d, op->queue, &reply->error) : NULL;
 
@@ -124,8 +142,8 @@ static int search(struct dispatch *d, struct slice viewer,
     if (hits == NULL || list->queues == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    count =
-        queue_history_search(d->history, op, sees_all ? NULL : &filter, hits, wanted);
+    count = queue_history_search(d->inspect.history, op, sees_all ? NULL : &filter,
+                                 hits, wanted);
     list->more = count > op->limit;
     for (uint32_t i = 0; i < count && i < op->limit; i++) {
         const struct op_queue_info named = {.name = hits[i].name};

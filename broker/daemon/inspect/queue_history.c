@@ -7,7 +7,7 @@
  *
  * A difference is a zigzag varint. Sums wrap around, so every difference can be undone.
  * Tracks are a list in the order of their names, which a round walks once. */
-#include "broker/daemon/request/queue_history.h"
+#include "broker/daemon/inspect/queue_history.h"
 
 #include "proto/check.h"
 #include "proto/limits.h"

@@ -1,0 +1,53 @@
+/* conn_inside.h: what conn.c and conn_write.c share. */
+#ifndef HF_BROKER_DAEMON_REQUEST_CONN_INSIDE_H
+#define HF_BROKER_DAEMON_REQUEST_CONN_INSIDE_H
+
+#include "broker/daemon/request/conn.h"
+
+enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_LINGERING, CONN_CLOSED };
+
+struct conn {
+    uv_tcp_t tcp;
+    uv_write_t write;
+    uv_shutdown_t shutdown;
+    struct conn_set *set;
+    struct conn *prev;
+    struct conn *next;
+    struct conn *dirty_prev;
+    struct conn *dirty_next;
+    enum conn_state state;
+    bool reading;    /* libuv reads */
+    bool paused;     /* back-pressure: frames may wait in the reader */
+    bool dirty;      /* in the set's list */
+    bool writing;    /* libuv writes `sending` */
+    bool broken;     /* a write failed: the next flush closes */
+    bool told_end;   /* TLS has ended our side */
+    struct tls *tls; /* NULL: plain text */
+    struct frame_reader reader;
+    struct op_buffer out;
+    struct op_buffer sending;
+    uint64_t sent_bytes;   /* of `sending`, as the kernel took them */
+    uint64_t since_ms;     /* when the state began */
+    uint64_t read_ms;      /* last bytes in */
+    uint64_t moved_ms;     /* last progress out, or when output began to wait */
+    size_t backlog;        /* of the socket at the last sweep */
+    size_t counted;        /* its part of set->unsent */
+    size_t reader_counted; /* its part of set->readers */
+    struct dispatch_session session;
+};
+
+/* ---- conn.c ---- */
+
+void conn_close(struct conn *c, const char *why);
+
+/* ---- conn_write.c ---- */
+
+size_t conn_unsent(const struct conn *c);
+void conn_recount(struct conn *c);
+void conn_mark(struct conn *c);
+void conn_unmark(struct conn *c);
+void conn_on_reply(void *ctx, const struct op_reply *reply);
+void conn_send(struct conn *c);
+bool conn_is_full(void *ctx);
+
+#endif

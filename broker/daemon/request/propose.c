@@ -1,0 +1,212 @@
+/* propose.c: a logged request: check it, propose its command, and respond with the outcome. */
+#include "broker/daemon/request/dispatch_inside.h"
+#include "broker/daemon/request/access.h"
+#include "proto/planted.h"
+
+#include <stdlib.h>
+
+/* An id is what a send or a cancel has; a cancel also counts. */
+static void count_tx(struct metrics *m, const struct op_tx_reply *tx)
+{
+    for (uint32_t i = 0; i < tx->count; i++) {
+        const struct op_tx_result *r = &tx->results[i];
+
+        if (r->id.low == 0) {
+            m->messages_settled++;
+        } else if (r->count == 0) {
+            m->messages_sent++;
+            m->messages_duplicate += r->duplicate;
+        }
+    }
+}
+
+static void count_outcome(struct metrics *m, const struct op_reply *reply)
+{
+    uint64_t good = 0;
+
+    if (reply->error.status != HF_OK) {
+        return;
+    }
+    if (reply->op == OP_SEND) {
+        for (uint32_t i = 0; i < reply->send.count; i++) {
+            good += reply->send.results[i].error.status == HF_OK;
+            m->messages_duplicate += reply->send.results[i].duplicate;
+        }
+        m->messages_sent += good;
+    } else if (reply->op == OP_SETTLE) {
+        for (uint32_t i = 0; i < reply->settle.count; i++) {
+            good += reply->settle.results[i].error.status == HF_OK;
+        }
+        m->messages_settled += good;
+    } else if (reply->op == OP_TX) {
+        count_tx(m, &reply->tx);
+    } else if (reply->op == OP_PUBLISH) {
+        for (uint32_t i = 0; i < reply->publish.count; i++) {
+            const struct op_publish_result *r = &reply->publish.results[i];
+
+            m->unrouted += r->error.status == HF_OK && r->queues == 0 &&
+                           !r->duplicate && r->due_ms == 0;
+        }
+    }
+}
+
+static void request_on_done(void *ctx, int status, const struct op_reply *outcome)
+{
+    struct request *r = ctx;
+    struct metrics *m = r->dispatch->metrics;
+    struct op_reply reply;
+
+    request_settle(r, status);
+    if (status != HF_OK) {
+        request_refuse(r, status);
+        return;
+    }
+    reply = outcome_reply(r, outcome);
+    count_outcome(m, &reply);
+    if (reply.error.status == HF_OK && r->session != NULL) {
+        for (uint32_t i = 0; i < r->settled_count; i++) {
+            held_remove(&r->session->held, slice_of(r->settled[i], RECEIPT_BYTES));
+        }
+    }
+    histogram_add(&m->commit, request_answer(r, &reply));
+}
+
+struct command command_of(struct dispatch *d, const struct dispatch_session *s,
+                          enum op_code op, struct slice fields)
+{
+    struct command command = {
+        .type = (uint8_t)op, .random = random_next(&d->random), .body = fields};
+
+    command.actor = slice_of(s == NULL ? "" : s->actor, s == NULL ? 0 : s->actor_len);
+    return command;
+}
+
+struct command command_for_consumer(struct dispatch *d,
+                                    const struct dispatch_session *s, enum op_code op,
+                                    struct slice fields, struct slice consumer)
+{
+    struct command command = command_of(d, s, op, fields);
+
+    if (consumer.len > 0) {
+        command.actor = consumer;
+    }
+    return command;
+}
+
+/* PLANTED(ack_before_commit): as if it had been done. */
+static void answer_early(struct dispatch *d, struct request *r,
+                         const struct op_settle *op)
+{
+    struct op_reply reply = reply_begin(d, r->id, r->op);
+
+    reply.settle.count = op->count;
+    reply.settle.results =
+        arena_get(&d->arena, op->count * sizeof *reply.settle.results);
+    if (reply.settle.results != NULL) {
+        reply.stamp.index = machine_applied(raftlog_machine(d->log));
+        reply.stamp.cluster_ms = raftlog_now_ms(d->log);
+        (void)request_answer(r, &reply);
+    }
+}
+
+static void session_unhold(struct dispatch_session *s, const struct op_settle *op)
+{
+    if (op->kind == SETTLE_EXTEND || s->held.count == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < op->count; i++) {
+        held_remove(&s->held, op->entries[i].receipt);
+    }
+}
+
+/* A transaction may yet be refused: what it settles is held until it is done. */
+static void request_note_settled(struct request *r, const struct op_tx *op)
+{
+    if (r->session->held.count == 0) {
+        return;
+    }
+    r->settled = malloc(op->count * sizeof *r->settled);
+    for (uint32_t i = 0; i < op->count && r->settled != NULL; i++) {
+        const struct op_tx_item *item = &op->items[i];
+
+        if (item->settle != NULL && item->kind != TX_EXTEND &&
+            item->settle->receipt.len == RECEIPT_BYTES) {
+            memcpy(r->settled[r->settled_count++], item->settle->receipt.data,
+                   RECEIPT_BYTES);
+        }
+    }
+}
+
+static bool lacks_space(const struct dispatch *d, const struct op_request *request)
+{
+    bool routes =
+        (request->op == OP_TOPIC_DECIDE &&
+         request->topic_decide.kind == DECISION_COMMIT) ||
+        (request->op == OP_TOPIC_MODIFY && request->topic_modify.kind != MODIFY_CANCEL);
+
+    return routes ? raftlog_disk_critical(d->log)
+                  : command_needs_room(request) && raftlog_disk_low(d->log);
+}
+
+void propose_request(struct dispatch *d, struct dispatch_session *s,
+                     const struct op_request *request, struct slice fields,
+                     uint64_t start_ns)
+{
+    struct op_error error = {0};
+    struct command command;
+    struct request *r;
+    int rc;
+
+    if (lacks_space(d, request)) {
+        struct raftlog_status status;
+
+        raftlog_status(d->log, &status);
+        error.message = slice_text(status.disk_why);
+        rc = HF_E_DISK_LOW;
+    } else if (share_sheds(&d->share, &s->account, fields.len)) {
+        error.message = slice_text(LOG_FULL_TEXT);
+        rc = HF_E_RATE_LIMITED;
+    } else {
+        rc = machine_check(raftlog_machine(d->log), request, &error);
+    }
+    /* A queue whose creation this very session has on its way may be used in one breath
+     * with it: commands are applied in the order in which they came. */
+    if (rc != HF_OK && !(rc == HF_E_QUEUE_NOT_FOUND && s->creating > 0)) {
+        session_refuse(d, s, request, rc, &error, start_ns);
+        return;
+    }
+    r = request_new(d, s, request, start_ns);
+    if (r == NULL) {
+        return;
+    }
+    command = request->op == OP_MODIFY ? command_for_consumer(d, s, OP_MODIFY, fields,
+                                                              request->modify.consumer)
+                                       : command_of(d, s, request->op, fields);
+    command.records = command_records(request);
+    if (request->op == OP_PUBLISH || request->op == OP_TOPIC_DECIDE) {
+        /* Each message: an original and its copies. */
+        command.records *= 1 + machine_topic_subscriptions(raftlog_machine(d->log),
+                                                           access_target(request));
+    }
+    if (PLANTED(ack_before_commit) && request->op == OP_SETTLE &&
+        request->settle.kind == SETTLE_ACK) {
+        answer_early(d, r, &request->settle);
+        (void)raftlog_propose(d->log, &command, release_on_done, d);
+        session_unhold(s, &request->settle);
+        return;
+    }
+    if (request->op == OP_TX) {
+        request_note_settled(r, &request->tx);
+    }
+    rc = raftlog_propose(d->log, &command, request_on_done, r);
+    if (rc != HF_OK) {
+        request_refuse(r, rc);
+        return;
+    }
+    request_charge(r, share_weight(command.records, fields.len));
+    if (request->op == OP_SETTLE) {
+        session_unhold(s, &request->settle);
+    } else if (request->op == OP_SEND) {
+        receive_behind_send(d, &request->send);
+    }
+}

@@ -1,0 +1,166 @@
+/* rewrite.c: requests that are logged differently from how they came. Any other command carries
+ * the raw field map of its request. */
+#include "broker/daemon/request/dispatch_inside.h"
+#include "broker/base/zoneinfo.h"
+#include "broker/daemon/request/access.h"
+
+int dispatch_encode(struct dispatch *d, const struct op_request *request,
+                    struct slice *fields)
+{
+    d->scratch.len = 0;
+    if (op_encode_fields(request, &d->scratch) != HF_OK) {
+        op_buffer_done(&d->scratch);
+        return HF_E_MEMORY_LOW;
+    }
+    *fields = slice_of(d->scratch.data, d->scratch.len);
+    return HF_OK;
+}
+
+/* Replace `fields` by those of a changed request. They live as long as the current request. */
+static int encode_again(struct dispatch *d, const struct op_request *request,
+                        struct slice *fields)
+{
+    int rc = dispatch_encode(d, request, fields);
+
+    if (rc == HF_OK) {
+        fields->data = arena_copy(&d->arena, fields->data, fields->len);
+        rc = fields->data != NULL ? HF_OK : HF_E_MEMORY_LOW;
+    }
+    return rc;
+}
+
+/* A rule with a time zone is logged with this node's data for that zone, whatever the client
+ * sent. */
+static int add_zone(struct dispatch *d, struct op_recur_set *rule,
+                    struct op_error *error)
+{
+    enum { WHY_BYTES = 256 };
+    uint8_t *zone;
+    char *why;
+    size_t len = 0;
+    int rc;
+
+    rule->zone_data = (struct slice){0};
+    if (rule->zone.data == NULL) {
+        return HF_OK;
+    }
+    zone = arena_get(&d->arena, ZONE_BYTES_MAX);
+    why = arena_get(&d->arena, WHY_BYTES);
+    if (zone == NULL || why == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    rc = zoneinfo_read(rule->zone, zone, &len, why, WHY_BYTES);
+    rule->zone_data = slice_of(zone, (uint32_t)len);
+    if (rc != HF_OK) {
+        error->element = slice_text("zone");
+        error->message = slice_text(why);
+    }
+    return rc;
+}
+
+/* Add what only the leader knows about the caller and the state. True: the request changed. */
+static bool add_context(struct dispatch *d, struct dispatch_session *s,
+                        struct op_request *request)
+{
+    struct machine *m = raftlog_machine(d->log);
+
+    switch (request->op) {
+    case OP_SETTLE: /* the log has one flag for "never started" and "never delivered" */
+        if (!request->settle.untouched) {
+            return false;
+        }
+        request->settle.untouched = false;
+        request->settle.undelivered = true;
+        return true;
+    case OP_QUEUE_CREATE:
+        /* An `ensure` of an existing queue needs neither disk space nor the permission to
+         * create. So it must not create the queue if a deletion overtakes it. */
+        request->queue_create.existed = access_only_ensures(m, request);
+        return request->queue_create.existed;
+    case OP_TOKEN_CREATE:
+        /* A token that another token of the same user creates ends with that one. Tokens that
+         * an administrator issues to other users do not: replacing the administrator's token
+         * would stop every service, and a stolen one can change any user's grants anyway. */
+        if (s->auth.known && s->auth.by_token && !s->auth.root &&
+            slice_equal(request->token_create.user, slice_text(s->auth.user)) &&
+            machine_level(m) >= 4) {
+            request->token_create.parent =
+                slice_of(s->auth.token_hash, sizeof s->auth.token_hash);
+        }
+        return true;
+    case OP_PUSH_SET:
+        if (s->auth.known && !s->auth.root) {
+            request->push_set.user = slice_text(s->auth.user);
+        }
+        return true;
+    /* Requests about the messages of a topic name their caller: see routing/publisher.h. */
+    case OP_PUBLISH:
+        request->publish.user =
+            request->publish.route_when_due ||
+                    machine_topic_is_restricted(m, request->publish.topic)
+                ? gate_publisher(d, s)
+                : (struct slice){0};
+        return request->publish.user.data != NULL;
+    case OP_TOPIC_PREPARE:
+        request->topic_prepare.user = gate_publisher(d, s);
+        return request->topic_prepare.user.data != NULL;
+    case OP_TOPIC_CHECK:
+        request->topic_check.user = gate_producer(d, s, request->topic_check.topic);
+        return request->topic_check.user.data != NULL;
+    case OP_TOPIC_DECIDE:
+        request->topic_decide.user = gate_producer(d, s, request->topic_decide.topic);
+        return request->topic_decide.user.data != NULL;
+    case OP_TOPIC_MODIFY:
+        request->topic_modify.user = gate_producer(d, s, request->topic_modify.topic);
+        return request->topic_modify.user.data != NULL;
+    default:
+        return false;
+    }
+}
+
+int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
+                    struct op_request *request, struct slice *fields,
+                    struct op_error *error)
+{
+    struct op_request own;
+
+    if (request->op == OP_RECUR_SET) {
+        int rc = add_zone(d, &request->recur_set, error);
+
+        return rc == HF_OK ? encode_again(d, request, fields) : rc;
+    }
+    /* The name of a consumer is logged as the actor of its command, which every level has. So
+     * it leaves `fields`, and stays in the request. */
+    if (request->op == OP_RECEIVE && request->receive.consumer.data != NULL) {
+        own = *request;
+        own.receive.consumer = (struct slice){0};
+        return encode_again(d, &own, fields);
+    }
+    if (request->op == OP_MODIFY && request->modify.consumer.data != NULL) {
+        own = *request;
+        own.modify.consumer = (struct slice){0};
+        return encode_again(d, &own, fields);
+    }
+    return add_context(d, s, request) ? encode_again(d, request, fields) : HF_OK;
+}
+
+int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
+                            struct slice *fields, struct op_error *error)
+{
+    uint64_t id = request->id;
+    enum op_code op = request->op;
+    struct slice origin = request->origin;
+    int rc;
+
+    if (!request->skipped || !op_is_logged(op)) {
+        return HF_OK;
+    }
+    rc = encode_again(d, request, fields);
+    if (rc == HF_OK) {
+        rc = op_decode_fields(*fields, op, &d->arena, request, error);
+    }
+    request->id = id;
+    request->op = op;
+    request->origin = origin;
+    return rc;
+}
