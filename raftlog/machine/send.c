@@ -254,9 +254,15 @@ static int check_size(struct machine *m, const struct queue *q,
     } else if (counted + UNCOUNTED_BYTES_MAX < bytes) {
         counted = bytes - UNCOUNTED_BYTES_MAX;
     }
-    return counted <= queue_size_limit(q) && (all == 0 || bytes <= all)
-               ? HF_OK
-               : refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "body", 0, limit);
+    if (counted <= queue_size_limit(q) && (all == 0 || bytes <= all)) {
+        return HF_OK;
+    }
+    (void)refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "body", 0, limit);
+    return refuse(&m->arena, error, HF_E_TOO_LARGE, "body",
+                  "body and attributes are larger than the queue's %s, which is %lld bytes",
+                  limit == q->config.value[QUEUE_max_message_bytes] ? "max_message_bytes"
+                                                                    : "max_bytes",
+                  (long long)limit);
 }
 
 int send_check(struct machine *m, const struct queue *q, const struct op_send_entry *e,

@@ -47,6 +47,10 @@ int refuse_bounds(struct arena *arena, struct op_error *error, int status,
     error->has_bounds = true;
     error->low = low;
     error->high = high;
+    if (status == HF_E_TOO_LARGE) {
+        return refuse(arena, error, status, element, "%s must be at most %lld bytes", element,
+                      (long long)high);
+    }
     return refuse(arena, error, status, element, "%s must be from %lld to %lld",
                   element, (long long)low, (long long)high);
 }

@@ -13,7 +13,7 @@ struct slice refuse_text(struct arena *arena, const char *format, ...)
 int refuse(struct arena *arena, struct op_error *error, int status, const char *element,
            const char *format, ...) __attribute__((format(printf, 5, 6)));
 
-/* "<element> must be from <low> to <high>". */
+/* "<element> must be from <low> to <high>", or for TooLarge "... at most <high> bytes". */
 int refuse_bounds(struct arena *arena, struct op_error *error, int status,
                   const char *element, int64_t low, int64_t high);
 

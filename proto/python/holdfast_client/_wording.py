@@ -9,7 +9,6 @@ _REPLACEMENTS = (
     (r"^items\[\d+\]\.(send|cancel)\.", ""),
     (r"^keys (is .*) but must be made of strings", r"key \1 but must be a string"),
     (r"^keys has a string of (\d+ bytes), but strings must", r"key has \1, but must"),
-    (r"^body must be from 0 to (\d+)$", r"body is larger than the queue's max_message_bytes, which is \1 bytes"),
     (r": see the field table$", ""),
 )
 

@@ -50,7 +50,8 @@ def typed_errors(t):
     error = client.error("send", queue=t.queue, message=message("x"))
     assert error["status"] == "QueueNotFound" and t.queue in error["message"], error
     t.create(max_message_bytes=4)
-    assert client.error("send", queue=t.queue, message=message("too large"))["status"] == "TooLarge"
+    error = client.error("send", queue=t.queue, message=message("too large"))
+    assert error["status"] == "TooLarge" and "max_message_bytes, which is 4 bytes" in error["message"], error
     error = client.error("send", queue=t.queue, message=message("x", priority=17))
     assert error["status"] == "InvalidArgument" and "priority" in error["element"], error
 
