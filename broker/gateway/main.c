@@ -40,7 +40,8 @@ static void print_hints(const struct gateway *g)
     printf("curl -sS %s/v1/queue-create -d '{\"queue\": \"mail\"}'\n", url);
     printf("curl -sS %s/v1/queues/mail/messages -d hello\n", url);
     printf("curl -sS -X POST %s/v1/queues/mail/receive\n", url);
-    printf("# then ack it: curl -sS -X POST '%s/v1/queues/mail/ack?receipt=RECEIPT'\n", url);
+    printf("# then ack it: curl -sS -X POST '%s/v1/queues/mail/ack?receipt=RECEIPT'\n",
+           url);
     printf("export AWS_ENDPOINT_URL_SQS=%s\n", url);
     printf("export AWS_DEFAULT_REGION=eu-central-1 AWS_ACCESS_KEY_ID=any "
            "AWS_SECRET_ACCESS_KEY=any\n");

@@ -136,11 +136,13 @@ int tool_topic_check(struct tool *t)
         !tool_flag_filter(t, "filter", &filter) || tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    if (filter != NULL && tool_level_is_below(tool_client(t), 5)) { /* old nodes would ignore it */
-        return tool_usage(t, "--filter needs cluster level 5: see 'holdfast cluster status'");
+    if (filter != NULL &&
+        tool_level_is_below(tool_client(t), 5)) { /* old nodes would ignore it */
+        return tool_usage(
+            t, "--filter needs cluster level 5: see 'holdfast cluster status'");
     }
-    if (hf_topic_check_filter(tool_client(t), t->words[0], filter, (unsigned)max, wait_ms,
-                              &messages, &error) != HF_OK) {
+    if (hf_topic_check_filter(tool_client(t), t->words[0], filter, (unsigned)max,
+                              wait_ms, &messages, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     tool_show_peeked(t, messages);

@@ -181,10 +181,10 @@ int hf_topic_is_restricted(const struct hf_topics *topics, size_t which)
            kept->reply.topic_list.topics[which].access == TOPIC_ACCESS_PUBLISHER;
 }
 
-int hf_topic_set(struct hf_client *client, const char *topic, const int64_t *check_after,
-                 int64_t check_interval_ms, unsigned check_max, const int64_t *max_held,
-                 struct hf_error *error)
+int hf_topic_set(struct hf_client *client, const char *topic,
+                 const int64_t *check_after, int64_t check_interval_ms,
+                 unsigned check_max, const int64_t *max_held, struct hf_error *error)
 {
-    return hf_topic_configure(client, topic, check_after, check_interval_ms, check_max, max_held, 0,
-                              error);
+    return hf_topic_configure(client, topic, check_after, check_interval_ms, check_max,
+                              max_held, 0, error);
 }

@@ -169,7 +169,8 @@ static void watch_members(struct raftlog *r)
         }
         s = seen_of(r, node);
         state = state_of(r, m->members[i].raft_id);
-        if (s->state == SEEN_COMES && state == SEEN_WORKS && m->members[i].role != MEMBER_VOTER) {
+        if (s->state == SEEN_COMES && state == SEEN_WORKS &&
+            m->members[i].role != MEMBER_VOTER) {
             continue; /* it answers, but has the state only when it is promoted */
         }
         if (state != s->state) {

@@ -75,10 +75,11 @@ static void every_printed_line_works(void **state)
 {
     struct dev d;
     struct run r;
-    const char *script = "out=$(sh -e \"$0\"); echo \"$out\"\n"
-                         "receipt=$(echo \"$out\" | jq -r '.receipt // empty')\n"
-                         "sed -n \"s/^# then ack it: \\(.*\\)RECEIPT/\\1$receipt/p\" \"$0\" |\n"
-                         "    sed 's/curl/& --fail/' | sh -e && grep -q RECEIPT \"$0\"";
+    const char *script =
+        "out=$(sh -e \"$0\"); echo \"$out\"\n"
+        "receipt=$(echo \"$out\" | jq -r '.receipt // empty')\n"
+        "sed -n \"s/^# then ack it: \\(.*\\)RECEIPT/\\1$receipt/p\" \"$0\" |\n"
+        "    sed 's/curl/& --fail/' | sh -e && grep -q RECEIPT \"$0\"";
     const char *argv[] = {"/bin/sh", "-ec", script, d.hints, NULL};
 
     (void)state;

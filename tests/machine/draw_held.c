@@ -31,8 +31,9 @@ static struct message_id draw_id(struct episode *e, uint32_t queue)
 
 static struct slice draw_caller(struct episode *e)
 {
-    return e->model.level < 5 || one_in(e, 4) ? (struct slice){0}
-                                              : slice_text(one_in(e, 3) ? "bob" : "ann");
+    return e->model.level < 5 || one_in(e, 4)
+               ? (struct slice){0}
+               : slice_text(one_in(e, 3) ? "bob" : "ann");
 }
 
 static void draw_prepare(struct episode *e, struct slice topic, struct op_request *q)

@@ -135,7 +135,8 @@ static bool change(struct model *m, int queue, struct model_message *msg, bool r
     const struct model_config *c = &m->queues[queue].config;
     const bool ordered = m->level >= 5 && msg->group != 0;
     const int64_t failed_ms = msg->letters[0].at_ms;
-    const int64_t old_ms = msg->first_due_ms < failed_ms ? msg->first_due_ms : failed_ms;
+    const int64_t old_ms =
+        msg->first_due_ms < failed_ms ? msg->first_due_ms : failed_ms;
 
     if (msg->state == MESSAGE_LEASED) {
         return false;
@@ -146,7 +147,8 @@ static bool change(struct model *m, int queue, struct model_message *msg, bool r
         return true;
     }
     if (msg->queue == queue) {
-        if (ordered && c->retention != 0 && c->dead_letter[0] != '\0' && c->on_group_dead == 0) {
+        if (ordered && c->retention != 0 && c->dead_letter[0] != '\0' &&
+            c->on_group_dead == 0) {
             msg->version += msg->position_ms != m->now_ms;
             msg->position_ms = m->now_ms;
         }

@@ -54,7 +54,7 @@ static struct model_held *add(struct model *m, const struct op_send_entry *e)
     *h = (struct model_held){.id = m->next_id++, .sent_ms = m->now_ms, .entry = *e};
 
     struct slice *const parts[] = {
-        &h->entry.body,  &h->entry.attributes, &h->entry.tag,     &h->entry.keys,
+        &h->entry.body,  &h->entry.attributes, &h->entry.tag,      &h->entry.keys,
         &h->entry.group, &h->entry.retry,      &h->entry.dedup_id, &h->entry.publisher};
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
@@ -197,7 +197,8 @@ static uint32_t rank_of(const struct model_held *h)
 }
 
 /* The first in a state whose time has come: by priority if it is ready, then by time. */
-static bool may_act(const struct model_topic *t, const struct model_held *h, struct slice user)
+static bool may_act(const struct model_topic *t, const struct model_held *h,
+                    struct slice user)
 {
     return !t->restricted || user.data == NULL || slice_equal(user, h->entry.publisher);
 }
@@ -210,7 +211,8 @@ static bool is_offered(const struct model_topic *t, const struct model_held *h,
     while (tag > 0 && !slice_equal(h->entry.tag, slice_text(model_tags[tag]))) {
         tag--;
     }
-    return may_act(t, h, op->user) && (model_filter_of(op->filter)->tags & 1u << tag) != 0;
+    return may_act(t, h, op->user) &&
+           (model_filter_of(op->filter)->tags & 1u << tag) != 0;
 }
 
 /* `check` is NULL for a timer. */
@@ -419,9 +421,11 @@ static bool modify(struct model *m, struct model_topic *t,
         if (!is_in(h, t->holder[0]) || !is_named(h, op)) {
             continue;
         }
-        if (!may_act(t, h, op->user) || (op->if_version != 0 && op->if_version != h->version + 1u)) {
+        if (!may_act(t, h, op->user) ||
+            (op->if_version != 0 && op->if_version != h->version + 1u)) {
             if (status == HF_E_MESSAGE_NOT_FOUND) {
-                status = may_act(t, h, op->user) ? HF_E_VERSION_MISMATCH : HF_E_ACCESS_DENIED;
+                status = may_act(t, h, op->user) ? HF_E_VERSION_MISMATCH
+                                                 : HF_E_ACCESS_DENIED;
             }
             continue;
         }
@@ -450,7 +454,8 @@ static bool set(struct model *m, struct model_topic *t, const struct op_topic_se
         (void)holder(m, t, false);
         t->max_held = (uint64_t)op->max_held;
     }
-    t->restricted = op->access != 0 ? op->access == TOPIC_ACCESS_PUBLISHER : t->restricted;
+    t->restricted =
+        op->access != 0 ? op->access == TOPIC_ACCESS_PUBLISHER : t->restricted;
     t->check_after = op->check_after.set ? op->check_after : t->check_after;
     t->check_interval_ms =
         op->check_interval_ms != 0 ? op->check_interval_ms : t->check_interval_ms;

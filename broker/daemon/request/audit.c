@@ -87,7 +87,8 @@ static void put_attributes(struct words *w, struct slice attributes)
 
 static void put_grant(struct words *w, const struct op_grant_set *grant)
 {
-    static const char *const names[] = {"send", "receive", "manage", "cluster", "schedule"};
+    static const char *const names[] = {"send", "receive", "manage", "cluster",
+                                        "schedule"};
 
     put_bytes(w, grant->scope);
     put(w, ":");

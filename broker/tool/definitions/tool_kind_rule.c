@@ -68,8 +68,9 @@ static json_t *value_of(struct definitions *d, struct pack_reader *r)
     case PACK_INT:
         return s.number.negative || s.number.value <= INT64_MAX
                    ? json_integer((json_int_t)s.number.value)
-                   : json_pack("{s:o}", "unsigned",
-                               json_sprintf("%llu", (unsigned long long)s.number.value));
+                   : json_pack(
+                         "{s:o}", "unsigned",
+                         json_sprintf("%llu", (unsigned long long)s.number.value));
     case PACK_DOUBLE:
         return json_real(s.real);
     case PACK_TEXT:

@@ -35,7 +35,8 @@ static json_t *canonical_topic(const char *name, const json_int_t values[SETTING
 
     for (size_t i = 0; i < SETTINGS; i++) {
         if (values[i] != settings[i].usual) {
-            json_object_set_new(topic, settings[i].name, settings[i].to_json(values[i]));
+            json_object_set_new(topic, settings[i].name,
+                                settings[i].to_json(values[i]));
         }
     }
     return topic;
@@ -220,8 +221,8 @@ const struct kind kind_topic = {
     .name = "topic",
     .section = "topics",
     .keys = {"name"},
-    .fields =
-        "name, check_after, check_interval, check_max, max_held, access, subscriptions, labels",
+    .fields = "name, check_after, check_interval, check_max, max_held, access, "
+              "subscriptions, labels",
     .fetch = fetch_topics,
     .read = read_topic,
     .plan = plan_topic,

@@ -30,7 +30,8 @@ typedef const char *change_fn(struct machine *m, struct queue *q, struct failed 
  * dead-letter queue. Normally each takes its old position. But retention counts from the position,
  * and must start again for a message that was moved; so in a queue with retention all go to the
  * back, where their ids order them. Parked messages that block their group stay in front. */
-static int64_t retry_position_ms(struct machine *m, const struct queue *q, const struct failed *f)
+static int64_t retry_position_ms(struct machine *m, const struct queue *q,
+                                 const struct failed *f)
 {
     const bool parked = f->holder == q;
     const int64_t *value = q->config.value;
@@ -48,7 +49,8 @@ static int64_t retry_position_ms(struct machine *m, const struct queue *q, const
     if (value[QUEUE_retention] != 0 || !message_peek(m->store, f->id, &message)) {
         return m->now_ms;
     }
-    return message.position_ms < f->at_ms ? message.position_ms : f->at_ms; /* if fired early */
+    return message.position_ms < f->at_ms ? message.position_ms
+                                          : f->at_ms; /* if fired early */
 }
 
 static const char *retry(struct machine *m, struct queue *q, struct failed *f)
@@ -56,7 +58,8 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
     const int64_t position_ms = retry_position_ms(m, q, f);
 
     if (f->holder == q) {
-        f->slot.version += position_ms != f->slot.position_ms; /* so `moved` tells its place */
+        f->slot.version +=
+            position_ms != f->slot.position_ms; /* so `moved` tells its place */
         f->slot.position_ms = position_ms;
         return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
     }

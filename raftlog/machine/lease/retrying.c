@@ -5,8 +5,8 @@
 #include "proto/check.h"
 #include "raftlog/machine/schedule/due.h"
 
-static struct slice retrying_key(uint8_t key[RETRYING_KEY_BYTES], uint32_t queue, int64_t due_ms,
-                                 uint64_t id)
+static struct slice retrying_key(uint8_t key[RETRYING_KEY_BYTES], uint32_t queue,
+                                 int64_t due_ms, uint64_t id)
 {
     bytes_put_u32(key, queue);
     bytes_put_i64(key + 4, due_ms);
@@ -14,8 +14,8 @@ static struct slice retrying_key(uint8_t key[RETRYING_KEY_BYTES], uint32_t queue
     return slice_of(key, RETRYING_KEY_BYTES);
 }
 
-void retrying_enter(struct machine *m, struct queue *q, uint64_t id, const struct slot *slot,
-                    int64_t due_ms)
+void retrying_enter(struct machine *m, struct queue *q, uint64_t id,
+                    const struct slot *slot, int64_t due_ms)
 {
     uint8_t key[RETRYING_KEY_BYTES];
     uint8_t floor[8];
@@ -32,14 +32,14 @@ void retrying_leave(struct machine *m, struct queue *q, uint64_t id, int64_t due
 {
     uint8_t key[RETRYING_KEY_BYTES];
 
-    if (q->retrying > 0 &&
-        store_delete(m->store, TREE_RETRYING, retrying_key(key, q->number, due_ms, id))) {
+    if (q->retrying > 0 && store_delete(m->store, TREE_RETRYING,
+                                        retrying_key(key, q->number, due_ms, id))) {
         q->retrying--;
     }
 }
 
-bool retrying_seek(struct machine *m, const struct queue *q, struct slice from, struct slice *key,
-                   struct slice *value)
+bool retrying_seek(struct machine *m, const struct queue *q, struct slice from,
+                   struct slice *key, struct slice *value)
 {
     uint8_t start[RETRYING_KEY_BYTES];
     uint8_t due[DUE_KEY_BYTES];
@@ -50,10 +50,12 @@ bool retrying_seek(struct machine *m, const struct queue *q, struct slice from, 
     (void)retrying_key(start, q->number, bytes_get_i64(from.data + 5),
                        bytes_get_u64(from.data + 13));
     return q->retrying > 0 &&
-           store_seek(m->store, TREE_RETRYING, slice_of(start, sizeof start), &found, &floor) &&
+           store_seek(m->store, TREE_RETRYING, slice_of(start, sizeof start), &found,
+                      &floor) &&
            bytes_get_u32(found.data) == q->number &&
            store_seek(m->store, TREE_DUE,
-                      due_key(due, q->number, LANE_SCHEDULED, bytes_get_i64(found.data + 4),
+                      due_key(due, q->number, LANE_SCHEDULED,
+                              bytes_get_i64(found.data + 4),
                               bytes_get_u64(found.data + 12)),
                       key, value);
 }

@@ -18,14 +18,14 @@
 #define RETRYING_KEY_BYTES 20u
 
 /* A message becomes SCHEDULED with this slot. */
-void retrying_enter(struct machine *m, struct queue *q, uint64_t id, const struct slot *slot,
-                    int64_t due_ms);
+void retrying_enter(struct machine *m, struct queue *q, uint64_t id,
+                    const struct slot *slot, int64_t due_ms);
 /* Such a message leaves the lane SCHEDULED. */
 void retrying_leave(struct machine *m, struct queue *q, uint64_t id, int64_t due_ms);
 
 /* Like store_seek in `due`, from a key of q's lane SCHEDULED, but passes over the delayed messages.
  * During a sweep it may stop at one of those, or at a purged one, which the caller skips. */
-bool retrying_seek(struct machine *m, const struct queue *q, struct slice from, struct slice *key,
-                   struct slice *value);
+bool retrying_seek(struct machine *m, const struct queue *q, struct slice from,
+                   struct slice *key, struct slice *value);
 
 #endif

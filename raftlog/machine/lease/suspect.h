@@ -20,7 +20,8 @@ static inline void suspect_on_lease(struct slot *slot, bool isolate)
 /* The excuse outlasts the expiry, because a late extend continues the same lease. */
 static inline void suspect_on_expiry(struct slot *slot)
 {
-    slot->suspicion = slot->suspicion == SUSPECT_NONE ? SUSPECT_FIRST : SUSPECT_REPEATED;
+    slot->suspicion =
+        slot->suspicion == SUSPECT_NONE ? SUSPECT_FIRST : SUSPECT_REPEATED;
 }
 
 /* Whether an extend with this `isolation` concerns the message. */

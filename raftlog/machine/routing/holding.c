@@ -101,7 +101,8 @@ void holding_describe(const struct machine *m, struct op_topic_info *info)
         info->check_interval_ms = q->config.value[QUEUE_lease];
         info->check_max = (uint32_t)q->config.value[QUEUE_max_failures];
         info->max_held = q->config.value[QUEUE_max_messages];
-        info->access = (q->flags & QUEUE_PUBLISHER_ONLY) != 0 ? TOPIC_ACCESS_PUBLISHER : 0;
+        info->access =
+            (q->flags & QUEUE_PUBLISHER_ONLY) != 0 ? TOPIC_ACCESS_PUBLISHER : 0;
     }
 }
 

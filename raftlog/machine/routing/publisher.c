@@ -5,7 +5,8 @@
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/tags.h"
 
-_Static_assert(LIMIT_USER <= LIMIT_TAG, "a user's name takes the place of a tag in the key");
+_Static_assert(LIMIT_USER <= LIMIT_TAG,
+               "a user's name takes the place of a tag in the key");
 
 static struct slice field_of(struct machine *m, uint64_t id, enum message_field field,
                              uint8_t copy[LIMIT_TAG])
@@ -18,11 +19,13 @@ static struct slice field_of(struct machine *m, uint64_t id, enum message_field 
     return value;
 }
 
-struct slice publisher_limit(const struct machine *m, struct slice topic, struct slice user)
+struct slice publisher_limit(const struct machine *m, struct slice topic,
+                             struct slice user)
 {
     const struct queue *q = queue_find_holding(&m->queues, topic, QUEUE_PREPARED);
 
-    return q != NULL && (q->flags & QUEUE_PUBLISHER_ONLY) != 0 ? user : (struct slice){0};
+    return q != NULL && (q->flags & QUEUE_PUBLISHER_ONLY) != 0 ? user
+                                                               : (struct slice){0};
 }
 
 bool machine_topic_is_restricted(struct machine *m, struct slice topic)
@@ -34,14 +37,16 @@ bool publisher_admits(struct machine *m, struct slice limit, uint64_t id)
 {
     uint8_t copy[LIMIT_TAG];
 
-    return limit.data == NULL || slice_equal(limit, field_of(m, id, FIELD_PUBLISHER, copy));
+    return limit.data == NULL ||
+           slice_equal(limit, field_of(m, id, FIELD_PUBLISHER, copy));
 }
 
 int publisher_refuse(struct machine *m, struct op_error *error)
 {
-    return refuse(&m->arena, error, HF_E_ACCESS_DENIED, "topic",
-                  "another user published this message, and the topic has access=publisher: "
-                  "act as that user, or with the permission to manage the topic");
+    return refuse(
+        &m->arena, error, HF_E_ACCESS_DENIED, "topic",
+        "another user published this message, and the topic has access=publisher: "
+        "act as that user, or with the permission to manage the topic");
 }
 
 /* Absent if the message does not belong in the index. */
@@ -56,7 +61,8 @@ static struct slice key_of(struct machine *m, const struct queue *q, uint64_t id
                : user;
 }
 
-void publisher_file(struct machine *m, const struct queue *q, uint64_t id, const struct slot *slot)
+void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
+                    const struct slot *slot)
 {
     static const uint8_t nothing[1];
     uint8_t room[TAGS_KEY_MAX];
@@ -97,7 +103,8 @@ bool publisher_first_check(struct machine *m, const struct queue *q, struct slic
     return false;
 }
 
-bool machine_may_check(struct machine *m, uint32_t queue, struct slice user, struct slice filter)
+bool machine_may_check(struct machine *m, uint32_t queue, struct slice user,
+                       struct slice filter)
 {
     const struct queue *q = queue_find_number(&m->queues, queue);
     struct spot first;

@@ -16,14 +16,16 @@
 #include "raftlog/machine/line.h"
 
 /* `user` if the topic limits requests to the caller's messages; otherwise absent. */
-struct slice publisher_limit(const struct machine *m, struct slice topic, struct slice user);
+struct slice publisher_limit(const struct machine *m, struct slice topic,
+                             struct slice user);
 /* Whether a request with this limit may act on the message. */
 bool publisher_admits(struct machine *m, struct slice limit, uint64_t id);
 /* HF_E_ACCESS_DENIED, for a message that was not admitted. */
 int publisher_refuse(struct machine *m, struct op_error *error);
 
 /* A message of q becomes READY, or ceases to be. Only those of prepared messages are indexed. */
-void publisher_file(struct machine *m, const struct queue *q, uint64_t id, const struct slot *slot);
+void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
+                    const struct slot *slot);
 void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
                       const struct slot *slot);
 

@@ -74,8 +74,8 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
     }
 }
 
-int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, struct slice user,
-                           struct arena *arena, struct op_tx *tx,
+int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
+                           struct slice user, struct arena *arena, struct op_tx *tx,
                            struct op_error *error)
 {
     struct topic_subscription subscriptions[LIMIT_SUBSCRIPTIONS];

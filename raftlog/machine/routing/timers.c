@@ -100,8 +100,8 @@ bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key
     const struct queue *q = queue_find_holding(&m->queues, topic, QUEUE_TIMERS);
     uint64_t id = 0;
 
-    for (uint32_t seen = 0; q != NULL && seen < LIMIT_BATCH && keys_next(m, q->number, key, &id);
-         seen++) {
+    for (uint32_t seen = 0;
+         q != NULL && seen < LIMIT_BATCH && keys_next(m, q->number, key, &id); seen++) {
         if (publisher_admits(m, publisher_limit(m, topic, user), id)) {
             return true;
         }

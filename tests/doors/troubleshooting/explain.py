@@ -246,7 +246,11 @@ def push_held(q):
 
 @situation("parked", max_failures=1)
 def parked(q):
-    return {"id": q.give_up("a\x1b[2J\u202eb", "fail")}, r'parked after 1 failure; .*"a\\x1b\[2J\\u202eb".*failed retry', {}
+    return (
+        {"id": q.give_up("a\x1b[2J\u202eb", "fail")},
+        r'parked after 1 failure; .*"a\\x1b\[2J\\u202eb".*failed retry',
+        {},
+    )
 
 
 @situation("dead_lettered", max_failures=1)

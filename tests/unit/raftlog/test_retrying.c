@@ -47,10 +47,13 @@ static struct op_reply *read_state(struct rig *r, const struct op_request *reque
 /* The list is read one message at a time, so that its cursor is used too. */
 static void expect_retries(struct rig *r, const char *bodies)
 {
-    const struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = slice_text("q")};
-    struct op_request peek = {
-        .op = OP_PEEK,
-        .peek = {.queue = slice_text("q"), .state = MESSAGE_SCHEDULED, .retry = true, .limit = 1}};
+    const struct op_request show = {.op = OP_QUEUE_SHOW,
+                                    .queue_show.queue = slice_text("q")};
+    struct op_request peek = {.op = OP_PEEK,
+                              .peek = {.queue = slice_text("q"),
+                                       .state = MESSAGE_SCHEDULED,
+                                       .retry = true,
+                                       .limit = 1}};
     char listed[8] = "";
     size_t count = 0;
 
@@ -89,7 +92,8 @@ static void retries_are_listed_apart_from_delayed_messages(void **state)
 static void a_purge_forgets_them(void **state)
 {
     struct rig *r = *state;
-    struct op_request purge = {.op = OP_QUEUE_PURGE, .queue_purge.queue = slice_text("q")};
+    struct op_request purge = {.op = OP_QUEUE_PURGE,
+                               .queue_purge.queue = slice_text("q")};
 
     fail_new(r, "a", HOUR_MS);
     assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
@@ -180,7 +184,8 @@ static void at_level_4_it_does(void **state)
 
 int main(void)
 {
-#define TEST(name, level) cmocka_unit_test_setup_teardown(name, setup_level_##level, teardown)
+#define TEST(name, level)                                                              \
+    cmocka_unit_test_setup_teardown(name, setup_level_##level, teardown)
     const struct CMUnitTest tests[] = {
         TEST(retries_are_listed_apart_from_delayed_messages, 5),
         TEST(a_purge_forgets_them, 5),

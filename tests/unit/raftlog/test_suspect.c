@@ -36,7 +36,8 @@ static struct op_receive_reply *receive(struct rig *r, struct op_receive options
 
 static struct op_message *take_isolating(struct rig *r)
 {
-    struct op_receive_reply *got = receive(r, (struct op_receive){.max = 1, .isolate = true});
+    struct op_receive_reply *got =
+        receive(r, (struct op_receive){.max = 1, .isolate = true});
 
     assert_int_equal(got->count, 1);
     return got->messages;
@@ -49,10 +50,11 @@ static void crash(struct rig *r)
     rig_verify(r);
 }
 
-static void settle_with(struct rig *r, const struct op_message *m, struct op_settle settle_op)
+static void settle_with(struct rig *r, const struct op_message *m,
+                        struct op_settle settle_op)
 {
-    struct op_settle_entry entry = {.receipt = m->receipt,
-                                    .delay = {settle_op.kind == SETTLE_EXTEND, LEASE_MS}};
+    struct op_settle_entry entry = {
+        .receipt = m->receipt, .delay = {settle_op.kind == SETTLE_EXTEND, LEASE_MS}};
     struct op_request request = {.op = OP_SETTLE, .settle = settle_op};
 
     request.settle.queue = slice_text("q");
@@ -63,7 +65,8 @@ static void settle_with(struct rig *r, const struct op_message *m, struct op_set
 
 static void extend(struct rig *r, const struct op_message *m, enum isolation isolation)
 {
-    settle_with(r, m, (struct op_settle){.kind = SETTLE_EXTEND, .isolation = isolation});
+    settle_with(r, m,
+                (struct op_settle){.kind = SETTLE_EXTEND, .isolation = isolation});
 }
 
 /* Returns the second delivery of a message whose first lease expired. */
@@ -140,7 +143,8 @@ static void only_a_consumer_that_ran_it_clears_a_suspect(void **state)
 {
     struct op_message *m = make_suspect(*state);
 
-    settle_with(*state, m, (struct op_settle){.kind = SETTLE_RELEASE, .undelivered = true});
+    settle_with(*state, m,
+                (struct op_settle){.kind = SETTLE_RELEASE, .undelivered = true});
     m = take_isolating(*state);
     assert_int_equal(m->suspect, SUSPECT_FIRST);
     settle(*state, SETTLE_FAIL, m, 0);
@@ -158,7 +162,8 @@ static void an_expiry_below_level_5_makes_no_suspect(void **state)
 
 static uint32_t longest_run(struct rig *r)
 {
-    struct op_receive_reply *got = receive(r, (struct op_receive){.max = 8, .max_run = 3});
+    struct op_receive_reply *got =
+        receive(r, (struct op_receive){.max = 8, .max_run = 3});
     uint32_t run = 1;
 
     while (run < got->count && got->messages[run].follows) {
@@ -189,8 +194,8 @@ int main(void)
         TEST(other_consumers_get_no_excuse),
         TEST(only_a_consumer_that_ran_it_clears_a_suspect),
         TEST(max_run_leaves_room_for_other_groups),
-        cmocka_unit_test_setup_teardown(an_expiry_below_level_5_makes_no_suspect, setup_level_4,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(an_expiry_below_level_5_makes_no_suspect,
+                                        setup_level_4, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -373,10 +373,10 @@ static json_t *of_attribute(json_t *schemas, bool request)
         (void)json_array_append_new(
             types,
             api_schema_named(schemas, "UnsignedValue",
-                             json_pack("{s:s, s:{s:{s:s, s:s}}, s:[s], s:b}", "type", "object",
-                                       "properties", "unsigned", "type", "string", "pattern",
-                                       "^[0-9]{1,20}$", "required", "unsigned",
-                                       "additionalProperties", false)));
+                             json_pack("{s:s, s:{s:{s:s, s:s}}, s:[s], s:b}", "type",
+                                       "object", "properties", "unsigned", "type",
+                                       "string", "pattern", "^[0-9]{1,20}$", "required",
+                                       "unsigned", "additionalProperties", false)));
     }
     return json_pack("{s:o}", "anyOf", types);
 }

@@ -43,7 +43,13 @@ async function collect(prefix, withUsers, progress) {
   const topicOf = async ({ name }) => {
     const [topic] = (await call("topic-show", { topic: name })).topics;
     const { subscriptions, labels } = topic;
-    return { name, ...Object.fromEntries(changedSettings(topic)), access: topic.access && "publisher", subscriptions, labels };
+    return {
+      name,
+      ...Object.fromEntries(changedSettings(topic)),
+      access: topic.access && "publisher",
+      subscriptions,
+      labels,
+    };
   };
   const userOf = async ({ user, disabled, limit }) => ({
     user,

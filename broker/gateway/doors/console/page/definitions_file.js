@@ -18,7 +18,12 @@ const SLIPS = [
 const KINDS = {
   policies: ["policy", ["pattern"], ["attributes", "limit", "priority", "override"]],
   queues: ["queue", ["name"], ["attributes", "labels"]],
-  topics: ["topic", ["name"], ["labels", "check_after", "check_interval", "check_max", "max_held", "access"], ["subscriptions"]],
+  topics: [
+    "topic",
+    ["name"],
+    ["labels", "check_after", "check_interval", "check_max", "max_held", "access"],
+    ["subscriptions"],
+  ],
   subscriptions: ["subscription", ["queue"], ["filter", "where", "fallback", "labels"]],
   recurring: ["rule", ["queue", "key"], ["every", "cron", "zone", "catch_up", "overlap", "until", "count", "template"]],
   push: ["push target", ["queue"], ["url", "timeout", "format", "content_type", "reject_on", "breaker", "unsigned"]],

@@ -102,7 +102,11 @@ export function topicSettings(topic) {
       action: "Change",
       act: async (given) => {
         // Even an unchanged `access` would need cluster level 5.
-        await call("topic-set", { ...given, access: given.access === access ? undefined : given.access, topic: topic.name });
+        await call("topic-set", {
+          ...given,
+          access: given.access === access ? undefined : given.access,
+          topic: topic.name,
+        });
         return "The settings are changed.";
       },
     });

@@ -149,7 +149,9 @@ export function actions(queue, message) {
     acked: [again("Replay", "replay")],
   };
   const state = STATES[message.state - 1];
-  return may("manage", queue) ? byState[state] : state === "scheduled" && may("schedule", queue) && [fire, move, cancel()];
+  return may("manage", queue)
+    ? byState[state]
+    : state === "scheduled" && may("schedule", queue) && [fire, move, cancel()];
 }
 
 function life(message, error) {
