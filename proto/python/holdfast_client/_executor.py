@@ -126,7 +126,7 @@ def exit_forked_child(error: BaseException | None) -> NoReturn:
 
 def flush_output() -> None:
     for stream in sys.stdout, sys.stderr:
-        with suppress(AttributeError, OSError, ValueError):
+        with suppress(AttributeError, OSError, RuntimeError, ValueError):
             stream.flush()
 
 
@@ -161,6 +161,7 @@ class Process:
 
     def _die_if_done(self) -> None:
         if self._terminating and not self.executors:
+            flush_output()
             os.kill(os.getpid(), signal.SIGTERM)
             os._exit(128 + signal.SIGTERM)  # the first process of a container ignores the signal
 
