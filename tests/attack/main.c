@@ -414,30 +414,10 @@ static int tear_down(void **state)
     return 0;
 }
 
-static _Noreturn void usage(int code)
+static _Noreturn void usage(void)
 {
-    fprintf(
-        code == 0 ? stdout : stderr,
-        "usage: tests/nemesis [--duration 60s] [--seed N] [--nodes 3|5] [--rate N]\n"
-        "                     [--no-skew] [--first] [--gateways]\n"
-        "\n"
-        "Start a cluster, let clients work on it, kill, stop, cut, slow down and wipe "
-        "nodes as\nthe seed says, heal, and check that nothing that was promised was "
-        "broken.\n"
-        "\n"
-        "  --duration D  how long there is trouble, in rounds of a minute (30s, 10m, "
-        "2h)\n"
-        "  --seed N      the same faults in the same order (default: drawn)\n"
-        "  --rate N      sends per second, about (default 400)\n"
-        "  --no-skew     leave wall clocks alone; they are anyway without "
-        "libfaketime\n"
-        "  --first       end at the first violation\n"
-        "  --gateways    use HTTP, SQS, MNS, RocketMQ and beanstalkd clients, through two\n"
-        "                gateways that fail too; implies --no-skew\n"
-        "\n"
-        "Exit code 0: nothing found; 1: a violation, printed with the history of its "
-        "message;\nthe nodes' directory is kept; 2: wrong usage.\n");
-    exit(code);
+    fprintf(stderr, "nemesis: wrong arguments; see tests/nemesis --help\n");
+    exit(2);
 }
 
 static int64_t duration_ms(const char *text)
@@ -446,7 +426,7 @@ static int64_t duration_ms(const char *text)
     long long value = strtoll(text, &end, 10);
 
     if (value <= 0) {
-        usage(2);
+        usage();
     }
     if (strcmp(end, "m") == 0) {
         return value * 60000;
@@ -455,7 +435,7 @@ static int64_t duration_ms(const char *text)
         return value * 3600000;
     }
     if (strcmp(end, "s") != 0 && *end != '\0') {
-        usage(2);
+        usage();
     }
     return value * 1000;
 }
@@ -467,9 +447,7 @@ static void parse(int argc, char **argv)
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
 
-        if (strcmp(argv[i], "--help") == 0) {
-            usage(0);
-        } else if (strcmp(argv[i], "--no-skew") == 0) {
+        if (strcmp(argv[i], "--no-skew") == 0) {
             options.skew = false;
             continue;
         } else if (strcmp(argv[i], "--first") == 0) {
@@ -480,7 +458,7 @@ static void parse(int argc, char **argv)
             options.skew = false;
             continue;
         } else if (value == NULL) {
-            usage(2);
+            usage();
         } else if (strcmp(argv[i], "--duration") == 0) {
             options.duration_ms = duration_ms(value);
         } else if (strcmp(argv[i], "--seed") == 0) {
@@ -491,12 +469,12 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--rate") == 0) {
             options.rate = atoi(value);
         } else {
-            usage(2);
+            usage();
         }
         i++;
     }
     if ((options.nodes != 3 && options.nodes != 5) || options.rate < 1) {
-        usage(2);
+        usage();
     }
     if (!seeded) {
         options.seed = probe_seed();

@@ -66,8 +66,8 @@ for fault in $(sed -n 's/^ *X(\([a-z_]*\),.*/\1/p' proto/planted.h); do
     [ -n "$row" ] || refuse "tests/mutants names no test for the planted fault $fault"
     grep -rq "PLANTED($fault)" raftlog broker proto || refuse "the fault $fault of proto/planted.h is planted nowhere"
     for test in $row; do
-        grep -q "^| .$fault. |.*$test" docs/testing.md ||
-            refuse "docs/testing.md does not say that $test finds the planted fault $fault"
+        grep -q "^| .$fault. |.*$test" docs/test-reference.md ||
+            refuse "docs/test-reference.md does not say that $test finds the planted fault $fault"
     done
 done
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The two tables of docs/testing.md name tests that exist:
+# The two tables of docs/test-reference.md name tests that exist:
 #
 # - "Every rule and the test that proves it";
 # - "Cases from elsewhere": there a test carries the id of its case in its name (l05_...), and a
@@ -56,6 +56,6 @@ table()
     [ $kind = case ] && [ "$PROVEN" = no ] || [ ${#missing[@]} = 0 ] || refuse "each $kind needs a test"
 }
 
-table docs/testing.md '## Every rule and the test that proves it' rule
-table docs/testing.md '## Cases from elsewhere' case
+table docs/test-reference.md '## Every rule and the test that proves it' rule
+table docs/test-reference.md '## Cases from elsewhere' case
 exit $bad
