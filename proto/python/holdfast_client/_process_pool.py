@@ -4,6 +4,7 @@ The parent keeps the leases and settles the messages. A child that dies fails on
 gets a new one.
 """
 
+import math
 import os
 import signal
 import threading
@@ -12,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from multiprocessing.connection import Connection, wait
 from queue import SimpleQueue
-from typing import NoReturn, cast
+from typing import NoReturn
 
 from ._core.job import Cancellation, Job, Policy
 from ._core.worker import AFTER_CANCEL, Verdict
@@ -92,54 +93,45 @@ class ProcessPool(ThreadPool):
             return (SettleKind.RELEASE, {}) if job.cancellation else verdict(message, failure.with_traceback(None))
 
     def _run_in_child(self, job: Job) -> Verdict:
-        child = self._children[job] = self._hand_over(job)
-        try:
-            outcome = self._await_verdict(job, child)
-        finally:
-            del self._children[job]
-        if outcome is None or _is_given_up(job):
-            raise ProcessDied(_describe(child.close()))
-        self._idle.append(child)
-        return outcome
-
-    def _hand_over(self, job: Job) -> Child:
-        """A child that died while it was idle is no reason to fail the message."""
         while True:
             try:
                 child, new = self._idle.pop(), False
             except IndexError:
                 child, new = self._server.fork(), True
-            with suppress(OSError):
-                if not wait([child.watch], 0):
-                    child.channel.send(job.fields)
-                    return child
+            self._children[job] = child
+            try:
+                started, outcome = self._exchange(job, child)
+            finally:
+                del self._children[job]
+            if outcome and not _is_given_up(job):
+                self._idle.append(child)
+                return outcome
             code = child.close()
-            if new:
+            if started or new or job.cancellation:  # otherwise it died while it was idle, through no fault of this job
                 raise ProcessDied(_describe(code))
 
-    def _await_verdict(self, job: Job, child: Child) -> Verdict | None:
-        """None if the child has died or must be killed."""
-        cancelled_at = None
+    def _exchange(self, job: Job, child: Child) -> tuple[bool, Verdict | None]:
+        """Whether the handler has started, and its verdict. Without one, the child has died or must be killed."""
+        started, cancelled_at = False, math.inf
         with suppress(EOFError, OSError):
-            while True:
+            child.channel.send(job.fields)
+            while not _is_given_up(job):
                 ready = wait([child.channel, child.watch], CHECK_EVERY)
                 if child.channel in ready:
                     receipt, outcome, settling, result = child.channel.recv()
                     if receipt == job.fields[Field.RECEIPT]:
                         if outcome:
-                            return cast(Verdict, outcome)
+                            return True, outcome
+                        started = True
                         job.report(settling, result)
                 elif ready:
                     break
-                if job.cancellation and cancelled_at is None:
+                if job.cancellation and cancelled_at == math.inf:
                     cancelled_at = time.monotonic()
                     child.channel.send(CANCEL)
-                stopping = job.cancellation is Cancellation.STOPPING
-                if _is_given_up(job):
+                if job.cancellation is Cancellation.STOPPING and time.monotonic() > cancelled_at + KILL_AFTER_CANCEL:
                     break
-                if stopping and cancelled_at is not None and time.monotonic() > cancelled_at + KILL_AFTER_CANCEL:
-                    break
-        return None
+        return started, None
 
 
 def _is_given_up(job: Job) -> bool:
@@ -183,6 +175,7 @@ def _child_main(runner: ThreadRunner, handler: Handler, channel: Connection) -> 
     start_thread(listen, "holdfast-parent")
     while task := work.get():
         job, message = task
+        job.report(False)  # the first report tells the parent that the handler starts
         error = call_handler(hooks, handler, message)
         if os.getpid() != pid:
             exit_forked_child(error)
