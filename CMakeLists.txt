@@ -188,9 +188,14 @@ file(GLOB MESSAGE_SOURCES CONFIGURE_DEPENDS broker/message/*.c broker/json/*.c)
 add_library(message_model STATIC ${MESSAGE_SOURCES})
 target_link_libraries(message_model PUBLIC base proto PkgConfig::JANSSON)
 
+# Export and apply of definitions, for the CLI and the console.
+file(GLOB DEFINITIONS_SOURCES CONFIGURE_DEPENDS broker/definitions/*.c)
+add_library(definitions STATIC ${DEFINITIONS_SOURCES})
+target_link_libraries(definitions PUBLIC message_model)
+
 file(GLOB_RECURSE TOOL_SOURCES CONFIGURE_DEPENDS broker/tool/tool_*.c)
 add_library(tool STATIC ${TOOL_SOURCES})
-target_link_libraries(tool PUBLIC base message_model PkgConfig::JANSSON)
+target_link_libraries(tool PUBLIC base definitions message_model PkgConfig::JANSSON)
 add_executable(holdfast broker/tool/tool.c)
 target_link_libraries(holdfast PRIVATE tool)
 

@@ -3,6 +3,8 @@
 #ifndef HF_BROKER_TOOL_FORMAT_H
 #define HF_BROKER_TOOL_FORMAT_H
 
+#include "broker/base/format_filter.h"
+#include "broker/base/format_time.h"
 #include "proto/holdfast.h"
 
 #include <jansson.h>
@@ -32,17 +34,6 @@ bool format_read_setting(const char *pair, struct hf_attribute *out,
                          char why[FORMAT_WHY]);
 /* A queue's attribute as it would be given: 30s, 256KiB. */
 void format_setting(FILE *out, const struct hf_attribute *a);
-
-/* Is this no filter of tags but somebody's guess at one: "a|b", "a && b", "a, b"? A tag may
- * have any bytes, so a node takes it for one odd tag, which no message ever has. */
-bool format_filter_slips(const char *filter);
-/* Why a valid filter may not match what its author meant, or NULL. It covers the slips, and
- * also "order.*" and "a OR b", which can be real tags and so deserve only a warning. */
-const char *format_filter_warning(const char *filter);
-
-/* The 28 characters of "2031-01-01T00:00:00.000Z" and the zero fit. */
-#define FORMAT_TIME 32
-void format_time(int64_t ms, char text[FORMAT_TIME]);
 
 /* "1.5 s", "20 ms", "2 h 5 min". */
 #define FORMAT_SPAN 32

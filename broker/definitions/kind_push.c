@@ -1,9 +1,9 @@
-/* tool_kind_push.c: push targets in a file of definitions.
+/* kind_push.c: push targets in a file of definitions.
  *
  * The canonical form has the queue and the settings that differ from the defaults. The secret
  * and the state of the circuit breaker are not definitions. */
 #include "broker/base/mns_queue.h"
-#include "broker/tool/definitions/tool_settings.h"
+#include "broker/definitions/settings.h"
 #include "proto/push_settings.h"
 #include "proto/push_url.h"
 

@@ -1,9 +1,9 @@
-/* tool_kind_rule.c: recurring rules in a file of definitions. An entry has the fields of
+/* kind_rule.c: recurring rules in a file of definitions. An entry has the fields of
  * RECUR_SET. A rule that is unchanged is never set again, so it keeps its times and counts. */
 #include "broker/base/invisible.h"
 #include "broker/base/zoneinfo.h"
 #include "broker/message/view_json.h"
-#include "broker/tool/definitions/tool_settings.h"
+#include "broker/definitions/settings.h"
 #include "proto/client/client.h"
 #include "proto/clock.h"
 #include "proto/encoding.h"

@@ -1,9 +1,9 @@
-/* tool_settings.h: queue attributes between JSON and the nodes' struct, and what policies
+/* settings.h: queue attributes between JSON and the nodes' struct, and what policies
  * make of them. */
-#ifndef HF_BROKER_TOOL_DEFINITIONS_SETTINGS_H
-#define HF_BROKER_TOOL_DEFINITIONS_SETTINGS_H
+#ifndef HF_BROKER_DEFINITIONS_SETTINGS_H
+#define HF_BROKER_DEFINITIONS_SETTINGS_H
 
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 #include "raftlog/rules/attribute.h"
 
 struct policy {
@@ -49,7 +49,7 @@ void policies_baseline(struct definitions *d, const struct policies *policies,
 bool policies_override(const struct policies *policies, bool changed_only,
                        const char *queue, enum queue_attribute attribute);
 
-/* ---- queues (tool_kind_queue.c) ---- */
+/* ---- queues (kind_queue.c) ---- */
 
 /* The attributes that a queue will have. False: it will not exist, or its entry is wrong. */
 bool queue_planned(struct definitions *d, const char *name,

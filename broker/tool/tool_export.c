@@ -1,6 +1,6 @@
 /* tool_export.c: `holdfast export`. The same cluster always gives the same bytes: objects
  * are sorted by name, and defaults, counts and times of creation are left out. */
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 #include "broker/tool/tool_commands.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
-/* tool_plan.c: find the entries of the file, compare them with the cluster, and order the
+/* plan.c: find the entries of the file, compare them with the cluster, and order the
  * changes. Nothing here knows a particular kind of object. */
 #include "broker/json/json_fields.h"
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 
 #include <stdlib.h>
 #include <string.h>

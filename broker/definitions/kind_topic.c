@@ -1,7 +1,7 @@
-/* tool_kind_topic.c: topics and their subscriptions in a file of definitions. */
+/* kind_topic.c: topics and their subscriptions in a file of definitions. */
 #include "broker/base/invisible.h"
-#include "broker/tool/definitions/tool_labels.h"
-#include "broker/tool/definitions/tool_settings.h"
+#include "broker/definitions/labels.h"
+#include "broker/definitions/settings.h"
 #include "raftlog/rules/filter.h"
 
 #include <string.h>

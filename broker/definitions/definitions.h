@@ -1,4 +1,4 @@
-/* tool_definitions.h: what `holdfast apply` and `holdfast export` share.
+/* definitions.h: what `holdfast apply` and `holdfast export` share.
  *
  *     cluster --fetch--> have --------------------------> export
  *                          \
@@ -11,12 +11,12 @@
  * JSON results are borrowed until definitions_done unless a function says that it gives
  * them. jansson's allocations never fail here: the program exits instead, because a lost
  * entry would look like one to delete. */
-#ifndef HF_BROKER_TOOL_DEFINITIONS_H
-#define HF_BROKER_TOOL_DEFINITIONS_H
+#ifndef HF_BROKER_DEFINITIONS_H
+#define HF_BROKER_DEFINITIONS_H
 
 #include "proto/op.h" /* before holdfast.h, which then takes its statuses */
 
-#include "broker/tool/definitions/tool_source.h"
+#include "broker/definitions/source.h"
 #include "broker/tool/tool_command.h"
 
 #define DEFINITIONS_FORMAT     1
@@ -85,7 +85,7 @@ struct definitions {
     json_t *gateway_topics;  /* those to which a queue of the gateway subscribes */
     json_t *referenced;      /* queues that other objects name; NULL until needed */
     bool policies_hidden;    /* the caller cannot read the policies of its queues */
-    struct policies *before; /* see tool_settings.h */
+    struct policies *before; /* see settings.h */
     struct policies *after;
 
     /* The file. */
@@ -132,7 +132,7 @@ extern const struct kind kind_policy, kind_queue, kind_topic, kind_subscription,
     kind_rule, kind_push, kind_user, kind_grant;
 extern const struct kind *const kinds[KINDS];
 
-/* ---- objects and messages (tool_definitions.c) ---- */
+/* ---- objects and messages (definitions.c) ---- */
 
 void definitions_init(struct definitions *d, struct tool *t);
 void definitions_done(struct definitions *d);
@@ -171,7 +171,7 @@ void definitions_problem(struct definitions *d, const json_t *container,
 void definitions_warn(struct definitions *d, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* ---- the file and the plan (tool_plan.c) ---- */
+/* ---- the file and the plan (plan.c) ---- */
 
 /* Check the structure of d->source and fill d->entries. */
 void definitions_index(struct definitions *d);
@@ -196,7 +196,7 @@ void change_add(struct definitions *d, struct change *c, enum op_code op,
 void object_needs(struct definitions *d, const struct object *o, uint32_t right,
                   const char *name);
 
-/* ---- calls (tool_remote.c); after a failure d->error says why ---- */
+/* ---- calls (remote.c); after a failure d->error says why ---- */
 
 /* Take the fields. The answer is given: client_answer_free, or json_decref. NULL: failed. */
 struct client_answer *remote_ask(struct definitions *d, enum op_code op,

@@ -1,11 +1,11 @@
-/* tool_kind_queue.c: queues in a file of definitions.
+/* kind_queue.c: queues in a file of definitions.
  *
  * The canonical form lists the attributes that differ from the defaults. An entry of the
  * file means what `queue create` would make of it: the defaults, then the ordinary
  * policies, then the entry, then the overriding policies. */
 #include "broker/base/mns_queue.h"
-#include "broker/tool/definitions/tool_labels.h"
-#include "broker/tool/definitions/tool_settings.h"
+#include "broker/definitions/labels.h"
+#include "broker/definitions/settings.h"
 #include "proto/push_settings.h"
 #include "raftlog/rules/pattern.h"
 #include "raftlog/rules/policy_order.h"

@@ -1,9 +1,9 @@
-/* tool_source.c: see tool_source.h.
+/* source.c: see source.h.
  *
  * The file is strict JSON, so that jq and the console read it too. jansson parses it but
  * keeps no positions, and its messages do not name the usual slips. Both come from a scan
  * of the text here. */
-#include "broker/tool/definitions/tool_source.h"
+#include "broker/definitions/source.h"
 
 #include "broker/base/text_input.h"
 #include "proto/encoding.h"

@@ -1,6 +1,6 @@
-/* tool_kind_user.c: users and their grants in a file of definitions. Passwords and tokens
+/* kind_user.c: users and their grants in a file of definitions. Passwords and tokens
  * are never in it, and applying it leaves them as they are. */
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 #include "proto/limits.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* tool_definitions.c: the table of kinds, the ids of objects, and messages about them. */
-#include "broker/tool/definitions/tool_definitions.h"
+/* definitions.c: the table of kinds, the ids of objects, and messages about them. */
+#include "broker/definitions/definitions.h"
 
 #include "broker/base/units.h"
 

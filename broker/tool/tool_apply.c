@@ -3,7 +3,7 @@
  * The changes are separate commands, so a failure can come halfway. Nothing is rolled back:
  * each change leaves a valid cluster, and the next run plans only what is left. */
 #include "broker/base/units.h"
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 #include "broker/tool/tool_commands.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* tool_settings.c: see tool_settings.h. */
-#include "broker/tool/definitions/tool_settings.h"
+/* settings.c: see settings.h. */
+#include "broker/definitions/settings.h"
 
 #include "broker/base/units.h"
 #include "broker/json/json_fields.h"

@@ -1,6 +1,6 @@
-/* tool_source.h: a JSON file that a person edits, with the line of each value. */
-#ifndef HF_BROKER_TOOL_DEFINITIONS_SOURCE_H
-#define HF_BROKER_TOOL_DEFINITIONS_SOURCE_H
+/* source.h: a JSON file that a person edits, with the line of each value. */
+#ifndef HF_BROKER_DEFINITIONS_SOURCE_H
+#define HF_BROKER_DEFINITIONS_SOURCE_H
 
 #include "proto/buffer.h"
 

@@ -1,5 +1,5 @@
-/* tool_kind_policy.c: policies in a file of definitions. */
-#include "broker/tool/definitions/tool_settings.h"
+/* kind_policy.c: policies in a file of definitions. */
+#include "broker/definitions/settings.h"
 #include "raftlog/rules/pattern.h"
 
 #include <string.h>

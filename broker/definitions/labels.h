@@ -1,11 +1,11 @@
-/* tool_labels.h: the labels of queues, topics and subscriptions in a file of definitions.
+/* labels.h: the labels of queues, topics and subscriptions in a file of definitions.
  *
  * A label that the file lacks is removed only with --prune. The gateway keeps settings of
  * its protocols in labels; those are removed only by an explicit null. */
-#ifndef HF_BROKER_TOOL_DEFINITIONS_LABELS_H
-#define HF_BROKER_TOOL_DEFINITIONS_LABELS_H
+#ifndef HF_BROKER_DEFINITIONS_LABELS_H
+#define HF_BROKER_DEFINITIONS_LABELS_H
 
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 
 /* Gives the canonical labels of a queue, topic or subscription in a reply, or NULL. */
 json_t *labels_of_reply(json_t *item);

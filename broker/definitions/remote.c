@@ -1,7 +1,7 @@
-/* tool_remote.c: calls to the cluster in the JSON form of the HTTP API, and what the caller
+/* remote.c: calls to the cluster in the JSON form of the HTTP API, and what the caller
  * may do there. */
 #include "broker/json/json_fields.h"
-#include "broker/tool/definitions/tool_definitions.h"
+#include "broker/definitions/definitions.h"
 #include "proto/client/client.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* tool_labels.c: see tool_labels.h. */
-#include "broker/tool/definitions/tool_labels.h"
+/* labels.c: see labels.h. */
+#include "broker/definitions/labels.h"
 
 #include "raftlog/rules/labels.h"
 
