@@ -230,8 +230,8 @@ ${PAGE_ARRAYS}const struct console_file console_files[] = {${PAGE_ROWS}{NULL, NU
 ")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PAGE_FILES})
 add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c)
-target_link_libraries(gateway PUBLIC base message_model PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::GNUTLS
-                      PkgConfig::EXPAT PkgConfig::NGHTTP2 PkgConfig::CURL rocketmq_messages)
+target_link_libraries(gateway PUBLIC base definitions message_model PkgConfig::UV PkgConfig::MICROHTTPD
+                      PkgConfig::GNUTLS PkgConfig::EXPAT PkgConfig::NGHTTP2 PkgConfig::CURL rocketmq_messages)
 add_executable(holdfast-gateway broker/gateway/main.c)
 target_link_libraries(holdfast-gateway PRIVATE gateway)
 # Its libraries allocate hundreds of small blocks for a request. Sanitizers have an allocator of their own.

@@ -52,9 +52,9 @@ broker/json:        proto broker/base broker/message
 broker/daemon/leader: proto rules interface broker/base
 broker/daemon/request: proto proto/client rules interface broker/base broker/daemon/leader
 broker/daemon:      proto proto/client rules interface broker/base broker/daemon/leader broker/daemon/request
-broker/tool:        proto proto/client rules broker/base broker/message
+broker/definitions: proto proto/client rules broker/base broker/json broker/message
+broker/tool:        proto proto/client rules broker/base broker/message broker/json broker/definitions
 broker/tool/bench:  proto proto/client broker/base broker/tool
-broker/tool/definitions: proto proto/client rules broker/base broker/json broker/message broker/tool
 broker/gateway/codec: proto broker/message
 broker/gateway/net: proto proto/client broker/base
 broker/gateway/call: proto proto/client broker/base broker/gateway/codec broker/gateway/net
@@ -63,7 +63,7 @@ broker/gateway/doors/api: proto proto/client broker/base broker/gateway/codec br
 broker/gateway/doors/sqs: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/rocketmq: proto proto/client rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/mns: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push
+broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/definitions
 broker/gateway/doors/beanstalk: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
 broker/gateway:     proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
 '

@@ -17,26 +17,10 @@ const struct kind *const kinds[KINDS] = {
     [KIND_GRANT] = &kind_grant,   [KIND_PUSH] = &kind_push,
 };
 
-void *definitions_allocate(void *old, size_t bytes)
+void definitions_init(struct definitions *d, definitions_ask_fn ask, void *ctx)
 {
-    void *memory = realloc(old, bytes > 0 ? bytes : 1);
-
-    if (memory == NULL) {
-        (void)fputs("holdfast: out of memory\n", stderr);
-        exit(TOOL_REFUSED);
-    }
-    return memory;
-}
-
-static void *allocate(size_t bytes)
-{
-    return definitions_allocate(NULL, bytes);
-}
-
-void definitions_init(struct definitions *d, struct tool *t)
-{
-    json_set_alloc_funcs(allocate, free);
-    *d = (struct definitions){.tool = t, .kept = json_array(), .prefix = ""};
+    *d = (struct definitions){
+        .ask = ask, .ctx = ctx, .kept = json_array(), .prefix = ""};
     arena_init(&d->arena, SIZE_MAX / 2);
     d->counts = definitions_keep(d, json_object());
     d->held = definitions_keep(d, json_object());
@@ -53,9 +37,6 @@ void definitions_init(struct definitions *d, struct tool *t)
 
 void definitions_done(struct definitions *d)
 {
-    free(d->changes);
-    free(d->before);
-    free(d->after);
     json_decref(d->kept);
     source_done(&d->source);
     arena_done(&d->arena);
@@ -65,8 +46,7 @@ void definitions_done(struct definitions *d)
 
 json_t *definitions_keep(struct definitions *d, json_t *value)
 {
-    json_array_append_new(d->kept, value);
-    return value;
+    return json_array_append_new(d->kept, value) == 0 ? value : NULL;
 }
 
 const char *definitions_text(const json_t *object, const char *key)
@@ -83,16 +63,21 @@ static int by_text(const void *a, const void *b)
 
 json_t *definitions_sorted(json_t *object)
 {
+    json_malloc_t allocate; /* the program watches it for failures */
+    json_free_t release;
     const char **names;
     const char *name;
     json_t *sorted;
     json_t *value;
     size_t count = 0;
 
-    if (json_object_size(object) == 0) {
+    json_get_alloc_funcs(&allocate, &release);
+    names = json_object_size(object) > 0
+                ? allocate(json_object_size(object) * sizeof *names)
+                : NULL;
+    if (names == NULL) {
         return NULL;
     }
-    names = allocate(json_object_size(object) * sizeof *names);
     json_object_foreach(object, name, value)
     {
         names[count++] = name;
@@ -102,7 +87,7 @@ json_t *definitions_sorted(json_t *object)
     for (size_t i = 0; i < count; i++) {
         json_object_set_nocheck(sorted, names[i], json_object_get(object, names[i]));
     }
-    free(names);
+    release(names);
     return sorted;
 }
 
@@ -181,12 +166,19 @@ bool definitions_in_prefix(const struct definitions *d, const char *name)
 void definitions_problem(struct definitions *d, const json_t *container,
                          const char *key, const char *text)
 {
-    if (json_array_size(d->problems) < PROBLEMS_MAX) {
-        unsigned line = container != NULL ? source_line(&d->source, container, key) : 0;
+    size_t at = json_array_size(d->problems);
+    unsigned line;
 
-        json_array_append_new(
-            d->problems, json_pack("[i, o]", (int)line, json_string_nocheck(text)));
+    if (at == PROBLEMS_MAX) {
+        return;
     }
+    line = container != NULL ? source_line(&d->source, container, key) : 0;
+    while (at > 0 && json_integer_value(json_array_get(
+                         json_array_get(d->problems, at - 1), 0)) > line) {
+        at--;
+    }
+    json_array_insert_new(d->problems, at,
+                          json_pack("[i, o]", (int)line, json_string_nocheck(text)));
 }
 
 /* The entry, or the object in it that has this field. */

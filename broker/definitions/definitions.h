@@ -1,4 +1,4 @@
-/* definitions.h: what `holdfast apply` and `holdfast export` share.
+/* definitions.h: export and apply a file of definitions, for the CLI and the console.
  *
  *     cluster --fetch--> have --------------------------> export
  *                          \
@@ -9,18 +9,22 @@
  * is special about a kind of object is in its struct kind; README.md says how to add one.
  *
  * JSON results are borrowed until definitions_done unless a function says that it gives
- * them. jansson's allocations never fail here: the program exits instead, because a lost
- * entry would look like one to delete. */
+ * them. A failed JSON allocation loses an entry, which could then look like one to delete.
+ * So the program must watch jansson's allocator, and send no request after a failure.
+ *
+ * Every call blocks. Nothing is printed, and there is no state outside struct definitions. */
 #ifndef HF_BROKER_DEFINITIONS_H
 #define HF_BROKER_DEFINITIONS_H
 
 #include "proto/op.h" /* before holdfast.h, which then takes its statuses */
 
 #include "broker/definitions/source.h"
-#include "broker/tool/tool_command.h"
+#include "proto/holdfast.h"
+#include "proto/limits.h"
 
 #define DEFINITIONS_FORMAT     1
 #define DEFINITIONS_FORMAT_KEY "holdfast_definitions"
+#define REMOTE_ARENA_BYTES     (64u << 20) /* for one request and its reply */
 
 /* A kind comes after those that it needs for reading. Exports have this order. */
 enum kind_number {
@@ -70,23 +74,32 @@ struct change {
     json_t *requests; /* [[operation, fields], ...] */
 };
 
+struct definitions;
+/* Send a request to the cluster, append its encoded reply to `reply`, and set d->login.
+ * False: d->error says why. */
+typedef bool (*definitions_ask_fn)(struct definitions *d,
+                                   const struct op_request *request,
+                                   struct op_buffer *reply);
+
 struct definitions {
-    struct tool *tool;
+    definitions_ask_fn ask;
+    void *ctx;
     struct arena arena;
     json_t *kept; /* owns what is borrowed until the end */
 
     /* The cluster. */
     uint32_t level;
-    const char *user; /* the caller, or NULL if it may do everything */
-    json_t *grants;   /* of that user */
+    char login[LIMIT_USER + 1]; /* the name under which requests are sent; may be "" */
+    const char *user;           /* the caller, or NULL if it may do everything */
+    json_t *grants;             /* of that user */
     json_t *have[KINDS];
-    json_t *counts;          /* by queue: its numbers of messages */
-    json_t *held;            /* by topic: its timers and undecided messages */
-    json_t *gateway_topics;  /* those to which a queue of the gateway subscribes */
-    json_t *referenced;      /* queues that other objects name; NULL until needed */
-    bool policies_hidden;    /* the caller cannot read the policies of its queues */
-    struct policies *before; /* see settings.h */
-    struct policies *after;
+    json_t *counts;         /* by queue: its numbers of messages */
+    json_t *held;           /* by topic: its timers and undecided messages */
+    json_t *gateway_topics; /* those to which a queue of the gateway subscribes */
+    json_t *referenced;     /* queues that other objects name; NULL until needed */
+    bool policies_hidden;   /* the caller cannot read the policies of its queues */
+    const struct policies *before; /* see settings.h */
+    const struct policies *after;
 
     /* The file. */
     struct source source;
@@ -94,13 +107,15 @@ struct definitions {
     bool from_console;  /* it lists every attribute that differs from the default */
     bool prune;
     bool force;
+    bool keep_existing; /* only create: leave existing objects and what they hold */
+    bool with_users;    /* an export includes the users */
     json_t *entries[KINDS];
     json_t *want[KINDS];
 
     /* The result. */
     struct change *changes;
     size_t change_count;
-    json_t *problems; /* [[line, text], ...]: nothing is applied */
+    json_t *problems; /* [[line, text], ...], by line: nothing is applied */
     json_t *warnings;
     json_t *unlisted;      /* [{"kind", "name"}, ...]: --prune would delete them */
     struct hf_error error; /* of the last call to the cluster */
@@ -132,13 +147,20 @@ extern const struct kind kind_policy, kind_queue, kind_topic, kind_subscription,
     kind_rule, kind_push, kind_user, kind_grant;
 extern const struct kind *const kinds[KINDS];
 
+/* ---- for the programs; after a failure d->problems says why, or else d->error ---- */
+
+void definitions_init(struct definitions *d, definitions_ask_fn ask, void *ctx);
+void definitions_done(struct definitions *d);
+/* Gives the text of the file, written with these flags of json_dumps: free. NULL: failed. */
+char *definitions_export(struct definitions *d, size_t flags);
+/* Read and check a file, compare it with the cluster, and fill d->changes. */
+bool definitions_prepare(struct definitions *d, FILE *in);
+/* Send the requests of a change. It may add warnings. */
+bool change_make(struct definitions *d, const struct change *c);
+
 /* ---- objects and messages (definitions.c) ---- */
 
-void definitions_init(struct definitions *d, struct tool *t);
-void definitions_done(struct definitions *d);
-void *definitions_allocate(void *old, size_t bytes);
-
-/* Takes the value, which may be NULL, and returns it borrowed. */
+/* Takes the value, which may be NULL, and returns it borrowed; NULL without memory. */
 json_t *definitions_keep(struct definitions *d, json_t *value);
 /* A string field, or "". */
 const char *definitions_text(const json_t *object, const char *key);
@@ -198,9 +220,10 @@ void object_needs(struct definitions *d, const struct object *o, uint32_t right,
 
 /* ---- calls (remote.c); after a failure d->error says why ---- */
 
-/* Take the fields. The answer is given: client_answer_free, or json_decref. NULL: failed. */
-struct client_answer *remote_ask(struct definitions *d, enum op_code op,
-                                 json_t *fields);
+/* These take the fields. remote_ask fills `reply` from the arena; remote_call gives JSON, or
+ * NULL after a failure. */
+bool remote_ask(struct definitions *d, enum op_code op, json_t *fields,
+                struct arena *arena, struct op_reply *reply);
 json_t *remote_call(struct definitions *d, enum op_code op, json_t *fields);
 
 typedef bool (*remote_item_fn)(struct definitions *d, json_t *item, void *ctx);
@@ -210,7 +233,9 @@ bool remote_each(struct definitions *d, enum op_code op, json_t *fields,
 /* Visit the queues, or the topics, that the caller manages; some perhaps twice. */
 bool remote_each_managed(struct definitions *d, bool topics, remote_item_fn visit);
 
-/* Learn the cluster level and the caller's permissions, and fill d->have. */
+/* Learn the caller's permissions. It fails if the caller can manage nothing. */
+bool remote_learn_caller(struct definitions *d);
+/* Do that unless it is done, learn the cluster level, and fill d->have. */
 bool remote_fetch(struct definitions *d);
 bool remote_may(const struct definitions *d, uint32_t right, const char *name);
 

@@ -108,6 +108,8 @@ static json_t *hide_query(struct definitions *d, json_t *target, const char *ins
 static void plan_set(struct definitions *d, struct change *c)
 {
     const char *name = c->object.id;
+    json_t *own =
+        json_object_get(json_object_get(d->entries[KIND_QUEUE], name), "attributes");
     struct push_settings settings;
     struct queue_config queue;
 
@@ -121,7 +123,10 @@ static void plan_set(struct definitions *d, struct change *c)
         object_problem(d, &c->object, "timeout",
                        "timeout must not exceed the queue's max_lease_total");
     }
-    if (queue.value[QUEUE_max_inflight] == 0) { /* PUSH_SET has replaced it */
+    /* PUSH_SET replaces a max_inflight of 0. An existing queue that is kept gets it back
+     * only if the file asks for it. */
+    if (queue.value[QUEUE_max_inflight] == 0 &&
+        (!d->keep_existing || json_object_get(own, "max_inflight") != NULL)) {
         change_add(d, c, OP_QUEUE_SET,
                    json_pack("{s:s, s:{s:i}}", "queue", name, "attributes",
                              "max_inflight", 0));

@@ -230,8 +230,9 @@ bool queue_planned(struct definitions *d, const char *name, struct queue_config 
 
 static const char *target_in(struct definitions *d, const struct queue_config *config)
 {
-    return json_string_value(
-        definitions_keep(d, settings_value(config, QUEUE_dead_letter)));
+    const struct slice name = queue_config_text(config, QUEUE_dead_letter);
+
+    return arena_print(&d->arena, "%.*s", (int)name.len, (const char *)name.data);
 }
 
 /* Like the nodes, ignore a policy's dead-letter queue that has been deleted. */
@@ -298,8 +299,8 @@ static void start_from(struct definitions *d, const struct object *o,
         if (!settings_equal(config, &laid, a) &&
             json_object_get(attributes_of(o->entry), name) == NULL) {
             definitions_warn(
-                d, "the file has the form of a console export, so attributes that "
-                   "it leaves out get their defaults; to get the values of "
+                d, "the file has the form of an old console export, so attributes "
+                   "that it leaves out get their defaults; to get the values of "
                    "policies instead, add \"recurring\": []");
         }
     }

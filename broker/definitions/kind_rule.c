@@ -1,10 +1,10 @@
 /* kind_rule.c: recurring rules in a file of definitions. An entry has the fields of
  * RECUR_SET. A rule that is unchanged is never set again, so it keeps its times and counts. */
+#include "broker/base/format_time.h"
 #include "broker/base/invisible.h"
 #include "broker/base/zoneinfo.h"
 #include "broker/message/view_json.h"
 #include "broker/definitions/settings.h"
-#include "proto/client/client.h"
 #include "proto/clock.h"
 #include "proto/encoding.h"
 #include "proto/pack.h"
@@ -172,42 +172,48 @@ static json_t *canonical(struct definitions *d, const char *queue,
 
 static bool fetch_of_queue(struct definitions *d, const char *queue)
 {
+    struct op_reply reply;
+    const struct op_recur_list_reply *page = &reply.recur_list;
     json_t *after = NULL;
+    struct arena arena;
+    bool ok = true;
 
-    for (bool more = true; more;) {
-        struct client_answer *answer = remote_ask(
-            d, OP_RECUR_LIST, json_pack("{s:s, s:O*}", "queue", queue, "after", after));
-        const struct op_recur_list_reply *page;
-
-        if (answer == NULL) {
-            return d->error.status == HF_E_QUEUE_NOT_FOUND; /* deleted meanwhile */
-        }
-        page = &answer->reply.recur_list;
-        for (uint32_t i = 0; i < page->count; i++) {
+    arena_init(&arena, REMOTE_ARENA_BYTES);
+    for (bool more = true; more; arena_reset(&arena)) {
+        ok = remote_ask(d, OP_RECUR_LIST,
+                        json_pack("{s:s, s:O*}", "queue", queue, "after", after),
+                        &arena, &reply);
+        for (uint32_t i = 0; ok && i < page->count; i++) {
             json_t *rule = canonical(d, queue, &page->recurs[i]);
 
-            after = json_object_get(rule, "key");
+            after = definitions_keep(d, json_incref(json_object_get(rule, "key")));
             definitions_have(d, KIND_RULE, NULL, rule);
         }
-        more = page->more && page->count > 0;
-        client_answer_free(answer);
+        more = ok && page->more && page->count > 0;
     }
-    return true;
+    arena_done(&arena);
+    return ok || d->error.status == HF_E_QUEUE_NOT_FOUND; /* deleted meanwhile */
 }
 
-/* This takes a call for each queue, so a file without rules is spared it. */
+/* This takes a call for each queue, so it skips the queues whose rules do not matter. */
 static bool fetch_rules(struct definitions *d)
 {
+    const bool covered = d->source.root == NULL ||
+                         (!d->keep_existing &&
+                          json_object_get(d->source.root, kind_rule.section) != NULL);
+    json_t *named = definitions_keep(d, json_object());
     const char *name;
-    json_t *queue;
+    json_t *value;
 
-    if (d->source.root != NULL &&
-        json_object_get(d->source.root, kind_rule.section) == NULL) {
-        return true;
-    }
-    json_object_foreach(d->have[KIND_QUEUE], name, queue)
+    json_object_foreach(d->entries[KIND_RULE], name, value)
     {
-        if (!fetch_of_queue(d, name)) {
+        json_object_set(named, definitions_text(value, "queue"), json_true());
+    }
+    json_object_foreach(d->have[KIND_QUEUE], name, value)
+    {
+        if (((covered && definitions_in_prefix(d, name)) ||
+             json_object_get(named, name) != NULL) &&
+            !fetch_of_queue(d, name)) {
             return false;
         }
     }

@@ -1,4 +1,5 @@
 /* kind_topic.c: topics and their subscriptions in a file of definitions. */
+#include "broker/base/format_filter.h"
 #include "broker/base/invisible.h"
 #include "broker/definitions/labels.h"
 #include "broker/definitions/settings.h"

@@ -127,18 +127,18 @@ static void plan_user(struct definitions *d, struct change *c)
     }
 }
 
-/* Users have no prefix, so an export of a part of the cluster has none. */
 static json_t *write_user(struct definitions *d, const char *id, json_t *value)
 {
     (void)id;
-    return d->prefix[0] == '\0' ? value : NULL;
+    return d->with_users ? value : NULL;
 }
 
-/* The console writes an empty array when it is told to leave the users out. */
+/* Users have no prefix, and an export without users has an empty array. */
 static bool covers_user(struct definitions *d, const char *id, json_t *value)
 {
-    return write_user(d, id, value) != NULL &&
-           json_object_size(d->entries[KIND_USER]) > 0;
+    (void)id;
+    (void)value;
+    return d->prefix[0] == '\0' && json_object_size(d->entries[KIND_USER]) > 0;
 }
 
 const struct kind kind_user = {

@@ -1,7 +1,7 @@
 /* plan.c: find the entries of the file, compare them with the cluster, and order the
  * changes. Nothing here knows a particular kind of object. */
-#include "broker/json/json_fields.h"
 #include "broker/definitions/definitions.h"
+#include "broker/json/json_fields.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -232,15 +232,21 @@ static void add_change(struct definitions *d, enum kind_number k, const char *id
 {
     size_t n = d->change_count++;
 
-    if ((n & (n + 1)) == 0) {
-        d->changes = definitions_allocate(d->changes, 2 * (n + 1) * sizeof *d->changes);
-    }
     d->changes[n] = (struct change){.object = object_of(d, k, id),
                                     .before = json_object_get(d->have[k], id),
                                     .after = json_object_get(d->want[k], id),
                                     .number = n,
                                     .requests = definitions_keep(d, json_array())};
     kinds[k]->plan(d, &d->changes[n]);
+}
+
+/* Does the cluster have the object, or the one that it is nested in? */
+static bool is_existing(const struct definitions *d, const struct object *o)
+{
+    return o->parent != NULL
+               ? json_object_get(d->have[kind_number(o->kind->parent)], o->parent) !=
+                     NULL
+               : json_object_get(d->have[kind_number(o->kind)], o->id) != NULL;
 }
 
 static void read_kind(struct definitions *d, enum kind_number k)
@@ -255,7 +261,12 @@ static void read_kind(struct definitions *d, enum kind_number k)
         /* The problem of a parent is not repeated for what it holds. */
         if (o.parent == NULL ||
             json_object_get(d->want[kind_number(o.kind->parent)], o.parent) != NULL) {
-            json_object_set(d->want[k], id, o.kind->read(d, &o));
+            json_t *value = o.kind->read(d, &o);
+
+            json_object_set(d->want[k], id,
+                            value != NULL && d->keep_existing && is_existing(d, &o)
+                                ? json_object_get(d->have[k], id)
+                                : value);
         }
     }
     if (kinds[k]->finish != NULL) {
@@ -305,10 +316,14 @@ static int by_order(const void *left, const void *right)
 
 void definitions_plan(struct definitions *d)
 {
+    size_t most = 1;
+
     for (enum kind_number k = 0; k < KINDS; k++) {
         read_kind(d, k);
+        most += json_object_size(d->want[k]) + json_object_size(d->have[k]);
     }
-    for (enum kind_number k = 0; k < KINDS; k++) {
+    d->changes = arena_reserve(&d->arena, most * sizeof *d->changes);
+    for (enum kind_number k = 0; k < KINDS && d->changes != NULL; k++) {
         compare_kind(d, k);
     }
     if (d->change_count > 0) {

@@ -1,51 +1,53 @@
 /* remote.c: calls to the cluster in the JSON form of the HTTP API, and what the caller
  * may do there. */
-#include "broker/json/json_fields.h"
 #include "broker/definitions/definitions.h"
+#include "broker/json/json_fields.h"
 #include "proto/client/client.h"
 
 #include <string.h>
 
-#define PAGE          LIMIT_BATCH /* the least that a list allows */
-#define REQUEST_BYTES (16u << 20)
+#define PAGE LIMIT_BATCH /* the least that a list allows */
 
-struct client_answer *remote_ask(struct definitions *d, enum op_code op, json_t *fields)
+bool remote_ask(struct definitions *d, enum op_code op, json_t *fields,
+                struct arena *arena, struct op_reply *reply)
 {
-    struct client_answer *answer = NULL;
-    struct client_call *call = client_call_new(op);
+    struct op_buffer bytes = {0};
+    struct op_request request;
     struct op_error error;
-    struct arena arena;
+    bool ok = false;
 
-    arena_init(&arena, REQUEST_BYTES);
-    if (call == NULL) {
-        (void)client_out_of_memory(&d->error);
-    } else if (api_read_request(fields, op, &arena, &call->request, &error) != HF_OK) {
+    error.status = api_read_request(fields, op, arena, &request, &error);
+    if (error.status != HF_OK) {
         client_error_from_op(&d->error, &error);
-        client_call_free(call);
-    } else {
-        call->read = !op_is_logged(op);
-        /* After a failure there is no answer. */
-        (void)client_ask(tool_client(d->tool), call, NULL, &answer, &d->error);
+    } else if (d->ask(d, &request, &bytes)) {
+        const void *copy = arena_copy(arena, bytes.data, bytes.len);
+
+        ok = copy != NULL &&
+             op_decode_reply(slice_of(copy, bytes.len), op, arena, reply) == HF_OK;
+        if (!ok) {
+            (void)client_out_of_memory(&d->error); /* the bytes were decoded before */
+        }
     }
-    arena_done(&arena);
+    op_buffer_done(&bytes);
     json_decref(fields);
-    return answer;
+    return ok;
 }
 
 json_t *remote_call(struct definitions *d, enum op_code op, json_t *fields)
 {
-    struct client_answer *answer = remote_ask(d, op, fields);
-    json_t *reply;
+    struct op_reply reply;
+    struct arena arena;
+    json_t *json = NULL;
 
-    if (answer == NULL) {
-        return NULL;
+    arena_init(&arena, REMOTE_ARENA_BYTES);
+    if (remote_ask(d, op, fields, &arena, &reply)) {
+        json = api_json_of_reply(&reply);
+        if (json == NULL) {
+            (void)client_out_of_memory(&d->error);
+        }
     }
-    reply = api_json_of_reply(&answer->reply);
-    client_answer_free(answer);
-    if (reply == NULL) {
-        (void)client_out_of_memory(&d->error);
-    }
-    return reply;
+    arena_done(&arena);
+    return json;
 }
 
 static bool visit_all(struct definitions *d, json_t *items, remote_item_fn visit,
@@ -159,12 +161,11 @@ static bool add_own_grant(struct definitions *d, json_t *grant, void *ctx)
     return true;
 }
 
-static bool learn_caller(struct definitions *d)
+bool remote_learn_caller(struct definitions *d)
 {
-    const struct login *login = &tool_client(d->tool)->login;
     bool lists_users = definitions_keep(
         d, remote_call(d, OP_USER_LIST, json_pack("{s:i}", "limit", 1)));
-    const char *user = login->user != NULL ? login->user : login->token_user;
+    const char *user = arena_print(&d->arena, "%s", d->login);
     uint32_t rights = 0;
 
     if (!lists_users && d->error.status != HF_E_ACCESS_DENIED) {
@@ -181,7 +182,7 @@ static bool learn_caller(struct definitions *d)
     if (lists_users && (rights & RIGHT_CLUSTER) == 0) {
         return true; /* the root token, or a cluster without authentication */
     }
-    d->user = arena_print(&d->arena, "%s", user);
+    d->user = user;
     if ((rights & (RIGHT_MANAGE | RIGHT_CLUSTER)) == 0) {
         (void)client_error(&d->error, HF_E_ACCESS_DENIED,
                            "user %s cannot manage any queue or topic: ask for the "
@@ -196,7 +197,7 @@ bool remote_fetch(struct definitions *d)
 {
     json_t *status;
 
-    if (!learn_caller(d)) {
+    if (d->grants == NULL && !remote_learn_caller(d)) {
         return false;
     }
     status = definitions_keep(d, remote_call(d, OP_NODE_STATUS, json_object()));

@@ -123,7 +123,7 @@ void settings_load(struct definitions *d, json_t *attributes,
     if (parse(d, known, &arena, config, &error) != HF_OK) {
         definitions_problem(d, NULL, NULL,
                             "the cluster has attributes that this release cannot read: "
-                            "upgrade the CLI");
+                            "upgrade the CLI and the gateway");
     }
     arena_done(&arena);
     json_decref(known);
@@ -199,14 +199,17 @@ json_t *settings_difference(const struct queue_config *config,
 
 /* ---- policies ---- */
 
-struct policies *policies_compile(struct definitions *d, json_t *table)
+const struct policies *policies_compile(struct definitions *d, json_t *table)
 {
-    struct policies *all = definitions_allocate(
-        NULL, sizeof *all + json_object_size(table) * sizeof all->items[0]);
+    static const struct policies none;
+    struct policies *all = arena_get(&d->arena, sizeof *all + json_object_size(table) *
+                                                                  sizeof all->items[0]);
     const char *id;
     json_t *value;
 
-    all->count = 0;
+    if (all == NULL) {
+        return &none; /* the failed arena ends the run */
+    }
     json_object_foreach(table, id, value)
     {
         struct object o = object_of(d, KIND_POLICY, id);

@@ -37,8 +37,8 @@ json_t *settings_value(const struct queue_config *config,
 json_t *settings_difference(const struct queue_config *config,
                             const struct queue_config *base);
 
-/* Gives the policies of this table of canonical objects: free. */
-struct policies *policies_compile(struct definitions *d, json_t *table);
+/* The policies of this table of canonical objects. */
+const struct policies *policies_compile(struct definitions *d, json_t *table);
 /* Lay the ordinary, or the overriding, policies of a queue over a config. */
 void policies_lay(struct definitions *d, const struct policies *policies, bool override,
                   const char *queue, struct queue_config *config);

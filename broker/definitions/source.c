@@ -1,6 +1,6 @@
 /* source.c: see source.h.
  *
- * The file is strict JSON, so that jq and the console read it too. jansson parses it but
+ * The file is strict JSON, so that jq reads it too. jansson parses it but
  * keeps no positions, and its messages do not name the usual slips. Both come from a scan
  * of the text here. */
 #include "broker/definitions/source.h"
@@ -8,7 +8,6 @@
 #include "broker/base/text_input.h"
 #include "proto/encoding.h"
 
-#include <errno.h>
 #include <string.h>
 
 #define FILE_BYTES_MAX (256u << 20)
@@ -133,22 +132,12 @@ static bool read_lines(struct source *s, FILE *in)
     return ok;
 }
 
-bool source_read(struct source *s, const char *path)
+bool source_read(struct source *s, FILE *in)
 {
-    FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
     json_error_t error;
-    bool ok;
 
     *s = (struct source){0};
-    if (in == NULL) {
-        (void)snprintf(s->error, sizeof s->error, "%s", strerror(errno));
-        return false;
-    }
-    ok = read_lines(s, in);
-    if (in != stdin) {
-        (void)fclose(in); /* it was only read */
-    }
-    if (!ok) {
+    if (!read_lines(s, in)) {
         return false;
     }
     if (strspn(text_of(s), SPACE) == s->text.len) {

@@ -13,9 +13,8 @@ struct source {
     char error[320];
 };
 
-/* Read and parse a file; "-" is stdin. False: `error` says why. Call source_done in
- * either case. */
-bool source_read(struct source *s, const char *path);
+/* Read and parse a file. False: `error` says why. Call source_done in either case. */
+bool source_read(struct source *s, FILE *in);
 void source_done(struct source *s);
 
 /* The line of the member `key` of an object in the tree. If `key` is NULL or missing, the

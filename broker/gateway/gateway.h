@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_GATEWAY_GATEWAY_H
 #define HF_BROKER_GATEWAY_GATEWAY_H
 
+#include "broker/gateway/call/worker.h"
 #include "broker/gateway/call/door_metrics.h"
 #include "broker/gateway/net/listener.h"
 #include "broker/gateway/net/visitors.h"
@@ -22,6 +23,7 @@ struct gateway {
     struct net net;
     struct port ports[PORTS];
     struct logins *logins;
+    struct workers workers;
     struct pusher *pusher;
     struct mns_key *mns_key; /* NULL: none */
     struct console *console;

@@ -1,9 +1,10 @@
 /* main.c: start and end of holdfast-gateway, which serves other protocols in front of a
  * cluster.
  *
- * It has one thread, apart from password hashing and name lookups. A port receives a request (ports.c), a door turns it into calls to the
- * cluster (doors/), and the client library carries them out (call/). The gateway stores
- * nothing: any number may run, and one that is killed loses nothing that it confirmed. */
+ * It has one thread, apart from password hashing, name lookups and workers. A port receives
+ * a request (ports.c), a door turns it into calls to the cluster (doors/), and the client
+ * library carries them out (call/). The gateway stores nothing:
+ * any number may run, and one that is killed loses nothing that it confirmed. */
 #include "broker/base/address.h"
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
@@ -156,7 +157,9 @@ static int start(struct gateway *g, struct hf_options *login)
         log_fatal(unusable.what, unusable.why, unusable.remedy);
         return EXIT_WRONG_OPTIONS;
     }
-    g->console = console_open(g->logins, &g->visitors, g->pusher, o->key_secret);
+    g->workers = (struct workers){.loop = &g->loop, .logins = g->logins};
+    g->console =
+        console_open(g->logins, &g->workers, &g->visitors, g->pusher, o->key_secret);
     if (g->console == NULL) {
         log_fatal("the gateway cannot start", "out of memory", "free some memory");
         return EXIT_CANNOT_START;
@@ -188,6 +191,7 @@ static void shut_down(struct gateway *g)
     }
     pusher_abort(g->pusher);
     logins_close(g->logins);
+    workers_stop(&g->workers);
     pusher_close(g->pusher);
     mns_key_close(g->mns_key);
     ports_close(g);

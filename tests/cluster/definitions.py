@@ -191,6 +191,17 @@ class Apply(Case):
         self.assertEqual(changes({**file, "users": []}, "--prune"), [])
         self.assertEqual(changes({**file, "recurring": []}), ["update queue old"])
 
+    def test_files_that_releases_exported_keep_their_meaning(self):
+        """For a cluster of each release, exports/ has the file of its console and that of the CLI of 0.3.0."""
+        for console, cli in (("console-0.2.0", "cli-0.3.0-of-0.2.0"), ("console-0.3.0", "cli-0.3.0")):
+            files = [(ROOT / f"tests/cluster/exports/{name}.json").read_text() for name in (console, cli)]
+            cluster = json.loads(files[1])
+            for file, expected in zip(files, ({**cluster, "recurring": []}, cluster), strict=True):
+                empty_the_cluster()
+                self.settles(file)
+                self.assertEqual(json.loads(export()), expected)
+                self.assertEqual([attributes(name)["lease"] for name in ("shop/old", "shop/mail")], [30000, 120000])
+
     def test_a_rule_keeps_its_times_and_counts(self):
         tool("queue create q")
         tool("recur set q k x --every 1s --count 1 --attr b=1 --attr a=2")

@@ -30,13 +30,15 @@ static const struct op_error no_memory = {
 
 /* jansson's allocator has no context. */
 static void *(*json_allocate)(size_t bytes);
-static uint64_t json_failures;
+static _Atomic uint64_t json_failures; /* workers allocate too */
 
 static void *allocate_counted(size_t bytes)
 {
     void *memory = json_allocate(bytes);
 
-    json_failures += memory == NULL;
+    if (memory == NULL) {
+        json_failures++;
+    }
     return memory;
 }
 

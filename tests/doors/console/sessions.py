@@ -134,6 +134,53 @@ class Sessions(unittest.TestCase):
         for cookies in ("my_%s", "a=%s"):
             self.assertEqual(self.statuses({**session, "Cookie": cookies % session["Cookie"]}), [401, 401], cookies)
 
+    def test_definitions_are_exported_and_imported_with_the_permissions_of_the_session(self):
+        login = create_user()
+        holdfast("user", "grant", login["user"], "own/*", "manage")
+        holdfast("queue", "create", "foreign")
+        session = self.sign_in(login)
+        for path in ("/console/export", "/console/import"):
+            self.assertEqual(self.one.request("POST", path, {}).status, 401)
+            self.assertEqual(self.one.request("POST", path, {}, self.sign_in(create_user())).status, 403)
+        for more in ({"queues": [{"name": "own/a"}, {"name": "other"}]}, {"users": [{"user": "eve"}]}):
+            refused = self.one.request("POST", "/console/import", {"topics": [{"name": "own/t"}], **more}, session)
+            self.assertIn(f"user {login['user']} lacks the permission", refused.text)
+        done = self.one.request("POST", "/console/import", {"queues": [{"name": "own/b"}]}, session)
+        self.assertEqual(json.loads(done.text)["created"], {"queues": 1})
+        file = json.loads(
+            json.loads(self.one.request("POST", "/console/export", {"users": True}, session).text)["file"]
+        )
+        self.assertEqual((file["queues"], file["topics"], file["users"]), ([{"name": "own/b"}], [], []))
+
+    def test_an_import_leaves_what_exists(self):
+        root, user = self.sign_in(ROOT), create_user()["user"]
+        first = {"queues": [{"name": "kept/q", "attributes": {"lease": "2m"}}], "topics": [{"name": "kept/t"}]}
+        second = {
+            "queues": [{"name": "kept/q", "labels": {"a": "b"}}, {"name": "kept/r"}],
+            "topics": [{"name": "kept/t", "subscriptions": [{"queue": "kept/q"}]}],
+            "users": [{"user": user, "grants": [{"scope": "*", "rights": ["cluster"]}]}],
+        }
+        for file in (first, second):
+            done = self.one.request("POST", "/console/import", file, root)
+        self.assertEqual(json.loads(done.text)["created"], {"queues": 1})
+        exported = self.one.request("POST", "/console/export", {"prefix": "kept/", "users": True}, root)
+        file = json.loads(json.loads(exported.text)["file"])
+        self.assertEqual((file["queues"], file["topics"]), ([*first["queues"], {"name": "kept/r"}], first["topics"]))
+        self.assertIn({"user": user}, file["users"])
+
+    def test_a_gateway_serves_and_stops_during_an_import(self):
+        root = self.sign_in(ROOT)
+        queues = [{"name": f"long/{i:05}"} for i in range(20000)]
+        running = self.one.begin("POST", "/console/import", {"queues": queues}, root)
+        while self.one.request("POST", "/v1/queue-show", {"queue": "long/00001"}, root).status != 200:
+            pass
+        while self.one.process.poll() is None and "stopped" not in self.one.log():
+            self.one.process.terminate()  # a second signal ends the wait for open requests
+            time.sleep(0.01)
+        self.assertEqual(self.one.process.wait(), 0)
+        self.assertNotEqual(self.call(root, "queue-show", queue=queues[-1]["name"]), 200)
+        running.close()
+
     def test_many_sign_ins_end_only_the_same_users_sessions(self):
         administrator, login = self.sign_in(ROOT), create_user()
         first = self.sign_in(login)

@@ -46,7 +46,7 @@ uint64_t console_number(const char *parameter)
 
 json_t *console_text(struct slice text)
 {
-    return json_stringn(text.len > 0 ? (const char *)text.data : "", text.len);
+    return json_stringn_nocheck(text.len > 0 ? (const char *)text.data : "", text.len);
 }
 
 bool console_is_json(const struct http_request *http)

@@ -6,11 +6,13 @@
  *     POST   /console/nodes      what each node says of itself; ?digest=1: with a new digest
  *                                ?hour=N, ?day=N: with these samples of node N
  *     POST   /console/clients    the programs behind this gateway
+ *     POST   /console/export     see definitions.h, as for /console/import
  *     POST   /console/key        make an access key
  *     POST   /console/push       see push.h, as for /console/push-secret */
 #include "broker/gateway/doors/console/console.h"
 
 #include "broker/gateway/doors/console/clients.h"
+#include "broker/gateway/doors/console/definitions.h"
 #include "broker/gateway/doors/console/files.h"
 #include "broker/gateway/doors/console/keys.h"
 #include "broker/gateway/doors/console/nodes.h"
@@ -40,16 +42,19 @@ struct console {
     const struct visitors *visitors;
     const struct pusher *pusher;
     const char *key_secret;
+    struct workers *workers;
     struct sign_ins sign_ins;
 };
 
-struct console *console_open(struct logins *logins, const struct visitors *visitors,
+struct console *console_open(struct logins *logins, struct workers *workers,
+                             const struct visitors *visitors,
                              const struct pusher *pusher, const char *key_secret)
 {
     struct console *c = calloc(1, sizeof *c);
 
     if (c != NULL) {
         c->sign_ins.logins = logins;
+        c->workers = workers;
         c->visitors = visitors;
         c->pusher = pusher;
         c->key_secret = key_secret;
@@ -175,11 +180,16 @@ static struct console_question question_of(const struct http_request *http)
 static void ask_cluster(struct console *c, struct call *call)
 {
     struct http_request *http = call->http;
+    const char *login = console_login(c, http);
 
     if (strcmp(http->method, "POST") != 0 || !console_is_json(http)) {
         console_refuse(call, HF_E_INVALID_ARGUMENT, slice_text("POST a JSON object"));
-    } else if (!call_sign_in(call, c->sign_ins.logins, "", console_login(c, http))) {
+    } else if (!call_sign_in(call, c->sign_ins.logins, "", login)) {
         return;
+    } else if (strcmp(http->path, FOLDER "export") == 0) {
+        console_export(call, c->workers, login);
+    } else if (strcmp(http->path, FOLDER "import") == 0) {
+        console_import(call, c->workers, login);
     } else if (strcmp(http->path, FOLDER "key") == 0) {
         console_key_make(call, c->key_secret);
     } else if (strcmp(http->path, FOLDER "push") == 0) {
@@ -211,6 +221,8 @@ void console_handle(struct console *c, struct http_request *http)
 
     if (strcmp(http->path, FOLDER "nodes") == 0 ||
         strcmp(http->path, FOLDER "clients") == 0 ||
+        strcmp(http->path, FOLDER "export") == 0 ||
+        strcmp(http->path, FOLDER "import") == 0 ||
         strcmp(http->path, FOLDER "push") == 0 ||
         strcmp(http->path, FOLDER "push-secret") == 0 ||
         strcmp(http->path, FOLDER "key") == 0) {

@@ -12,9 +12,11 @@
 struct console;
 struct logins;
 struct pusher;
+struct workers;
 
 /* Borrows all. `key_secret`: "" = no access keys can be made. NULL: out of memory. */
-struct console *console_open(struct logins *logins, const struct visitors *visitors,
+struct console *console_open(struct logins *logins, struct workers *workers,
+                             const struct visitors *visitors,
                              const struct pusher *pusher, const char *key_secret);
 void console_close(struct console *c);
 

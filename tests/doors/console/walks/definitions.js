@@ -28,23 +28,23 @@ exports.an_import_names_the_line_of_a_mistake_and_creates_nothing = async (reade
   await reader.open("cluster");
   await reader.press("Import");
   for (const [from, to, said] of [
-    ['"shop/dead"}\n', '"shop/dead"},\n', "Line 7: remove the trailing comma"],
+    ['"shop/dead"}\n', '"shop/dead"},\n', "Line 7: trailing comma: remove it"],
     ['"topics": [', '"topics": [ // new', "Line 9: JSON has no comments"],
-    ['"2m"', "\u201c2m\u201d", "Line 6: use straight double quotes"],
-    ['"2m"', '"13h"', "Line 6: queue shop/mail: lease must be from 1s to 12h"],
+    ['"2m"', "\u201c2m\u201d", "Line 6: curly quotes"],
+    ['"2m"', '"13h"', "Line 6: queue shop/mail: attribute lease must be from 1s to 12h"],
     ['"lease"', '"leas"', "Line 6: queue shop/mail: there is no attribute leas"],
-    ['"name": "shop/dead"', '"name": "shop dead"', "Line 7: queue shop dead: a name has"],
+    ['"name": "shop/dead"', '"name": "shop dead"', "Line 7: queue shop dead: queue is not a name"],
     ['"name": "shop/dead"', '"name": "shop/mail"', "Line 7: queue shop/mail: it is defined twice"],
-    ['"shop/mail", "key"', '"shop/male", "key"', "Line 13: there is no queue shop/male"],
-    ['"filter"', '"filtre"', "Line 10: unknown field filtre"],
-    ['"manage"', '"admin"', "Line 17: grant shop/*: rights must be"],
+    ['"shop/mail", "key"', '"shop/male", "key"', "Line 13: rule shop/male digest: there is no queue shop/male"],
+    ['"filter"', '"filtre"', 'Line 10: unknown field "filtre"'],
+    ['"manage"', '"admin"', "Line 17: grant shop shop/*: rights must be"],
   ]) {
     await imports(reader, EXAMPLE.replace(from, to), said, "dialog");
   }
   await imports(reader, Buffer.from(`\ufeff${EXAMPLE}`, "utf16le"), "save it as UTF-8", "dialog");
+  await imports(reader, EXAMPLE.replace("30 8", "61 8"), "Line 13: rule shop/mail digest: ", "dialog");
   assert.equal(await tool("export"), before);
 
-  await imports(reader, EXAMPLE.replace("30 8", "61 8"), "Line 13: digest: ", "dialog"); // only a node can tell
   await imports(reader, EXAMPLE, "and 1 user, with 1 recurring rule");
   await removeExample();
 };

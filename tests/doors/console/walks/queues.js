@@ -178,7 +178,7 @@ exports.exported_definitions_bring_back_what_was_deleted = async (reader) => {
   for (const [path, ...said] of [
     [file, "Created 2 queues, 1 topic and 1 user"],
     [file, "Created 0 queues, 0 topics and 0 users"],
-    [`${WORK}/root`, "Line 1: the file must be JSON", "dialog"],
+    [`${WORK}/root`, "the file must be JSON", "dialog"],
   ]) {
     await reader.press("Import");
     await (await reader.page.$("[name=file]")).uploadFile(path);

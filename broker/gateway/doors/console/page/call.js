@@ -37,15 +37,15 @@ function parse(text) {
 export const exactText = (object, name) => sources.get(object)?.get(name) ?? String(object[name]);
 
 /** Throws an Error with the fields of the refusal and `http`, which is 0 when no answer came. */
-export async function request(method, path, body) {
+export async function request(method, path, body, waitMs = ANSWER_MS) {
   let answer;
   try {
     // The path is relative to the page, which a proxy may publish under a prefix.
     answer = await fetch(`.${path}`, {
       method,
       headers: { "Content-Type": "application/json", ...(code && { "X-Holdfast-Code": code }) },
-      body: JSON.stringify(body),
-      signal: AbortSignal.timeout(ANSWER_MS),
+      body: body instanceof Blob ? body : JSON.stringify(body),
+      signal: AbortSignal.timeout(waitMs),
     });
     if (answer.ok) {
       return parse(await answer.text());

@@ -16,7 +16,7 @@ const CHECKS = {
 const WHO = "Who may check, decide and cancel a message";
 const ACCESS = { shared: "every user who may publish", publisher: "only its publisher" };
 /** The numeric settings of TOPIC_SET. */
-export const TOPIC_SETTINGS = {
+const TOPIC_SETTINGS = {
   check_after: { label: "Time from a prepare to its first check", usual: 6000, units: DURATIONS },
   check_interval: { label: "Time between checks", usual: 30000, units: DURATIONS },
   check_max: { label: "Checks before a message is parked", usual: 15 },

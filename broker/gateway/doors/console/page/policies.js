@@ -7,10 +7,10 @@ import { badge, button, soft, table } from "./parts.js";
 import { losses, readSettings, settingLines, settingsTable } from "./settings.js";
 
 /** Nodes of an earlier version have none. */
-export const allPolicies = async () => (await call("policy-list").catch(when(["Unsupported"], {}))).policies ?? [];
+const allPolicies = async () => (await call("policy-list").catch(when(["Unsupported"], {}))).policies ?? [];
 
 /** To the last step. Gives what became of the queues that exist. */
-export async function setPolicy({ key, ...policy }) {
+async function setPolicy({ key, ...policy }) {
   let [changed, skipped, after] = [0, 0];
   do {
     const step = await call("policy-set", { ...policy, after });
@@ -22,7 +22,7 @@ export async function setPolicy({ key, ...policy }) {
   return `Changed ${some(changed, "queue")}.${rest}`;
 }
 
-export const policyKey = ({ pattern, override = false }) => `${pattern} ${override}`;
+const policyKey = ({ pattern, override = false }) => `${pattern} ${override}`;
 
 function apply(policy) {
   ask({

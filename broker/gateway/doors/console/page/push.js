@@ -21,7 +21,7 @@ const OUTCOMES = {
   aborted: ["aborted", "warn"],
 };
 /** As in proto/push_settings.h. */
-export const PUSH_DEFAULTS = {
+const PUSH_DEFAULTS = {
   timeout: 30000,
   format: "raw",
   content_type: "",

@@ -1,11 +1,11 @@
-/* tool_apply.c: `holdfast apply`: check the file, make its changes, and report them.
- *
- * The changes are separate commands, so a failure can come halfway. Nothing is rolled back:
- * each change leaves a valid cluster, and the next run plans only what is left. */
-#include "broker/base/units.h"
+/* tool_definitions.c: `holdfast apply` and `holdfast export`: their flags and what they print.
+ * broker/definitions/ does the work. */
 #include "broker/definitions/definitions.h"
+#include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "proto/client/client.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +16,51 @@ enum action { CREATE, UPDATE, DELETE };
 static enum action action_of(const struct change *c)
 {
     return c->before == NULL ? CREATE : c->after != NULL ? UPDATE : DELETE;
+}
+
+/* ---- the cluster ---- */
+
+static bool ask(struct definitions *d, const struct op_request *request,
+                struct op_buffer *reply)
+{
+    struct hf_client *client = tool_client(d->ctx);
+    struct client_call *call = client_call_new(request->op);
+    struct client_answer *answer = NULL;
+
+    if (call == NULL) {
+        (void)client_out_of_memory(&d->error);
+        return false;
+    }
+    call->request = *request;
+    call->read = !op_is_logged(request->op);
+    (void)client_ask(client, call, NULL, &answer,
+                     &d->error); /* no answer after a failure */
+    (void)snprintf(d->login, sizeof d->login, "%s",
+                   client->login.user != NULL ? client->login.user
+                                              : client->login.token_user);
+    if (answer == NULL) {
+        return false;
+    }
+    (void)op_encode_reply(&answer->reply, reply); /* after a failure it is empty */
+    client_answer_free(answer);
+    return true;
+}
+
+static void *allocate_or_exit(size_t bytes)
+{
+    void *memory = malloc(bytes);
+
+    if (memory == NULL) {
+        (void)fputs("holdfast: out of memory\n", stderr);
+        exit(TOOL_REFUSED);
+    }
+    return memory;
+}
+
+static void begin(struct definitions *d, struct tool *t)
+{
+    json_set_alloc_funcs(allocate_or_exit, free);
+    definitions_init(d, ask, t);
 }
 
 /* ---- the fields that differ ---- */
@@ -152,81 +197,38 @@ static void print_json(struct definitions *d, size_t applied, bool dry_run)
                          "unlisted", d->unlisted, "warnings", d->warnings));
 }
 
-static const char *file_name(const struct definitions *d)
-{
-    return strcmp(d->tool->words[0], "-") == 0 ? "stdin" : d->tool->words[0];
-}
-
 /* "FILE:LINE", as editors and CI systems read it. */
-static const char *place_of(struct definitions *d, unsigned line)
+static const char *place_of(struct definitions *d, json_int_t line)
 {
-    return line > 0 ? arena_print(&d->arena, "%s:%u", file_name(d), line)
-                    : file_name(d);
-}
+    const struct tool *t = d->ctx;
+    const char *file = strcmp(t->words[0], "-") == 0 ? "stdin" : t->words[0];
 
-static unsigned line_of(const json_t *problem)
-{
-    return (unsigned)json_integer_value(json_array_get(problem, 0));
+    return line > 0 ? arena_print(&d->arena, "%s:%u", file, (unsigned)line) : file;
 }
 
 static int print_problems(struct definitions *d)
 {
-    while (json_array_size(d->problems) > 0) {
-        size_t first = 0;
-        json_t *problem;
-        size_t i;
+    json_t *problem;
+    size_t i;
 
-        json_array_foreach(d->problems, i, problem)
-        {
-            first = line_of(problem) < line_of(json_array_get(d->problems, first))
-                        ? i
-                        : first;
-        }
-        problem = json_array_get(d->problems, first);
-        format_print(stderr, "%s: %s\n", place_of(d, line_of(problem)),
+    json_array_foreach(d->problems, i, problem)
+    {
+        format_print(stderr, "%s: %s\n",
+                     place_of(d, json_integer_value(json_array_get(problem, 0))),
                      json_string_value(json_array_get(problem, 1)));
-        json_array_remove(d->problems, first);
     }
-    return tool_failed(d->tool, "the file cannot be applied", "nothing was changed");
+    return tool_failed(d->ctx, "the file cannot be applied", "nothing was changed");
+}
+
+static void print_warnings(const struct definitions *d, size_t *printed)
+{
+    while (*printed < json_array_size(d->warnings)) {
+        format_print(stderr, "warning: %s\n",
+                     json_string_value(json_array_get(d->warnings, (*printed)++)));
+    }
 }
 
 /* ---- applying ---- */
-
-/* A response with `after` asks for the same request again, from there on. */
-static bool send_request(struct definitions *d, const struct change *c, json_t *request)
-{
-    enum op_code op = (enum op_code)json_integer_value(json_array_get(request, 0));
-    json_t *fields = definitions_keep(d, json_copy(json_array_get(request, 1)));
-
-    for (;;) {
-        json_t *reply = definitions_keep(d, remote_call(d, op, json_incref(fields)));
-
-        if (json_integer_value(json_object_get(reply, "skipped")) > 0) {
-            format_print(stderr,
-                         "warning: %s %s: it was not applied to some queues, whose "
-                         "attributes would be invalid\n",
-                         c->object.kind->name, c->object.id);
-        }
-        if (json_object_get(reply, "after") == NULL) {
-            return reply != NULL;
-        }
-        json_object_set(fields, "after", json_object_get(reply, "after"));
-    }
-}
-
-static bool make_change(struct definitions *d, const struct change *c)
-{
-    json_t *request;
-    size_t i;
-
-    json_array_foreach(c->requests, i, request)
-    {
-        if (!send_request(d, c, request)) {
-            return false;
-        }
-    }
-    return true;
-}
 
 static int report_failure(struct definitions *d, size_t done)
 {
@@ -236,7 +238,7 @@ static int report_failure(struct definitions *d, size_t done)
 
     (void)fflush(stdout); /* keeps the order on a terminal */
     rc = tool_refused(
-        d->tool,
+        d->ctx,
         arena_print(&d->arena, "%s (%s %s)", place_of(d, line), o->kind->name, o->id),
         &d->error);
     format_print(stderr,
@@ -246,23 +248,22 @@ static int report_failure(struct definitions *d, size_t done)
     return rc;
 }
 
-static int carry_out(struct definitions *d)
+static int carry_out(struct tool *t, struct definitions *d)
 {
-    bool check = tool_flag(d->tool, "check") != NULL;
-    bool dry_run = check || tool_flag(d->tool, "dry-run") != NULL;
+    bool check = tool_flag(t, "check") != NULL;
+    bool dry_run = check || tool_flag(t, "dry-run") != NULL;
+    size_t warnings = 0;
     size_t done = 0;
 
-    for (size_t i = 0; i < json_array_size(d->warnings); i++) {
-        format_print(stderr, "warning: %s\n",
-                     json_string_value(json_array_get(d->warnings, i)));
-    }
-    while (done < d->change_count && (dry_run || make_change(d, &d->changes[done]))) {
-        if (!d->tool->json) {
+    print_warnings(d, &warnings);
+    while (done < d->change_count && (dry_run || change_make(d, &d->changes[done]))) {
+        print_warnings(d, &warnings);
+        if (!t->json) {
             print_change(d, &d->changes[done]);
         }
         done++;
     }
-    if (d->tool->json) {
+    if (t->json) {
         print_json(d, dry_run ? 0 : done, dry_run);
     } else if (done == d->change_count) {
         print_summary(d, done, dry_run);
@@ -273,66 +274,68 @@ static int carry_out(struct definitions *d)
     return check && done > 0 ? TOOL_REFUSED : TOOL_DONE;
 }
 
-/* The console's export leaves out an attribute only if it has its default, even where a
- * policy would give another value. Such a file has no marker, so it is known by its form:
- * four sections, no rules, and `attributes` without units for every queue. The same test is
- * in the console's definitions_file.js. */
-static bool is_from_console(const struct definitions *d)
-{
-    static const char *const needed[] = {DEFINITIONS_FORMAT_KEY, "queues", "topics",
-                                         "users", "policies"};
-    bool fits = json_object_get(d->source.root, kind_rule.section) == NULL;
-    const char *id, *name;
-    json_t *entry, *value;
-
-    for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
-        fits = fits && json_object_get(d->source.root, needed[i]) != NULL;
-    }
-    json_object_foreach(d->entries[KIND_QUEUE], id, entry)
-    {
-        fits = fits && json_object_get(entry, "attributes") != NULL;
-        json_object_foreach(json_object_get(entry, "attributes"), name, value)
-        {
-            enum unit_kind kind = unit_kind_of(name, strlen(name));
-
-            fits = fits &&
-                   !(json_is_string(value) && (kind == UNIT_MS || kind == UNIT_BYTES));
-        }
-    }
-    return fits;
-}
-
-static int apply(struct definitions *d)
-{
-    if (!source_read(&d->source, d->tool->words[0])) {
-        format_print(stderr, "%s: %s\n", place_of(d, d->source.error_line),
-                     d->source.error);
-        return print_problems(d);
-    }
-    definitions_index(d);
-    if (json_array_size(d->problems) > 0) {
-        return print_problems(d);
-    }
-    d->from_console = is_from_console(d);
-    if (!remote_fetch(d)) {
-        return tool_refused(d->tool, NULL, &d->error);
-    }
-    definitions_plan(d);
-    return json_array_size(d->problems) > 0 ? print_problems(d) : carry_out(d);
-}
-
 int tool_apply(struct tool *t)
 {
     struct definitions d;
+    FILE *in;
     int rc;
 
     if (tool_client(t) == NULL) {
         return TOOL_USAGE;
     }
-    definitions_init(&d, t);
+    begin(&d, t);
     d.prune = tool_flag(t, "prune") != NULL;
     d.force = tool_flag(t, "force") != NULL;
-    rc = apply(&d);
+    in = strcmp(t->words[0], "-") == 0 ? stdin : fopen(t->words[0], "rb");
+    if (in == NULL) {
+        definitions_problem(&d, NULL, NULL, strerror(errno));
+    }
+    rc = in != NULL && definitions_prepare(&d, in) ? carry_out(t, &d)
+         : json_array_size(d.problems) > 0         ? print_problems(&d)
+                                                   : tool_refused(t, NULL, &d.error);
+    if (in != NULL && in != stdin) {
+        (void)fclose(in); /* it was only read */
+    }
+    definitions_done(&d);
+    return rc;
+}
+
+/* ---- exporting ---- */
+
+static int export(struct tool *t, struct definitions *d)
+{
+    char *text = definitions_export(d, t->json ? JSON_COMPACT : JSON_INDENT(2));
+    json_t *problem = json_array_get(json_array_get(d->problems, 0), 1);
+
+    if (text == NULL) {
+        return problem != NULL ? tool_failed(t, "the cluster cannot be exported",
+                                             json_string_value(problem))
+                               : tool_refused(t, NULL, &d->error);
+    }
+    for (char *line = strtok(text, "\n"); line != NULL; line = strtok(NULL, "\n")) {
+        format_json_text(stdout, line);
+        putchar('\n');
+    }
+    free(text);
+    return TOOL_DONE;
+}
+
+int tool_export(struct tool *t)
+{
+    const char *prefix = t->word_count > 0 ? t->words[0] : "";
+    struct definitions d;
+    int rc;
+
+    if (prefix[0] != '\0' && !op_queue_name_valid(slice_text(prefix))) {
+        return tool_usage(t, "%s is not a name prefix such as shop/", prefix);
+    }
+    if (tool_client(t) == NULL) {
+        return TOOL_USAGE;
+    }
+    begin(&d, t);
+    d.prefix = prefix;
+    d.with_users = prefix[0] == '\0'; /* users have no prefix */
+    rc = export(t, &d);
     definitions_done(&d);
     return rc;
 }

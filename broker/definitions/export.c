@@ -1,10 +1,6 @@
-/* tool_export.c: `holdfast export`. The same cluster always gives the same bytes: objects
- * are sorted by name, and defaults, counts and times of creation are left out. */
+/* export.c: write a file of definitions. The same cluster always gives the same bytes:
+ * objects are sorted by name, and defaults, counts and times of creation are left out. */
 #include "broker/definitions/definitions.h"
-#include "broker/tool/tool_commands.h"
-
-#include <stdlib.h>
-#include <string.h>
 
 /* d->want receives what is exported. */
 static void export_kind(struct definitions *d, enum kind_number k, json_t *root)
@@ -49,43 +45,25 @@ static json_t *export_all(struct definitions *d)
     return root;
 }
 
-static int print(struct definitions *d, json_t *root)
+char *definitions_export(struct definitions *d, size_t flags)
 {
-    json_t *problem = json_array_get(json_array_get(d->problems, 0), 1);
+    json_t *root;
     char *text;
 
-    if (problem != NULL || d->arena.failed) {
-        return tool_failed(d->tool, "the cluster cannot be exported",
-                           problem != NULL ? json_string_value(problem)
-                                           : "out of memory");
+    if (!remote_fetch(d)) {
+        return NULL;
     }
-    text = json_dumps(root, d->tool->json ? JSON_COMPACT : JSON_INDENT(2));
+    root = export_all(d);
+    if (d->arena.failed) {
+        definitions_problem(d, NULL, NULL, "out of memory");
+    }
+    if (json_array_size(d->problems) > 0) {
+        return NULL;
+    }
+    text = json_dumps(root, flags);
     if (text == NULL) {
-        return tool_failed(d->tool, "a label, filter or key is not UTF-8", "change it");
+        definitions_problem(d, NULL, NULL,
+                            "a label, filter or key is not UTF-8: change it");
     }
-    for (char *line = strtok(text, "\n"); line != NULL; line = strtok(NULL, "\n")) {
-        format_json_text(stdout, line);
-        putchar('\n');
-    }
-    free(text);
-    return TOOL_DONE;
-}
-
-int tool_export(struct tool *t)
-{
-    struct definitions d;
-    int rc;
-
-    if (t->word_count > 0 && t->words[0][0] != '\0' &&
-        !op_queue_name_valid(slice_text(t->words[0]))) {
-        return tool_usage(t, "%s is not a name prefix such as shop/", t->words[0]);
-    }
-    if (tool_client(t) == NULL) {
-        return TOOL_USAGE;
-    }
-    definitions_init(&d, t);
-    d.prefix = t->word_count > 0 ? t->words[0] : "";
-    rc = remote_fetch(&d) ? print(&d, export_all(&d)) : tool_refused(t, NULL, &d.error);
-    definitions_done(&d);
-    return rc;
+    return text;
 }
