@@ -160,6 +160,7 @@ static void plan_policy(struct definitions *d, struct change *c)
         if (target[0] != '\0') {
             object_needs(d, &c->object, RIGHT_SEND, target);
         }
+        settings_warn_ineffective(d, c);
         change_add(d, c, OP_POLICY_SET, json_incref(c->after));
     }
 }

@@ -585,6 +585,7 @@ static void plan_queue(struct definitions *d, struct change *c)
     c->rank = chain_length(d, c->after, true);
     c->step = c->before == NULL ? STEP_QUEUE_CREATE : STEP_QUEUE_UPDATE;
     check_target(d, c);
+    settings_warn_ineffective(d, c);
     settings_load(d, attributes_of(c->after), &after);
     if (c->before == NULL) {
         attributes = definitions_keep(d, to_create(d, c, &after));

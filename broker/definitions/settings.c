@@ -1,6 +1,7 @@
 /* settings.c: see settings.h. */
 #include "broker/definitions/settings.h"
 
+#include "broker/base/ineffective.h"
 #include "broker/base/units.h"
 #include "broker/json/json_fields.h"
 #include "raftlog/rules/policy_order.h"
@@ -127,6 +128,24 @@ void settings_load(struct definitions *d, json_t *attributes,
     }
     arena_done(&arena);
     json_decref(known);
+}
+
+void settings_warn_ineffective(struct definitions *d, const struct change *c)
+{
+    json_t *given = json_object_get(c->object.entry, "attributes");
+    struct queue_config config;
+
+    settings_load(d, json_object_get(c->after, "attributes"), &config);
+    for (enum queue_attribute a = 0; a < QUEUE_ATTRIBUTES; a++) {
+        const char *name = queue_attribute_info(a)->name;
+
+        if (json_object_get(given, name) != NULL && ineffective_in(&config, a)) {
+            definitions_warn(
+                d, "%s %s: " INEFFECTIVE_FORMAT, c->object.kind->name, c->object.id,
+                name, c->object.kind == &kind_policy ? INEFFECTIVE_IN_POLICY : "",
+                ineffective_needs(a));
+        }
+    }
 }
 
 static bool is_text(enum queue_attribute a)

@@ -25,6 +25,8 @@ bool settings_read(struct definitions *d, const struct object *o, json_t *attrib
  * skipped. */
 void settings_load(struct definitions *d, json_t *attributes,
                    struct queue_config *config);
+/* Warn of the entry's attributes that will have no effect. */
+void settings_warn_ineffective(struct definitions *d, const struct change *c);
 
 bool settings_equal(const struct queue_config *a, const struct queue_config *b,
                     enum queue_attribute attribute);

@@ -2,6 +2,7 @@
 #include "broker/base/consumer_group.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_ineffective.h"
 #include "proto/limits.h"
 
 #include <inttypes.h>
@@ -142,6 +143,9 @@ static int create_queues(struct group *g, int *existed)
     }
     if (rc == HF_OK && *existed && g->given_count > 0) {
         rc = hf_queue_set(g->client, g->queue, g->given, g->given_count, &g->error);
+    }
+    if (rc == HF_OK) {
+        ineffective_warn(stderr, g->client, g->queue, g->given, g->given_count);
     }
     return rc;
 }

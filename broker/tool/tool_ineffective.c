@@ -1,109 +1,78 @@
 /* tool_ineffective.c: see tool_ineffective.h. */
+#include "proto/client/client.h" /* before holdfast.h, which then takes its statuses */
+
+#include "broker/base/ineffective.h"
 #include "broker/tool/tool_ineffective.h"
 
-#include "broker/tool/tool_setting.h"
-
-#include <string.h>
-
-#define NEEDS_MAX 3u
-
-/* An attribute needs one of its `needs`: NAME=VALUE, or a NAME that is not 0. */
-static const struct rule {
-    const char *name;
-    const char *needs[NEEDS_MAX];
-} rules[] = {
-    {"retry_steps", {"retry=steps"}},
-    {"retry_multiplier", {"retry=exponential"}},
-    {"retry_initial", {"retry=exponential", "retry=linear", "retry=fixed"}},
-    {"retry_max", {"retry=exponential", "retry=linear", "retry=fixed"}},
-    {"rate_burst", {"rate", "group_rate"}},
-    {"rate_period", {"rate", "group_rate"}},
-    {"max_failures_by", {"max_failures"}},
-    {"on_full", {"max_messages", "max_bytes"}},
-    {"retain_acked_bytes", {"retain_acked"}},
-    {"retain_acked_low_disk", {"retain_acked"}},
-    {"dedup_window", {"dedup_mode=window"}},
-    {"max_push_back", {"dedup_mode=replace"}},
-    {"delete_unused", {"delete_unused_after"}},
-};
-
-static bool equals(struct hf_bytes bytes, const char *text, size_t len)
+/* QUEUE_ATTRIBUTES: it is a label, or an attribute of a newer release. */
+static enum queue_attribute attribute_of(const struct hf_attribute *given)
 {
-    return bytes.len == len && memcmp(bytes.data, text, len) == 0;
+    enum queue_attribute a = 0;
+
+    while (a < QUEUE_ATTRIBUTES &&
+           !slice_equal(slice_of(given->name.data, given->name.len),
+                        slice_text(queue_attribute_info(a)->name))) {
+        a++;
+    }
+    return a;
 }
 
-/* `name` ends at a '=', if it has one. */
-static const struct hf_attribute *find(const struct hf_attribute *list, size_t count,
-                                       const char *name)
+/* The defaults with these attributes. False: they are not valid on their own. */
+static bool load(const struct hf_attribute *all, size_t count,
+                 struct queue_config *config)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (equals(list[i].name, name, strcspn(name, "="))) {
-            return &list[i];
+    struct hf_attribute known[QUEUE_ATTRIBUTES];
+    struct op_buffer bytes = {0};
+    struct queue_config defaults;
+    struct op_error error;
+    struct arena arena;
+    size_t n = 0;
+    bool ok;
+
+    for (size_t i = 0; i < count && n < QUEUE_ATTRIBUTES; i++) {
+        if (attribute_of(&all[i]) < QUEUE_ATTRIBUTES) {
+            known[n++] = all[i];
         }
     }
-    return NULL;
-}
-
-static bool is_default(const struct hf_attribute *a)
-{
-    struct tool_setting s;
-    char text[sizeof s.fallback + 1] = "";
-    FILE *out = fmemopen(text, sizeof text - 1, "w");
-
-    if (out == NULL) {
-        return false;
-    }
-    format_setting(out, a);
-    (void)fclose(out); /* a value that is too long is not a default */
-    for (unsigned n = 0; tool_setting_at(n, &s); n++) {
-        if (equals(a->name, s.name, strlen(s.name))) {
-            return strcmp(text, s.fallback) == 0;
-        }
-    }
-    return false;
-}
-
-static bool is_met(const struct rule *r, const struct hf_queue *q)
-{
-    for (size_t i = 0; i < NEEDS_MAX && r->needs[i] != NULL; i++) {
-        const struct hf_attribute *a =
-            find(q->attributes, q->attribute_count, r->needs[i]);
-        const char *value = strchr(r->needs[i], '=');
-
-        if (a != NULL && (value != NULL ? equals(a->bytes, value + 1, strlen(value + 1))
-                                        : a->integer != 0)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void warn(FILE *out, const struct rule *r)
-{
-    (void)fprintf(out, "warning: %s has no effect without %s", r->name, r->needs[0]);
-    for (size_t i = 1; i < NEEDS_MAX && r->needs[i] != NULL; i++) {
-        (void)fprintf(out, " or %s", r->needs[i]);
-    }
-    (void)fputc('\n', out);
+    queue_config_defaults(&defaults, UINT32_MAX); /* a level that has every attribute */
+    *config = defaults;
+    arena_init(&arena, LIMIT_BATCH_BYTES);
+    ok = queue_config_parse(client_pack_attributes(&bytes, known, n), &defaults, &arena,
+                            config, &error) == HF_OK;
+    arena_done(&arena);
+    op_buffer_done(&bytes);
+    return ok;
 }
 
 void ineffective_warn(FILE *out, struct hf_client *client, const char *queue,
                       const struct hf_attribute *given, size_t count)
 {
     struct hf_queues *shown = NULL;
+    struct queue_config config;
     struct hf_error ignored;
+    bool loaded = false;
 
-    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        const struct hf_attribute *a = find(given, count, rules[i].name);
+    for (size_t i = 0; i < count; i++) {
+        const enum queue_attribute a = attribute_of(&given[i]);
 
-        if (a == NULL || a->type == HF_NIL || is_default(a)) {
+        if (a == QUEUE_ATTRIBUTES || ineffective_needs(a) == NULL) {
             continue;
         }
-        if (shown == NULL && hf_queue_show(client, queue, &shown, &ignored) != HF_OK) {
-            return;
+        if (!loaded) {
+            loaded = queue == NULL
+                         ? load(given, count, &config)
+                         : hf_queue_show(client, queue, &shown, &ignored) == HF_OK &&
+                               shown->count == 1 &&
+                               load(shown->items->attributes,
+                                    shown->items->attribute_count, &config);
         }
-        if (shown->count == 1 && !is_met(&rules[i], &shown->items[0])) {
-            warn(out, &rules[i]);
+        if (!loaded) {
+            break;
+        }
+        if (ineffective_in(&config, a)) {
+            (void)fprintf(
+                out, "warning: " INEFFECTIVE_FORMAT "\n", queue_attribute_info(a)->name,
+                queue == NULL ? INEFFECTIVE_IN_POLICY : "", ineffective_needs(a));
         }
     }
     hf_queues_free(shown);

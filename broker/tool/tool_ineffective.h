@@ -5,7 +5,8 @@
 #include "broker/tool/tool_format.h"
 
 /* Call it after `given` was stored. It reads the queue, because the other attribute may come
- * from a policy or an earlier command. It prints nothing if the queue cannot be read. */
+ * from a policy or an earlier command. It prints nothing if the queue cannot be read.
+ * `queue` is NULL for the attributes of a policy. */
 void ineffective_warn(FILE *out, struct hf_client *client, const char *queue,
                       const struct hf_attribute *given, size_t count);
 

@@ -1,6 +1,7 @@
 /* tool_policy.c: policy set, remove, list. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_ineffective.h"
 #include "broker/tool/tool_retention.h"
 #include "proto/limits.h"
 
@@ -109,6 +110,7 @@ static int store(struct tool *t, struct hf_policy *policy, bool existing,
                     "retention expire immediately\n",
                     stderr);
     }
+    ineffective_warn(stderr, client, NULL, policy->attributes, policy->attribute_count);
     print_stored(t, policy, before, outcome, changed, skipped);
     hf_policies_free(before);
     return TOOL_DONE;

@@ -177,6 +177,28 @@ class Hints(unittest.TestCase):
         self.assertEqual(tool("queue set idle retry_steps=2s rate_burst=6 max_push_back=").stderr, "")
         self.assertIn("without retain_acked\n", tool("queue set idle retain_acked_bytes=1MiB").stderr)
 
+    def test_attributes_without_effect_in_a_policy_a_group_and_a_file(self):
+        lacks = "without rate or group_rate\n"
+        said = tool("policy set vain-* rate_burst=5 retry=steps retry_steps=1s").stderr
+        self.assertEqual(said, f"warning: rate_burst has no effect in queues {lacks}")
+        self.assertEqual(tool("policy set vain-* rate_burst=5 rate=1").stderr, "")
+        tool("topic create vain")
+        for _ in ("new", "existing"):
+            self.assertEqual(
+                tool("group create vain g rate_burst=5").stderr, f"warning: rate_burst has no effect {lacks}"
+            )
+        burst = {"attributes": {"rate_burst": 6}}
+        file = {
+            "policies": [{"pattern": "void-*", **burst}],
+            "queues": [{"name": n, **burst} for n in ("vain-1", "void")],
+        }
+        Path("vain.json").write_text(json.dumps(file))
+        self.assertEqual(
+            tool("apply vain.json").stderr,
+            f"warning: policy void-*: rate_burst has no effect in queues {lacks}"
+            f"warning: queue void: rate_burst has no effect {lacks}",
+        )
+
     def test_filters(self):
         fill("picky", 0)
         tool("topic create picky")
