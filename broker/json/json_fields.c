@@ -280,15 +280,16 @@ static int write_map(struct writer *w, const struct field *f, const char *name,
     uint64_t large;
     int64_t amount;
     const char *key;
+    size_t key_len;
     json_t *value;
 
     if (!json_is_object(object)) {
         return refuse(w, name, "%s must be an object of names and values", name);
     }
     pack_map(&w->out, (uint32_t)json_object_size(object));
-    json_object_foreach((json_t *)(uintptr_t)object, key, value)
+    json_object_keylen_foreach((json_t *)(uintptr_t)object, key, key_len, value)
     {
-        pack_text(&w->out, slice_text(key));
+        pack_text(&w->out, slice_of(key, key_len));
         switch (json_typeof(value)) {
         case JSON_STRING:
             if (is_amount(f, key, value, &amount)) {

@@ -1,16 +1,19 @@
-/* tool_item.c: see tool_item.h. */
-#include "broker/tool/tool_item.h"
+/* tool_item.c: see tool_item.h.
+ *
+ * An item is rewritten in the form of the HTTP API, and broker/json/ reads its values. The
+ * result becomes an item of holdfast.h. */
+#include "proto/client/client.h" /* before holdfast.h, which then takes its statuses */
 
-#include "broker/base/units.h"
+#include "broker/json/json_fields.h"
+#include "broker/tool/tool_item.h"
 #include "proto/encoding.h"
-#include "proto/limits.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define KEYS_MAX 8u
-#define BASE64   "_base64"
+#define BASE64 "_base64"
 
 static const char *const kinds[] = {
     [HF_ACK] = "ack",      [HF_EXTEND] = "extend",    [HF_RELEASE] = "release",
@@ -24,8 +27,6 @@ const char *tool_item_kind(int kind)
 {
     return kinds[kind];
 }
-
-/* ---- values: each reader leaves `out` alone if the field is absent or null ---- */
 
 struct fields {
     struct item_reader *reader;
@@ -53,377 +54,6 @@ static const char *c_string(const json_t *value)
     return text != NULL && strlen(text) == json_string_length(value) ? text : NULL;
 }
 
-static struct hf_bytes bytes_of(const json_t *string)
-{
-    return hf_data(json_string_value(string), json_string_length(string));
-}
-
-static void *allocate(const struct fields *f, const char *name, size_t bytes)
-{
-    void *memory = arena_get(f->reader->arena, bytes);
-
-    if (memory == NULL) {
-        (void)complain(f, name, "does not fit in memory");
-    }
-    return memory;
-}
-
-static bool decode(const struct fields *f, const char *name, const json_t *value,
-                   struct hf_bytes *out)
-{
-    struct hf_bytes text = bytes_of(value);
-    uint8_t *bytes = allocate(f, name, text.len + 1);
-    uint32_t len;
-
-    if (bytes == NULL) {
-        return false;
-    }
-    if (text.data == NULL ||
-        !encoding_from_base64(slice_of(text.data, text.len), bytes, &len)) {
-        return complain(f, name, "is not valid padded base64");
-    }
-    *out = hf_data(bytes, len);
-    return true;
-}
-
-static bool read_text(const struct fields *f, const char *name, struct hf_bytes *out)
-{
-    const json_t *value = field(f, name);
-
-    if (json_is_string(value)) {
-        *out = bytes_of(value);
-    }
-    return value == NULL || json_is_string(value) ||
-           complain(f, name, "is not a string");
-}
-
-/* NAME, or NAME_base64. */
-static bool read_bytes(const struct fields *f, const char *name, struct hf_bytes *out)
-{
-    char encoded[32];
-
-    (void)snprintf(encoded, sizeof encoded, "%s" BASE64, name);
-    if (field(f, encoded) == NULL) {
-        return read_text(f, name, out);
-    }
-    return field(f, name) != NULL ? complain(f, name, "is given twice, once in base64")
-                                  : decode(f, encoded, field(f, encoded), out);
-}
-
-/* A whole number, also if it is written as 3.0. Milliseconds may have any fraction, which is
- * rounded up. */
-static bool is_whole(const json_t *value, bool milliseconds, int64_t *out)
-{
-    double real = json_real_value(value);
-
-    if (json_is_integer(value)) {
-        *out = json_integer_value(value);
-        return true;
-    }
-    if (!json_is_real(value) || real < (double)INT64_MIN ||
-        real >= -(double)INT64_MIN) {
-        return false;
-    }
-    *out = (int64_t)real + (milliseconds && real > (double)(int64_t)real);
-    return (milliseconds && real > 0) || real == (double)*out;
-}
-
-static bool read_number(const struct fields *f, const char *name, int64_t high,
-                        int64_t *out)
-{
-    const json_t *value = field(f, name);
-    char why[80];
-
-    (void)snprintf(why, sizeof why, "is not an integer from 1 to %" PRId64, high);
-    return value == NULL ||
-           (is_whole(value, false, out) && *out >= 1 && *out <= high) ||
-           complain(f, name, why);
-}
-
-/* Programs write a number of milliseconds, but people mean seconds: the first one is told. */
-static bool read_duration(const struct fields *f, const char *name, int *has,
-                          int64_t *ms)
-{
-    const json_t *value = field(f, name);
-    const char *text = c_string(value);
-
-    if (value == NULL) {
-        return true;
-    }
-    *has = 1;
-    if (!is_whole(value, true, ms)) {
-        return (text != NULL && unit_read_duration(text, ms)) ||
-               complain(f, name, unit_duration_problem(text));
-    }
-    if (*ms != 0 && !f->reader->told_ms) {
-        f->reader->told_ms = true;
-        (void)fprintf(stderr,
-                      "holdfast: tx: %s: \"%s\" is read as %" PRId64 " ms: for "
-                      "seconds, write \"%" PRId64 "s\"\n",
-                      f->reader->place, name, *ms, *ms);
-    }
-    return true;
-}
-
-static bool read_time(const struct fields *f, const char *name, int *has, int64_t *ms)
-{
-    const json_t *value = field(f, name);
-    const char *text = c_string(value);
-    const char *doubt = text != NULL ? unit_time_doubt(text) : NULL;
-    char why[160];
-
-    if (value == NULL) {
-        return true;
-    }
-    *has = 1;
-    if (text != NULL ? unit_read_time(text, ms)
-                     : is_whole(value, true, ms) && !unit_is_seconds(*ms)) {
-        return true;
-    }
-    (void)snprintf(why, sizeof why, "is not a time: %s",
-                   doubt != NULL
-                       ? doubt
-                       : "write \"2031-01-01T00:00:00Z\" or Unix milliseconds (not "
-                         "seconds)");
-    return complain(f, name, why);
-}
-
-static bool read_flag(const struct fields *f, const char *name, int *out)
-{
-    const json_t *value = field(f, name);
-
-    *out = json_is_true(value);
-    return value == NULL || json_is_boolean(value) ||
-           complain(f, name, "must be true or false");
-}
-
-/* Of two names for one thing, the one that is used. NULL: both are. */
-static const char *either(const struct fields *f, const char *name, const char *other)
-{
-    char why[80];
-
-    if (field(f, name) == NULL || field(f, other) == NULL) {
-        return field(f, name) != NULL ? name : other;
-    }
-    (void)snprintf(why, sizeof why,
-                   "and \"%s\" are the same field: use only one of "
-                   "them",
-                   other);
-    (void)complain(f, name, why);
-    return NULL;
-}
-
-/* ---- keys and attributes. The marker "encoded" (docs/messages.md) is undone. ---- */
-
-static json_t *marked(const struct fields *f, const char *what)
-{
-    return json_object_get(field(f, "encoded"), what);
-}
-
-static bool read_keys(const struct fields *f, struct hf_send_entry *e)
-{
-    static const char wrong[] = "is not a list of up to 8 strings";
-    const json_t *list = field(f, "keys");
-    const json_t *encoded = marked(f, "keys");
-    struct hf_bytes *keys;
-
-    if (list == NULL) {
-        return true;
-    }
-    if (!json_is_array(list) || json_array_size(list) > KEYS_MAX) {
-        return complain(f, "keys", wrong);
-    }
-    e->key_count = json_array_size(list);
-    e->keys = keys = allocate(f, "keys", KEYS_MAX * sizeof *keys);
-    for (size_t i = 0; keys != NULL && i < e->key_count; i++) {
-        keys[i] = bytes_of(json_array_get(list, i));
-        if (keys[i].data == NULL) {
-            return complain(f, "keys", wrong);
-        }
-    }
-    for (size_t i = 0; keys != NULL && i < json_array_size(encoded); i++) {
-        size_t at = (size_t)json_integer_value(json_array_get(encoded, i));
-
-        if (at < e->key_count &&
-            !decode(f, "keys", json_array_get(list, at), &keys[at])) {
-            return false;
-        }
-    }
-    return keys != NULL;
-}
-
-static bool read_scalar(const struct fields *f, const char *name, const json_t *value,
-                        struct hf_attribute *a)
-{
-    if (json_is_string(value)) {
-        a->type = HF_TEXT;
-        a->bytes = bytes_of(value);
-    } else if (json_is_integer(value) || json_is_boolean(value)) {
-        a->type = json_is_integer(value) ? HF_INT : HF_BOOL;
-        a->integer = json_integer_value(value) + json_is_true(value);
-    } else if (json_is_real(value)) {
-        a->type = HF_REAL;
-        a->real = json_real_value(value);
-    } else if (json_is_null(value)) {
-        a->type = HF_NIL;
-    } else if (json_object_size(value) == 1 &&
-               json_object_get(value, "base64") != NULL) {
-        a->type = HF_DATA;
-        return decode(f, name, json_object_get(value, "base64"), &a->bytes);
-    } else {
-        return complain(
-            f, name, "is not a string, number, boolean, null or {\"base64\": \"...\"}");
-    }
-    return true;
-}
-
-static bool read_attribute(const struct fields *f, const char *name,
-                           const json_t *value, struct hf_attribute *a)
-{
-    const char *how = c_string(json_object_get(marked(f, "values"), name));
-    const json_t *original = json_object_get(marked(f, "names"), name);
-    const char *text = c_string(value);
-    size_t stem = a->name.len - strlen(BASE64);
-
-    if (how != NULL && strcmp(how, "base64") == 0) {
-        if (a->name.len > strlen(BASE64) && strcmp(name + stem, BASE64) == 0) {
-            a->name.len = stem;
-        }
-        a->type = HF_DATA;
-        if (!decode(f, name, value, &a->bytes)) {
-            return false;
-        }
-    } else if (how != NULL && strcmp(how, "number") == 0 && text != NULL) {
-        a->type = isdigit((unsigned char)text[0]) ? HF_UINT : HF_REAL;
-        a->unsigned_integer = strtoull(text, NULL, 10);
-        a->real = strtod(text, NULL); /* NaN or infinity */
-    } else if (!read_scalar(f, name, value, a)) {
-        return false;
-    }
-    return original == NULL || decode(f, name, original, &a->name);
-}
-
-/* A retry policy has the retry attributes of a queue, without "retry_". */
-static bool read_retry(const struct fields *f, const char *name, const json_t *value,
-                       struct hf_attribute *a)
-{
-    const char *text = c_string(value);
-    char setting[LIMIT_ATTRIBUTE_NAME];
-    enum unit_kind kind;
-    char *waits;
-
-    (void)snprintf(setting, sizeof setting, "retry_%s", name);
-    kind = unit_kind_of(setting, strlen(setting));
-    if (text != NULL ? unit_read_amount(text, kind, &a->integer)
-                     : is_whole(value, kind == UNIT_MS, &a->integer)) {
-        a->type = HF_INT;
-        return true;
-    }
-    if (!read_scalar(f, name, value, a)) {
-        return false;
-    }
-    if (text == NULL || strcmp(name, "steps") != 0) {
-        return true;
-    }
-    waits = allocate(f, name, LIMIT_RETRY_STEPS_TEXT + 1);
-    if (waits != NULL && unit_simplify_waits(text, waits, LIMIT_RETRY_STEPS_TEXT + 1)) {
-        a->bytes = hf_text(waits);
-    }
-    return waits != NULL;
-}
-
-static bool read_map(const struct fields *f, const char *name,
-                     bool (*read)(const struct fields *f, const char *name,
-                                  const json_t *value, struct hf_attribute *a),
-                     const struct hf_attribute **out, size_t *count)
-{
-    json_t *map = field(f, name);
-    struct hf_attribute *a;
-    const char *key;
-    json_t *value;
-
-    if (map == NULL) {
-        return true;
-    }
-    if (!json_is_object(map)) {
-        return complain(f, name, "is not an object of names and values");
-    }
-    *count = json_object_size(map);
-    *out = a = allocate(f, name, (*count + 1) * sizeof *a);
-    if (a == NULL) {
-        return false;
-    }
-    json_object_foreach(map, key, value)
-    {
-        *a = (struct hf_attribute){.name = hf_text(key)};
-        if (!read(f, key, value, a++)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* ---- the three sorts of item ---- */
-
-static bool read_settle(const struct fields *f, struct hf_tx_item *item)
-{
-    const char *delay = item->kind == HF_EXTEND ? either(f, "lease", "delay") : "delay";
-    unsigned char *receipt = allocate(f, "receipt", HF_RECEIPT_BYTES);
-    const char *text = c_string(field(f, "receipt"));
-    struct hf_settle_entry *e = &item->settle;
-
-    if (delay == NULL || receipt == NULL || !read_text(f, "reason", &e->reason) ||
-        !read_duration(f, delay, &e->has_delay, &e->delay_ms)) {
-        return false;
-    }
-    e->receipt = hf_data(receipt, HF_RECEIPT_BYTES);
-    return (text != NULL && format_read_receipt(text, receipt)) ||
-           complain(f, "receipt", "is not a receipt of 62 hex digits");
-}
-
-static bool read_send(const struct fields *f, struct hf_tx_item *item)
-{
-    const char *at = either(f, "at", "deliver_at");
-    struct hf_send_entry *e = &item->send;
-    int64_t priority = 0;
-
-    if (at == NULL || !read_bytes(f, "body", &e->body) ||
-        !read_bytes(f, "tag", &e->tag) || !read_bytes(f, "group", &e->group) ||
-        !read_text(f, "dedup_id", &e->dedup_id) ||
-        !read_duration(f, "delay", &e->has_delay, &e->delay_ms) ||
-        !read_time(f, at, &e->has_deliver_at, &e->deliver_at_ms) ||
-        !read_duration(f, "ttl", &e->has_ttl, &e->ttl_ms) || !read_keys(f, e) ||
-        !read_number(f, "priority", LIMIT_PRIORITY, &priority) ||
-        !read_map(f, "attributes", read_attribute, &e->attributes,
-                  &e->attribute_count) ||
-        !read_map(f, "retry_policy", read_retry, &e->retry, &e->retry_count)) {
-        return false;
-    }
-    e->priority = (unsigned)priority;
-    return e->body.data != NULL ||
-           complain(f, "body", "is missing: for an empty message write \"body\": \"\"");
-}
-
-static bool read_cancel(const struct fields *f, struct hf_tx_item *item)
-{
-    const json_t *id = field(f, "id");
-    int64_t version = 0;
-
-    if (!read_text(f, "key", &item->key) ||
-        !read_flag(f, "include_ready", &item->include_ready) ||
-        !read_flag(f, "revoke", &item->revoke) ||
-        !read_number(f, "if_version", INT64_MAX, &version)) {
-        return false;
-    }
-    item->if_version = (uint64_t)version;
-    if ((id == NULL) == (item->key.data == NULL)) {
-        return complain(f, "id", "or \"key\" is required, but not both");
-    }
-    return id == NULL ||
-           (c_string(id) != NULL && format_read_id(c_string(id), &item->id)) ||
-           complain(f, "id", "is not a message ID");
-}
-
 /* ---- names: lists of words, each followed by a space ---- */
 
 /* What format_json_message prints, apart from the same names with BASE64. */
@@ -436,15 +66,13 @@ static const char printed[] =
 static const struct sort {
     const char *member; /* that holds the fields in the HTTP API's form */
     const char *names;
-    bool (*read)(const struct fields *f, struct hf_tx_item *item);
-} settling = {"settle", "receipt delay reason ", read_settle},
-  extending = {"settle", "receipt lease delay reason ", read_settle},
+} settling = {"settle", "receipt delay reason "},
+  extending = {"settle", "receipt lease delay reason "},
   sending =
       {"send",
        "body body_base64 attributes delay deliver_at at ttl priority tag tag_base64 "
-       "keys group group_base64 dedup_id retry_policy ",
-       read_send},
-  cancelling = {"cancel", "id key include_ready revoke if_version ", read_cancel};
+       "keys group group_base64 dedup_id retry_policy "},
+  cancelling = {"cancel", "id key include_ready revoke if_version "};
 
 /* Without case, "_" and "-", and without a unit at the end: delay_ms, delaySeconds. */
 static void simplify(const char *name, size_t name_len, char out[32])
@@ -523,15 +151,281 @@ static bool check_names(const struct fields *f, const char *list, bool flat)
 /* 0: there is no such kind. The HTTP API also takes its number. */
 static int kind_of(const json_t *value)
 {
-    int64_t number;
-
     for (int i = 1; i < KINDS; i++) {
         if (c_string(value) != NULL ? strcmp(c_string(value), kinds[i]) == 0
-                                    : is_whole(value, false, &number) && number == i) {
+                                    : json_number_value(value) == i) {
             return i;
         }
     }
     return 0;
+}
+
+/* ---- to the form of the HTTP API: each function changes `entry`, a copy of the fields ---- */
+
+static bool replace_alias(const struct fields *f, json_t *entry, const char *alias,
+                          const char *name)
+{
+    json_t *value = json_object_get(entry, alias);
+
+    if (value != NULL && json_object_get(entry, name) != NULL) {
+        return complain(
+            f, alias,
+            arena_print(f->reader->arena,
+                        "and \"%s\" are the same field: use only one of them", name));
+    }
+    (void)json_object_set(entry, name, value); /* nothing without a value */
+    (void)json_object_del(entry, alias);
+    return true;
+}
+
+/* These may be written as on the command line: with spaces or quotes around them, and an ID
+ * also in the form of another protocol. */
+static void normalize_receipt_and_id(json_t *entry)
+{
+    const char *receipt = c_string(json_object_get(entry, "receipt"));
+    const char *given = c_string(json_object_get(entry, "id"));
+    char room[FORMAT_PASTED];
+    char text[HF_ID_TEXT];
+    struct hf_id id;
+
+    if (receipt != NULL) {
+        json_object_set_new(entry, "receipt",
+                            json_string(format_pasted(receipt, room)));
+    }
+    if (given != NULL && format_read_id(given, &id)) {
+        hf_id_format(id, text);
+        json_object_set_new(entry, "id", json_string(text));
+    }
+}
+
+/* Gives a string with the decoded bytes, or NULL. */
+static json_t *decode(const struct fields *f, const json_t *text)
+{
+    struct slice bytes;
+
+    return json_is_string(text) && base64_read(slice_of(json_string_value(text),
+                                                        json_string_length(text)),
+                                               f->reader->arena, &bytes)
+               ? json_stringn_nocheck(bytes.len > 0 ? (const char *)bytes.data : "",
+                                      bytes.len)
+               : NULL;
+}
+
+/* A part of the marker "encoded" of a received message: see docs/messages.md. */
+static json_t *marked(const struct fields *f, const char *what)
+{
+    return json_object_get(field(f, "encoded"), what);
+}
+
+static bool is_marked(const struct fields *f, const char *name, const char *how)
+{
+    const char *text = c_string(json_object_get(marked(f, "values"), name));
+
+    return text != NULL && strcmp(text, how) == 0;
+}
+
+static bool restore_keys(const struct fields *f, json_t *keys)
+{
+    json_t *position;
+    size_t i;
+
+    json_array_foreach(marked(f, "keys"), i, position)
+    {
+        size_t at = (size_t)json_integer_value(position);
+
+        if (at < json_array_size(keys) &&
+            json_array_set_new(keys, at,
+                               decode(f, json_array_get(field(f, "keys"), at))) != 0) {
+            return complain(f, "keys", "is not valid padded base64");
+        }
+    }
+    return true;
+}
+
+static bool restore_attribute(const struct fields *f, json_t *attributes,
+                              const char *name, json_t *value)
+{
+    const json_t *renamed = json_object_get(marked(f, "names"), name);
+    const bool binary = is_marked(f, name, "base64");
+    json_t *original = decode(f, renamed);
+    const char *key = original != NULL ? json_string_value(original) : name;
+    size_t len = original != NULL ? json_string_length(original) : strlen(name);
+    const size_t count = json_object_size(attributes);
+
+    if (renamed != NULL && original == NULL) {
+        return complain(f, name, "is not valid padded base64");
+    }
+    if (binary && original == NULL && len > strlen(BASE64) &&
+        strcmp(name + len - strlen(BASE64), BASE64) == 0) {
+        len -= strlen(BASE64);
+    }
+    json_object_setn_new_nocheck(attributes, key, len,
+                                 binary ? json_pack("{s:O}", "base64", value)
+                                        : json_incref(value));
+    json_decref(original);
+    return json_object_size(attributes) > count || complain(f, name, "is given twice");
+}
+
+static bool restore_attributes(const struct fields *f, json_t *entry)
+{
+    json_t *attributes = json_object_get(entry, "attributes");
+    const char *name;
+    json_t *value;
+
+    (void)json_object_clear(attributes); /* the reader rejects any other type */
+    json_object_foreach(field(f, "attributes"), name, value)
+    {
+        if (!restore_attribute(f, attributes, name, value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool convert(const struct fields *f, const struct sort *sort, json_t *entry)
+{
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(f->object, name, value)
+    {
+        if (!json_is_null(value) && is_listed(sort->names, name, "")) {
+            json_object_set_new(entry, name, json_deep_copy(value));
+        }
+    }
+    normalize_receipt_and_id(entry);
+    return replace_alias(f, entry, "at", "deliver_at") &&
+           replace_alias(f, entry, "lease", "delay") &&
+           (sort != &sending || (restore_keys(f, json_object_get(entry, "keys")) &&
+                                 restore_attributes(f, entry)));
+}
+
+/* ---- to an item of holdfast.h ---- */
+
+/* JSON has no NaN and no infinity, so marked numbers come through as strings. */
+static void restore_numbers(const struct fields *f, struct hf_attribute *a)
+{
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(field(f, "attributes"), name, value)
+    {
+        const char *text = c_string(value);
+
+        if (text != NULL && is_marked(f, name, "number")) {
+            a->type = isdigit((unsigned char)text[0]) ? HF_UINT : HF_REAL;
+            a->unsigned_integer = strtoull(text, NULL, 10);
+            a->real = strtod(text, NULL);
+        }
+        a++;
+    }
+}
+
+static bool take_send(const struct fields *f, const struct op_send_entry *from,
+                      struct hf_send_entry *e)
+{
+    struct arena *arena = f->reader->arena;
+
+    *e = (struct hf_send_entry){.body = client_bytes(from->body),
+                                .tag = client_bytes(from->tag),
+                                .group = client_bytes(from->group),
+                                .dedup_id = client_bytes(from->dedup_id),
+                                .priority = from->priority,
+                                .has_delay = from->delay.set,
+                                .delay_ms = from->delay.value,
+                                .has_deliver_at = from->deliver_at.set,
+                                .deliver_at_ms = from->deliver_at.value,
+                                .has_ttl = from->ttl.set,
+                                .ttl_ms = from->ttl.value};
+    if (client_read_attributes(from->attributes, arena, &e->attributes,
+                               &e->attribute_count) != HF_OK ||
+        client_read_attributes(from->retry, arena, &e->retry, &e->retry_count) !=
+            HF_OK ||
+        client_read_texts(from->keys, arena, &e->keys, &e->key_count) != HF_OK) {
+        return complain(f, "attributes", "does not fit in memory");
+    }
+    restore_numbers(f, (struct hf_attribute *)(uintptr_t)e->attributes);
+    return true;
+}
+
+static bool take(const struct fields *f, const struct op_tx_item *from,
+                 struct hf_tx_item *out)
+{
+    if (from->settle != NULL) {
+        out->settle =
+            (struct hf_settle_entry){.receipt = client_bytes(from->settle->receipt),
+                                     .reason = client_bytes(from->settle->reason),
+                                     .has_delay = from->settle->delay.set,
+                                     .delay_ms = from->settle->delay.value};
+        return out->settle.receipt.len == HF_RECEIPT_BYTES ||
+               complain(f, "receipt", "is not a receipt of 62 hex digits");
+    }
+    if (from->cancel != NULL) {
+        out->id =
+            (struct hf_id){.high = from->cancel->id.high, .low = from->cancel->id.low};
+        out->key = client_bytes(from->cancel->key);
+        out->include_ready = from->cancel->include_ready;
+        out->revoke = from->cancel->revoke;
+        out->if_version = from->cancel->if_version;
+        return true;
+    }
+    return take_send(f, from->send, &out->send);
+}
+
+/* Programs write a number of milliseconds, but people mean seconds: the first one is told. */
+static void tell_ms(const struct fields *f, const char *name, int64_t ms)
+{
+    if (ms != 0 && json_is_number(field(f, name)) && !f->reader->told_ms) {
+        f->reader->told_ms = true;
+        (void)fprintf(stderr,
+                      "holdfast: tx: %s: \"%s\" is read as %" PRId64 " ms: for "
+                      "seconds, write \"%" PRId64 "s\"\n",
+                      f->reader->place, name, ms, ms);
+    }
+}
+
+/* The reader saw a transaction of this one item, so its path to a field would mislead. */
+static void explain(const struct fields *f, const struct sort *sort,
+                    const struct op_error *error)
+{
+    const char *paths[] = {"items[0].", sort->member, "."};
+    struct hf_error failure;
+    const char *why = failure.sentence;
+
+    client_error_from_op(&failure, error);
+    for (size_t i = 0; i < 3 && strncmp(why, paths[i], strlen(paths[i])) == 0; i++) {
+        why += strlen(paths[i]);
+    }
+    (void)tool_usage(f->reader->tool, "%s: %s", f->reader->place, why);
+}
+
+static bool read_item(const struct fields *f, const struct sort *sort, json_t *queue,
+                      struct hf_tx_item *out)
+{
+    json_t *entry = json_object();
+    json_t *tx = json_pack("{s:[{s:i, s:O*, s:O}]}", "items", "kind", out->kind,
+                           "queue", queue, sort->member, entry);
+    struct op_request request;
+    struct op_error error;
+    bool ok = convert(f, sort, entry);
+    int rc =
+        ok ? api_read_request(tx, OP_TX, f->reader->arena, &request, &error) : HF_OK;
+
+    json_decref(entry);
+    json_decref(tx);
+    if (rc != HF_OK) {
+        error.status = rc;
+        explain(f, sort, &error);
+    }
+    if (!ok || rc != HF_OK || !take(f, request.tx.items, out)) {
+        return false;
+    }
+    out->queue = json_string_value(queue);
+    tell_ms(f, "lease", out->settle.delay_ms);
+    tell_ms(f, "delay",
+            out->settle.delay_ms + out->send.delay_ms); /* one of them is 0 */
+    tell_ms(f, "ttl", out->send.ttl_ms);
+    return true;
 }
 
 bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *out)
@@ -541,17 +435,11 @@ bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *ou
     const struct sort *sort;
     char outer[32];
 
-    out->kind = kind_of(field(&f, flat ? "do" : "kind"));
-    out->queue = c_string(field(&f, "queue"));
+    *out = (struct hf_tx_item){.kind = kind_of(field(&f, flat ? "do" : "kind"))};
     if (out->kind == 0) {
         return complain(
             &f, flat ? "do" : "kind",
             "is not ack, extend, release, fail, reject, park, send or cancel");
-    }
-    if (out->queue == NULL) {
-        return complain(&f, "queue",
-                        field(&f, "queue") == NULL ? "is missing"
-                                                   : "is not a queue name");
     }
     sort = out->kind == HF_TX_SEND     ? &sending
            : out->kind == HF_TX_CANCEL ? &cancelling
@@ -574,5 +462,6 @@ bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *ou
         }
         f.object = field(&f, sort->member);
     }
-    return check_names(&f, sort->names, flat) && sort->read(&f, out);
+    return check_names(&f, sort->names, flat) &&
+           read_item(&f, sort, json_object_get(object, "queue"), out);
 }

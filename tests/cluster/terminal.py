@@ -406,6 +406,17 @@ class Transactions(unittest.TestCase):
         for name in ("body_base64", "tag_base64", "keys", "attributes", "encoded"):
             self.assertEqual(second[name], first[name])
 
+    def test_a_transaction_keeps_values_that_json_lacks(self):
+        tool("queue create rare")
+        values = {"large": "18446744073709551615", "nan": "NaN", "z_z": 1.0}
+        marker = {"values": {"large": "number", "nan": "number"}, "names": {"z_z": "egB6"}}
+        item = {"do": "send", "queue": "rare", "body": "", "attributes": values, "encoded": marker}
+        for attributes in (values, {**values, "large": {"unsigned": values["large"]}}):
+            Path("items").write_text(json.dumps({**item, "attributes": attributes}))
+            tool("tx items")
+            message = json.loads(tool("receive rare --json").stdout)
+            self.assertEqual((message["attributes"], message["encoded"]), (values, marker))
+
 
 class Policies(unittest.TestCase):
     def test_the_values_that_stay_are_named(self):

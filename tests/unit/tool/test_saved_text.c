@@ -482,13 +482,20 @@ static void tx_rejects_what_it_would_leave_out(void **state)
         {ITEM("\"body\":\"x\",\"retry\":\"fixed\""), "\"retry\" is not a known field"},
         {ITEM("\"body\":\"x\",\"deliverAt\":0"), "is called \"deliver_at\""},
         {ITEM("\"body\":\"x\",\"at\":0,\"deliver_at\":0"), "use only one of them"},
-        {ITEM("\"body\":\"x\",\"deliver_at\":1924992000.5"), "not seconds"},
+        {ITEM("\"body\":\"x\",\"deliver_at\":1924992000.5"), "looks like Unix seconds"},
         {ITEM("\"body\":\"x\",\"delay\":\"3651d\""), "3650d"},
-        {ITEM("\"body\":\"x\",\"priority\":3.5"), "from 1 to 16"},
-        {ITEM("\"body\":\"x\",\"attributes\":{\"a\":[]}"), "\"a\" is not a string"},
-        {ITEM("\"body\":null"), "\"body\" is missing"},
-        {ITEM("\"body_base64\":\"abc\""), "is not valid padded base64"},
-        {"{\"do\":\"send\",\"queue\":\"q\\u0000x\",\"body\":\"\"}", "not a queue name"},
+        {ITEM("\"body\":\"x\",\"priority\":3.5"), "priority must be a whole number"},
+        {ITEM("\"body\":\"x\",\"priority\":17"),
+         "line 1: priority is 17 but must be 1 to 16"},
+        {ITEM("\"body\":\"x\",\"attributes\":{\"a\":1,\"b\":2},"
+              "\"encoded\":{\"names\":{\"b\":\"YQ==\"}}"),
+         "\"b\" is given twice"},
+        {ITEM("\"body\":\"x\",\"attributes\":{\"a\":[]}"),
+         "attributes.a must be a string"},
+        {ITEM("\"body\":null"), "line 1: body is missing"},
+        {ITEM("\"body_base64\":\"abc\""), "must be base64 with padding"},
+        {"{\"do\":\"send\",\"queue\":\"q\\u0000x\",\"body\":\"\"}",
+         "line 1: queue is not a name"},
         {"{\"do\":\"cancel\",\"queue\":\"q\",\"key\":\"k\",\"ttl\":1}",
          "\"ttl\" is not"},
         {"{\"items\":[{\"kind\":\"send\",\"queue\":\"q\",\"body\":\"x\"}]}",
@@ -530,6 +537,10 @@ static void tx_takes_what_the_http_api_takes(void **state)
     assert_int_equal(cluster.items[0].send.delay_ms, 90000);
     assert_int_equal(cluster.items[1].kind, HF_TX_CANCEL);
     assert_int_equal(cluster.items[1].if_version, 2);
+    /* Unlike the HTTP API, it takes the decimal form of an ID too. */
+    assert_int_equal(TX("{\"do\":\"cancel\",\"queue\":\"q\",\"id\":\" 42 \"}"),
+                     TOOL_DONE);
+    assert_int_equal(cluster.items[0].id.low, 42);
 }
 
 static void empty_lines_are_counted(void **state)
