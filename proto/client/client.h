@@ -27,20 +27,16 @@
 #define HF_PROTO_CLIENT_H
 
 #include "proto/client/backoff.h"
+#include "proto/client/embed.h"
 #include "proto/client/finder.h"
-#include "proto/op.h"
-#include "proto/holdfast.h"
 
 #define CLIENT_BUCKETS      1024u
 #define CLIENT_INFLIGHT_MAX 512u
 /* Unsent bytes on a link above which no more is written. */
 #define CLIENT_BACKLOG_BYTES (1u << 20)
-#define CLIENT_SESSION_BYTES 16u
 /* A send goes out only while the oldest unanswered number is less than this behind. */
 #define CLIENT_SEQUENCE_LAG (LIMIT_SESSION_WINDOW - 24)
 #define CLIENT_RENUMBER_MAX 3u
-
-struct client_call;
 
 /* An answer that outlives its call: its public form first, everything in one arena. */
 struct client_answer {
@@ -63,60 +59,9 @@ struct client_answer {
     struct arena arena;
 };
 
-/* How a call ended. reply is NULL unless error->status is HF_OK; it is borrowed for the
- * call. When call->keep was set it is that of `kept`, which is given
- * (client_answer_free); else, and without a reply, `kept` is NULL. */
-typedef void (*client_done_fn)(struct client_call *call, const struct hf_error *error,
-                               const struct op_reply *reply,
-                               struct client_answer *kept);
-
-struct client_call {
-    struct client_call *prev, *next; /* in its list */
-    struct client_call *chain;       /* in its bucket */
-    struct op_request request;
-    struct op_buffer
-        bytes;   /* what the request's slices point into, if copied or packed */
-    void *array; /* the request's entries */
-    void *results;    /* of a batch: for each message of the caller; NULL = none yet */
-    uint32_t total;   /* of them */
-    uint32_t *places; /* among them, of the request's entries; NULL = one for one */
-    int node;    /* index of the node to be asked, or -1: the leader */
-    int link;    /* index of the node whose link it flies on, or -1 */
-    bool read; /* changes nothing: an unanswered one has no unknown outcome */
-    bool keep;
-    bool whole; /* of a batch: its answer is for the caller, also when it refuses a part */
-    bool heap; /* free it when it has ended */
-    bool gathers;                /* it may still become a member of a batch */
-    struct client_call *members; /* of such a batch, linked by `next` */
-    bool forwarded;              /* begun by client_forward */
-    bool background; /* of the library itself: hf_pending does not count it */
-    bool doubt;
-    int retry_status; /* the rejection of a retry, if the call ends as unknown for it */
-    bool unstored;    /* rejected for now: newer sends do not wait for its number */
-    bool numbered;       /* a send that takes a number when it is first written */
-    uint32_t generation; /* of the session its number belongs to, 0 = it has none yet */
-    uint8_t session[CLIENT_SESSION_BYTES]; /* or a receive's attempt */
-    uint64_t sequence;
-    uint32_t renumbered;
-    int64_t deadline_ms;
-    int64_t retry_ms;        /* write no sooner */
-    int64_t written_ms;
-    unsigned tries;          /* refusals that may pass */
-    int64_t wait_until_ms;   /* OP_RECEIVE */
-    int64_t queue_until_ms;  /* the same, as the queue says: the longest that it may take */
-    struct hf_error refusal; /* the last one, status HF_OK = none */
-    struct slice moved_to;   /* of the refusal that ends it; borrowed while `done` runs */
-    client_done_fn done;
-    void (*callback)(void); /* the user's, cast back by `done` */
-    void *ctx;
-};
-
 struct client_list {
     struct client_call *first, *last;
 };
-
-/* Which client takes over something that waits for messages; may return `c` itself. */
-typedef struct hf_client *(*client_lane_fn)(void *ctx, struct hf_client *c);
 
 enum session_state { SESSION_NONE, SESSION_OPENING, SESSION_OPEN, SESSION_REFUSED };
 
@@ -175,74 +120,13 @@ struct hf_client {
     void *begin_ctx;
 };
 
-enum subscription_state {
-    SUBSCRIPTION_OFF,
-    SUBSCRIPTION_ASKED,
-    SUBSCRIPTION_ON,
-    SUBSCRIPTION_ENDING
-};
-
-/* Embedded in its owner, who sets what is above the line. */
-struct client_subscription {
-    const char *queue;
-    const char *filter; /* "" = every message */
-    struct optional_ms lease;
-    /* messages is given: hf_messages_free. */
-    void (*on_messages)(void *ctx, struct hf_messages *messages);
-    /* It is off, and tried again after a pause. */
-    void (*on_refused)(void *ctx, const struct hf_error *error);
-    /* A node has taken it on; may be NULL. */
-    void (*on_accepted)(void *ctx);
-    /* It is off because client_subscription_end was called; it may be freed. May be NULL. */
-    void (*on_ended)(void *ctx);
-    /* With these two, the leader reports the end of leases (`watch` of SUBSCRIBE). list_held
-     * appends the receipts of the `held` leases that were not reported yet. */
-    void (*list_held)(void *ctx, struct op_buffer *receipts);
-    void (*on_leases_ended)(void *ctx, struct slice receipts);
-    uint32_t held;
-    void *ctx;
-    struct slice session; /* consumer session of its leases; absent = none */
-    struct slice consumer; /* who holds its leases; absent = the name of the client */
-    uint64_t push_version; /* as in SUBSCRIBE */
-    bool isolate;          /* as in SUBSCRIBE */
-    uint32_t max_run;      /* as in SUBSCRIBE; 0 = absent */
-    bool kept;            /* client_subscription_step is called by the client itself, ... */
-    uint32_t keep;        /* ... with this */
-    /* ---- */
-    struct client_subscription *next; /* of the client */
-    enum subscription_state state;
-    bool wanted; /* it is off and should not be */
-    bool watched; /* the node that accepted it last reports the end of leases */
-    bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
-    bool probe;   /* of the reply that on_messages gets */
-    uint32_t listed; /* receipts in its SUBSCRIBE */
-    uint64_t id; /* of its request, 0 while it is off */
-    unsigned node;
-    uint32_t credit;
-    uint8_t attempt[CLIENT_SESSION_BYTES]; /* of the next reply with messages */
-    unsigned tries;                        /* refused since it was last on */
-    int64_t retry_ms;                      /* ask no sooner */
-    int64_t asked_ms;                      /* 0 = never */
-    int64_t wanted_ms; /* since when there is no leader to ask, -1 = there is one */
-};
-
 /* ---- calls (client_call.c) ---- */
 
-int64_t client_now_ms(void);
 /* 16 random bytes. */
 void client_random(uint8_t bytes[CLIENT_SESSION_BYTES]);
 /* A new attempt id for a receive: a counter from a random start, then 8 random bytes. Nodes
  * keep attempts in the order of their ids, and neighbours share a page on disk. */
 void client_attempt(struct hf_client *c, uint8_t bytes[CLIENT_SESSION_BYTES]);
-
-/* Zeroed, on the heap; NULL when out of memory. client_begin takes it. */
-struct client_call *client_call_new(enum op_code op);
-/* For one that was never begun. */
-void client_call_free(struct client_call *call);
-
-/* Take the call and put it in the list. Its deadline is the client's time limit from
- * now (plus the wait of a receive). Never fails. */
-void client_begin(struct hf_client *c, struct client_call *call);
 
 /* `call`, which has the id of `first`, takes the place of `count` waiting calls from `first`
  * on. These stay linked to each other, and are the caller's. */
@@ -262,9 +146,6 @@ void client_land(struct hf_client *c, struct client_call *call);
 void client_end(struct hf_client *c, struct client_call *call,
                 const struct hf_error *error, const struct op_reply *reply,
                 struct client_answer *kept);
-/* With an error; which may be the call's own. */
-void client_end_failed(struct hf_client *c, struct client_call *call,
-                       const struct hf_error *error);
 /* This node, or every one, does not let this client in. */
 void client_end_denied(struct hf_client *c, struct client_call *call, unsigned node);
 /* Its time is over: say what is known of it. */
@@ -386,16 +267,6 @@ void client_cancel_receive(struct hf_client *c, const struct client_call *call, 
 
 /* ---- subscriptions (client_subscribe.c) ---- */
 
-/* Zeroed, but for what its owner set. Nothing is asked yet. */
-void client_subscription_open(struct hf_client *c, struct client_subscription *s);
-/* Forget it, whatever its state. */
-void client_subscription_close(struct hf_client *c, struct client_subscription *s);
-/* `wanted` messages may come that have not come yet: subscribe, or give more credit.
- * To be told at each turn. */
-void client_subscription_step(struct hf_client *c, struct client_subscription *s,
-                              uint32_t wanted, int64_t now_ms);
-/* Unsubscribe. It is off when everything that was sent before has come. */
-void client_subscription_end(struct hf_client *c, struct client_subscription *s);
 /* When client_subscription_step should be called, if messages are wanted. */
 int64_t client_subscription_wake_ms(const struct hf_client *c,
                                     const struct client_subscription *s);
@@ -422,7 +293,6 @@ void client_subscriptions_want(const struct hf_client *c, struct finder_want *wa
 
 /* The descriptors that their owners watch, at most CLIENT_WATCHED_MAX; and, when these were
  * polled, a call to each owner whose descriptor is ready. */
-struct pollfd;
 size_t client_consumers_watch(const struct hf_client *c, struct pollfd *fds);
 void client_consumers_ready(struct hf_client *c, const struct pollfd *fds, size_t count);
 /* Renew what is due and give credit; when to do so next; forget them all, their calls
@@ -442,26 +312,6 @@ int client_run(struct hf_client *c, struct client_call *call, struct hf_error *e
  * the call is freed. */
 int client_begin_for(struct hf_client *c, struct client_call *call,
                      void (*callback)(void), void *ctx, struct hf_error *error);
-
-/* For a program that waits for several clients at once: up to FINDER_NODES_MAX
- * descriptors, and in how many ms hf_poll must be called all the same (-1: not). To be
- * asked after hf_poll. */
-size_t client_watch(const struct hf_client *c, struct pollfd *fds, int *timeout_ms);
-/* The two halves of hf_poll for such a program, without a poll(2) of their own, and so
- * without hf_consumer_watch. The first takes the descriptors of client_watch after poll(2), and
- * ends the calls whose answers came. The second must follow: it writes what waits. */
-void client_read(struct hf_client *c, const struct pollfd *fds, size_t count);
-void client_write(struct hf_client *c);
-/* Call `closes` just before the client closes a descriptor of client_watch, except in
- * hf_client_close. An event loop must forget a descriptor before its number is reused. */
-void client_on_socket_close(struct hf_client *c, void (*closes)(void *ctx, int fd),
-                            void *ctx);
-
-/* Call `begun` whenever a call begins or a consumer changes, so that a loop need not look at
- * idle clients. */
-void client_on_begin(struct hf_client *c, void (*begun)(void *ctx), void *ctx);
-/* The answer to login.derive. client_write must follow. */
-void client_give_keys(struct hf_client *c, const struct scram_keys *keys);
 
 /* ---- blocking calls and their answers (client_ending.c) ---- */
 
@@ -496,50 +346,16 @@ void client_give_results(struct client_call *call, const struct hf_error *error,
 struct client_answer *client_convert(struct client_answer *answer,
                                      client_convert_fn convert, struct hf_error *error);
 
-/* ---- requests of others (client_forward.c) ---- */
-
-/* Names a forwarded call, on whichever client has taken it. */
-struct client_ticket {
-    struct hf_client *client;
-    uint64_t id;
-};
-
-/* Begin a call with this request, whose slices must live until `done` has run: exactly
- * once, as for every call. HF_E_MEMORY_LOW: it never runs. `ticket` may be NULL. */
-int client_forward(struct hf_client *c, const struct op_request *request,
-                   client_done_fn done, void *ctx, struct client_ticket *ticket);
-/* End the wait of a forwarded receive or check whose `done` has not run. It then ends in the
- * usual way, perhaps with messages. A node before release 0.4.0 lets it wait to its end. */
-void client_withdraw(struct client_ticket ticket);
-/* One connection carries so much that waits, and everything else stands behind it. So what
- * client_forward is to begin goes to the client that `lane` names if it can wait. */
-void client_set_lanes(struct hf_client *c, client_lane_fn lane, void *ctx);
-struct hf_client *client_lane(struct hf_client *c);
-/* Calls that have not ended, and subscriptions. */
-size_t client_waits(const struct hf_client *c);
-/* From now on ask only nodes that want to know who asks: for a program that answers
- * strangers, by their logins. */
-void client_demand_login(struct hf_client *c);
-
 /* ---- errors and values (client_value.c) ---- */
 
-/* Fill error (may be NULL) and return status. */
-int client_error(struct hf_error *error, int status, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
 void client_error_from_op(struct hf_error *error, const struct op_error *from);
-int client_out_of_memory(struct hf_error *error);
 /* A queue has a name; the node checks the rest of it. HF_E_INVALID_ARGUMENT. */
 int client_check_name(const char *queue, struct hf_error *error);
 int client_check_batch(const char *queue, size_t count, struct hf_error *error);
 
 struct hf_bytes client_bytes(struct slice s);
-struct slice client_slice(struct hf_bytes b);
 struct optional_ms client_optional(int has, int64_t value);
 
-/* Blocking calls borrow the caller's bytes (copy is false); the others copy them behind
- * what is packed already. The room was reserved, so that slices into the buffer stay
- * where they are. */
-struct slice client_keep(struct client_call *call, struct slice from, bool copy);
 struct slice client_keep_bytes(struct client_call *call, struct hf_bytes from,
                                bool copy);
 
@@ -561,9 +377,6 @@ int client_read_texts(struct slice raw, struct arena *arena,
 /* HF_E_UNSUPPORTED if the cluster is below this level. Ask before you send a field that
  * must not be ignored: a node of an older release skips the fields that it does not know. */
 int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error);
-/* The same for a caller that has asked for NODE_STATUS itself. */
-int client_check_level(struct hf_client *c, const struct op_node_status_reply *status,
-                       uint32_t level, struct hf_error *error);
 /* client_receive.c: as client_ask, for a call whose answer is messages. */
 int client_ask_messages(struct hf_client *c, struct client_call *call,
                         struct hf_messages **out, struct hf_error *error);

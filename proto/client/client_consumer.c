@@ -21,7 +21,6 @@
  * I2: the consumer lives until its last call has ended (calls).
  * I3: what was begun and is being settled keeps its place for what follows it. */
 #include "proto/client/consumer.h"
-#include "proto/client/client_push.h"
 
 #include "proto/check.h"
 #include "proto/planted.h"

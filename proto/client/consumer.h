@@ -34,7 +34,7 @@ struct held {
     bool overdue;       /* It fails for its time limit, and on_end comes later. */
     bool hands_over;    /* it is being settled, and its place is for what follows it */
     bool plainly;       /* it was not begun, and is released as if it had been */
-    bool probe;         /* client_push.h */
+    bool probe;         /* embed.h */
     bool last_try;
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;

@@ -2,7 +2,7 @@
  * connects to the targets' URLs. */
 #include "tests/lib/cases.h"
 
-#include "proto/client/client_push.h"
+#include "proto/client/embed.h"
 #include "proto/holdfast.h"
 
 #include <jansson.h>

@@ -3,7 +3,6 @@
 
 #include "broker/base/log.h"
 #include "proto/check.h"
-#include "proto/client/client_push.h"
 #include "proto/clock.h"
 
 #include <stdlib.h>

@@ -10,7 +10,6 @@
 #include "broker/base/log.h"
 #include "broker/gateway/call/logins.h"
 #include "proto/check.h"
-#include "proto/client/client_push.h"
 
 #include <stdlib.h>
 #include <utlist.h>
