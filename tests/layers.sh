@@ -9,6 +9,7 @@
 #
 # - broker sees of raftlog only raftlog.h and command.h (and machine.h, which raftlog.h brings); broker/tool is a client
 #   like any other, and sees only raftlog/rules: the state machine's checks that need no state.
+# - Of the client library, the gateway sees only holdfast.h and proto/client/embed.h, which is the room "embed".
 # - holdfast.h, which is installed, includes nothing of ours.
 # - The doors of the gateway (broker/gateway/doors/*/) stand on its floor and never on each other; its main.c opens them.
 # - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
@@ -36,7 +37,8 @@ refuse()
 # checked, and it is what keeps the rooms without a circle. "interface" is raftlog.h and what it brings.
 rooms='
 proto:
-proto/client:       proto
+embed:              proto
+proto/client:       proto embed
 rules:              proto
 interface:          proto rules
 raftlog/store:      proto
@@ -50,22 +52,22 @@ broker/base:        proto rules
 broker/message:     proto
 broker/json:        proto broker/base broker/message
 broker/daemon/leader: proto rules interface broker/base
-broker/daemon/request: proto proto/client rules interface broker/base broker/daemon/leader
-broker/daemon:      proto proto/client rules interface broker/base broker/daemon/leader broker/daemon/request
-broker/definitions: proto proto/client rules broker/base broker/json broker/message
-broker/tool:        proto proto/client rules broker/base broker/message broker/json broker/definitions
-broker/tool/bench:  proto proto/client broker/base broker/tool
+broker/daemon/request: proto embed proto/client rules interface broker/base broker/daemon/leader
+broker/daemon:      proto embed proto/client rules interface broker/base broker/daemon/leader broker/daemon/request
+broker/definitions: proto embed proto/client rules broker/base broker/json broker/message
+broker/tool:        proto embed proto/client rules broker/base broker/message broker/json broker/definitions
+broker/tool/bench:  proto embed proto/client broker/base broker/tool
 broker/gateway/codec: proto broker/message
-broker/gateway/net: proto proto/client broker/base
-broker/gateway/call: proto proto/client broker/base broker/gateway/codec broker/gateway/net
-broker/gateway/push: proto proto/client rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/api: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/json
-broker/gateway/doors/sqs: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/rocketmq: proto proto/client rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/mns: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
-broker/gateway/doors/console: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/definitions
-broker/gateway/doors/beanstalk: proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
-broker/gateway:     proto proto/client broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
+broker/gateway/net: proto broker/base
+broker/gateway/call: proto embed broker/base broker/gateway/codec broker/gateway/net
+broker/gateway/push: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/api: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/json
+broker/gateway/doors/sqs: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/rocketmq: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/mns: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/console: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/definitions
+broker/gateway/doors/beanstalk: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
+broker/gateway:     proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
 '
 declare -A may
 while IFS=: read -r room others; do
@@ -83,6 +85,7 @@ room_of()
         raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h) room=interface ;;
         raftlog/machine/explain.h) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;
+        proto/client/embed.h) room=embed ;;
         raftlog/rules/*) room=rules ;;
         raftlog/machine/*) room=raftlog/machine ;;
         *) room=${1%/*} ;;

@@ -4,7 +4,7 @@
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/push/pusher.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 #include "proto/clock.h"
 
 #include <string.h>

@@ -67,6 +67,7 @@ enum session_state { SESSION_NONE, SESSION_OPENING, SESSION_OPEN, SESSION_REFUSE
 
 struct hf_client {
     struct finder finder;
+    struct finder_shared shared; /* of the clients that join this one */
     struct login login;
     char name[LIMIT_ACTOR + 1];
     char server_name[LIMIT_ADDRESS + 1]; /* of every node's certificate, "" = its host */

@@ -9,6 +9,7 @@
 #include "proto/scram.h"
 
 #define CLIENT_SESSION_BYTES 16u
+#define CLIENT_NODES_MAX     32u
 
 struct client_answer;
 struct client_call;
@@ -173,6 +174,8 @@ struct client_subscription {
     int64_t wanted_ms; /* since when there is no leader to ask, -1 = there is one */
 };
 
+/* The reply that brought the messages of on_messages. It lives as long as they do. */
+const struct op_reply *client_reply_of(const struct hf_messages *messages);
 /* Zeroed, but for what its owner set. Nothing is asked yet. */
 void client_subscription_open(struct hf_client *c, struct client_subscription *s);
 /* Forget it, whatever its state. */
@@ -217,7 +220,7 @@ bool client_consumer_is_busy(const struct hf_consumer *consumer);
 
 /* ---- the event loop ---- */
 
-/* For a program that waits for several clients at once: up to FINDER_NODES_MAX
+/* For a program that waits for several clients at once: up to CLIENT_NODES_MAX
  * descriptors, and in how many ms hf_poll must be called all the same (-1: not). To be
  * asked after hf_poll. */
 size_t client_watch(const struct hf_client *c, struct pollfd *fds, int *timeout_ms);
@@ -234,7 +237,60 @@ void client_on_socket_close(struct hf_client *c, void (*closes)(void *ctx, int f
 /* Call `begun` whenever a call begins or a consumer changes, so that a loop need not look at
  * idle clients. */
 void client_on_begin(struct hf_client *c, void (*begun)(void *ctx), void *ctx);
-/* The answer to login.derive. client_write must follow. */
+/* The id of the next call. */
+uint64_t client_next_id(const struct hf_client *c);
+/* Does client_write have work from a consumer, or from a call with this id or a later one? */
+bool client_has_news(const struct hf_client *c, uint64_t since_id);
+bool client_has_subscriptions(const struct hf_client *c);
+bool client_has_consumers(const struct hf_client *c);
+
+/* ---- stopping ---- */
+
+/* Is there a call that waits for messages? */
+bool client_has_polls(const struct hf_client *c);
+/* Is there a call that must get its reply? That is every other call, and a poll that is being
+ * repeated, because its first attempt may have leased messages on a leader that has failed. */
+bool client_has_unfinished_work(const struct hf_client *c);
+/* End the polls with this error, except those that their callbacks begin. */
+void client_end_polls(struct hf_client *c, const struct hf_error *error);
+/* Close every connection as if it had failed. */
+void client_disconnect(struct hf_client *c, int64_t now_ms, const char *why);
+
+/* ---- logins ---- */
+
+/* Before the first call of `c`: use the TLS context of `first`, and share what is known about the
+ * leader with it. `first` joins itself, runs on the same thread, and is closed last. */
+void client_join(struct hf_client *c, struct hf_client *first);
+/* Deriving the keys of a password would block the loop. `derive` starts that elsewhere, and
+ * client_give_keys follows later. If it returns false, the login times out and is tried again. */
+typedef bool (*client_derive_fn)(void *ctx, const char *password,
+                                 const struct scram_verifier *wanted);
+void client_on_derive(struct hf_client *c, client_derive_fn derive, void *ctx);
+/* client_write must follow. */
 void client_give_keys(struct hf_client *c, const struct scram_keys *keys);
+/* Before the first call of `c`: take the keys of a client with the same password. */
+void client_copy_keys(struct hf_client *c, const struct hf_client *from);
+/* "" without a login, and until a node has named the user of a token. The text lives as long as
+ * the client, and is filled in at login. */
+const char *client_user(const struct hf_client *c);
+bool client_has_token(const struct hf_client *c);
+/* The hash under which the cluster stores the token or password. False: no node has asked for
+ * the login. */
+bool client_credential_hash(const struct hf_client *c, uint8_t hash[SECRET_HASH_BYTES]);
+/* No leader is known, and a node has rejected the login. */
+bool client_was_rejected(const struct hf_client *c);
+
+/* ---- what is known of the cluster ---- */
+
+/* The cluster has at least this level. */
+uint32_t client_known_level(const struct hf_client *c);
+/* The current time by the cluster's clock. */
+int64_t client_cluster_ms(const struct hf_client *c);
+/* Nodes have indexes below CLIENT_NODES_MAX. NULL: no node has this one. */
+const char *client_node_address(const struct hf_client *c, unsigned node);
+/* Did the node reject the login when it was last asked? */
+bool client_node_rejects(const struct hf_client *c, unsigned node);
+/* Returns the node's index, or -1 if the address is invalid or there are too many nodes. */
+int client_add_node(struct hf_client *c, struct slice address);
 
 #endif

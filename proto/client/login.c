@@ -139,8 +139,7 @@ static enum login_result await_keys(struct login *l, struct login_exchange *x,
     memmove(x->challenge, challenge.data, challenge.len); /* scram has checked its length */
     x->challenge_len = challenge.len;
     if (!l->deriving) {
-        l->deriving = true;
-        l->derive(l->derive_ctx, &x->scram.keys.verifier);
+        l->deriving = l->derive(l->derive_ctx, l->password, &x->scram.keys.verifier);
     }
     return LOGIN_PAUSED;
 }

@@ -20,7 +20,7 @@ struct login {
     struct scram_keys keys;
     /* For an event loop, which must not block: derive the keys for this salt elsewhere, and
      * call client_give_keys later. NULL: they are derived at once. */
-    void (*derive)(void *ctx, const struct scram_verifier *wanted);
+    bool (*derive)(void *ctx, const char *password, const struct scram_verifier *wanted);
     void *derive_ctx;
     bool deriving;
 };

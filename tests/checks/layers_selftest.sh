@@ -9,7 +9,8 @@ for plant in 'proto/a.c "raftlog/machine/machine.h"' 'raftlog/log/wal.c "broker/
     'raftlog/machine/queue.c <lmdb.h>' 'broker/daemon/request/conn.c <openssl/ssl.h>' 'broker/daemon/a.c <raft.h>' \
     'proto/op.c <msgpack.h>' 'proto/a.c <uv.h>' 'proto/a.c "op.h"' \
     'proto/op.c "proto/client/run.h"' 'raftlog/log/wal.c "raftlog/consensus/driver.h"' \
-    'raftlog/machine/queue.c "raftlog/image/digest.h"' 'broker/daemon/a.c "broker/tool/tool_command.h"'; do
+    'raftlog/machine/queue.c "raftlog/image/digest.h"' 'broker/daemon/a.c "broker/tool/tool_command.h"' \
+    'broker/gateway/call/call.c "proto/client/client.h"' 'proto/client/embed.h "proto/client/finder.h"'; do
     rm -rf "$folder/tree"
     mkdir -p "$folder/tree"
     cp -r proto raftlog broker "$folder/tree/"

@@ -6,7 +6,7 @@
 #include "broker/gateway/call/release.h"
 #include "broker/gateway/net/http.h"
 #include "proto/check.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -286,8 +286,8 @@ static void begin_wait(struct step *step)
     const struct call *call = step->call;
 
     /* If the gateway's own login only ever waits, it logs in on its lanes alone. */
-    if (call->cluster->login.token != NULL && *step->user == '\0') {
-        step->user = visitor_user(client_lane(call->cluster));
+    if (client_has_token(call->cluster) && *step->user == '\0') {
+        step->user = client_user(client_lane(call->cluster));
     }
     if (call->http != NULL) {
         http_wait(call->http);
@@ -350,7 +350,7 @@ static void begin(struct step wanted, const struct op_request *request)
         finish(&wanted, &no_memory, NULL);
         return;
     }
-    step->user = visitor_user(call->cluster);
+    step->user = client_user(call->cluster);
     step->waits = op_wait_ms(request) != 0;
     if (step->waits) {
         begin_wait(step);

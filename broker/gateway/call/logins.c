@@ -5,7 +5,7 @@
 #include "broker/gateway/call/hasher.h"
 #include "broker/gateway/call/poller.h"
 #include "proto/check.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +45,6 @@ struct logins {
     bool auth;
     struct pollers pollers;
     struct hasher hasher;
-    struct finder_shared leader;
     struct login_client *own;
     struct login_client *by_token; /* main clients */
     size_t count;
@@ -76,14 +75,12 @@ static void on_keys(void *ctx, const struct scram_keys *keys)
     client_give_keys(c->client, keys);
 }
 
-static void derive_keys(void *ctx, const struct scram_verifier *wanted)
+static bool derive_keys(void *ctx, const char *password,
+                        const struct scram_verifier *wanted)
 {
     struct login_client *c = ctx;
-    struct login *login = &c->client->login;
 
-    /* Without memory the exchange times out, and the next one tries again. */
-    login->deriving =
-        hasher_add(&c->logins->hasher, login->password, wanted, on_keys, c);
+    return hasher_add(&c->logins->hasher, password, wanted, on_keys, c);
 }
 
 /* ---- opening and closing ---- */
@@ -120,14 +117,10 @@ static int open_client(struct logins *l, const char *token, struct hf_client **o
     if (rc != HF_OK) {
         return rc;
     }
-    if (l->own != NULL) {
-        (*out)->finder.tls.context =
-            tls_context_share(l->own->client->finder.tls.context);
-    }
     if (l->auth && token[0] != '\0') {
         client_demand_login(*out);
     }
-    finder_share(&(*out)->finder, &l->leader, client_now_ms());
+    client_join(*out, l->own != NULL ? l->own->client : *out);
     return HF_OK;
 }
 
@@ -151,7 +144,7 @@ static int add(struct logins *l, const char *token, struct login_client *main,
     memcpy(c->token, token, strlen(token) + 1);
     if (main != NULL) {
         LL_PREPEND2(main->lanes, c, next_lane);
-        c->client->login.keys = main->client->login.keys;
+        client_copy_keys(c->client, main->client);
     } else {
         HASH_ADD_STR(l->by_token, token, c);
         if (c->hh.tbl == NULL) {
@@ -164,8 +157,7 @@ static int add(struct logins *l, const char *token, struct login_client *main,
     }
     c->logins = l;
     c->main = main;
-    c->client->login.derive = derive_keys;
-    c->client->login.derive_ctx = c;
+    client_on_derive(c->client, derive_keys, c);
     poller_init(&c->poller, &l->pollers, c->client);
     l->count++;
     *out = c;
@@ -265,21 +257,9 @@ static bool may_drop(const struct login_client *c)
     return c != c->logins->own && c->lanes == NULL && !is_active(c);
 }
 
-static bool was_rejected(const struct login_client *c)
-{
-    const struct finder *f = &c->client->finder;
-
-    for (unsigned i = 0; f->leader < 0 && i < FINDER_NODES_MAX; i++) {
-        if (f->nodes[i].shut) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static int64_t expiry_ms(const struct login_client *c)
 {
-    return c->poller.active_ms + (was_rejected(c) ? SWEEP_MS : IDLE_MS);
+    return c->poller.active_ms + (client_was_rejected(c->client) ? SWEEP_MS : IDLE_MS);
 }
 
 static void sweep(struct logins *l, int64_t now_ms)
@@ -316,24 +296,16 @@ static bool make_room(struct logins *l)
 
 /* ---- finding a client ---- */
 
-/* "" until a node has accepted the token. */
-static const char *user_of(const struct login_client *c)
-{
-    const struct login *login = &c->client->login;
-
-    return login->user != NULL ? login->user : login->token_user;
-}
-
 /* A lane whose user is not known yet may be anybody's, so it counts for everybody. */
 static bool has_its_share(const struct logins *l, const struct login_client *main)
 {
-    const char *user = user_of(main);
+    const char *user = client_user(main->client);
     size_t lanes = 0;
 
     for (const struct login_client *c = first_client(l); c != NULL;
          c = next_client(c)) {
         if (c->main != NULL) {
-            const char *other = user_of(c->main);
+            const char *other = client_user(c->main->client);
 
             lanes += *user == '\0' || *other == '\0' || strcmp(user, other) == 0;
         }
@@ -464,37 +436,6 @@ bool logins_are_busy(const struct logins *l)
     return false;
 }
 
-static bool is_long_poll(const struct client_call *c)
-{
-    return client_is_poll(c) || op_wait_ms(&c->request) != 0;
-}
-
-static struct client_call *first_poll(const struct hf_client *client)
-{
-    const struct client_list *lists[] = {&client->waiting, &client->flying};
-
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        for (struct client_call *c = lists[i]->first; c != NULL; c = c->next) {
-            if (is_long_poll(c)) {
-                return c;
-            }
-        }
-    }
-    return NULL;
-}
-
-/* Every other call must get its reply. So must a receive that is being repeated, because its
- * first attempt may have leased messages on a leader that has failed. */
-static bool has_unfinished_work(const struct client_list *calls)
-{
-    for (const struct client_call *c = calls->first; c != NULL; c = c->next) {
-        if (c->doubt || !is_long_poll(c)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Closing at once would lose a reply that is in transit, and its messages would stay leased
  * to nobody. A node that reads our FIN cancels the waiting receives, releases what they
  * have claimed since, and closes. Every reply that it sent before is then read. Calls that
@@ -507,35 +448,26 @@ static void end_long_polls(struct login_client *c, int64_t now_ms)
     struct hf_error error;
 
     if (!c->poller.half_closed) {
-        if (client->subscriptions != NULL || first_poll(client) == NULL) {
+        if (client_has_subscriptions(client) || !client_has_polls(client)) {
             return;
         }
         if (c->step_until_ms == 0) {
             c->step_until_ms = now_ms + STOP_STEP_MS;
         }
-        if (now_ms < c->step_until_ms && (has_unfinished_work(&client->waiting) ||
-                                          has_unfinished_work(&client->flying))) {
+        if (now_ms < c->step_until_ms && client_has_unfinished_work(client)) {
             return;
         }
         c->step_until_ms = now_ms + STOP_STEP_MS;
         poller_half_close(&c->poller);
     }
-    if (c->poller.sockets != NULL && first_poll(client) != NULL &&
+    if (c->poller.sockets != NULL && client_has_polls(client) &&
         now_ms < c->step_until_ms) {
         return;
     }
     poller_reopen(&c->poller, now_ms);
     c->step_until_ms = 0;
     (void)client_error(&error, HF_E_CLOSED, "the gateway is stopping");
-    /* A callback may begin another long poll here, which waits for the next turn. */
-    for (uint64_t later_id = client->next_id;;) {
-        struct client_call *poll = first_poll(client);
-
-        if (poll == NULL || poll->request.id >= later_id) {
-            break;
-        }
-        client_end_failed(client, poll, &error);
-    }
+    client_end_polls(client, &error);
 }
 
 /* ---- turns ---- */

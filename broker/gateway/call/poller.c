@@ -2,7 +2,7 @@
 #include "broker/gateway/call/poller.h"
 
 #include "proto/check.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -116,14 +116,14 @@ void poller_done(struct poller *p)
 
 static void read_one(struct poller *p)
 {
-    struct pollfd fds[FINDER_NODES_MAX];
+    struct pollfd fds[CLIENT_NODES_MAX];
     size_t count = 0;
 
     if (!p->ready) {
         return;
     }
     for (struct poller_socket *s = p->sockets; s != NULL; s = s->next) {
-        CHECK(count < FINDER_NODES_MAX);
+        CHECK(count < CLIENT_NODES_MAX);
         fds[count++] = s->watched;
         s->watched.revents = 0;
     }
@@ -135,15 +135,14 @@ static void read_one(struct poller *p)
 
 static bool has_news(const struct poller *p)
 {
-    return p->was_read || p->client->next_id != p->written_id ||
-           p->client->consumers_changed;
+    return p->was_read || client_has_news(p->client, p->written_id);
 }
 
 static void write_one(struct poller *p, int64_t now_ms)
 {
     if (!p->half_closed && (has_news(p) || now_ms >= p->wake_ms)) {
         p->active_ms = has_news(p) ? now_ms : p->active_ms;
-        p->written_id = p->client->next_id;
+        p->written_id = client_next_id(p->client);
         p->was_read = false;
         p->changed = true;
         client_write(p->client);
@@ -152,7 +151,7 @@ static void write_one(struct poller *p, int64_t now_ms)
 
 static void watch_sockets(struct poller *p, int64_t now_ms)
 {
-    struct pollfd fds[FINDER_NODES_MAX];
+    struct pollfd fds[CLIENT_NODES_MAX];
     int timeout_ms;
     size_t count = client_watch(p->client, fds, &timeout_ms);
 
@@ -215,7 +214,7 @@ int64_t pollers_watch(struct pollers *set, int64_t now_ms)
         /* A door can change the timers of a subscription without sending a request. A
          * consumer tells its client. */
         bool subscribed =
-            p->client->subscriptions != NULL && p->client->consumers == NULL;
+            client_has_subscriptions(p->client) && !client_has_consumers(p->client);
 
         if (p->changed || subscribed) {
             watch_sockets(p, now_ms);
@@ -241,9 +240,7 @@ void poller_half_close(struct poller *p)
 void poller_reopen(struct poller *p, int64_t now_ms)
 {
     poller_touch(p);
-    for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
-        finder_lose(&p->client->finder, i, now_ms, "the gateway is stopping");
-    }
+    client_disconnect(p->client, now_ms, "the gateway is stopping");
     p->half_closed = false;
     p->was_read = true;
 }

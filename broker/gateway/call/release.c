@@ -2,7 +2,7 @@
 #include "broker/gateway/call/release.h"
 
 #include "proto/check.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 #include <stdlib.h>
 

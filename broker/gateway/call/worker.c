@@ -2,8 +2,8 @@
 #include "broker/gateway/call/worker.h"
 
 #include "broker/gateway/call/logins.h"
-#include "broker/gateway/net/visitors.h"
 #include "proto/check.h"
+#include "proto/client/embed.h"
 
 #include <signal.h>
 #include <stdatomic.h>
@@ -80,7 +80,7 @@ static void on_answer(void *ctx, const struct op_error *error,
     struct worker *w = ctx;
     struct question *q = &w->question;
 
-    (void)snprintf(q->user, LIMIT_USER + 1, "%s", visitor_user(w->step.cluster));
+    (void)snprintf(q->user, LIMIT_USER + 1, "%s", client_user(w->step.cluster));
     q->ok = reply != NULL;
     if (q->ok) {
         (void)op_encode_reply(reply, q->reply); /* after a failure it is empty */

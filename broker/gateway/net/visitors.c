@@ -1,7 +1,6 @@
 /* visitors.c: see visitors.h. */
 #include "broker/gateway/net/visitors.h"
 
-#include "proto/client/client.h"
 #include "proto/clock.h"
 #include "proto/crc32c.h"
 
@@ -209,12 +208,6 @@ struct slice visitor_address(const struct visitor *v, char room[VISITOR_ADDRESS]
                        v->port);
     }
     return slice_text(room);
-}
-
-const char *visitor_user(const struct hf_client *cluster)
-{
-    return cluster->login.user != NULL ? cluster->login.user
-                                       : cluster->login.token_user;
 }
 
 /* NULL: out of memory. */

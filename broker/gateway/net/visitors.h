@@ -15,7 +15,6 @@
 #define VISITOR_ADDRESS (VISITOR_HOST + 8u)
 #define VISITOR_PROGRAM 64u
 
-struct hf_client;
 struct visitor_entry;
 
 /* Zero-initialise. */
@@ -80,8 +79,6 @@ struct slice visitor_consumer(const struct visitor *v, char room[LIMIT_ACTOR + 1
 /* Its address for the audit log: HOST:PORT, or HOST if the port is unknown. The result is in
  * `room`. */
 struct slice visitor_address(const struct visitor *v, char room[VISITOR_ADDRESS]);
-/* The user of a client of the cluster; "" without a login, or until a node has named it. */
-const char *visitor_user(const struct hf_client *cluster);
 
 /* The cluster has accepted `request`, which brought `got`. `v` and `got` may be NULL. Without
  * memory, or when it is not about messages, nothing is counted. */

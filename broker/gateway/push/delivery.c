@@ -26,11 +26,6 @@ struct push_delivery {
     size_t receipt_len;
 };
 
-static int64_t cluster_ms(const struct push_feed *f)
-{
-    return client_now_ms() + f->client->clock_offset_ms;
-}
-
 static void settle(const struct push_feed *f, struct hf_bytes receipt,
                    struct client_settlement how)
 {
@@ -200,7 +195,7 @@ static void end(struct push_delivery *d, struct push_try result, const char *rea
 
     result.id = d->id;
     result.delivery = d->number;
-    result.ended_ms = cluster_ms(f);
+    result.ended_ms = client_cluster_ms(f->client);
     result.us = (uint64_t)(clock_mono_us() - d->begun_us);
     push_history_add(&t->history, &result, reason);
     histogram_add(&t->pusher->latency, result.us);
@@ -235,7 +230,7 @@ static void on_done(void *ctx, const struct push_answer *answer)
     if (answer->left) {
         on_sent(d);
     }
-    push_answer_judge(answer, &d->route->settings, cluster_ms(d->feed), &ruling);
+    push_answer_judge(answer, &d->route->settings, client_cluster_ms(d->feed->client), &ruling);
     tell_breaker(d, answer->status, &ruling);
     result.outcome = d->probe && ruling.counts ? PUSH_OUTCOME_RELEASE : ruling.outcome;
     end(d, result, ruling.reason, settlement_of(d, &ruling));
@@ -286,7 +281,7 @@ static int send_request(struct push_delivery *d, const struct hf_message *m)
         .mns_key = route->mns_key,
         .more_headers = route->line->headers,
         .last_try = client_consumer_is_last_try(d->feed->consumer),
-        .now_ms = cluster_ms(d->feed)};
+        .now_ms = client_cluster_ms(d->feed->client)};
     const struct transfer_plan plan = {.url = &route->url,
                                        .line = route->line,
                                        .request = &d->request,

@@ -7,7 +7,7 @@
 #include "broker/gateway/push/pusher.h"
 #include "broker/gateway/push/route.h"
 #include "broker/gateway/push/transfer.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>

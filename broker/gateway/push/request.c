@@ -6,7 +6,7 @@
 #include "broker/gateway/push/mns_request.h"
 #include "broker/message/text.h"
 #include "proto/check.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -68,15 +68,16 @@ static void fail_for_memory(struct pusher *p)
 
 static bool learn_ports(struct pusher *p, const struct op_node_status_reply *status)
 {
-    const struct finder *finder = &client_of(p)->finder;
     bool ok = true;
 
     for (size_t i = 0; i < sizeof p->config.listen / sizeof p->config.listen[0]; i++) {
         ok &= own_ports_add(&p->own, slice_text(p->config.listen[i]));
     }
-    for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
-        if (finder->nodes[i].used) {
-            ok &= own_ports_add(&p->own, slice_text(finder->nodes[i].address));
+    for (unsigned i = 0; i < CLIENT_NODES_MAX; i++) {
+        const char *address = client_node_address(client_of(p), i);
+
+        if (address != NULL) {
+            ok &= own_ports_add(&p->own, slice_text(address));
         }
     }
     for (uint32_t i = 0; i < status->member_count; i++) {
@@ -114,6 +115,7 @@ static void on_page(struct client_call *call, const struct hf_error *error,
     struct pusher *p = call->ctx;
     struct push_sync *s = &p->sync;
     const struct op_push_list_reply *page;
+    struct hf_stamp stamp;
 
     (void)kept;
     s->call = NULL;
@@ -130,8 +132,9 @@ static void on_page(struct client_call *call, const struct hf_error *error,
         s->listing++;
         s->first_version = page->version;
     }
+    hf_last_stamp(client_of(p), &stamp);
     for (uint32_t i = 0; i < page->count; i++) {
-        if (!push_target_listed(p, &page->targets[i], client_of(p)->stamp.cluster_ms)) {
+        if (!push_target_listed(p, &page->targets[i], stamp.cluster_ms)) {
             fail_for_memory(p);
             return;
         }

@@ -1,7 +1,7 @@
 /* api.c: see api.h. */
 #include "broker/gateway/doors/api/api.h"
 
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/api/batch.h"
 #include "broker/gateway/doors/api/everyday.h"
@@ -243,7 +243,7 @@ static uint32_t level_needed(const struct op_request *request, struct arena *are
 static bool is_level_in_doubt(const struct api_call *c)
 {
     return c->request.level > LEVEL_NODES_CHECK &&
-           c->request.level > c->call.cluster->known_level;
+           c->request.level > client_known_level(c->call.cluster);
 }
 
 static void send_request(struct api_call *c)

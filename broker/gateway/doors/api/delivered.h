@@ -6,7 +6,7 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_API_DELIVERED_H
 #define HF_BROKER_GATEWAY_DOORS_API_DELIVERED_H
 
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 struct delivered_message;
 

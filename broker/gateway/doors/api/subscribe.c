@@ -44,8 +44,11 @@ struct stream {
 
 static void note_read(struct stream *s)
 {
+    struct hf_stamp stamp;
+
+    hf_last_stamp(s->client, &stamp);
     api_delivered_read(&s->delivered, s->http != NULL ? http_stream_taken(s->http) : 0,
-                       s->client->stamp.cluster_ms);
+                       stamp.cluster_ms);
 }
 
 /* Release the messages that the client has not read. With `all`, also those it has read. */
@@ -134,15 +137,14 @@ static void count_visit(const struct stream *s, const struct op_receive_reply *g
                                        .subscribe.queue = slice_text(s->queue)};
 
     if (s->http != NULL) {
-        visitor_note(&s->http->visitor, visitor_user(s->client), &request, got);
+        visitor_note(&s->http->visitor, client_user(s->client), &request, got);
     }
 }
 
 static void on_messages(void *ctx, struct hf_messages *messages)
 {
     struct stream *s = ctx;
-    struct client_answer *answer = (struct client_answer *)(void *)messages;
-    struct op_subscribe_reply *got = &answer->reply.subscribe;
+    const struct op_subscribe_reply *got = &client_reply_of(messages)->subscribe;
 
     for (uint32_t i = 0; i < got->count; i++) {
         if (s->http != NULL) {

@@ -7,7 +7,7 @@
 #define HF_BROKER_GATEWAY_DOORS_API_SUBSCRIBE_H
 
 #include "broker/gateway/net/http.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 
 /* The limit of unsettled messages, if the client names none. */
 #define SUBSCRIBE_CREDIT 100

@@ -3,6 +3,7 @@
 
 #include "broker/gateway/doors/console/answer.h"
 #include "broker/base/audit_line.h"
+#include "proto/client/embed.h"
 
 #define PAGE_ROWS 128u
 
@@ -121,7 +122,7 @@ void console_clients_list(struct call *call, const struct visitors *visitors)
         *l = (struct listing){call, visitors,
                               console_number(http_parameter(call->http, "connection")),
                               console_number(http_parameter(call->http, "close")),
-                              visitor_user(call->cluster)};
+                              client_user(call->cluster)};
         call_try(call, &proof, on_allowed, l);
     }
 }

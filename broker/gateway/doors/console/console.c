@@ -19,7 +19,7 @@
 #include "broker/gateway/doors/console/push.h"
 #include "broker/gateway/doors/console/sign_in.h"
 #include "broker/gateway/call/logins.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 #include "proto/queue_attributes.h"
 #include "proto/secret.h"
 

@@ -3,7 +3,7 @@
 #include "broker/gateway/doors/console/nodes.h"
 
 #include "proto/check.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 #include "proto/field.h"
 
 #include <inttypes.h>
@@ -15,7 +15,7 @@ struct survey {
     struct hf_client *cluster;
     struct arena *arena;
     struct console_question question;
-    bool asked[FINDER_NODES_MAX];
+    bool asked[CLIENT_NODES_MAX];
     unsigned pending;
     int status;
     const char *why;
@@ -133,7 +133,7 @@ static void on_status(struct client_call *call, const struct hf_error *error,
                       const struct op_reply *reply, struct client_answer *kept)
 {
     struct survey *s = call->ctx;
-    bool shut = s->cluster->finder.nodes[call->node].shut; /* it refused the login */
+    bool shut = client_node_rejects(s->cluster, (unsigned)call->node);
 
     (void)kept; /* not asked for */
     if (reply != NULL) {
@@ -145,8 +145,7 @@ static void on_status(struct client_call *call, const struct hf_error *error,
             s->status = HF_OK;
         }
         for (uint32_t i = 0; i < node->member_count; i++) {
-            ask(s, finder_add(&s->cluster->finder, node->members[i].client_address,
-                              false));
+            ask(s, client_add_node(s->cluster, node->members[i].client_address));
         }
     } else if (s->status != HF_OK && (shut || error->status == HF_E_AUTH_FAILED ||
                                       error->status == HF_E_ACCESS_DENIED)) {
@@ -196,8 +195,8 @@ void console_nodes_ask(struct hf_client *cluster, struct arena *arena,
                          .nodes = json_array(),
                          .done = done,
                          .ctx = ctx};
-    for (int i = 0; i < (int)FINDER_NODES_MAX; i++) {
-        if (cluster->finder.nodes[i].used) {
+    for (int i = 0; i < (int)CLIENT_NODES_MAX; i++) {
+        if (client_node_address(cluster, (unsigned)i) != NULL) {
             ask(s, i);
         }
     }

@@ -5,7 +5,7 @@
 #include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/console/answer.h"
 #include "broker/gateway/push/pusher.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 #include "proto/push_secret.h"
 
 #define MINUTE_MS INT64_C(60000)
@@ -132,7 +132,7 @@ static void on_listed(void *ctx, const struct op_error *error,
         return;
     }
     json = history_json(pusher_name(q->pusher), h != NULL ? h : &none,
-                        client_now_ms() + cluster->clock_offset_ms);
+                        client_cluster_ms(cluster));
     if (!call_json_is_whole(q->call)) {
         json_decref(json);
         json = NULL;

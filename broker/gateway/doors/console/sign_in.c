@@ -6,7 +6,7 @@
 #include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/console/answer.h"
 #include "broker/gateway/doors/console/nodes.h"
-#include "proto/client/client.h"
+#include "proto/client/embed.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -201,15 +201,9 @@ static void on_stored(void *ctx, const struct op_error *error,
 /* False: no node has asked for the login. */
 static bool hash_credential(struct signing *s)
 {
-    const struct login *login = &s->call->cluster->login;
-
-    if (login->token != NULL) {
-        memcpy(s->session.user, login->token_user, sizeof s->session.user);
-        secret_hash(slice_text(login->token), s->credential_hash);
-        return login->token_user[0] != '\0';
-    }
-    memcpy(s->credential_hash, login->keys.verifier.stored_key, SECRET_HASH_BYTES);
-    return login->keys.verifier.iterations != 0;
+    (void)snprintf(s->session.user, sizeof s->session.user, "%s",
+                   client_user(s->call->cluster));
+    return client_credential_hash(s->call->cluster, s->credential_hash);
 }
 
 static void begin_session(struct signing *s, int status, struct slice why)

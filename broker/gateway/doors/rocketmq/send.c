@@ -7,6 +7,7 @@
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/net/warm.h"
+#include "proto/client/embed.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 
@@ -239,7 +240,7 @@ static void count_visit(const struct rocketmq_call *c)
                                    .publish = {.topic = topic_of(c), .count = 1}};
 
     if (c->visitor.all != NULL && !c->grpc->gone) {
-        visitor_note(&c->visitor, visitor_user(c->call.cluster), &own, NULL);
+        visitor_note(&c->visitor, client_user(c->call.cluster), &own, NULL);
     }
 }
 
