@@ -74,7 +74,8 @@ void client_end_polls(struct hf_client *c, const struct hf_error *error)
     const uint64_t later_id = c->next_id;
     struct client_call *call;
 
-    while ((call = first_call(c, is_long_poll)) != NULL && call->request.id < later_id) {
+    while ((call = first_call(c, is_long_poll)) != NULL &&
+           call->request.id < later_id) {
         client_end_failed(c, call, error);
     }
 }

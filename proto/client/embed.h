@@ -29,17 +29,18 @@ struct client_call {
     struct client_call *chain;       /* in its bucket */
     struct op_request request;
     struct op_buffer
-        bytes;   /* what the request's slices point into, if copied or packed */
-    void *array; /* the request's entries */
+        bytes;        /* what the request's slices point into, if copied or packed */
+    void *array;      /* the request's entries */
     void *results;    /* of a batch: for each message of the caller; NULL = none yet */
     uint32_t total;   /* of them */
     uint32_t *places; /* among them, of the request's entries; NULL = one for one */
-    int node;    /* index of the node to be asked, or -1: the leader */
-    int link;    /* index of the node whose link it flies on, or -1 */
-    bool read; /* changes nothing: an unanswered one has no unknown outcome */
+    int node;         /* index of the node to be asked, or -1: the leader */
+    int link;         /* index of the node whose link it flies on, or -1 */
+    bool read;        /* changes nothing: an unanswered one has no unknown outcome */
     bool keep;
-    bool whole; /* of a batch: its answer is for the caller, also when it refuses a part */
-    bool heap; /* free it when it has ended */
+    bool
+        whole; /* of a batch: its answer is for the caller, also when it refuses a part */
+    bool heap;                   /* free it when it has ended */
     bool gathers;                /* it may still become a member of a batch */
     struct client_call *members; /* of such a batch, linked by `next` */
     bool forwarded;              /* begun by client_forward */
@@ -47,19 +48,20 @@ struct client_call {
     bool doubt;
     int retry_status; /* the rejection of a retry, if the call ends as unknown for it */
     bool unstored;    /* rejected for now: newer sends do not wait for its number */
-    bool numbered;       /* a send that takes a number when it is first written */
+    bool numbered;    /* a send that takes a number when it is first written */
     uint32_t generation; /* of the session its number belongs to, 0 = it has none yet */
     uint8_t session[CLIENT_SESSION_BYTES]; /* or a receive's attempt */
     uint64_t sequence;
     uint32_t renumbered;
     int64_t deadline_ms;
-    int64_t retry_ms;        /* write no sooner */
+    int64_t retry_ms; /* write no sooner */
     int64_t written_ms;
-    unsigned tries;          /* refusals that may pass */
-    int64_t wait_until_ms;   /* OP_RECEIVE */
-    int64_t queue_until_ms;  /* the same, as the queue says: the longest that it may take */
+    unsigned tries;        /* refusals that may pass */
+    int64_t wait_until_ms; /* OP_RECEIVE */
+    int64_t
+        queue_until_ms; /* the same, as the queue says: the longest that it may take */
     struct hf_error refusal; /* the last one, status HF_OK = none */
-    struct slice moved_to;   /* of the refusal that ends it; borrowed while `done` runs */
+    struct slice moved_to; /* of the refusal that ends it; borrowed while `done` runs */
     client_done_fn done;
     void (*callback)(void); /* the user's, cast back by `done` */
     void *ctx;
@@ -149,22 +151,22 @@ struct client_subscription {
     void (*on_leases_ended)(void *ctx, struct slice receipts);
     uint32_t held;
     void *ctx;
-    struct slice session; /* consumer session of its leases; absent = none */
+    struct slice session;  /* consumer session of its leases; absent = none */
     struct slice consumer; /* who holds its leases; absent = the name of the client */
     uint64_t push_version; /* as in SUBSCRIBE */
     bool isolate;          /* as in SUBSCRIBE */
     uint32_t max_run;      /* as in SUBSCRIBE; 0 = absent */
-    bool kept;            /* client_subscription_step is called by the client itself, ... */
-    uint32_t keep;        /* ... with this */
+    bool kept;     /* client_subscription_step is called by the client itself, ... */
+    uint32_t keep; /* ... with this */
     /* ---- */
     struct client_subscription *next; /* of the client */
     enum subscription_state state;
-    bool wanted; /* it is off and should not be */
-    bool watched; /* the node that accepted it last reports the end of leases */
+    bool wanted;       /* it is off and should not be */
+    bool watched;      /* the node that accepted it last reports the end of leases */
     bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
-    bool probe;   /* of the reply that on_messages gets */
-    uint32_t listed; /* receipts in its SUBSCRIBE */
-    uint64_t id; /* of its request, 0 while it is off */
+    bool probe;        /* of the reply that on_messages gets */
+    uint32_t listed;   /* receipts in its SUBSCRIBE */
+    uint64_t id;       /* of its request, 0 while it is off */
     unsigned node;
     uint32_t credit;
     uint8_t attempt[CLIENT_SESSION_BYTES]; /* of the next reply with messages */

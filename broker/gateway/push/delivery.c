@@ -230,7 +230,8 @@ static void on_done(void *ctx, const struct push_answer *answer)
     if (answer->left) {
         on_sent(d);
     }
-    push_answer_judge(answer, &d->route->settings, client_cluster_ms(d->feed->client), &ruling);
+    push_answer_judge(answer, &d->route->settings, client_cluster_ms(d->feed->client),
+                      &ruling);
     tell_breaker(d, answer->status, &ruling);
     result.outcome = d->probe && ruling.counts ? PUSH_OUTCOME_RELEASE : ruling.outcome;
     end(d, result, ruling.reason, settlement_of(d, &ruling));
