@@ -19,6 +19,7 @@
 # - libcurl lives in broker/gateway/push/transfer.c, and its URL parser in url.c beside it.
 # - GnuTLS, which libmicrohttpd brings, lives in broker/gateway/net/server_tls.c.
 # - A door (broker/gateway/doors/) accepts no socket, touches no TLS and runs no loop: net/ and call/ do that.
+# - doors/rocketmq has no variable outside its struct rocketmq, so that each thread could open one.
 # - <uv.h> stays out of proto, and in raftlog out of everything that the simulator runs.
 # - Includes of ours are written from the repository root, so that the direction can be seen in each file.
 #
@@ -173,6 +174,15 @@ if [ -d broker/gateway/doors ]; then
     done < <(grep -rnE --include='*.[ch]' \
         -e "^[[:space:]]*#[[:space:]]*include[[:space:]]*[<\"]($door_headers)\.h" \
         -e "\\b($door_calls)\\(" broker/gateway/doors | grep -vE '^[^:]*:[0-9]+: *(/\*|\* )')
+fi
+
+# Static variables, function pointers and global variables. Of a pointer, `const` must follow the star.
+variable='^ *static [^(]*([;={[]|\(\*)|^[a-z][^(]* [^(]*(=|\];|[a-z_0-9];)'
+constant='^[^:]*:[0-9]+: *((static )?const [^*=]*(\*const [^*=]*)?[={]|typedef |extern const |enum [a-z_ ]*\{|struct \w+;)'
+if [ -d broker/gateway/doors/rocketmq ]; then
+    while IFS=: read -r file line _; do
+        refuse "$file:$line" "the state of this door belongs to struct rocketmq in door.h"
+    done < <(grep -rnE --include='*.[ch]' "$variable" broker/gateway/doors/rocketmq | grep -vE "$constant")
 fi
 
 exit $bad

@@ -174,6 +174,7 @@ static void on_turn(uv_prepare_t *handle)
     int64_t hold_until_us;
     int64_t cluster_ms;
     int64_t push_ms;
+    int64_t checks_ms;
     int64_t wake_ms;
 
     advance_drain(l);
@@ -193,7 +194,8 @@ static void on_turn(uv_prepare_t *handle)
     cluster_ms = logins_watch(g->logins);
     wake_ms = http_wake_ms(g->ports[PORT_HTTP].server);
     wake_ms = push_ms < wake_ms ? push_ms : wake_ms;
-    wake_ms = rocketmq_wake_ms() < wake_ms ? rocketmq_wake_ms() : wake_ms;
+    checks_ms = rocketmq_wake_ms(g->ports[PORT_GRPC].server);
+    wake_ms = checks_ms < wake_ms ? checks_ms : wake_ms;
     if (l->phase != LOOP_SERVING && l->phase_until_ms < wake_ms) {
         wake_ms = l->phase_until_ms;
     }

@@ -31,6 +31,15 @@ said=$(tests/layers.sh "$folder/tree" 2>&1) && rc=1
 for i in "${!plants[@]}"; do
     grep -q "a.c:$((i + 1)): a door must not" <<<"$said" || { echo "tests/layers.sh accepts ${plants[i]}" >&2; rc=1; }
 done
+# The door of RocketMQ has no variables outside its struct.
+mkdir "$folder/tree/broker/gateway/doors/rocketmq"
+plants=('static int count;' '    static uint64_t salts[SALTS];' 'static struct {' 'static const char *last = "";'
+    'static void (*hook)(void);' 'int count = 1;' 'struct where_cache compiled;')
+printf '%s\n' "${plants[@]}" >"$folder/tree/broker/gateway/doors/rocketmq/a.c"
+said=$(tests/layers.sh "$folder/tree" 2>&1) && rc=1
+for i in "${!plants[@]}"; do
+    grep -q "a.c:$((i + 1)): the state of" <<<"$said" || { echo "tests/layers.sh accepts ${plants[i]}" >&2; rc=1; }
+done
 # Two rooms that include each other need a row that names a room below it.
 sed 's|^raftlog/log: .*|& raftlog/consensus|' tests/layers.sh >"$folder/layers.sh"
 if bash "$folder/layers.sh" . >/dev/null 2>&1; then

@@ -7,9 +7,9 @@
  * error. */
 #include "broker/gateway/doors/rocketmq/checks.h"
 #include "broker/gateway/doors/rocketmq/dispatch.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/pack.h"
@@ -260,10 +260,9 @@ static void check_answers(void)
 static size_t run(const uint8_t *data, size_t size, size_t arena_bytes)
 {
     static const bool no = false;
-    struct rocketmq_config config = {.listen = "127.0.0.1:8081",
-                                     .logins = (struct logins *)(uintptr_t)&scene,
-                                     .key_secret = "",
-                                     .answered = on_answered};
+    static struct rocketmq door = {.config = {.listen = "127.0.0.1:8081",
+                                              .logins = (struct logins *)(void *)&scene,
+                                              .answered = on_answered}};
     struct grpc_call call = {.stopping = &no};
     char path[96];
     size_t used_bytes;
@@ -277,7 +276,7 @@ static size_t run(const uint8_t *data, size_t size, size_t arena_bytes)
     memcpy(body, data + 2, size - 2);
     scene = (struct scene){
         .call = data[0] % CALLS, .says = data[1], .body = slice_of(body, size - 2)};
-    config.key_secret = (scene.says & 128) != 0 ? "secret" : "";
+    door.config.key_secret = (scene.says & 128) != 0 ? "secret" : "";
     (void)snprintf(path, sizeof path, "/apache.rocketmq.v2.MessagingService/%s",
                    calls[scene.call].name);
     call.headers[GRPC_PATH] = path;
@@ -291,12 +290,12 @@ static size_t run(const uint8_t *data, size_t size, size_t arena_bytes)
     call.message = scene.body;
     arena_init(&call.arena, arena_bytes);
     scene.arena = &call.arena;
-    rocketmq_dispatch(&config, &call);
-    rocketmq_send_gathered();
+    rocketmq_dispatch(&door, &call);
+    rocketmq_send_gathered(&door);
     CHECK(scene.ended == 1);
     if (call.kept != NULL) { /* a producer's stream stays open for checks */
         scene.ended = 0;
-        rocketmq_checks_turn(&config);
+        rocketmq_checks_turn(&door);
         rocketmq_producers_closed(call.kept);
     }
     check_answers();

@@ -70,8 +70,8 @@ struct grpc_call {
 struct grpc_config {
     struct listener *listener;
     void (*handle)(void *ctx, struct grpc_call *call);
-    void (*lost)(struct slice note); /* see grpc_watch */
-    void (*closed)(void *kept);      /* the call has ended, or its client has left */
+    void (*lost)(void *ctx, struct slice note); /* see grpc_watch */
+    void (*closed)(void *kept); /* the call has ended, or its client has left */
     void *ctx;
 };
 

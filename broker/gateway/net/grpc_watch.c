@@ -43,7 +43,7 @@ static void end_watch(struct h2_connection *c, struct watched **at, bool arrived
     }
     *at = w->next;
     if (!arrived) {
-        c->port->config.lost(slice_of(w->note, sizeof w->note));
+        c->port->config.lost(c->port->config.ctx, slice_of(w->note, sizeof w->note));
     }
     free(w);
 }
@@ -57,7 +57,7 @@ void grpc_watch(struct grpc_call *call, const uint8_t note[GRPC_NOTE_BYTES])
     unsigned count = 0;
 
     if (w == NULL) {
-        x->port->config.lost(slice_of(note, GRPC_NOTE_BYTES));
+        x->port->config.lost(x->port->config.ctx, slice_of(note, GRPC_NOTE_BYTES));
         return;
     }
     *w = (struct watched){.stream = x->id, .until_ms = clock_mono_ms() + CONFIRM_MS};

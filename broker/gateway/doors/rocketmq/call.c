@@ -1,7 +1,6 @@
 /* call.c: see call.h. */
 #include "broker/gateway/doors/rocketmq/call.h"
 
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "broker/message/text.h"
 
@@ -46,14 +45,13 @@ void rocketmq_answer(struct rocketmq_call *c, const ProtobufCMessage *answer)
 
 static void refuse(struct rocketmq_call *c, enum code code, char *message)
 {
-    static char no_memory[] = "the gateway is out of memory";
     Rmq__Status status = RMQ__STATUS__INIT;
     Rmq__InvisibleAnswer answer =
         RMQ__INVISIBLE_ANSWER__INIT; /* all responses begin with a status */
 
     if (c->call.arena->failed) { /* the request may only seem to be wrong */
         code = CODE_TOO_MANY_REQUESTS;
-        message = no_memory;
+        message = "the gateway is out of memory";
     }
     status.code = (int32_t)code;
     status.message = message;
@@ -64,8 +62,8 @@ static void refuse(struct rocketmq_call *c, enum code code, char *message)
         answer.receipt = ((const Rmq__InvisibleRequest *)c->input)->receipt;
     }
     if (c->log_topic != NULL && c->log_group != NULL) {
-        rocketmq_warn("rejected a consumer", message, slice_text(c->log_topic->name),
-                      slice_text(c->log_group->name));
+        rocketmq_warn(c->door, "rejected a consumer", message,
+                      slice_text(c->log_topic->name), slice_text(c->log_group->name));
     }
     c->code = code;
     rocketmq_add(c, &answer.base);
@@ -92,13 +90,12 @@ void rocketmq_refuse_error(void *ctx, const struct op_error *error)
 Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
                              struct slice message)
 {
-    static Rmq__Status no_memory = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor),
-                                    CODE_TOO_MANY_REQUESTS,
-                                    (char *)protobuf_c_empty_string};
+    static const Rmq__Status no_memory = {
+        PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor), CODE_TOO_MANY_REQUESTS, ""};
     Rmq__Status *status = arena_get(c->call.arena, sizeof *status);
 
     if (status == NULL) {
-        return &no_memory;
+        return (Rmq__Status *)&no_memory; /* protobuf-c only reads it */
     }
     rmq__status__init(status);
     status->code = (int32_t)code;
@@ -108,12 +105,11 @@ Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
 
 Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *error)
 {
-    static char text[] = "OK";
-    static Rmq__Status ok = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor), CODE_OK,
-                             text};
+    static const Rmq__Status ok = {PROTOBUF_C_MESSAGE_INIT(&rmq__status__descriptor),
+                                   CODE_OK, "OK"};
 
     return error->status == HF_OK
-               ? &ok
+               ? (Rmq__Status *)&ok
                : rocketmq_status(c, rocketmq_code_of(error), error_message(error));
 }
 
@@ -134,11 +130,10 @@ void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
 
 char *rocketmq_text(struct rocketmq_call *c, struct slice s)
 {
-    static char none[1];
     char *text = arena_get(c->call.arena, (size_t)s.len + 1);
 
     if (text == NULL) {
-        return none;
+        return "";
     }
     if (s.len > 0) {
         memcpy(text, s.data, s.len);

@@ -8,12 +8,12 @@
 
 #include <rocketmq.pb-c.h>
 
-struct rocketmq_config;
+struct rocketmq;
 
 struct rocketmq_call {
     struct call call;
     struct grpc_call *grpc;
-    const struct rocketmq_config *door;
+    struct rocketmq *door;
     struct visitor visitor;
     bool stream;    /* the client may send further messages */
     bool waits;     /* a receive that may wait */

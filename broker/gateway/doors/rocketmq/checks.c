@@ -1,9 +1,9 @@
 /* checks.c: see checks.h. */
 #include "broker/gateway/doors/rocketmq/checks.h"
 
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/secret.h"
 
 #include <inttypes.h>
@@ -131,10 +131,9 @@ static void on_topic(void *ctx, const struct op_reply *reply)
     }
 }
 
-static void begin(const void *ctx, struct team *team)
+static void begin(struct rocketmq *door, struct team *team)
 {
     static const bool never = false;
-    const struct rocketmq_config *door = ctx;
     const struct op_request show = {.op = OP_TOPIC_SHOW,
                                     .topic_show.topic = slice_text(team->key.topic)};
     struct poll *p = has_listener(team) ? calloc(1, sizeof *p) : NULL;
@@ -145,11 +144,12 @@ static void begin(const void *ctx, struct team *team)
     }
     arena_init(&p->arena, ARENA_BYTES);
     p->team = team;
+    p->c.door = door;
     p->c.call = (struct call){.refuse = on_error,
                               .arena = &p->arena,
                               .gone = &never,
                               .stopping = team->stopping};
-    if (!call_sign_in(&p->c.call, door->logins, team->key.token, NULL)) {
+    if (!call_sign_in(&p->c.call, door->config.logins, team->key.token, NULL)) {
         return;
     }
     if (team->senders > 0) {
@@ -159,7 +159,7 @@ static void begin(const void *ctx, struct team *team)
     }
 }
 
-void rocketmq_checks_turn(const struct rocketmq_config *door)
+void rocketmq_checks_turn(struct rocketmq *door)
 {
-    rocketmq_teams_poll(begin, door);
+    rocketmq_teams_poll(door, begin);
 }

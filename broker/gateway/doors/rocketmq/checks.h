@@ -13,9 +13,9 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CHECKS_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CHECKS_H
 
-struct rocketmq_config;
+struct rocketmq;
 
 /* In each turn: start the polls that are due. */
-void rocketmq_checks_turn(const struct rocketmq_config *door);
+void rocketmq_checks_turn(struct rocketmq *door);
 
 #endif

@@ -5,7 +5,6 @@
 
 #include <stdlib.h>
 
-#define LISTS       1024u
 #define ENTRIES_MAX 65536u
 #define SILENCE_MS  30000 /* three heartbeats */
 
@@ -16,15 +15,6 @@ struct consumer {
     int64_t until_ms;
 };
 
-static struct {
-    struct consumer *lists[LISTS];
-    uint32_t count;
-    uint32_t swept; /* the list that was last cleared of silent consumers */
-    int64_t incomplete_until_ms; /* a consumer found no room */
-    int64_t started_wall_ms;
-    int64_t awaited_until_ms;
-} known;
-
 static uint32_t client_of(const struct rocketmq_call *c)
 {
     const char *id = c->grpc->headers[GRPC_CLIENT_ID];
@@ -32,12 +22,12 @@ static uint32_t client_of(const struct rocketmq_call *c)
     return rocketmq_names_hash(slice_text(id != NULL ? id : ""));
 }
 
-static struct consumer **list_of(struct slice group)
+static struct consumer **list_of(const struct rocketmq_call *c, struct slice group)
 {
-    return &known.lists[rocketmq_names_hash(group) % LISTS];
+    return &c->door->consumers.lists[rocketmq_names_hash(group) % DOOR_SLOTS];
 }
 
-static void drop_silent(struct consumer **at, int64_t now_ms)
+static void drop_silent(struct consumers *known, struct consumer **at, int64_t now_ms)
 {
     while (*at != NULL) {
         struct consumer *one = *at;
@@ -46,7 +36,7 @@ static void drop_silent(struct consumer **at, int64_t now_ms)
             at = &one->next;
         } else {
             *at = one->next;
-            known.count--;
+            known->count--;
             free(one);
         }
     }
@@ -55,7 +45,7 @@ static void drop_silent(struct consumer **at, int64_t now_ms)
 static struct consumer *find(const struct rocketmq_call *c, const struct names *names)
 {
     uint32_t client = client_of(c), queue = rocketmq_names_hash(names->queue);
-    struct consumer *one = *list_of(names->group);
+    struct consumer *one = *list_of(c, names->group);
 
     while (one != NULL && (one->client != client || one->queue != queue)) {
         one = one->next;
@@ -67,19 +57,20 @@ static struct consumer *find(const struct rocketmq_call *c, const struct names *
 static struct consumer *add(const struct rocketmq_call *c, const struct names *names,
                             int64_t now_ms)
 {
-    struct consumer **list = list_of(names->group);
+    struct consumers *known = &c->door->consumers;
+    struct consumer **list = list_of(c, names->group);
     struct consumer *one;
 
-    drop_silent(list, now_ms);
-    drop_silent(&known.lists[++known.swept % LISTS], now_ms);
-    one = known.count < ENTRIES_MAX ? malloc(sizeof *one) : NULL;
+    drop_silent(known, list, now_ms);
+    drop_silent(known, &known->lists[++known->swept % DOOR_SLOTS], now_ms);
+    one = known->count < ENTRIES_MAX ? malloc(sizeof *one) : NULL;
     if (one != NULL) {
         *one = (struct consumer){.next = *list,
                                  .client = client_of(c),
                                  .group = rocketmq_names_hash(names->group),
                                  .queue = rocketmq_names_hash(names->queue)};
         *list = one;
-        known.count++;
+        known->count++;
     }
     return one;
 }
@@ -97,7 +88,7 @@ void rocketmq_consumers_note(const struct rocketmq_call *c, const struct names *
     int64_t now_ms = clock_mono_ms();
 
     if (one == NULL && (one = add(c, names, now_ms)) == NULL) {
-        extend(&known.incomplete_until_ms, now_ms + wait_ms + SILENCE_MS);
+        extend(&c->door->consumers.incomplete_until_ms, now_ms + wait_ms + SILENCE_MS);
         return;
     }
     one->filter = filter->digest;
@@ -110,7 +101,7 @@ void rocketmq_consumers_heard(const struct rocketmq_call *c, struct slice group)
     uint32_t client = client_of(c);
     int64_t now_ms = clock_mono_ms();
 
-    for (struct consumer *one = *list_of(group); one != NULL; one = one->next) {
+    for (struct consumer *one = *list_of(c, group); one != NULL; one = one->next) {
         if (one->client == client && one->until_ms > now_ms) {
             extend(&one->until_ms, now_ms + SILENCE_MS);
         }
@@ -121,23 +112,32 @@ void rocketmq_consumers_forget(const struct rocketmq_call *c, struct slice group
 {
     uint32_t client = client_of(c), hash = rocketmq_names_hash(group);
 
-    for (struct consumer *one = *list_of(group); one != NULL; one = one->next) {
+    for (struct consumer *one = *list_of(c, group); one != NULL; one = one->next) {
         if (one->client == client && one->group == hash) {
             one->until_ms = 0;
         }
     }
 }
 
-void rocketmq_consumers_start(void)
+void rocketmq_consumers_start(struct consumers *known)
 {
-    known.started_wall_ms = clock_wall_ms();
-    known.awaited_until_ms = clock_mono_ms() + SILENCE_MS;
+    known->started_wall_ms = clock_wall_ms();
+    known->awaited_until_ms = clock_mono_ms() + SILENCE_MS;
 }
 
-bool rocketmq_consumers_awaited(int64_t created_ms)
+void rocketmq_consumers_done(struct consumers *known)
 {
-    return created_ms < known.started_wall_ms &&
-           clock_mono_ms() < known.awaited_until_ms;
+    for (unsigned i = 0; i < DOOR_SLOTS; i++) {
+        drop_silent(known, &known->lists[i], INT64_MAX);
+    }
+}
+
+bool rocketmq_consumers_awaited(const struct rocketmq_call *c, int64_t created_ms)
+{
+    const struct consumers *known = &c->door->consumers;
+
+    return created_ms < known->started_wall_ms &&
+           clock_mono_ms() < known->awaited_until_ms;
 }
 
 bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
@@ -147,14 +147,14 @@ bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
     uint32_t client = client_of(c), queue = rocketmq_names_hash(names->queue);
     int64_t now_ms = clock_mono_ms();
 
-    for (const struct consumer *one = *list_of(names->group); one != NULL;
+    for (const struct consumer *one = *list_of(c, names->group); one != NULL;
          one = one->next) {
         if (one->queue == queue && one->client != client &&
             one->filter != filter->digest && one->until_ms > now_ms) {
             return true;
         }
     }
-    return known.incomplete_until_ms > now_ms;
+    return c->door->consumers.incomplete_until_ms > now_ms;
 }
 
 int64_t rocketmq_consumers_timeout(const struct rocketmq_call *c,

@@ -9,6 +9,7 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CONSUMERS_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CONSUMERS_H
 
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/filter.h"
 #include "broker/gateway/doors/rocketmq/names.h"
 
@@ -22,10 +23,11 @@ void rocketmq_consumers_heard(const struct rocketmq_call *c, struct slice group)
 /* Forget what the client of this call reads in this group. */
 void rocketmq_consumers_forget(const struct rocketmq_call *c, struct slice group);
 
-/* The gateway starts to serve. */
-void rocketmq_consumers_start(void);
+/* The gateway starts to serve, and stops. */
+void rocketmq_consumers_start(struct consumers *known);
+void rocketmq_consumers_done(struct consumers *known);
 /* May a group that was created then have consumers that have not reconnected since? */
-bool rocketmq_consumers_awaited(int64_t created_ms);
+bool rocketmq_consumers_awaited(const struct rocketmq_call *c, int64_t created_ms);
 
 /* May another consumer of this queue have a different filter? */
 bool rocketmq_consumers_disagree(const struct rocketmq_call *c,

@@ -1,8 +1,8 @@
 /* dispatch.c: see dispatch.h. */
 #include "broker/gateway/doors/rocketmq/dispatch.h"
 
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/doors/rocketmq/signature.h"
 #include "broker/gateway/doors/rocketmq/strings.h"
 #include "proto/clock.h"
@@ -38,7 +38,7 @@ static const struct {
 
 void rocketmq_answered(const struct rocketmq_call *c)
 {
-    const struct rocketmq_config *config = c->door;
+    const struct rocketmq_config *config = &c->door->config;
 
     config->answered(config->ctx, rocketmq_code_http(c->code), c->waits, c->grpc->gone,
                      (uint64_t)(clock_mono_us() - c->begun_us));
@@ -59,7 +59,7 @@ static void arena_free(void *arena, void *memory)
 
 static bool sign_in(struct rocketmq_call *c)
 {
-    const struct rocketmq_config *config = c->door;
+    const struct rocketmq_config *config = &c->door->config;
     char token[ACCESS_KEY_SECRET_BYTES];
     const char *why = rocketmq_signature_check(c, config->key_secret, token);
 
@@ -84,7 +84,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         i++;
     }
     if (i == OPERATIONS && path != NULL && strcmp(path, GRPC_HEALTH_CHECK) == 0) {
-        const struct rocketmq_config *config = ctx;
+        const struct rocketmq_config *config = &((struct rocketmq *)ctx)->config;
 
         config->check_health(config->ctx, grpc);
         return;
@@ -112,7 +112,7 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
         .begun_us = clock_mono_us(),
         .input = protobuf_c_message_unpack(operations[i].input, &allocator,
                                            grpc->message.len, grpc->message.data)};
-    visitor_init(&c->visitor, c->door->visitors, "rocketmq", grpc->socket,
+    visitor_init(&c->visitor, c->door->config.visitors, "rocketmq", grpc->socket,
                  grpc->headers[GRPC_CLIENT_ID]);
     if (c->input == NULL) {
         rocketmq_refuse(c, CODE_BAD_REQUEST, "the request cannot be decoded");

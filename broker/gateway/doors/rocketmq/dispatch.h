@@ -4,7 +4,7 @@
 
 #include "broker/gateway/net/grpc.h"
 
-/* Answer a message of a client. `config` is a struct rocketmq_config. */
-void rocketmq_dispatch(void *config, struct grpc_call *grpc);
+/* Answer a message of a client. `ctx` is the struct rocketmq. */
+void rocketmq_dispatch(void *ctx, struct grpc_call *grpc);
 
 #endif

@@ -1,20 +1,18 @@
 /* filter.c: see filter.h. */
 #include "broker/gateway/doors/rocketmq/filter.h"
 
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/message/notes.h"
 #include "broker/message/protobuf.h"
 #include "proto/crc32c.h"
 #include "proto/limits.h"
 #include "proto/tag_filter.h"
-#include "raftlog/rules/where_cache.h"
 
 #define EXPRESSION_BYTES 65536u
 
 enum { BY_SQL = 2 };
 enum { PROPERTIES_KEYS = 2 }; /* the field of Properties in rocketmq.proto */
-
-static struct where_cache compiled;
 
 /* ---- reading ---- */
 
@@ -67,8 +65,8 @@ static bool read_sql(struct rocketmq_call *c, struct slice sql,
 
     *out = (struct rocketmq_filter){.sql = sql,
                                     .digest = crc32c(BY_SQL, sql.data, sql.len)};
-    where_cache_trim(&compiled);
-    rc = where_cache_get(&compiled, sql, &where, &error);
+    where_cache_trim(&c->door->filters);
+    rc = where_cache_get(&c->door->filters, sql, &where, &error);
     if (rc == HF_E_INVALID_ARGUMENT) {
         rocketmq_refuse(c, CODE_ILLEGAL_FILTER, "the SQL filter is invalid %s",
                         error.text);
@@ -127,11 +125,6 @@ bool rocketmq_filter_fits_cluster(struct rocketmq_call *c,
     return true;
 }
 
-void rocketmq_filter_forget(void)
-{
-    where_cache_done(&compiled);
-}
-
 /* ---- judging ---- */
 
 static enum filter_verdict judge_tag(struct slice tags, struct slice tag)
@@ -162,8 +155,8 @@ static struct slice join_noted_keys(struct slice note, uint8_t *room)
     return slice_of(room, len > 0 ? len - 1 : 0);
 }
 
-static enum filter_verdict judge_sql(struct slice sql, const struct op_message *m,
-                                     struct slice tag,
+static enum filter_verdict judge_sql(struct where_cache *compiled, struct slice sql,
+                                     const struct op_message *m, struct slice tag,
                                      const struct sent_attributes *sent,
                                      struct arena *arena)
 {
@@ -174,7 +167,7 @@ static enum filter_verdict judge_sql(struct slice sql, const struct op_message *
     const struct where *where;
     struct where_error error;
 
-    if (room == NULL || where_cache_get(&compiled, sql, &where, &error) != HF_OK) {
+    if (room == NULL || where_cache_get(compiled, sql, &where, &error) != HF_OK) {
         return FILTER_NO_MEMORY;
     }
     where_message_init(&message, tag,
@@ -190,7 +183,8 @@ static enum filter_verdict judge_sql(struct slice sql, const struct op_message *
     return where_evaluate(where, &message) == WHERE_TRUE ? FILTER_TAKES : FILTER_SKIPS;
 }
 
-enum filter_verdict rocketmq_filter_judge(const struct rocketmq_filter *f,
+enum filter_verdict rocketmq_filter_judge(const struct rocketmq_call *c,
+                                          const struct rocketmq_filter *f,
                                           const struct op_message *m)
 {
     enum filter_verdict verdict = FILTER_NO_MEMORY;
@@ -209,8 +203,9 @@ enum filter_verdict rocketmq_filter_judge(const struct rocketmq_filter *f,
     if (notes_read(m->attributes, &arena, &sent)) {
         struct slice tag = sent.rocketmq_tag.len > 0 ? sent.rocketmq_tag : m->tag;
 
-        verdict = f->sql.data != NULL ? judge_sql(f->sql, m, tag, &sent, &arena)
-                                      : judge_tag(f->tags, tag);
+        verdict = f->sql.data != NULL
+                      ? judge_sql(&c->door->filters, f->sql, m, tag, &sent, &arena)
+                      : judge_tag(f->tags, tag);
     }
     arena_done(&arena);
     return verdict;

@@ -30,10 +30,8 @@ bool rocketmq_filter_fits_cluster(struct rocketmq_call *c,
 
 enum filter_verdict { FILTER_TAKES, FILTER_SKIPS, FILTER_NO_MEMORY };
 
-enum filter_verdict rocketmq_filter_judge(const struct rocketmq_filter *f,
+enum filter_verdict rocketmq_filter_judge(const struct rocketmq_call *c,
+                                          const struct rocketmq_filter *f,
                                           const struct op_message *m);
-
-/* Free the compiled filters. */
-void rocketmq_filter_forget(void);
 
 #endif

@@ -13,8 +13,8 @@
 
 #include "broker/base/log.h"
 #include "broker/gateway/codec/pairs.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/move.h"
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
@@ -22,7 +22,6 @@
 #include <stdio.h>
 
 #define ROUNDS_MAX 8u
-#define KNOWN      1024u
 #define KNOWN_MS   60000
 
 struct finding {
@@ -37,23 +36,15 @@ struct finding {
 
 /* ---- what was found ---- */
 
-static struct known {
-    char queue[LIMIT_QUEUE_NAME + 1];
-    uint32_t
-        group; /* its hash; the name of a dead-letter queue does not say who reads */
-    bool fifo, held, keeps;
-    int64_t created_ms;
-    int64_t until_ms;
-} known[KNOWN];
-
-static struct known *place_of(const struct names *names)
+static struct known_group *place_of(const struct rocketmq_call *c,
+                                    const struct names *names)
 {
-    return &known[rocketmq_names_hash(names->queue) % KNOWN];
+    return &c->door->groups[rocketmq_names_hash(names->queue) % DOOR_SLOTS];
 }
 
-static void remember(const struct group *group)
+static void remember(const struct rocketmq_call *c, const struct group *group)
 {
-    struct known *k = place_of(&group->names);
+    struct known_group *k = place_of(c, &group->names);
 
     (void)snprintf(k->queue, sizeof k->queue, "%.*s", (int)group->names.queue.len,
                    (const char *)group->names.queue.data);
@@ -65,15 +56,15 @@ static void remember(const struct group *group)
     k->until_ms = clock_wall_ms() + KNOWN_MS;
 }
 
-void rocketmq_group_forget(const struct names *names)
+void rocketmq_group_forget(const struct rocketmq_call *c, const struct names *names)
 {
-    place_of(names)->until_ms = 0;
+    place_of(c, names)->until_ms = 0;
 }
 
 void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
                            int64_t until_ms, group_fn done)
 {
-    const struct known *k = place_of(names);
+    const struct known_group *k = place_of(c, names);
     struct group group = {.names = *names,
                           .fifo = k->fifo,
                           .held = k->held,
@@ -98,7 +89,7 @@ static void finish(struct rocketmq_call *c)
     const struct finding *f = c->group;
 
     if (!f->group.moving) {
-        remember(&f->group);
+        remember(c, &f->group);
     }
     f->done(c, &f->group);
 }
@@ -292,7 +283,7 @@ static void on_noted(void *ctx, const struct op_error *error,
             call_expect(&c->call, &request, HF_E_INVALID_ARGUMENT, let_go);
         }
     } else if (error->status == HF_E_ACCESS_DENIED) {
-        rocketmq_warn("a consumer does not get the held messages",
+        rocketmq_warn(c->door, "a consumer does not get the held messages",
                       "it lacks the manage permission on its group's queue",
                       f->group.names.topic, f->group.names.group);
         finish(c);
@@ -335,7 +326,7 @@ static void on_reader_noted(void *ctx, const struct op_error *error,
 {
     struct rocketmq_call *c = ctx;
     const struct finding *f = c->group;
-    const struct known *k = place_of(&f->group.names);
+    const struct known_group *k = place_of(c, &f->group.names);
 
     if (reply != NULL) {
         look(c);
@@ -386,7 +377,7 @@ static void on_queue(void *ctx, const struct op_reply *reply)
 
     if (reply == NULL && f->group.names.topic.data == NULL) {
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
-    } else if (reply == NULL && c->door->reject_unknown_groups) {
+    } else if (reply == NULL && c->door->config.reject_unknown_groups) {
         refuse_unknown(c, &f->group.names);
     } else if (reply == NULL) {
         rocketmq_group_create_queue(c, f->group.names.dead, &attributes, &labels,

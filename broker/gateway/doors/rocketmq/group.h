@@ -38,7 +38,7 @@ void rocketmq_group_find(struct rocketmq_call *c, const struct names *names,
 void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
                            int64_t until_ms, group_fn done);
 /* It is not as it was found. */
-void rocketmq_group_forget(const struct names *names);
+void rocketmq_group_forget(const struct rocketmq_call *c, const struct names *names);
 
 /* Create a queue that takes every message of RocketMQ, unless it exists. Takes both maps. */
 void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,

@@ -4,12 +4,12 @@
  *                                             a group came meanwhile: unsubscribe <--' */
 #include "broker/gateway/doors/rocketmq/hold.h"
 
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/group.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 
-#define SETTLED  1024u
 #define FRESH_MS 1000
 
 struct holding {
@@ -23,34 +23,29 @@ struct holding {
 
 /* ---- topics that need nothing ---- */
 
-static struct settled {
-    uint8_t topic[LIMIT_QUEUE_NAME];
-    uint32_t len;
-    bool denied; /* the queue could not be created, and other queues subscribe */
-    int64_t seen_ms;
-} settled[SETTLED];
-
-static struct settled *slot_of(const struct names *names)
+static struct settled_topic *slot_of(const struct rocketmq_call *c,
+                                     const struct names *names)
 {
-    return &settled[rocketmq_names_hash(names->topic) % SETTLED];
+    return &c->door->settled[rocketmq_names_hash(names->topic) % DOOR_SLOTS];
 }
 
-bool rocketmq_hold_is_settled(const struct names *names)
+bool rocketmq_hold_is_settled(const struct rocketmq_call *c, const struct names *names)
 {
-    const struct settled *s = slot_of(names);
+    const struct settled_topic *s = slot_of(c, names);
 
     return slice_equal(slice_of(s->topic, s->len), names->topic);
 }
 
-bool rocketmq_hold_is_fresh(const struct names *names)
+bool rocketmq_hold_is_fresh(const struct rocketmq_call *c, const struct names *names)
 {
-    return rocketmq_hold_is_settled(names) &&
-           clock_mono_ms() - slot_of(names)->seen_ms < FRESH_MS;
+    return rocketmq_hold_is_settled(c, names) &&
+           clock_mono_ms() - slot_of(c, names)->seen_ms < FRESH_MS;
 }
 
-static void settle(const struct names *names, bool denied)
+static void settle(const struct rocketmq_call *c, const struct names *names,
+                   bool denied)
 {
-    struct settled *s = slot_of(names);
+    struct settled_topic *s = slot_of(c, names);
 
     memcpy(s->topic, names->topic.data, names->topic.len);
     s->len = names->topic.len;
@@ -77,14 +72,15 @@ static struct subscribers subscribers_of(const struct names *names,
     return found;
 }
 
-void rocketmq_hold_note(const struct names *names, const struct op_topic_info *topic)
+void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names,
+                        const struct op_topic_info *topic)
 {
     struct subscribers found = subscribers_of(names, topic);
 
     if (found.group || found.held) {
-        settle(names, false);
-    } else if (rocketmq_hold_is_settled(names)) {
-        slot_of(names)->len = 0;
+        settle(c, names, false);
+    } else if (rocketmq_hold_is_settled(c, names)) {
+        slot_of(c, names)->len = 0;
     }
 }
 
@@ -98,7 +94,7 @@ static void finish(void *ctx, const struct op_reply *reply)
     const struct holding *h = c->group;
 
     (void)reply;
-    settle(h->names, h->denied);
+    settle(c, h->names, h->denied);
     h->done(c);
 }
 
@@ -109,7 +105,7 @@ static void on_error(struct rocketmq_call *c, const struct op_error *error)
     struct holding *h = c->group;
 
     if (h->others && error_is_client(error_kind_of(error->status))) {
-        rocketmq_warn("messages are not held for the first consumer group",
+        rocketmq_warn(c->door, "messages are not held for the first consumer group",
                       rocketmq_text(c, error_message(error)), h->names->topic,
                       (struct slice){0});
         h->denied = true;
@@ -163,8 +159,8 @@ static void on_topic(void *ctx, const struct op_reply *reply)
     struct pairs attributes = {0}, labels = {0};
 
     /* Each commit looks at the topic, and must not repeat a rejected request. */
-    h->denied = topic->subscription_count > 0 && rocketmq_hold_is_settled(h->names) &&
-                slot_of(h->names)->denied;
+    h->denied = topic->subscription_count > 0 &&
+                rocketmq_hold_is_settled(c, h->names) && slot_of(c, h->names)->denied;
     if (!found.group && !found.held && !h->subscribed && !h->denied) {
         h->others = topic->subscription_count > 0;
         h->fallback = found.fallback;
@@ -199,8 +195,9 @@ void rocketmq_hold(struct rocketmq_call *c, const struct names *names,
     if (h != NULL) {
         *h = (struct holding){.names = names, .done = done};
         c->group = h;
-        if (rocketmq_hold_is_settled(names)) { /* other sends need not look as well */
-            slot_of(names)->seen_ms = clock_mono_ms();
+        if (rocketmq_hold_is_settled(c,
+                                     names)) { /* other sends need not look as well */
+            slot_of(c, names)->seen_ms = clock_mono_ms();
         }
         look(c);
     }

@@ -10,12 +10,13 @@
 #include "broker/gateway/doors/rocketmq/names.h"
 
 /* Did the topic have a group, or a queue that holds, when it was last seen? */
-bool rocketmq_hold_is_settled(const struct names *names);
+bool rocketmq_hold_is_settled(const struct rocketmq_call *c, const struct names *names);
 /* The same, and that was within the last second. A timer needs this: its publish does not
  * tell whether any queue subscribes. */
-bool rocketmq_hold_is_fresh(const struct names *names);
+bool rocketmq_hold_is_fresh(const struct rocketmq_call *c, const struct names *names);
 /* The topic was seen. Clients ask for its route when they start and every 30 s. */
-void rocketmq_hold_note(const struct names *names, const struct op_topic_info *topic);
+void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names,
+                        const struct op_topic_info *topic);
 
 /* Look at the topic, and begin to hold if it has no group. `names` is borrowed until `done`.
  * Refuses the call if that fails. */

@@ -17,7 +17,7 @@ void rocketmq_telemetry(struct rocketmq_call *c);
 
 void rocketmq_send_message(struct rocketmq_call *c);
 /* At the end of each turn: sends wait until then, to go together. */
-void rocketmq_send_gathered(void);
+void rocketmq_send_gathered(struct rocketmq *door);
 
 /* ---- transaction.c ---- */
 

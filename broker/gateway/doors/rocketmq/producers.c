@@ -1,8 +1,8 @@
 /* producers.c: see producers.h. */
 #include "broker/gateway/doors/rocketmq/producers.h"
 
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/names.h"
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/doors/rocketmq/signature.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#define LISTS       1024u
 #define TOPICS_MAX  1024u  /* of one producer */
 #define MEMBERS_MAX 65536u /* of all teams */
 /* A producer that has this much to read is not asked. */
@@ -21,6 +20,7 @@
 
 struct producer {
     struct producer *prev, *next;
+    struct rocketmq *door;
     struct grpc_call *stream;
     uint32_t id;
     uint32_t topics;
@@ -36,13 +36,6 @@ struct team_member {
     bool sender;
 };
 
-static struct {
-    struct producer *lists[LISTS]; /* by id, the newest first */
-    struct team *teams;
-    uint32_t members;
-    int64_t wake_ms;
-} known = {.wake_ms = INT64_MAX};
-
 /* ---- teams ---- */
 
 static void poll_at(struct team *team, int64_t at_ms)
@@ -51,7 +44,7 @@ static void poll_at(struct team *team, int64_t at_ms)
         return; /* its end sets the time */
     }
     team->poll_at_ms = at_ms;
-    known.wake_ms = at_ms < known.wake_ms ? at_ms : known.wake_ms;
+    team->all->wake_ms = at_ms < team->all->wake_ms ? at_ms : team->all->wake_ms;
 }
 
 static void team_free(struct team *team)
@@ -71,10 +64,11 @@ static struct team *team_of(const struct producer *p, struct slice topic)
     }
     memcpy(team->key.topic, topic.data, topic.len);
     memcpy(team->key.token, p->token, strlen(p->token));
+    team->all = &p->door->producers;
     team->stopping = p->stream->stopping;
-    HASH_FIND(hh, known.teams, &team->key, sizeof team->key, found);
+    HASH_FIND(hh, team->all->teams, &team->key, sizeof team->key, found);
     if (found == NULL) {
-        HASH_ADD(hh, known.teams, key, sizeof team->key, team);
+        HASH_ADD(hh, team->all->teams, key, sizeof team->key, team);
     }
     if (found != NULL || team->hh.tbl == NULL) {
         team_free(team);
@@ -86,7 +80,7 @@ static struct team *team_of(const struct producer *p, struct slice topic)
 static void drop_if_unused(struct team *team)
 {
     if (team->members == NULL && !team->polling) {
-        HASH_DEL(known.teams, team);
+        HASH_DEL(team->all->teams, team);
         team_free(team);
     }
 }
@@ -116,23 +110,24 @@ struct grpc_call *rocketmq_team_choose(const struct team *team, uint32_t sender,
     return NULL;
 }
 
-void rocketmq_teams_poll(void (*start)(const void *ctx, struct team *team),
-                         const void *ctx)
+void rocketmq_teams_poll(struct rocketmq *door,
+                         void (*start)(struct rocketmq *door, struct team *team))
 {
+    struct producers *all = &door->producers;
     struct team *next;
     int64_t now_ms;
 
-    if (known.wake_ms == INT64_MAX || (now_ms = clock_mono_ms()) < known.wake_ms) {
+    if (all->wake_ms == INT64_MAX || (now_ms = clock_mono_ms()) < all->wake_ms) {
         return;
     }
-    known.wake_ms = INT64_MAX;
-    for (struct team *team = known.teams; team != NULL; team = next) {
+    all->wake_ms = INT64_MAX;
+    for (struct team *team = all->teams; team != NULL; team = next) {
         next = team->hh.next; /* a poll that fails at once frees no other team */
         if (!team->polling && team->poll_at_ms > now_ms) {
             poll_at(team, team->poll_at_ms);
         } else if (!team->polling) {
             team->polling = true;
-            start(ctx, team);
+            start(door, team);
         }
     }
 }
@@ -146,16 +141,12 @@ void rocketmq_team_rest(struct team *team, int64_t pause_ms)
     drop_if_unused(team);
 }
 
-int64_t rocketmq_teams_wake_ms(void)
-{
-    return known.wake_ms;
-}
-
 /* ---- producers ---- */
 
 /* NULL: there is no room. */
 static struct team_member *join(struct producer *p, struct slice topic)
 {
+    struct producers *all = &p->door->producers;
     struct team_member *m = p->memberships;
 
     while (m != NULL && !slice_equal(slice_text(m->team->key.topic), topic)) {
@@ -164,10 +155,10 @@ static struct team_member *join(struct producer *p, struct slice topic)
     if (m != NULL) {
         return m;
     }
-    m = p->topics < TOPICS_MAX && known.members < MEMBERS_MAX ? calloc(1, sizeof *m)
-                                                              : NULL;
+    m = p->topics < TOPICS_MAX && all->members < MEMBERS_MAX ? calloc(1, sizeof *m)
+                                                             : NULL;
     if (m == NULL || (m->team = team_of(p, topic)) == NULL) {
-        rocketmq_warn("a producer gets no transaction checks",
+        rocketmq_warn(p->door, "a producer gets no transaction checks",
                       "it has too many topics, or the gateway too many producers",
                       topic, (struct slice){0});
         free(m);
@@ -177,7 +168,7 @@ static struct team_member *join(struct producer *p, struct slice topic)
     DL_PREPEND(m->team->members, m);
     LL_PREPEND2(p->memberships, m, next_topic);
     p->topics++;
-    known.members++;
+    all->members++;
     poll_at(m->team, 0);
     return m;
 }
@@ -185,6 +176,7 @@ static struct team_member *join(struct producer *p, struct slice topic)
 void rocketmq_producers_closed(void *producer)
 {
     struct producer *p = producer;
+    struct producers *all = &p->door->producers;
 
     while (p->memberships != NULL) {
         struct team_member *m = p->memberships;
@@ -193,10 +185,10 @@ void rocketmq_producers_closed(void *producer)
         m->team->senders -= m->sender;
         DL_DELETE(m->team->members, m);
         drop_if_unused(m->team);
-        known.members--;
+        all->members--;
         free(m);
     }
-    DL_DELETE(known.lists[p->id % LISTS], p);
+    DL_DELETE(all->lists[p->id % DOOR_SLOTS], p);
     secret_wipe(p, sizeof *p);
     free(p);
 }
@@ -212,7 +204,7 @@ uint32_t rocketmq_producer_id(const struct rocketmq_call *c)
 static struct producer *find(const struct rocketmq_call *c)
 {
     uint32_t id = rocketmq_producer_id(c);
-    struct producer *p = id != 0 ? known.lists[id % LISTS] : NULL;
+    struct producer *p = id != 0 ? c->door->producers.lists[id % DOOR_SLOTS] : NULL;
 
     while (p != NULL &&
            (p->id != id || strcmp(p->stream->headers[GRPC_CLIENT_ID],
@@ -232,11 +224,12 @@ void rocketmq_producers_add(struct rocketmq_call *c, const Rmq__Publishing *publ
             c->call.arena->failed = true; /* the client is told to try again */
             return;
         }
+        p->door = c->door;
         p->stream = c->grpc;
         p->id = rocketmq_producer_id(c);
         /* The call has passed this check; only its token is needed. */
-        (void)rocketmq_signature_check(c, c->door->key_secret, p->token);
-        DL_PREPEND(known.lists[p->id % LISTS], p);
+        (void)rocketmq_signature_check(c, c->door->config.key_secret, p->token);
+        DL_PREPEND(c->door->producers.lists[p->id % DOOR_SLOTS], p);
         c->grpc->kept = p;
     }
     for (size_t i = 0; i < publishing->n_topics && i <= TOPICS_MAX; i++) {

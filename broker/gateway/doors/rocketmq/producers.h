@@ -18,6 +18,7 @@
 struct team_member;
 
 struct team {
+    struct producers *all;
     struct {
         char topic[LIMIT_QUEUE_NAME + 1];
         char token[ACCESS_KEY_SECRET_BYTES]; /* "": the gateway's own login */
@@ -48,11 +49,9 @@ void rocketmq_producers_closed(void *producer);
 struct grpc_call *rocketmq_team_choose(const struct team *team, uint32_t sender,
                                        uint64_t turn);
 /* Call `start` for each team whose time has come, with `polling` set. */
-void rocketmq_teams_poll(void (*start)(const void *ctx, struct team *team),
-                         const void *ctx);
+void rocketmq_teams_poll(struct rocketmq *door,
+                         void (*start)(struct rocketmq *door, struct team *team));
 /* Its poll has ended. Frees the team if it has no members. */
 void rocketmq_team_rest(struct team *team, int64_t pause_ms);
-/* The monotonic time of the next poll; INT64_MAX: none. */
-int64_t rocketmq_teams_wake_ms(void);
 
 #endif

@@ -94,7 +94,8 @@ static void respond(struct rocketmq_call *c, Rmq__Message **messages, uint32_t c
         whole = whole && messages[i] != NULL;
     }
     if (!whole) {
-        rocketmq_session_abandon(r->receive.session); /* so that the leases expire */
+        rocketmq_session_abandon(c->door,
+                                 r->receive.session); /* so that the leases expire */
         call_refuse_memory(&c->call);
         return;
     }
@@ -122,7 +123,7 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
     /* Only the gateway can apply an SQL filter, so such a consumer cannot leave messages. */
     if (r->filter.sql.data != NULL && !r->group.keeps &&
         rocketmq_consumers_disagree(c, &r->group.names, &r->filter)) {
-        rocketmq_warn("the consumers of a group have different filters",
+        rocketmq_warn(c->door, "the consumers of a group have different filters",
                       "one with an SQL filter skips messages that others may want",
                       r->group.names.topic, r->group.names.group);
     }
@@ -132,9 +133,9 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
     if (!rocketmq_consumers_disagree(c, &r->group.names, &r->filter)) {
         /* The first consumer after a restart must not ack the messages of the others. */
         return r->filter.cluster_takes &&
-               rocketmq_consumers_awaited(r->group.created_ms);
+               rocketmq_consumers_awaited(c, r->group.created_ms);
     }
-    rocketmq_warn("the consumers of a group have different filters",
+    rocketmq_warn(c->door, "the consumers of a group have different filters",
                   "messages that match none of them stay in the queue",
                   r->group.names.topic, r->group.names.group);
     return true;
@@ -152,7 +153,7 @@ static uint32_t choose(const struct rocketmq_call *c,
 
     for (uint32_t i = 0; i < received->count; i++) {
         const struct op_message *m = &received->messages[i];
-        enum filter_verdict verdict = rocketmq_filter_judge(&r->filter, m);
+        enum filter_verdict verdict = rocketmq_filter_judge(c, &r->filter, m);
 
         run_has_one = run_has_one && m->follows;
         undecided = undecided || verdict == FILTER_NO_MEMORY;
@@ -171,11 +172,19 @@ static uint32_t choose(const struct rocketmq_call *c,
     return sent;
 }
 
+struct background_session {
+    struct rocketmq *door;
+    uint8_t id[GRPC_NOTE_BYTES];
+};
+
 /* If a lease could not be ended, stop renewing the session, so that the lease expires. */
-static void on_settled(void *session, int status)
+static void on_settled(void *ctx, int status)
 {
+    struct background_session *session = ctx;
+
     if (status != HF_OK) {
-        rocketmq_session_abandon(slice_of(session, GRPC_NOTE_BYTES));
+        rocketmq_session_abandon(session->door,
+                                 slice_of(session->id, sizeof session->id));
     }
     free(session);
 }
@@ -206,14 +215,18 @@ static struct release *settle_unsent(const struct rocketmq_call *c,
 }
 
 /* The response does not wait for this. Takes `r`. */
-static void settle_in_background(struct release *r, struct slice session)
+static void settle_in_background(struct rocketmq *door, struct release *r,
+                                 struct slice session)
 {
-    void *copy = session.data != NULL ? malloc(GRPC_NOTE_BYTES) : NULL;
+    struct background_session *copy =
+        session.data != NULL ? malloc(sizeof *copy) : NULL;
 
     if (copy != NULL) {
-        release_close(r, on_settled, memcpy(copy, session.data, GRPC_NOTE_BYTES));
+        copy->door = door;
+        memcpy(copy->id, session.data, sizeof copy->id);
+        release_close(r, on_settled, copy);
     } else {
-        rocketmq_session_abandon(session);
+        rocketmq_session_abandon(door, session);
         release_close(r, NULL, NULL);
     }
 }
@@ -227,7 +240,7 @@ static void on_passed_over(void *ctx, int status)
     bool late = left_ms < -PASS_OVER_MS;
 
     if (status != HF_OK) {
-        rocketmq_session_abandon(r->receive.session);
+        rocketmq_session_abandon(c->door, r->receive.session);
         call_refuse(&c->call, &(struct op_error){.status = status});
         return;
     }
@@ -261,7 +274,8 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
         return;
     }
     if (sent < received->count) {
-        settle_in_background(settle_unsent(c, received, outcomes), r->receive.session);
+        settle_in_background(c->door, settle_unsent(c, received, outcomes),
+                             r->receive.session);
     }
     for (uint32_t i = 0, shown = 0; i < received->count; i++) {
         if (outcomes[i] == OUTCOME_SENT) {
@@ -279,7 +293,7 @@ static bool ask_again(struct rocketmq_call *c)
     struct group own = r->group;
 
     if (++r->missing == 1) {
-        rocketmq_group_forget(&own.names);
+        rocketmq_group_forget(c, &own.names);
         rocketmq_group_find(c, &own.names, r->until_ms + MOVE_MS, ask);
     } else if (own.held) {
         own.held = false;
@@ -306,7 +320,7 @@ static void on_received(void *ctx, const struct op_error *error,
     }
     if (reply == NULL) {
         if (error->status == HF_E_UNKNOWN_OUTCOME) {
-            rocketmq_session_abandon(r->receive.session);
+            rocketmq_session_abandon(c->door, r->receive.session);
         }
         call_refuse(&c->call, error);
         return;

@@ -4,7 +4,7 @@
 #include "broker/gateway/doors/rocketmq/checks.h"
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/dispatch.h"
-#include "broker/gateway/doors/rocketmq/filter.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/doors/rocketmq/session.h"
@@ -12,25 +12,20 @@
 
 #include <stdlib.h>
 
-struct rocketmq {
-    struct rocketmq_config config;
-    struct grpc *grpc;
-};
-
 struct rocketmq *rocketmq_open(const struct rocketmq_config *config)
 {
     struct rocketmq *r = calloc(1, sizeof *r);
 
-    rocketmq_consumers_start();
     if (r == NULL) {
         return NULL;
     }
     r->config = *config;
+    rocketmq_consumers_start(&r->consumers);
     r->grpc = grpc_open(&(struct grpc_config){.listener = config->listener,
                                               .handle = rocketmq_dispatch,
                                               .lost = rocketmq_session_abandon,
                                               .closed = rocketmq_producers_closed,
-                                              .ctx = &r->config});
+                                              .ctx = r});
     if (r->grpc == NULL) {
         free(r);
         return NULL;
@@ -40,16 +35,14 @@ struct rocketmq *rocketmq_open(const struct rocketmq_config *config)
 
 int64_t rocketmq_turn(void *server)
 {
-    const struct rocketmq *r = server;
-
-    rocketmq_send_gathered();
-    rocketmq_checks_turn(&r->config);
+    rocketmq_send_gathered(server);
+    rocketmq_checks_turn(server);
     return 0;
 }
 
-int64_t rocketmq_wake_ms(void)
+int64_t rocketmq_wake_ms(const struct rocketmq *r)
 {
-    return rocketmq_teams_wake_ms();
+    return r != NULL ? r->producers.wake_ms : INT64_MAX;
 }
 
 bool rocketmq_is_busy(const void *server)
@@ -64,6 +57,7 @@ void rocketmq_close(void *server)
     struct rocketmq *r = server;
 
     grpc_close(r->grpc);
-    rocketmq_filter_forget();
+    rocketmq_consumers_done(&r->consumers);
+    where_cache_done(&r->filters);
     free(r);
 }

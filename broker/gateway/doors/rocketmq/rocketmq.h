@@ -9,6 +9,7 @@ struct grpc_call;
 struct listener;
 struct logins;
 struct rocketmq;
+struct visitors;
 
 struct rocketmq_config {
     struct listener *listener;
@@ -27,8 +28,8 @@ struct rocketmq_config {
 /* Borrows what the configuration points to. NULL: out of memory. */
 struct rocketmq *rocketmq_open(const struct rocketmq_config *config);
 
-/* The monotonic time by which rocketmq_turn is due; INT64_MAX: never. */
-int64_t rocketmq_wake_ms(void);
+/* The monotonic time by which rocketmq_turn is due; INT64_MAX: never. Accepts NULL. */
+int64_t rocketmq_wake_ms(const struct rocketmq *r);
 
 /* The door's row in the table of ports; `server` is the struct rocketmq. */
 int64_t rocketmq_turn(void *server);

@@ -1,10 +1,10 @@
 /* route.c: where a topic is. Every gateway serves every topic, so clients are sent back to
  * where they came from; and one queue is enough, since sharing, order and waiting are done
  * by the cluster. */
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
-#include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "proto/host_port.h"
 #include "proto/limits.h"
 
@@ -30,7 +30,7 @@ static Rmq__Endpoints *own_endpoints(const struct rocketmq_call *c, struct route
     struct in6_addr address;
     uint16_t port = 0;
 
-    (void)host_port_split(c->door->listen, 0, r->host, sizeof r->host, &port);
+    (void)host_port_split(c->door->config.listen, 0, r->host, sizeof r->host, &port);
     rmq__endpoints__init(&r->endpoints);
     rmq__address__init(&r->address);
     r->address.host = r->host;
@@ -86,7 +86,7 @@ static void on_looked(void *ctx, const struct op_reply *reply)
 
     if (reply != NULL) {
         if (l->names.topic.data != NULL) {
-            rocketmq_hold_note(&l->names, &reply->topic_list.topics[0]);
+            rocketmq_hold_note(c, &l->names, &reply->topic_list.topics[0]);
         }
         l->found(c, reply);
     } else if (l->names.topic.data == NULL) {

@@ -2,6 +2,7 @@
  *
  * A message with a delivery time in the future is published as a timer, which the topic routes
  * when it is due. A cluster below level 4 rejects that, and gets an ordinary publish. */
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
@@ -218,12 +219,6 @@ struct together {
     struct rocketmq_call *calls[];
 };
 
-static struct {
-    struct rocketmq_call *calls[LIMIT_BATCH];
-    uint32_t count;
-    size_t bytes;
-} gathering;
-
 static struct slice topic_of(const struct rocketmq_call *c)
 {
     return ((const struct sending *)c->state)->names.topic;
@@ -289,11 +284,12 @@ static void on_together(void *ctx, const struct op_error *error,
     end_together(t->calls, t->count, error, reply);
 }
 
-void rocketmq_send_gathered(void)
+void rocketmq_send_gathered(struct rocketmq *door)
 {
+    struct gathered_sends *g = &door->gathered;
     const struct op_error no_memory = {.status = HF_E_MEMORY_LOW};
-    struct rocketmq_call *first = gathering.calls[0];
-    uint32_t count = gathering.count;
+    struct rocketmq_call *first = g->calls[0];
+    uint32_t count = g->count;
     struct op_request request;
     struct op_send_entry *entries;
     struct together *t;
@@ -301,18 +297,18 @@ void rocketmq_send_gathered(void)
     if (count == 0) {
         return;
     }
-    gathering.count = 0;
-    gathering.bytes = 0;
+    g->count = 0;
+    g->bytes = 0;
     t = arena_get(first->call.arena, sizeof *t + count * sizeof t->calls[0]);
     entries = arena_get(first->call.arena, count * sizeof *entries);
     if (t == NULL || entries == NULL) {
-        end_together(gathering.calls, count, &no_memory, NULL);
+        end_together(g->calls, count, &no_memory, NULL);
         return;
     }
     t->entries = entries;
     t->count = count;
     for (uint32_t i = 0; i < count; i++) {
-        t->calls[i] = gathering.calls[i];
+        t->calls[i] = g->calls[i];
         entries[i] = *entry_of(t->calls[i]);
     }
     request = request_of(topic_of(first), entries, count);
@@ -322,17 +318,17 @@ void rocketmq_send_gathered(void)
 
 static void gather(struct rocketmq_call *c)
 {
+    struct gathered_sends *g = &c->door->gathered;
     size_t bytes = (size_t)entry_of(c)->body.len + entry_of(c)->attributes.len;
 
-    if (gathering.count > 0 &&
-        (gathering.count == LIMIT_BATCH || gathering.bytes + bytes > TOGETHER_BYTES ||
-         gathering.calls[0]->call.cluster != c->call.cluster ||
-         is_timer(entry_of(gathering.calls[0])) != is_timer(entry_of(c)) ||
-         !slice_equal(topic_of(gathering.calls[0]), topic_of(c)))) {
-        rocketmq_send_gathered();
+    if (g->count > 0 && (g->count == LIMIT_BATCH || g->bytes + bytes > TOGETHER_BYTES ||
+                         g->calls[0]->call.cluster != c->call.cluster ||
+                         is_timer(entry_of(g->calls[0])) != is_timer(entry_of(c)) ||
+                         !slice_equal(topic_of(g->calls[0]), topic_of(c)))) {
+        rocketmq_send_gathered(c->door);
     }
-    gathering.calls[gathering.count++] = c;
-    gathering.bytes += bytes;
+    g->calls[g->count++] = c;
+    g->bytes += bytes;
 }
 
 static bool same_topic(const Rmq__Message *a, const Rmq__Message *b)
@@ -368,14 +364,14 @@ static void begin(struct rocketmq_call *c, struct sending *s)
 
     if (c->call.arena->failed) { /* it must not spoil the sends that go with it */
         call_refuse_memory(&c->call);
-    } else if (timers ? !rocketmq_hold_is_fresh(&s->names)
-                      : !rocketmq_hold_is_settled(&s->names)) {
+    } else if (timers ? !rocketmq_hold_is_fresh(c, &s->names)
+                      : !rocketmq_hold_is_settled(c, &s->names)) {
         rocketmq_hold(c, &s->names, publish);
     } else if (s->count == 1) {
         s->run = 1;
         gather(c);
     } else {
-        rocketmq_send_gathered(); /* they came before */
+        rocketmq_send_gathered(c->door); /* they came before */
         publish(c);
     }
 }

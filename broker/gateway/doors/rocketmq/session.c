@@ -3,21 +3,19 @@
 
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/doors/rocketmq/consumers.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
 #include "proto/bytes.h"
 #include "proto/secret.h"
 
 #define SESSION_BYTES GRPC_NOTE_BYTES /* 8 of the client's hash, and its salt */
-#define SALTS         4096u
 
 /* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
  * share a salt lose their sessions together, so long work of theirs may be done twice. */
-static uint64_t *salt_of(const uint8_t *session)
+static uint64_t *salt_of(struct rocketmq *door, const uint8_t *session)
 {
-    static uint64_t salts[SALTS];
-
-    return &salts[bytes_get_u16(session) % SALTS];
+    return &door->salts[bytes_get_u16(session) % DOOR_SALTS];
 }
 
 /* The salt of this client, and its hash. NULL: it does not say who it is. */
@@ -31,7 +29,7 @@ static uint64_t *find_salt(const struct rocketmq_call *c, const Rmq__Resource *g
         return NULL;
     }
     secret_hmac(slice_text(client), slice_text(group->name), hash);
-    return salt_of(hash);
+    return salt_of(c->door, hash);
 }
 
 struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *group)
@@ -53,11 +51,11 @@ struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *g
     return slice_of(copy, copy != NULL ? SESSION_BYTES : 0);
 }
 
-void rocketmq_session_abandon(struct slice session)
+void rocketmq_session_abandon(void *door, struct slice session)
 {
     if (session.data != NULL && session.len == SESSION_BYTES &&
-        *salt_of(session.data) == bytes_get_u64(session.data + 8)) {
-        *salt_of(session.data) = 0;
+        *salt_of(door, session.data) == bytes_get_u64(session.data + 8)) {
+        *salt_of(door, session.data) = 0;
     }
 }
 

@@ -15,6 +15,6 @@
 struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *group);
 /* The session may hold messages that its client never got. The client gets a new one, so
  * the leases of this one run out. Does nothing for an empty slice, or a session that was abandoned. */
-void rocketmq_session_abandon(struct slice session);
+void rocketmq_session_abandon(void *door, struct slice session);
 
 #endif

@@ -102,7 +102,7 @@ void rocketmq_prepare(struct rocketmq_call *c, const struct names *names,
                                               .send = entry,
                                               .check_after = {check_ms > 0, check_ms}}};
     c->state = t;
-    if (rocketmq_hold_is_settled(names)) {
+    if (rocketmq_hold_is_settled(c, names)) {
         prepare(c);
     } else {
         rocketmq_hold(c, &t->names, prepare);

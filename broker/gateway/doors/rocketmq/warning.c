@@ -2,9 +2,9 @@
 #include "broker/gateway/doors/rocketmq/warning.h"
 
 #include "broker/base/log.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "proto/crc32c.h"
 
-#define SLOTS      256u
 #define QUIET_MS   60000
 #define NAME_BYTES 256u
 
@@ -20,27 +20,25 @@ static const char *as_word(struct slice name, char out[NAME_BYTES + 1])
     return out;
 }
 
-void rocketmq_warn(const char *what, const char *why, struct slice topic,
-                   struct slice group)
+void rocketmq_warn(struct rocketmq *door, const char *what, const char *why,
+                   struct slice topic, struct slice group)
 {
-    static struct {
-        uint32_t hash;
-        int64_t until_ms;
-    } logged[SLOTS];
     char topic_word[NAME_BYTES + 1], group_word[NAME_BYTES + 1];
     const char *parts[] = {what, as_word(topic, topic_word),
                            as_word(group, group_word)};
     int64_t now_ms = clock_mono_ms();
     uint32_t hash = 0;
+    struct logged_warning *logged;
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         hash = crc32c(hash, parts[i], strlen(parts[i]) + 1);
     }
-    if (logged[hash % SLOTS].hash == hash && logged[hash % SLOTS].until_ms > now_ms) {
+    logged = &door->warnings[hash % DOOR_WARNINGS];
+    if (logged->hash == hash && logged->until_ms > now_ms) {
         return;
     }
-    logged[hash % SLOTS].hash = hash;
-    logged[hash % SLOTS].until_ms = now_ms + QUIET_MS;
+    logged->hash = hash;
+    logged->until_ms = now_ms + QUIET_MS;
     log_line(LOG_WARN, "rocketmq", "%s: %s topic=%s%s%s", what, why, topic_word,
              group.data != NULL ? " group=" : "", group_word);
 }

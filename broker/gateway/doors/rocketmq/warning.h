@@ -5,9 +5,11 @@
 
 #include "proto/slice.h"
 
+struct rocketmq;
+
 /* Log "WHAT: WHY topic=T group=G", at most once a minute for the same `what`, topic and
  * group. `group` may be absent. */
-void rocketmq_warn(const char *what, const char *why, struct slice topic,
-                   struct slice group);
+void rocketmq_warn(struct rocketmq *door, const char *what, const char *why,
+                   struct slice topic, struct slice group);
 
 #endif
