@@ -7,25 +7,16 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import time
 
 import proxy
 import wire
 
+from support import until
+
 BUILD = pathlib.Path(os.environ["HOLDFAST_BUILD"])
-PATIENCE = int(os.environ.get("HOLDFAST_PATIENCE", 60))  # seconds; only ends a case that hangs
 # A loopback address that no other process uses, so that fixed ports are free.
 HOST = "127.{}.{}.{}".format(*(os.getpid() + (1 << 22)).to_bytes(3, "big"))
 ports = itertools.count(7300)
-
-
-def until(condition, what):
-    """Poll until the condition is true; returns its value."""
-    deadline = time.monotonic() + PATIENCE
-    while not (value := condition()):
-        assert time.monotonic() < deadline, "timed out waiting for " + what
-        time.sleep(0.02)
-    return value
 
 
 class Cluster:

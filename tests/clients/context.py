@@ -3,7 +3,8 @@
 import collections
 import copy
 
-from cluster import PATIENCE, Cluster, until
+from cluster import Cluster
+from support import PATIENCE, until
 from driver import Driver
 
 CASES = {}  # name: (function, the features that it needs)

@@ -11,7 +11,7 @@ import subprocess
 import sys
 import threading
 
-from cluster import PATIENCE, until
+from support import PATIENCE, until
 
 
 def message(body, **fields):

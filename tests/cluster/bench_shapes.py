@@ -12,37 +12,26 @@ import pty
 import re
 import signal
 import subprocess
-import tempfile
-import time
+import sys
 import unittest
-import urllib.request
 import zlib
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
-PATIENCE = 60
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-def cluster(command, *more):
-    line = [ROOT / "deploy/local-cluster", "--dir", os.getcwd() + "/cluster", command, *more]
-    return subprocess.check_output(line, text=True).strip()
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import BUILD, OPENER, PATIENCE, enter_temporary_folder, start_cluster, until
 
 
 def setUpModule():
     """One node with TLS, so that every connection of every shape needs the TLS flags."""
-    os.chdir(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    enter_temporary_folder()
     certificate = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=test -keyout key.pem"
     certificate += " -addext subjectAltName=IP:127.0.0.1 -out cert.pem"
     subprocess.run(["openssl", *certificate.split()], check=True, capture_output=True)
     Path("programs").mkdir()
     for program in ("holdfast", "holdfastd"):  # no gateway
         Path("programs", program).symlink_to(BUILD / program)
-    unittest.addModuleCleanup(cluster, "stop")
     tls = ["--tls-cert", Path("cert.pem").resolve(), "--tls-key", Path("key.pem").resolve()]
-    cluster("start", "--nodes", "1", "--build", "programs", "--", *tls)
-    os.environ["HOLDFAST_CLUSTER"] = cluster("addresses")
+    start_cluster("--nodes", "1", "--", *tls, programs="programs")
 
 
 def command(line):
@@ -61,14 +50,6 @@ def http_address():
 def commands_logged():
     with OPENER.open(f"http://{http_address()}/metrics", timeout=PATIENCE) as page:
         return int(re.search(rb"^holdfast_log_commands_total\S* (\d+)", page.read(), re.M)[1])
-
-
-def eventually(look):
-    end = time.monotonic() + PATIENCE
-    while not (seen := look()):
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.02)
-    return seen
 
 
 @contextlib.contextmanager
@@ -120,7 +101,7 @@ class Bench(unittest.TestCase):
 
     def test_all_queues_are_used_and_an_interrupt_deletes_them(self):
         with running("--queues 20 --connections 12 --inflight 1") as bench:
-            eventually(lambda: sum(queue["acked_total"] > 0 for queue in rows("stats")) == 20)
+            until(lambda: sum(queue["acked_total"] > 0 for queue in rows("stats")) == 20)
             self.assertEqual(sum(row.get("name") == "bench round trips" for row in rows("connection list")), 12)
             bench.send_signal(signal.SIGINT)
             result = json.loads(bench.communicate(timeout=PATIENCE)[0])
@@ -130,7 +111,7 @@ class Bench(unittest.TestCase):
 
     def test_the_window_bounds_random_bodies_in_groups(self):
         with running("--window 48 --batch 4 --groups 3 --size 1000"):
-            name = eventually(lambda: rows("stats"))[0]["queue"]
+            name = until(lambda: rows("stats"))[0]["queue"]
             rows(f"queue pause {name} --mode receive")
 
             def full():
@@ -138,7 +119,7 @@ class Bench(unittest.TestCase):
                 self.assertLessEqual(queue["ready"] + queue["leased"], 48)
                 return queue["leased"] == 0 and queue["ready"] > 44
 
-            eventually(full)
+            until(full)
             messages = rows(f"peek {name} --limit 100")
             self.assertTrue(full())
         bodies = b"".join(base64.b64decode(message["body_base64"]) for message in messages)

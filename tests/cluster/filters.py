@@ -6,50 +6,29 @@ usage: HOLDFAST_BUILD=build tests/cluster/filters.py [TEST...]
 """
 
 import json
-import os
 import shlex
 import subprocess
-import tempfile
+import sys
 import time
 import unittest
-import urllib.error
-import urllib.request
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import BUILD, api, enter_temporary_folder, start_cluster
+
 QUOTA_MIB = 48
 MESSAGES = 72  # of 1 MiB
 
 
-def cluster(command, *more):
-    line = [ROOT / "deploy/local-cluster", command, "--dir", os.getcwd() + "/cluster", *more]
-    return subprocess.check_output(line, text=True).strip()
-
-
 def setUpModule():
-    os.chdir(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    unittest.addModuleCleanup(cluster, "stop")
-    cluster("start", "--nodes", "1", "--build", BUILD, "--", "--quota-bytes", f"{QUOTA_MIB}MiB")
-    os.environ["HOLDFAST_CLUSTER"] = cluster("addresses")
-    os.environ["GATEWAY"] = cluster("gateway")
+    enter_temporary_folder()
+    start_cluster("--nodes", "1", "--", "--quota-bytes", f"{QUOTA_MIB}MiB")
 
 
 def tool(line, code=0):
     done = subprocess.run([BUILD / "holdfast", *shlex.split(line), "--timeout", "60s"], capture_output=True, text=True)
     assert done.returncode == code, done
     return done.stdout + done.stderr
-
-
-def api(operation, **fields):
-    request = urllib.request.Request(f"{os.environ['GATEWAY']}/v1/{operation}", json.dumps(fields).encode())
-    try:
-        with OPENER.open(request, timeout=120) as response:
-            return json.load(response)
-    except urllib.error.HTTPError as error:
-        with error:
-            return json.load(error)
 
 
 def consume(queue):

@@ -9,32 +9,28 @@ import json
 import os
 import re
 import subprocess
-import tempfile
-import time
+import sys
 import unittest
 import unittest.mock
-import urllib.error
-import urllib.request
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
-PATIENCE = 60
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-def cluster(command, *more):
-    line = [ROOT / "deploy/local-cluster", command, *more, "--dir", os.getcwd() + "/cluster"]
-    return subprocess.check_output(line, text=True).strip()
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import (
+    BUILD,
+    PATIENCE,
+    ROOT,
+    api,
+    enter_temporary_folder,
+    local_cluster,
+    node_metrics,
+    start_cluster,
+    until,
+)
 
 
 def setUpModule():
-    os.chdir(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
-    unittest.addModuleCleanup(cluster, "stop")
-    cluster("start", "--build", BUILD)
-    os.environ["HOLDFAST_CLUSTER"] = cluster("addresses")
-    os.environ["GATEWAY"] = cluster("gateway")
+    enter_temporary_folder()
+    start_cluster()
 
 
 def tool(line, code=0, stdin=None):
@@ -48,31 +44,8 @@ def rows(line, **how):
     return [json.loads(row) for row in tool(line + " --json", **how).stdout.splitlines()]
 
 
-def api(operation, **fields):
-    request = urllib.request.Request(f"{os.environ['GATEWAY']}/v1/{operation}", json.dumps(fields).encode())
-    try:
-        with OPENER.open(request, timeout=2 * PATIENCE) as response:
-            return json.load(response)
-    except urllib.error.HTTPError as error:
-        with error:
-            return json.load(error)
-
-
-def metrics():
-    """Of all nodes."""
-    ports = [int(address.rsplit(":", 1)[1]) + 2 for address in os.environ["HOLDFAST_CLUSTER"].split(",")]
-    return "".join(OPENER.open(f"http://127.0.0.1:{port}/metrics").read().decode() for port in ports)
-
-
-def eventually(holds):
-    end = time.monotonic() + PATIENCE
-    while not holds():
-        assert time.monotonic() < end
-        time.sleep(0.05)
-
-
 def wait_for_a_waiter():
-    eventually(lambda: re.search(r"^holdfast_waiters [1-9]", metrics(), re.M))
+    until(lambda: re.search(r"^holdfast_waiters [1-9]", node_metrics(), re.M))
 
 
 class Held(unittest.TestCase):
@@ -127,9 +100,9 @@ class Held(unittest.TestCase):
         self.subscribe()
         self.assertEqual(api("topic-decide", topic=t, id=kept, kind="commit")["count"], 1)
         tool(f"topic rollback {t} {dropped}")
-        leader = cluster("leader")
-        cluster("kill", leader)
-        self.addCleanup(cluster, "start-node", leader)
+        leader = local_cluster("leader")
+        local_cluster("kill", leader)
+        self.addCleanup(local_cluster, "start-node", leader)
         self.assertTrue(rows(f"topic commit {t} {kept}")[0]["already"])
         self.assertIn("was committed", tool(f"topic rollback {t} {kept}", code=1).stderr)
         conflict = api("topic-decide", topic=t, id=dropped, kind="commit")
@@ -172,22 +145,22 @@ class Held(unittest.TestCase):
         parked = rows(f"publish {t} x --prepare")[0]["id"]
         tool(f"publish {t} y --prepare --check-after 1h")
         self.assertEqual(len(rows(f"topic check {t} --max 5")), 1)
-        eventually(lambda: rows(f"topic show {t}")[0]["parked"] == 1)
+        until(lambda: rows(f"topic show {t}")[0]["parked"] == 1)
         self.assertEqual([m["state"] for m in rows(f"topic undecided {t}")], ["parked", "scheduled"])
-        self.assertIn(f'holdfast_topic_messages{{topic="{t}",state="parked"}} 1\n', metrics())
+        self.assertIn(f'holdfast_topic_messages{{topic="{t}",state="parked"}} 1\n', node_metrics())
         self.assertEqual(rows(f"topic check {t}"), [])
         tool(f"topic commit {t} {parked}")
         self.assertEqual(self.bodies(), ["x"])
 
     def test_unrouted_messages_are_counted_once(self):
         def unrouted():
-            return sum(map(int, re.findall(r"^holdfast_unrouted_total (\d+)", metrics(), re.M)))
+            return sum(map(int, re.findall(r"^holdfast_unrouted_total (\d+)", node_metrics(), re.M)))
 
         t, before = self.name, unrouted()
         for decision in ("rollback", "commit"):
             tool(f"topic {decision} {t} {rows(f'publish {t} x --prepare')[0]['id']}")
         tool(f"publish {t} x --delay 1ms --route-when-due")
-        eventually(lambda: rows(f"topic show {t}")[0].get("unrouted") == 2)
+        until(lambda: rows(f"topic show {t}")[0].get("unrouted") == 2)
         self.assertEqual(unrouted() - before, 2)
 
     def test_bench(self):
@@ -228,11 +201,11 @@ class Space(unittest.TestCase):
         topic = {"name": "t", "subscriptions": [{"queue": name} for name in queues]}
         tool("apply -", stdin=json.dumps({"queues": [{"name": name} for name in queues], "topics": [topic]}))
         self.fire()
-        eventually(lambda: "due timers wait" in self.log.read_text())
+        until(lambda: "due timers wait" in self.log.read_text())
         self.assertGreater(rows("topic show t")[0]["scheduled"], 0)
         for name in queues[1:]:
             tool(f"queue delete {name} --force")
-        eventually(lambda: self.fire() == "MessageNotFound")
+        until(lambda: self.fire() == "MessageNotFound")
         tool(f"topic commit t {prepared}")
         self.assertEqual(rows("queue show q0")[0]["ready"], self.TIMERS + 1)
 

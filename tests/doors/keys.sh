@@ -8,5 +8,5 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=tests/lib/door_day.sh
 . tests/lib/door_day.sh keys
 
-PATH=$build:$PATH PYTHONPATH=tests/doors/mns:tests/doors/rocketmq URL=$url GRPC=$endpoints KEY_SECRET_FILE=$work/keys \
+PATH=$build:$PATH PYTHONPATH=tests/doors/mns:tests/doors/rocketmq:$PYTHONPATH URL=$url GRPC=$endpoints KEY_SECRET_FILE=$work/keys \
     python3 -B tests/doors/keys.py

@@ -7,7 +7,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from gateways import Gateway, finish, local_cluster
+from support import Gateway, finish, local_cluster
 
 ROOT = os.environ["HOLDFAST_TOKEN"]
 KEYS = 2000

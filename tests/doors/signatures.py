@@ -16,7 +16,7 @@ from urllib.parse import quote
 from botocore import auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from gateways import Gateway, finish
+from support import Gateway, finish
 
 URL, GRPC = os.environ["URL"], os.environ["GRPC"]
 HOST = URL.removeprefix("http://")

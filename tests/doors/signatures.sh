@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.."
 . tests/lib/door_day.sh signatures
 
 if can_use_tool boto3; then
-    PATH=$build:$PATH PYTHONPATH=tests/doors/mns:tests/doors/rocketmq URL=$url GRPC=$endpoints LOG=$work/gateway \
+    PATH=$build:$PATH PYTHONPATH=tests/doors/mns:tests/doors/rocketmq:$PYTHONPATH URL=$url GRPC=$endpoints LOG=$work/gateway \
         KEYS=$work/keys "$tools/boto3/bin/python" -B tests/doors/signatures.py
 fi
 finish

@@ -3,6 +3,7 @@
 # with `set -e`. tests/lib/run_ctest.py reads the exit codes and lines that these functions produce.
 
 source_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+export PYTHONPATH=$source_root/tests/lib${PYTHONPATH:+:$PYTHONPATH} # for support.py
 
 # ---- skips ----
 

@@ -15,6 +15,7 @@ import unittest.mock
 from pathlib import Path
 
 import rig
+import support
 from rig import LOOPBACK, Endpoint, Queue, until
 
 
@@ -43,7 +44,7 @@ class Guards(unittest.TestCase):
         self.assertEqual((message["deliveries"], message["failures"], endpoint.requests), (0, 0, []))
 
     def test_without_an_allow_list_nothing_is_pushed(self):
-        gateway = self.enterContext(rig.gateways.Gateway("--token-file", "root"))
+        gateway = self.enterContext(support.Gateway("--token-file", "root"))
         endpoint = Endpoint(self)
         queue = Queue(self).push(endpoint.url, unsigned=True)
         queue.send("x")
@@ -121,7 +122,7 @@ class Guards(unittest.TestCase):
         queue.wait(parked=1)
         self.assertRegex(queue.peek("parked")[0]["last_error"], "^403 .*Holdfast-Delivery")
 
-        host, port = rig.cluster("gateway").removeprefix("http://").split(":")
+        host, port = support.local_cluster("gateway").removeprefix("http://").split(":")
         with socket.create_connection((host, int(port) + 2), timeout=60) as beanstalk:
             beanstalk.sendall(b"POST / HTTP/1.1\r\nHoldfast-Delivery: 1\r\n\r\nuse smuggled\r\n")
             self.assertEqual(beanstalk.makefile("rb").read(), b"UNKNOWN_COMMAND\r\n")

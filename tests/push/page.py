@@ -16,10 +16,11 @@ import unittest
 from pathlib import Path
 
 import rig
+import support
 from rig import until
 
-TOOLS = Path(os.environ.get("HOLDFAST_TOOLS", rig.ROOT / "build/tools")).resolve()
-PAGE = (rig.ROOT / "docs/push.md").read_text()
+TOOLS = Path(os.environ.get("HOLDFAST_TOOLS", support.ROOT / "build/tools")).resolve()
+PAGE = (support.ROOT / "docs/push.md").read_text()
 COMMANDS, PYTHON, JAVASCRIPT, ALLOW_LIST = (
     re.search(rf"```{kind}\n(.*?)```", PAGE, re.S)[1] for kind in ("sh", "python", "js", "text")
 )
@@ -35,7 +36,7 @@ class Page(unittest.TestCase):
 
     def setUp(self):
         os.chdir(self.enterContext(tempfile.TemporaryDirectory()))
-        os.environ["PATH"] = f"{rig.BUILD}:{os.environ['PATH']}"
+        os.environ["PATH"] = f"{support.BUILD}:{os.environ['PATH']}"
         ports = [word for name in ("", "peer-", "http-", "gateway-") for word in (f"--{name}listen", "127.0.0.1:0")]
         node = self.start("holdfastd", "--dev", *ports)
         os.environ["HOLDFAST_CLUSTER"] = json.loads(node.stdout.readline())["listen"]

@@ -12,6 +12,7 @@ import unittest
 import urllib.parse
 
 import rig
+import support
 from rig import CLOSE, HANG, Endpoint, Queue, until
 
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
@@ -64,7 +65,7 @@ class Requests(unittest.TestCase):
             "ce-id": None,
         }.items():
             self.assertEqual(plain.headers[name], value, name)
-        self.assertAlmostEqual(int(plain.headers["webhook-timestamp"]), time.time(), delta=rig.PATIENCE_S)
+        self.assertAlmostEqual(int(plain.headers["webhook-timestamp"]), time.time(), delta=support.PATIENCE)
         self.assertEqual(urllib.parse.unquote(full.headers["Holdfast-Group"]), odd)
         self.assertEqual(full.headers["Holdfast-Tag"], "t%25")
         self.assertEqual(
@@ -192,7 +193,7 @@ class Responses(unittest.TestCase):
         for outcome, count in {"ack": 5, "reject": 2, "release": 6, "fail": 16}.items():
             self.assertEqual(history["outcomes"][outcome], count)
             self.assertIn(f'_push_requests_total{{queue="{queue.name}",outcome="{outcome}"}} {count}\n', metrics)
-        page = (rig.ROOT / "docs/push.md").read_text()
+        page = (support.ROOT / "docs/push.md").read_text()
         for line in metrics.splitlines():
             if line.startswith("# TYPE holdfast_gateway_push"):
                 self.assertIn(f"`{line.split()[2]}`", page)

@@ -10,25 +10,19 @@ import os
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
-import urllib.request
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
-sys.path.insert(0, str(ROOT / "tests/doors"))
-sys.dont_write_bytecode = True
-
-import gateways  # noqa: E402
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+import support
+from support import until
 
 KEY_SECRET = "the-key-secret-of-this-test"
 LOOPBACK = "* http://127.0.0.1:* addresses=127.0.0.1\n"
 HANG = object()  # as a response: none, until the gateway closes the connection
 CLOSE = object()  # as a response: close the connection
-PATIENCE_S = 90
 numbers = itertools.count()
 login = {}  # the headers of calls
 control = None  # a gateway that pushes nothing
@@ -37,10 +31,8 @@ control = None  # a gateway that pushes nothing
 def start_cluster(nodes, token=None):
     """For setUpModule. The current directory becomes a temporary one."""
     global control
-    folder = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
-    os.chdir(folder)
+    support.enter_temporary_folder()
     os.umask(0o077)
-    os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
     Path("key-secret").write_text(KEY_SECRET)
     Path("cluster/gateway").mkdir(parents=True)
     Path("cluster/gateway/push-allow").write_text("")
@@ -49,16 +41,9 @@ def start_cluster(nodes, token=None):
         Path("root").write_text(token)
         os.environ["HOLDFAST_TOKEN"] = token
         login["Authorization"] = f"Bearer {token}"
-        options = ["--", "--auth", "yes", "--root-token-file", folder / "root"]
-    unittest.addModuleCleanup(cluster, "stop")
-    cluster("start", "--nodes", str(nodes), "--build", BUILD, *options)
-    os.environ["HOLDFAST_CLUSTER"] = cluster("addresses")
-    control = unittest.enterModuleContext(gateways.Gateway())
-
-
-def cluster(command, *words):
-    line = [ROOT / "deploy/local-cluster", command, "--dir", Path("cluster").resolve(), *words]
-    return subprocess.run(line, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+        options = ["--", "--auth", "yes", "--root-token-file", Path("root").resolve()]
+    support.start_cluster("--nodes", str(nodes), *options)
+    control = unittest.enterModuleContext(support.Gateway())
 
 
 def tool(*words):
@@ -71,37 +56,19 @@ def call(operation, **fields):
     return json.loads(response.text)
 
 
-def node_metrics():
-    """Those of all nodes. A node's HTTP port is two above its client port."""
-    ports = (int(node.split(":")[1]) + 2 for node in os.environ["HOLDFAST_CLUSTER"].split(","))
-    return "".join(urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics").read().decode() for port in ports)
-
-
-def until(condition, patience_s=PATIENCE_S):
-    """Poll until the result is true, and return it."""
-    end = time.monotonic() + patience_s
-    while not (result := condition()):
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.02)
-    return result
-
-
-class Gateway(gateways.Gateway):
+class Gateway(support.Gateway):
     def __init__(self, allow=LOOPBACK, *options, secret=True, files=None):
-        self.launcher = ("prlimit", f"--nofile={files}") if files else ()
         self.allow = Path(f"allow-{next(numbers)}")
         self.allow.write_text(allow)
-        super().__init__("--push-allow", self.allow, *(("--key-secret-file", "key-secret") if secret else ()), *options)
+        super().__init__(
+            "--push-allow", self.allow, *(("--key-secret-file", "key-secret") if secret else ()), *options, files=files
+        )
 
     def reload(self, allow):
         before = self.log().count("allow-list reloaded") + self.log().count("previous allow-list")
         self.allow.write_text(allow)
         self.process.send_signal(signal.SIGHUP)
         until(lambda: self.log().count("allow-list reloaded") + self.log().count("previous allow-list") > before)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
 
     def stop(self):
         if self.process.returncode != -signal.SIGKILL:

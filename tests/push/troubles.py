@@ -17,6 +17,7 @@ import time
 import unittest
 
 import rig
+import support
 from rig import HANG, Endpoint, Gateway, Queue, until
 
 
@@ -25,9 +26,9 @@ def setUpModule():
 
 
 def kill_leader(test):
-    leader = rig.cluster("leader")
-    rig.cluster("kill", leader)
-    test.addCleanup(rig.cluster, "start-node", leader)
+    leader = support.local_cluster("leader")
+    support.local_cluster("kill", leader)
+    test.addCleanup(support.local_cluster, "start-node", leader)
 
 
 def state(queue):
@@ -76,7 +77,7 @@ class Breaker(unittest.TestCase):
         until(lambda: "is unreachable" in (text := said("explain").stdout) and "connect" in text)
         self.assertRegex(said("push", "list").stdout, f"{queue.name} +unreachable +0 ")
         self.assertNotIn("this line in FILE", said("push", "show").stdout)
-        self.assertIn(f'holdfast_push_target_state{{queue="{queue.name}"}} 5\n', rig.node_metrics())
+        self.assertIn(f'holdfast_push_target_state{{queue="{queue.name}"}} 5\n', support.node_metrics())
         self.assertRegex(said("push", "list").stderr, f"warning: {queue.name}: an attempt failed at .*connect")
         self.assertIn("within a minute", said("push", "resume").stderr)
         queue.push(Endpoint(self).url).wait(acked_total=1)

@@ -7,7 +7,7 @@ import random
 import re
 import time
 
-from cluster import PATIENCE
+from support import PATIENCE
 from context import case
 from driver import body_of
 

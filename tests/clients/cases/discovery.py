@@ -1,6 +1,6 @@
 """Finding the leader."""
 
-from cluster import until
+from support import until
 from context import case
 from driver import message
 from proxy import CHANGED, DROP

@@ -4,7 +4,7 @@ import contextlib
 import secrets
 import socket
 
-from cluster import PATIENCE, until
+from support import PATIENCE, until
 from context import case
 from proxy import DROP
 from wire import Frame, read_frame

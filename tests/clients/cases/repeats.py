@@ -5,7 +5,8 @@ import socket
 import subprocess
 import urllib.request
 
-from cluster import BUILD, HOST, PATIENCE, ports, until
+from cluster import BUILD, HOST, ports
+from support import PATIENCE, until
 from context import case
 from driver import message
 from proxy import CUT

@@ -3,7 +3,7 @@
 import collections
 import time
 
-from cluster import until
+from support import until
 from context import case
 from driver import body_of, message
 from proxy import CUT, DROP

@@ -2,7 +2,7 @@
 
 import signal
 
-from cluster import PATIENCE, until
+from support import PATIENCE, until
 from context import case
 from driver import body_of
 

@@ -2,7 +2,7 @@
 
 import time
 
-from cluster import until
+from support import until
 from context import case
 from driver import body_of
 

@@ -6,7 +6,6 @@ import signal
 import subprocess
 import sys
 import textwrap
-import time
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
@@ -14,7 +13,8 @@ from pathlib import Path
 
 import pytest
 
-PATIENCE = int(os.environ.get("HOLDFAST_PATIENCE", 60))
+from support import PATIENCE, until
+
 ROOT = Path(__file__).resolve().parents[3]
 PRELUDE = """
 import asyncio, multiprocessing, os, signal, sys, threading, time
@@ -38,14 +38,6 @@ def drain(request, holdfast):
     if request.param == "threads":
         return partial(holdfast.drain, "jobs")
     return lambda handler, **options: asyncio.run(holdfast.drain_async("jobs", handler, **options))
-
-
-def until(condition):
-    deadline = time.monotonic() + PATIENCE
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.01)
-    return result
 
 
 def await_stats(queue, **expected):

@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 
 import holdfast_client as hf
 import pytest
-from conftest import PATIENCE
+from support import PATIENCE
 from holdfast_client.otel import Tracing
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor

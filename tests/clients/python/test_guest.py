@@ -5,7 +5,8 @@ import threading
 
 import holdfast_client as hf
 import pytest
-from conftest import PATIENCE, await_stats, stored_errors, until
+from conftest import await_stats, stored_errors
+from support import PATIENCE, until
 
 WORK = {
     "work": "jobs.work(handle)",

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import holdfast_client as hf
 import pytest
-from conftest import await_stats, stored_errors, until
+from conftest import await_stats, stored_errors
+from support import until
 
 HANDLER = """
 import ctypes, re, subprocess

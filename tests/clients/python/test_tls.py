@@ -10,7 +10,8 @@ from pathlib import Path
 
 import holdfast_client as hf
 import pytest
-from conftest import PATIENCE, ROOT, until
+from conftest import ROOT
+from support import PATIENCE, until
 
 HOSTS = ["127.0.98.1", "127.0.98.2", "127.0.98.3"]
 BUILD = Path(os.environ["HOLDFASTD"]).parent

@@ -6,7 +6,8 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import PATIENCE, await_stats, until
+from conftest import await_stats
+from support import PATIENCE, until
 from test_tls import cluster
 
 PYTHON = os.environ["HOLDFAST_WEB_PYTHON"]

@@ -32,5 +32,5 @@ gateway=$!
 wait_started $gateway 'the gateway' grep -q 'ready http' "$work/gateway"
 
 [ $# -gt 0 ] || set -- walk tenants publishers
-WORK=$work PORT=$port PYTHONPATH=tests/doors/access:tests/doors/rocketmq:tests/doors/troubleshooting:proto/spec \
+WORK=$work PORT=$port PYTHONPATH=tests/doors/access:tests/doors/rocketmq:tests/doors/troubleshooting:proto/spec:$PYTHONPATH \
     python3 -B -W ignore::ResourceWarning -m unittest "$@"

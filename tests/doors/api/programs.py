@@ -10,11 +10,12 @@ import os
 import subprocess
 import sys
 import threading
-import time
 import unittest
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from support import until
 
 FOLDER = Path(sys.argv.pop(1))
 URL = os.environ["URL"]
@@ -37,18 +38,13 @@ def create(queue, bodies=(), **attributes):
         assert not call("send", queue=queue, entries=[{"body": body} for body in bodies]).get("failed")
 
 
+def while_working(condition, *workers):
+    until(lambda: condition() or any(worker.poll() is not None for worker in workers), patience=TIMEOUT)
+    assert condition(), "a worker has exited"
+
+
 def count(queue, name):
     return call("stats", queue=queue)["queue_infos"][0].get(name, 0)
-
-
-def until(condition, *workers):
-    end = time.monotonic() + TIMEOUT
-    pause = 0.1
-    while not condition():
-        assert all(worker.poll() is None for worker in workers), "a worker has exited"
-        assert time.monotonic() < end, "timed out"
-        time.sleep(pause)
-        pause = min(pause * 1.5, 2)
 
 
 def edited(program, queue, *replacements):
@@ -150,7 +146,7 @@ class Errors(SideBySide):
         failure = {"jobs.py": "1 / 0\n    print", "jobs.mjs": "throw new Error();", "jobs.sh": "false &&"}[program]
         create(queue, ["bad"], max_failures=2, retry_initial=0)
         with running(program, queue, "work", path=edited(program, queue, (WORK[program], failure))) as worker:
-            until(lambda: count(queue + "-dead", "ready") == 1, worker)
+            while_working(lambda: count(queue + "-dead", "ready") == 1, worker)
             self.assertEqual(stop(worker), [(0, [], "")])
         (move,) = call("peek", queue=queue + "-dead", state="ready")["messages"][0]["dead_letters"]
         self.assertRegex(move["last_error"], "Error|exit code 1")
@@ -179,7 +175,7 @@ class Errors(SideBySide):
             self.assertEqual(run(program, queue, "send", "one", "two", url=url, token="t0ken")[0], 0)
             self.assertEqual(count(queue, "ready"), 2)
             with running(program, queue, "work", url=url, token="t0ken") as worker:
-                until(lambda: count(queue, "acked_total") == 2, worker)
+                while_working(lambda: count(queue, "acked_total") == 2, worker)
                 [(code, lines, _)] = stop(worker)
             server.shutdown()
         self.assertEqual((code, sorted(lines)), (0, ["done one", "done two"]))
@@ -198,7 +194,7 @@ class Backlog(SideBySide):
         with contextlib.ExitStack() as stack:
             processes = {"jobs.py": 4, "jobs.mjs": 2, "jobs.sh": 10}[program]
             workers = [stack.enter_context(running(program, queue, "work", url=url)) for _ in range(processes)]
-            until(lambda: count(queue, "failed") > 0 or count(queue, "acked_total") == len(bodies), *workers)
+            while_working(lambda: count(queue, "failed") > 0 or count(queue, "acked_total") == len(bodies), *workers)
             results = stop(*workers)
         self.assertEqual((count(queue, "failed"), count(queue + "-dead", "ready")), (0, 0))
         self.assertEqual([(code, errors) for code, _, errors in results], [(0, "")] * processes)
@@ -208,7 +204,7 @@ class Backlog(SideBySide):
         slow = {"jobs.py": "time.sleep(45)\n    print", "jobs.mjs": "await sleep(45000);", "jobs.sh": "sleep 45 &&"}
         create(queue, ["long"])
         with running(program, queue, "work", path=edited(program, queue, (WORK[program], slow[program]))) as worker:
-            until(lambda: count(queue, "failed") + count(queue, "acked_total") > 0, worker)
+            while_working(lambda: count(queue, "failed") + count(queue, "acked_total") > 0, worker)
             self.assertEqual(count(queue, "failed"), 0)
             self.assertEqual(stop(worker), [(0, ["done long"], "")])
 

@@ -10,9 +10,9 @@ import socket
 import struct
 import subprocess
 import sys
-import time
 
 from compare import Speaker, put
+from support import until
 
 address, tool, folder = sys.argv[1:]
 
@@ -48,13 +48,6 @@ def puts_of_a_producer_that_reads_nothing_are_stored(s):
 
 def value(speaker, command, key):
     return re.search(rf"^{key}: (.*)$", speaker.say("a", command + "\r\n"), re.M)[1]
-
-
-def wait_until(condition):
-    end = time.monotonic() + 90
-    while not condition():
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.1)
 
 
 def a_foreign_message_has_the_lease_of_its_queue(s):
@@ -112,7 +105,7 @@ def an_empty_tube_takes_its_queue_with_it(s):
     run(tool, "topic", "create", "news")
     run(tool, "topic", "subscribe", "news", "reply-subscribed")
     expect(s, ("a", "use default\r\n", "USING"), *[("a", f"delete %{job}\r\n", "DELETED") for job in (1, 2, 4)])
-    wait_until(lambda: "reply-done" not in queues())
+    until(lambda: "reply-done" not in queues())
     assert queues() == {"reply-changed", "reply-subscribed", "reply-full"}
     expect(s, ("a", "peek %3\r\n", "FOUND"), ("a", "use reply-done\r\n", "USING"), ("a", put("x"), "INSERTED"))
 
@@ -147,7 +140,7 @@ def a_released_message_with_a_group_is_an_ordinary_job(s):
 def sigusr1_drains(s):
     expect(s, ("a", "use drain\r\n", "USING"), ("a", "watch drain\r\n", "WATCHING"), ("a", put("x"), "INSERTED"))
     os.kill(int(value(s, "stats", "pid")), signal.SIGUSR1)
-    wait_until(lambda: value(s, "stats", "draining") == "true")
+    until(lambda: value(s, "stats", "draining") == "true")
     expect(s, ("a", put("x"), "DRAINING"), ("a", "reserve\r\n", "RESERVED %1"), ("a", "release %1 0 1\r\n", "RELEASED"))
     expect(s, ("a", "reserve\r\n", "RESERVED %1"), ("a", "delete %1\r\n", "DELETED"))
 

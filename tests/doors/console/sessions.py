@@ -10,7 +10,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from gateways import Gateway, finish, local_cluster
+from support import Gateway, finish, local_cluster
 
 ROOT = {"token": os.environ["HOLDFAST_TOKEN"]}
 PATH = "/console/session"

@@ -8,4 +8,4 @@ cd "$(dirname "$0")/../../.."
 # shellcheck source=tests/lib/door_day.sh
 . tests/lib/door_day.sh sessions
 
-PATH=$build:$PATH PYTHONPATH=tests/doors CLUSTER_DIR=$work/cluster python3 -B tests/doors/console/sessions.py "$@"
+PATH=$build:$PATH CLUSTER_DIR=$work/cluster python3 -B tests/doors/console/sessions.py "$@"

@@ -28,10 +28,11 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "push"))
 
 import rig  # noqa: E402
+import support  # noqa: E402
 from behaviour import NAMESPACE, Mns, md5, refused, shown  # noqa: E402
 from rig import LOOPBACK, Endpoint, until  # noqa: E402
 
-CLIENT = Path(os.environ.get("HOLDFAST_TOOLS", rig.ROOT / "build/tools")).resolve() / "mns-python"
+CLIENT = Path(os.environ.get("HOLDFAST_TOOLS", support.ROOT / "build/tools")).resolve() / "mns-python"
 ROOT_TOKEN = "a-token-of-the-root-of-this-test"
 KEY = ("--mns-signing-cert", "a.pem", "--mns-signing-key", "a.key")
 TEXT = 'a <b> & "c" 订\r\n'
@@ -55,7 +56,7 @@ def certificate_url(request):
 def fetch(address, path):
     connection = http.client.HTTPConnection(address, timeout=60)
     connection.request("GET", path)
-    return rig.gateways.finish(connection)
+    return support.finish(connection)
 
 
 def is_signed(request, pem=None, path=None):
@@ -417,7 +418,7 @@ class Subscriptions(unittest.TestCase):
             ("a.pem", None, "set both"),
         ):
             options = ["--mns-signing-cert", certificate, *(("--mns-signing-key", key) if key else ())]
-            options += ["--http-listen", rig.gateways.free_address(), "--grpc-listen=off", "--beanstalk-listen=off"]
+            options += ["--http-listen", support.free_address(), "--grpc-listen=off", "--beanstalk-listen=off"]
             ended = subprocess.run(["holdfast-gateway", *options], capture_output=True, text=True, timeout=60)
             self.assertEqual(ended.returncode, 2)
             self.assertIn(said, ended.stderr)
@@ -426,12 +427,11 @@ class Subscriptions(unittest.TestCase):
 class OwnNodes(unittest.TestCase):
     def setUp(self):
         self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
-        os.environ["PATH"] = f"{rig.BUILD}:{os.environ['PATH']}"
+        os.environ["PATH"] = f"{support.BUILD}:{os.environ['PATH']}"
 
     def start_cluster(self, build):
-        self.addCleanup(rig.cluster, "stop")
-        rig.cluster("start", "--nodes", "1", "--build", build)
-        os.environ["HOLDFAST_CLUSTER"] = rig.cluster("addresses")
+        self.addCleanup(support.local_cluster, "stop")
+        support.start_cluster("--nodes", "1", programs=build)
 
 
 class Development(OwnNodes):
@@ -476,9 +476,9 @@ print(topic.publish_message(TopicMessage("hello")).message_id)
 
 class Client(OwnNodes):
     def test_the_python_client_with_a_local_cluster(self):
-        self.start_cluster(rig.BUILD)
+        self.start_cluster(support.BUILD)
         endpoint = Endpoint(self)
-        command = [CLIENT / "bin/python", "-c", PROGRAM, rig.cluster("gateway"), endpoint.url]
+        command = [CLIENT / "bin/python", "-c", PROGRAM, support.local_cluster("gateway"), endpoint.url]
         message_id = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.split()[-1]
         as_json, plain, as_xml = sorted(endpoint.wait(3), key=lambda request: request.path)
         for notice in (json.loads(as_json.body), shown(xml.fromstring(as_xml.body))):
@@ -489,7 +489,7 @@ class Client(OwnNodes):
 
 class OldNodes(OwnNodes):
     def test_the_error_names_the_level(self):
-        self.start_cluster(rig.BUILD / "released" / os.environ["HOLDFAST_RELEASE"])
+        self.start_cluster(support.BUILD / "released" / os.environ["HOLDFAST_RELEASE"])
         rig.control = self.enterContext(rig.Gateway(LOOPBACK, *KEY, "--mns-signing-create", secret=False))
         topic = Topic(self, rig.control.address)
         self.assertIn("level 4", str(refused("EndpointInvalid", topic.put, "s", Endpoint=Endpoint(self).url)))

@@ -22,10 +22,11 @@ sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("p
 
 import protocols  # noqa: E402
 import rig  # noqa: E402
+import support  # noqa: E402
 from rig import until  # noqa: E402
 
 POLLS = 2000
-SPEC = rig.ROOT / "proto/spec"
+SPEC = support.ROOT / "proto/spec"
 FIELDS = tomllib.loads((SPEC / "fields.toml").read_text())
 OPERATIONS = {name: op for path in SPEC.glob("operations/*") for name, op in tomllib.loads(path.read_text()).items()}
 
@@ -43,11 +44,11 @@ def setUpModule() -> None:
 @functools.cache
 def gateway_port(offset: int = 0) -> int:
     """HTTP, RocketMQ and beanstalkd have consecutive ports."""
-    return int(rig.cluster("gateway").rsplit(":", 1)[1]) + offset
+    return int(support.local_cluster("gateway").rsplit(":", 1)[1]) + offset
 
 
 def metric(name: str) -> int:
-    return int(re.findall(rf"^holdfast_{name} (\d+)", rig.node_metrics(), re.MULTILINE)[0])
+    return int(re.findall(rf"^holdfast_{name} (\d+)", support.node_metrics(), re.MULTILINE)[0])
 
 
 def descriptors() -> int:

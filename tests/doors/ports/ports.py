@@ -14,25 +14,18 @@ import resource
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import support
 from protocols import BOUND_S, PROTOCOLS, Beanstalk, Http, Https, RocketMq
+from support import until
 
 BUILD, CONTROL_PORT, WORK = Path(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
 SO_ATTACH_FILTER = 26
 SHORT_TIMEOUT = ("--client-timeout", "8s")
-
-
-def until(what, condition):
-    end = time.monotonic() + BOUND_S
-    while not condition():
-        assert time.monotonic() < end, f"this did not happen: {what}"
-        time.sleep(0.02)
 
 
 def control(operation, **fields):
@@ -52,7 +45,7 @@ def take_all(queue):
     return bodies
 
 
-class Gateway:
+class Gateway(support.Gateway):
     """Must exit with 0 at the end of the `with` block."""
 
     def __init__(self, protocol, *flags, files=None):
@@ -60,28 +53,18 @@ class Gateway:
         self.protocol = protocol
         self.clients = (Https if protocol.tls else Http, RocketMq, Beanstalk)
         self.ports = {client.option: first + i for i, client in enumerate(self.clients)}
-        self.log = WORK / f"{protocol.__name__}.log"
-        command = [BUILD / "holdfast-gateway", *flags]
-        for option, port in self.ports.items():
-            command += [option, f"127.0.0.1:{port}"]
         if protocol.tls:
-            command += ["--tls-cert", WORK / "cert", "--tls-key", WORK / "key"]
-        if files:
-            command = ["prlimit", f"--nofile={files}", *command]
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, stderr=log)
-
-    def __enter__(self):
-        until("the gateway starts", lambda: "ready http" in self.log.read_text() or self.process.poll() is not None)
-        return self
+            flags += ("--tls-cert", WORK / "cert", "--tls-key", WORK / "key")
+        listen = [f"127.0.0.1:{port}" for port in self.ports.values()]
+        super().__init__(*flags, listen=listen, files=files, program=BUILD / "holdfast-gateway")
 
     def __exit__(self, error, *_):
         if error:
             self.process.kill()
-        elif "stopping" not in self.log.read_text():
+        elif "stopping" not in self.log():
             self.process.terminate()
         code = self.process.wait(BOUND_S)
-        assert code == 0 and not error, f"exit code {code}; log:\n{self.log.read_text()}"
+        assert code == 0 and not error, f"exit code {code}; log:\n{self.log()}"
 
     def connect(self, protocol=None, **options):
         protocol = protocol or self.protocol
@@ -107,9 +90,9 @@ class Gateway:
 
     def wait_for_pause(self, reason):
         line = f"the {self.protocol.label} port is not accepting connections: {reason}"
-        until(f"the log says '{line}'", lambda: line in self.log.read_text())
+        until(lambda: line in self.log(), f"the log says '{line}'")
         stat = Path(f"/proc/{self.process.pid}/stat")
-        until("the gateway sleeps, and does not spin", lambda: stat.read_text().rsplit(")", 1)[1].split()[0] == "S")
+        until(lambda: stat.read_text().rsplit(")", 1)[1].split()[0] == "S", "the gateway sleeps, and does not spin")
 
 
 def a_flood_of_connections_pauses_only_its_own_port(protocol, name):
@@ -170,7 +153,7 @@ def vanish(client):
         ends = sockets_of(client)
         return all(ends) and ends[0][4].startswith("00000000:") and ends[1][4] == "00000000:00000000"
 
-    until("the request is read and acknowledged", is_settled)  # retransmissions would be signs of life
+    until(is_settled, "the request is read and acknowledged")  # retransmissions would be signs of life
     drop_packets(client.socket)
 
 
@@ -181,12 +164,12 @@ def a_vanished_client_is_noticed_and_takes_no_message(protocol, name):
         client.begin_receive(name)
         vanish(client)
         # A read of /proc/net/tcp can miss a row while other sockets come and go.
-        until("the connection is dropped", lambda: not any(sockets_of(client)[1] for _ in range(3)))
+        until(lambda: not any(sockets_of(client)[1] for _ in range(3)), "the connection is dropped")
         gateway.ping()  # the gateway has had a turn since
         control("send", queue=queue, entries=[{"body": "kept"}])
         [message] = control("receive", queues=[queue], wait="60s")["messages"]
         assert (message["body"], message["deliveries"]) == ("kept", 1), message
-        until("the connection is freed", lambda: gateway.connections() == 0)
+        until(lambda: gateway.connections() == 0, "the connection is freed")
 
 
 def a_client_that_vanishes_before_its_response_is_noticed(protocol, name):
@@ -197,7 +180,7 @@ def a_client_that_vanishes_before_its_response_is_noticed(protocol, name):
         client.begin_receive(name)
         vanish(client)
         control("send", queue=queue, entries=[{"body": "in transit"}])
-        until("the connection is freed", lambda: gateway.connections() == 0)
+        until(lambda: gateway.connections() == 0, "the connection is freed")
 
 
 def a_client_that_does_not_read_is_held_back_and_then_disconnected(protocol, name):
@@ -210,7 +193,7 @@ def a_client_that_does_not_read_is_held_back_and_then_disconnected(protocol, nam
         for _ in range(count):
             client.begin_receive(name)
         first = count // 2 if protocol.concurrent else 1
-        until("responses are waiting", lambda: count_of(queue, "received") >= first)
+        until(lambda: count_of(queue, "received") >= first, "responses are waiting")
         gateway.ping()
         accepted = 0
         with contextlib.suppress(OSError):
@@ -218,7 +201,7 @@ def a_client_that_does_not_read_is_held_back_and_then_disconnected(protocol, nam
                 client.socket.sendall(protocol.FILLER)
                 accepted += len(protocol.FILLER)
         assert accepted < 256 << 20, "the gateway went on reading"
-        until("the connection is freed", lambda: gateway.connections() == 0)
+        until(lambda: gateway.connections() == 0, "the connection is freed")
         gateway.ping()
 
 
@@ -254,7 +237,7 @@ def stop_under_load(gateway, name, queue, messages):
         try:
             tasks = [pool.submit(run, work, gateway.connect().greet()) for work in works]
             tasks.append(pool.submit(send_through_another_gateway))
-            until("messages flow", lambda: len(delivered) >= messages)
+            until(lambda: len(delivered) >= messages, "messages flow")
             gateway.process.send_signal(signal.SIGTERM)
             gateway.process.wait(BOUND_S)
         finally:
@@ -266,7 +249,7 @@ def stop_under_load(gateway, name, queue, messages):
 
 def wait_for_releases(queue, delivered):
     """The node releases what a cancelled long poll had claimed with a log entry, which can outlast the gateway."""
-    until("no message is leased to nobody", lambda: count_of(queue, "leased") <= delivered)
+    until(lambda: count_of(queue, "leased") <= delivered, "no message is leased to nobody")
 
 
 def sigterm_under_load_answers_every_request_and_strands_no_message(protocol, name):
@@ -288,7 +271,7 @@ def sigterm_waits_until_a_slow_client_has_its_response(protocol, name):
         control("send", queue=queue, entries=[{"body": body}])
         client = gateway.connect(receive_buffer=4096).greet()
         client.begin_receive(name)
-        until("the response is stuck", lambda: (end := sockets_of(client)[1]) and int(end[4][:8], 16) > 10000)
+        until(lambda: (end := sockets_of(client)[1]) and int(end[4][:8], 16) > 10000, "the response is stuck")
         idle = gateway.connect(Beanstalk).greet()
         idle.ping()
         gateway.process.terminate()
@@ -305,7 +288,7 @@ def sigterm_releases_what_a_stalled_subscriber_has_not_read(protocol, name):
         control("send", queue=queue, entries=[{"body": "x" * 200000}] * 4)
         subscriber = gateway.connect(receive_buffer=4096).greet()
         subscriber.request("POST /v1/subscribe", json.dumps({"queue": queue, "credit": 4}))
-        until("all are leased", lambda: count_of(queue, "leased") == 4)
+        until(lambda: count_of(queue, "leased") == 4, "all are leased")
         gateway.process.terminate()
         wait_for_releases(queue, 0)
         subscriber.close()

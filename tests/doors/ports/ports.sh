@@ -16,4 +16,4 @@ HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 "$build/holdfast" cluster upgrade >/dev/null
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
-PYTHONPATH=tests/doors/rocketmq python3 -B tests/doors/ports/ports.py "$build" "${url##*:}" "$work" "$@"
+PYTHONPATH=tests/doors/rocketmq:$PYTHONPATH python3 -B tests/doors/ports/ports.py "$build" "${url##*:}" "$work" "$@"

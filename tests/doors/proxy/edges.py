@@ -15,20 +15,13 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urljoin
 
 import frames
-from gateways import Gateway
+from support import Gateway, until
 
 BOUND_S = 60
 FORM = "Content-Type: application/x-www-form-urlencoded\r\n"
 HEALTH = "/grpc.health.v1.Health/Check"
 EMPTY = bytes(5)
 SERVING, NOT_SERVING = b"\0\0\0\0\2\x08\1", b"\0\0\0\0\2\x08\2"
-
-
-def until(what, condition):
-    end = time.monotonic() + BOUND_S
-    while not condition():
-        assert time.monotonic() < end, f"this did not happen: {what}"
-        time.sleep(0.02)
 
 
 def connect(address):
@@ -112,7 +105,7 @@ class Stopping(unittest.TestCase):
             with Gateway() as gateway:
                 ask(gateway, "GET /readyz" if probe else "GET /healthz")
                 gateway.process.send_signal(number)
-                until("it reacts", lambda: re.search("draining|stopping", gateway.log()))
+                until(lambda: re.search("draining|stopping", gateway.log()), "it reacts")
                 self.assertEqual("draining" in gateway.log(), drains)
 
     def test_a_connection_is_refused_or_served_but_never_reset(self):
@@ -125,7 +118,7 @@ class Stopping(unittest.TestCase):
         served = []
         with Gateway("--drain-time", "200ms") as gateway, ThreadPoolExecutor(8) as pool:
             clients = [pool.submit(knock, gateway) for _ in range(8)]
-            until("the clients are busy", lambda: len(served) > 100)
+            until(lambda: len(served) > 100, "the clients are busy")
             gateway.process.terminate()
             for client in clients:
                 client.result()
@@ -146,7 +139,7 @@ class Stopping(unittest.TestCase):
             write(client, "GET /healthz")
             read(client)
             gateway.process.terminate()
-            until("it stops", lambda: "stopping" in gateway.log())
+            until(lambda: "stopping" in gateway.log(), "it stops")
             if not select.select([client], [], [], 0.3)[0]:
                 write(client, "GET /healthz")
             try:
@@ -255,7 +248,7 @@ class Requests(unittest.TestCase):
         ):
             with connect(self.gateway.address) as client:
                 write(client, line, body=body)
-                until("it waits", lambda: self.gateway.metric("receives_waiting") == 1)
+                until(lambda: self.gateway.metric("receives_waiting") == 1, "it waits")
                 client.shutdown(socket.SHUT_WR)
                 response = read(client)
                 api(self.gateway, "send", queue="half", entries=[{"body": "m"}])

@@ -13,4 +13,4 @@ start_cluster --nodes 1 --dir "$work/cluster" --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER PATH=$build:$PATH
 holdfast cluster upgrade >/dev/null
-PYTHONPATH=tests/doors:tests/doors/rocketmq python3 -B tests/doors/proxy/edges.py "$@"
+PYTHONPATH=tests/doors/rocketmq:$PYTHONPATH python3 -B tests/doors/proxy/edges.py "$@"

@@ -16,6 +16,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import quote, urlencode, urlsplit
 
+from support import Gateway, until
+
 WORK, PORT = Path(os.environ["WORK"]), int(os.environ["PORT"])
 PROXIES = {"nginx": PORT + 2, "haproxy": PORT + 3}
 TLS = ssl.create_default_context(cafile=WORK / "proxy.crt")
@@ -24,41 +26,32 @@ BOUND_S = 60
 PADDING = "x" * 12000
 
 
-def until(what, condition):
-    end = time.monotonic() + BOUND_S
-    while not condition():
-        assert time.monotonic() < end, f"this did not happen: {what}"
-        time.sleep(0.02)
-
-
 def holdfast(*words):
     return subprocess.run(["holdfast", *words], check=True, capture_output=True, text=True).stdout
 
 
-class Gateway:
+class Backend:
+    """A gateway behind the proxies."""
+
     def __init__(self, number):
-        self.number, self.log = number, WORK / f"gateway-{number}.log"
+        self.number = number
 
     def haproxy_uses_it(self):
         states = re.findall(rf"gateway{self.number} is (UP|DOWN)", (WORK / "haproxy/output").read_text())
         return states[-1:] != ["DOWN"]
 
     def start(self):
-        command = ["holdfast-gateway", "--http-listen", f"127.0.0.1:{PORT + self.number - 1}"]
-        command += ["--grpc-listen", "off", "--beanstalk-listen", "off", "--key-secret-file", WORK / "keys"]
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen([*command, *os.environ["OPTIONS"].split(), *self.options], stderr=log)
-        until("the gateway starts", lambda: "ready http" in self.log.read_text())
+        options = ["--key-secret-file", WORK / "keys", *os.environ["OPTIONS"].split(), *self.options]
+        self.gateway = Gateway(*options, listen=(f"127.0.0.1:{PORT + self.number - 1}", "off", "off"))
 
     def restart(self):
-        self.process.terminate()
-        assert self.process.wait(BOUND_S) == 0
-        until("HAProxy notices the stop", lambda: not self.haproxy_uses_it())
+        self.gateway.stop()
+        until(lambda: not self.haproxy_uses_it(), "HAProxy notices the stop")
         self.start()
-        until("HAProxy notices the start", self.haproxy_uses_it)
+        until(self.haproxy_uses_it, "HAProxy notices the start")
 
 
-GATEWAYS = Gateway(1), Gateway(2)
+GATEWAYS = Backend(1), Backend(2)
 
 
 class Client:
@@ -161,7 +154,7 @@ class Behind(unittest.TestCase):
             gateway.options = cls.options
             gateway.start()
             cls.addClassCleanup(lambda g=gateway: (g.process.kill(), g.process.wait()))
-        until("HAProxy uses both gateways", lambda: all(gateway.haproxy_uses_it() for gateway in GATEWAYS))
+        until(lambda: all(gateway.haproxy_uses_it() for gateway in GATEWAYS), "HAProxy uses both gateways")
 
     def check_queue_url(self, client, base):
         url = client.sqs("GetQueueUrl", QueueName="orders:mail")["QueueUrl"]
@@ -197,12 +190,12 @@ class AtTheRoot(Behind):
         for port in PROXIES.values():
             with Client(port) as client:
                 client.begin("receive", {"X-Padding": PADDING}, queues=["left"], wait="60s")
-                until("the receive waits", lambda: receives_waiting() == 1)
+                until(lambda: receives_waiting() == 1, "the receive waits")
                 self.assertEqual(padded_connections(), 1)
-            until(f"the proxy at {port} passes the close on", lambda: padded_connections() == 0)
+            until(lambda: padded_connections() == 0, f"the proxy at {port} passes the close on")
             with Client(port) as client:
                 Native.send(client, "left", "m")
-                until("the message is delivered", lambda: Native.take(client, "left"))
+                until(lambda: Native.take(client, "left"), "the message is delivered")
 
     def test_restarts_under_load_fail_no_request_and_strand_no_message(self):
         holdfast("queue", "create", "load", "--set", "lease=1h")
@@ -231,7 +224,7 @@ class AtTheRoot(Behind):
                 restarted.set()
                 for producer in producers:
                     producer.result()
-                until("all messages arrive", lambda: len(taken) >= len(sent) or any(c.done() for c in consumers))
+                until(lambda: len(taken) >= len(sent) or any(c.done() for c in consumers), "all messages arrive")
             finally:
                 restarted.set()
                 finished.set()

@@ -7,7 +7,6 @@ import json
 import os
 import re
 import subprocess
-import time
 import unittest
 import urllib.error
 import urllib.parse
@@ -17,16 +16,10 @@ from pathlib import Path
 import frames
 from protocols import BOUND_S, Beanstalk, Http, RocketMq
 from relay import Relay
+from support import until
 
 CONTROL_PORT = int(os.environ["URL"].rsplit(":", 1)[1])
 relay = Relay(os.environ["HOLDFAST_CLUSTER"])
-
-
-def until(condition):
-    end = time.monotonic() + BOUND_S
-    while not condition():
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.02)
 
 
 def control(operation, **fields):

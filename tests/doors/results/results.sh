@@ -14,4 +14,4 @@ HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 "$build/holdfast" cluster upgrade >/dev/null
 URL=$(deploy/local-cluster gateway --dir "$work/cluster") BUILD=$build WORK=$work \
-    PYTHONPATH=tests/doors/rocketmq:tests/doors/ports python3 -B tests/doors/results/results.py "$@"
+    PYTHONPATH=tests/doors/rocketmq:tests/doors/ports:$PYTHONPATH python3 -B tests/doors/results/results.py "$@"

@@ -17,7 +17,7 @@ import tempfile
 import threading
 import time
 
-from processes import BUILD, Cluster
+from processes import BUILD, Servers
 
 # isort: split
 import behaviour
@@ -176,7 +176,7 @@ def received(cluster, group):
 def main():
     print(f"replay: {sys.argv[0]} {SEED}", flush=True)
     behaviour.tool = BUILD / "holdfast"
-    with tempfile.TemporaryDirectory() as folder, Cluster(folder, "--build", BUILD) as cluster:
+    with tempfile.TemporaryDirectory() as folder, Servers(folder, "--build", BUILD) as cluster:
         for number in range(2):
             cluster.replace_gateway(number)
         Topic(TOPIC["name"])

@@ -1,20 +1,19 @@
 """Nodes and gateways for the tests that kill or replace them."""
 
 import os
-import socket
-import subprocess
-import time
+import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
+sys.path.append(str(Path(__file__).resolve().parents[2] / "lib"))
+from support import BUILD, ROOT, Gateway, local_cluster
+
 os.chdir(ROOT)  # wire.py reads the protocol from here
 
 
-class Cluster:
+class Servers:
     def __init__(self, folder, *options):
-        self.folder, self.gateways = folder, {}
-        self.options = options
+        os.environ["CLUSTER_DIR"] = f"{folder}/cluster"
+        self.options, self.gateways = options, {}
 
     def __enter__(self):
         try:
@@ -29,12 +28,10 @@ class Cluster:
     def __exit__(self, *_):
         for gateway in self.gateways.values():
             gateway.kill()
-            gateway.wait()
         self("stop")
 
     def __call__(self, *words):
-        command = [ROOT / "deploy/local-cluster", *words, "--dir", f"{self.folder}/cluster"]
-        return subprocess.check_output(command, text=True).strip()
+        return local_cluster(*words)
 
     def address(self, number):
         """Of gateway 0 or 1."""
@@ -42,22 +39,10 @@ class Cluster:
 
     def kill_gateway(self, number):
         if gateway := self.gateways.pop(number, None):
-            assert gateway.poll() is None, Path(self.folder, f"gateway-{number}").read_text()
+            assert gateway.process.poll() is None, gateway.log()
             gateway.kill()
-            gateway.wait()
 
     def replace_gateway(self, number, programs=BUILD):
         self.kill_gateway(number)
-        port = self.port + 4 + 2 * number
-        listen = ["--http-listen", f"127.0.0.1:{port - 1}", "--grpc-listen", self.address(number)]
-        command = [programs / "holdfast-gateway", *listen, "--beanstalk-listen", "off"]
-        log = Path(self.folder, f"gateway-{number}")
-        with log.open("w") as errors:
-            gateway = subprocess.Popen([*command, "--cluster", os.environ["HOLDFAST_CLUSTER"]], stderr=errors)
-        self.gateways[number] = gateway
-        while True:
-            assert gateway.poll() is None, log.read_text()
-            with socket.socket() as probe:
-                if probe.connect_ex(("127.0.0.1", port)) == 0:
-                    return
-            time.sleep(0.02)
+        listen = (f"127.0.0.1:{self.port + 3 + 2 * number}", self.address(number), "off")
+        self.gateways[number] = Gateway(listen=listen, program=programs / "holdfast-gateway")

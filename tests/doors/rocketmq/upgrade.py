@@ -9,7 +9,7 @@ import os
 import tempfile
 from pathlib import Path
 
-from processes import BUILD, Cluster
+from processes import BUILD, Servers
 
 # isort: split
 import behaviour
@@ -50,7 +50,7 @@ def main(folder):
     for name in ("holdfastd", "holdfast"):
         (programs / name).symlink_to(RELEASED / name)
     behaviour.tool = BUILD / "holdfast"
-    with Cluster(folder, "--nodes", "1", "--build", programs) as cluster:
+    with Servers(folder, "--nodes", "1", "--build", programs) as cluster:
         behaviour.address = cluster.address(0)
         cluster.replace_gateway(0, RELEASED)
         grouped, held, other = Topic("grouped"), Topic("held"), Topic("other")

@@ -9,7 +9,8 @@ import re
 import subprocess
 import unittest
 
-from queues import Queue, cli, eventually
+from queues import Queue, cli
+from support import until
 from servers import PORT, ROOT, api, grant, holdfast, new_user
 
 TRACE = 'Traceback (most recent call last):\n  File "a.py", line 1\nValueError: no such customer'
@@ -42,7 +43,7 @@ def busy_worker(q, token=ROOT):
     """A worker that holds one message for as long as it lives. Returns the message's id."""
     held = q.send()
     start("worker", q.name, "--", "sh", "-c", "while kill -0 $PPID; do sleep 0.2; done", token=token)
-    eventually(lambda: q.stats()["leased"] == 1)
+    until(lambda: q.stats()["leased"] == 1)
     return held
 
 
@@ -187,10 +188,10 @@ def group_rate_limit(q):
 def a_consumer_has_left_its_gateway(q):
     message = q.send(tag="b")
     response, connection = stream(q, filter="a")
-    eventually(lambda: reason_of(q, id=message) == "filter_mismatch")
+    until(lambda: reason_of(q, id=message) == "filter_mismatch")
     response.close()
     connection.close()
-    eventually(lambda: reason_of(q, id=message) == "no_consumer")
+    until(lambda: reason_of(q, id=message) == "no_consumer")
     return {"id": message}, "no consumer is connected; the last receive through a gateway was", {}
 
 
@@ -198,7 +199,7 @@ def a_consumer_has_left_its_gateway(q):
 def another_tag(q):
     message = q.send(tag="c")
     start("receive", q.name, "--tag", "a || b", "--wait", "60s")
-    eventually(lambda: reason_of(q, id=message) != "no_consumer")
+    until(lambda: reason_of(q, id=message) != "no_consumer")
     return {"id": message}, r'tag "c" matches no consumer.s filter \("a \|\| b"\)', {}
 
 
@@ -206,7 +207,7 @@ def another_tag(q):
 def no_tag(q):
     stream(q, filter="a")
     q.send()
-    eventually(lambda: reason_of(q) != "no_consumer")
+    until(lambda: reason_of(q) != "no_consumer")
     return {}, "1 message is ready, but every consumer filters by tag", {}
 
 
@@ -284,7 +285,7 @@ def moved(q):
 @situation("expired")
 def expired(q):
     message = q.send(ttl=1)
-    eventually(lambda: q.stats()["expired"])
+    until(lambda: q.stats()["expired"])
     return {"id": message}, r"expired at 20\S+ \d\d:\d\d UTC", {}
 
 

@@ -1,7 +1,6 @@
 """A queue to put into a situation."""
 
 import itertools
-import time
 
 from servers import holdfast, root
 
@@ -12,14 +11,6 @@ def cli(*words, **options):
     done = holdfast(*words, **options)
     assert done.returncode == 0, (words, done.stderr)
     return done.stdout
-
-
-def eventually(condition):
-    deadline = time.monotonic() + 60
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.02)
-    return result
 
 
 class Queue:

@@ -11,14 +11,14 @@ import os
 import shlex
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import yaml
 
 sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / "manual"))
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("manual", "lib")]
 from pages import Pages
+from support import until
 
 ROOT = sys.argv[1]
 IMAGE = json.loads(Path(sys.argv[2]).read_text())["Docker"]["config"]
@@ -28,13 +28,6 @@ MEGABYTES_MAX = 60
 
 def sh(command):
     return subprocess.check_output(["bash", "-ec", command], text=True)
-
-
-def until(what, condition):
-    end = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < end, f"in vain: {what}"
-        time.sleep(0.2)
 
 
 class Container:
@@ -110,7 +103,7 @@ class Host:
                     # Of several services each has a network namespace of its own: that of one host.
                     name = sorted(services)[(self.number - 1) % len(services)]
                     self.container = Container(self, name, services[name])
-                    until("the container is healthy", self.container.healthy)
+                    until(self.container.healthy, "the container is healthy")
                 case ["docker", "compose", "-f", _, "exec", "node", *words]:
                     assert self.container.can(shlex.join(words))
                 case ["docker", *_]:
@@ -125,7 +118,7 @@ def one_machine(hosts):
     for host in hosts:
         host.type(commands)
     until(
-        "one of them leads", lambda: any(host.container.can("holdfast queue create q --timeout 1s") for host in hosts)
+        lambda: any(host.container.can("holdfast queue create q --timeout 1s") for host in hosts), "one of them leads"
     )
     for host in hosts:
         host.container.stop()
@@ -141,7 +134,7 @@ def three_hosts(hosts):
     for host in hosts:
         host.type(up)
     first, login = hosts[0].container, ". /etc/holdfast/admin.env; "
-    until("the cluster is founded", lambda: first.can(login + "holdfast queue create mail"))
+    until(lambda: first.can(login + "holdfast queue create mail"), "the cluster is founded")
     hosts[0].type(look)
     assert first.can('[ "$(id -u)" = 999 ]; holdfast-gateway --version')
     assert first.can(
@@ -150,7 +143,7 @@ def three_hosts(hosts):
     for host in hosts:
         host.container.stop()
         host.container.start()
-        until("the cluster is whole", lambda: first.can(login + "holdfast cluster status --check"))
+        until(lambda: first.can(login + "holdfast cluster status --check"), "the cluster is whole")
     assert first.can(login + "holdfast peek mail | grep kept; test -s /var/lib/holdfast-member/member")
 
 

@@ -1,0 +1,132 @@
+"""What the Python tests share: one wait with one timeout, a local cluster, and further gateways.
+
+harness.sh puts this folder on PYTHONPATH. A test that runs without it adds the folder to sys.path.
+"""
+
+import http.client
+import json
+import os
+import socket
+import subprocess
+import tempfile
+import time
+import unittest
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
+PATIENCE = int(os.environ.get("HOLDFAST_PATIENCE", 120))  # seconds; only ends a test that hangs
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def until(condition, what="the condition", patience=PATIENCE):
+    """Poll until the result is true, and return it."""
+    start = time.monotonic()
+    while not (result := condition()):
+        waited = time.monotonic() - start
+        assert waited < patience, f"timed out waiting for: {what}"
+        time.sleep(0.01 + waited / 200)
+    return result
+
+
+def local_cluster(command, *words):
+    """Run deploy/local-cluster on the cluster in CLUSTER_DIR, or else in ./cluster."""
+    folder = Path(os.environ.get("CLUSTER_DIR", "cluster")).resolve()
+    line = [ROOT / "deploy/local-cluster", command, "--dir", folder, *words]
+    return subprocess.check_output(line, text=True).strip()
+
+
+def enter_temporary_folder():
+    """For setUpModule. The programs get into PATH, and a cluster that starts here is stopped at the end."""
+    os.chdir(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    os.environ["PATH"] = f"{BUILD}:{os.environ['PATH']}"
+    unittest.addModuleCleanup(local_cluster, "stop")
+
+
+def start_cluster(*options, programs=BUILD):
+    local_cluster("start", "--build", programs, *options)
+    os.environ["HOLDFAST_CLUSTER"] = local_cluster("addresses")
+    if Path(programs, "holdfast-gateway").exists():
+        os.environ["GATEWAY"] = local_cluster("gateway")
+
+
+def api(operation, **fields):
+    """The response of the cluster's own gateway, also if it is an error."""
+    request = urllib.request.Request(f"{os.environ['GATEWAY']}/v1/{operation}", json.dumps(fields).encode())
+    try:
+        with OPENER.open(request, timeout=PATIENCE) as response:
+            return json.load(response)
+    except urllib.error.HTTPError as error:
+        with error:
+            return json.load(error)
+
+
+def node_metrics():
+    """Those of all nodes. A node's HTTP port is two above its client port."""
+    ports = (int(node.rsplit(":", 1)[1]) + 2 for node in os.environ["HOLDFAST_CLUSTER"].split(","))
+    return "".join(OPENER.open(f"http://127.0.0.1:{port}/metrics").read().decode() for port in ports)
+
+
+def free_address():
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return f"127.0.0.1:{probe.getsockname()[1]}"
+
+
+class Gateway:
+    """A further gateway of the cluster in HOLDFAST_CLUSTER. `listen` fixes its HTTP, gRPC and beanstalkd addresses."""
+
+    def __init__(self, *options, listen=None, files=None, program="holdfast-gateway"):
+        self.file = tempfile.NamedTemporaryFile("a")
+        self.command = [*(("prlimit", f"--nofile={files}") if files else ()), program, *options]
+        while not self.start(listen or (free_address(), free_address(), "off")):
+            assert not listen and "cannot listen" in self.log(), self.log()  # another test took a free port
+
+    def start(self, listen):
+        self.address, self.grpc, beanstalk = listen
+        ports = ("--http-listen", self.address, "--grpc-listen", self.grpc, "--beanstalk-listen", beanstalk)
+        self.file.truncate(0)
+        self.process = subprocess.Popen([*self.command, *ports], stderr=self.file)
+        until(lambda: self.process.poll() is not None or "ready http" in self.log(), "the gateway starts")
+        return self.process.poll() is None
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.stop()
+        self.file.close()
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait(PATIENCE) == 0, self.log()
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def log(self):
+        with open(self.file.name) as file:
+            return file.read()
+
+    def begin(self, method, path, body=None, headers=(), source="127.0.0.1"):
+        """Send a request. `finish` reads its response."""
+        connection = http.client.HTTPConnection(self.address, timeout=PATIENCE, source_address=(source, 0))
+        body = None if body is None else json.dumps(body)
+        connection.request(method, path, body, {"Content-Type": "application/json", **dict(headers)})
+        return connection
+
+    def request(self, *arguments, **keywords):
+        return finish(self.begin(*arguments, **keywords))
+
+    def metric(self, name):
+        lines = self.request("GET", "/metrics").text.splitlines()
+        return next(int(line.split()[1]) for line in lines if line.startswith(f"holdfast_gateway_{name} "))
+
+
+def finish(connection):
+    response = connection.getresponse()
+    response.text = response.read().decode()
+    connection.close()
+    return response
