@@ -33,7 +33,7 @@ class Context:
         self.network = self.cluster.network
         self.own_clusters.append(self.cluster)
 
-    def driver(self, nodes=None, timeout_ms=PATIENCE * 500, **variables):
+    def driver(self, nodes=None, timeout_ms=PATIENCE * 250, **variables):
         """Start a driver. The names of `variables` get the prefix HOLDFAST_."""
         addresses = ",".join(self.cluster.addresses[node] for node in nodes or self.cluster.nodes)
         variables = {"HOLDFAST_" + name: str(value) for name, value in ({"CLUSTER": addresses} | variables).items()}

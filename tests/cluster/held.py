@@ -113,12 +113,12 @@ class Held(unittest.TestCase):
     def test_a_waiting_check_gets_the_first_message_and_ends_with_its_topic(self):
         t = self.name
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            waiting = pool.submit(api, "topic-check", topic=t, wait=PATIENCE * 1000, max=5)
+            waiting = pool.submit(api, "topic-check", topic=t, wait=60_000, max=5)
             wait_for_a_waiter()
             prepared = rows(f"publish {t} x --prepare --check-after 0")[0]["id"]
             self.assertEqual([(m["id"], m["deliveries"]) for m in waiting.result()["messages"]], [(prepared, 1)])
             tool(f"topic rollback {t} {prepared}")
-            waiting = pool.submit(api, "topic-check", topic=t, wait=PATIENCE * 1000)
+            waiting = pool.submit(api, "topic-check", topic=t, wait=60_000)
             wait_for_a_waiter()
             tool(f"topic delete {t}")
             self.assertEqual(waiting.result()["status"], "NotFound")

@@ -153,7 +153,7 @@ class Behind(unittest.TestCase):
         for gateway in GATEWAYS:
             gateway.options = cls.options
             gateway.start()
-            cls.addClassCleanup(lambda g=gateway: (g.process.kill(), g.process.wait()))
+            cls.addClassCleanup(lambda g=gateway: g.gateway.kill())
         until(lambda: all(gateway.haproxy_uses_it() for gateway in GATEWAYS), "HAProxy uses both gateways")
 
     def check_queue_url(self, client, base):

@@ -45,4 +45,4 @@ start_nginx_with "$work/nginx" $((port + 2)) "include $work/nginx.conf;"
 start_haproxy "$work/haproxy" $((port + 3)) "$work/haproxy.cfg"
 OPTIONS=$(sed -n '/^    --/ {s|--http-listen [^ ]*||; s|10.0.0.9|127.0.0.1|; s|/etc/holdfast|'"$work"'|g; p}' deploy/proxy/README.md)
 OPTIONS=$OPTIONS PORT=$port WORK=$work python3 -B tests/doors/proxy/proxy.py "$@" ||
-    { tail -n 20 "$work/nginx/error.log" "$work/haproxy/output" "$work"/gateway-*.log >&2; exit 1; }
+    { tail -n 20 "$work/nginx/error.log" "$work/haproxy/output" >&2; exit 1; }

@@ -7,7 +7,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[2] / "lib"))
 from support import BUILD, ROOT, Gateway, local_cluster
 
-os.chdir(ROOT)  # wire.py reads the protocol from here
+os.chdir(ROOT)
 
 
 class Servers:

@@ -7,8 +7,9 @@ import re
 import struct
 import subprocess
 import tempfile
+from pathlib import Path
 
-PROTO = "broker/gateway/doors/rocketmq/rocketmq.proto"
+PROTO = str(Path(__file__).resolve().parents[3] / "broker/gateway/doors/rocketmq/rocketmq.proto")
 SERVICE = "/apache.rocketmq.v2.MessagingService/"
 
 
