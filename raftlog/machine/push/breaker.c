@@ -11,6 +11,7 @@
 #define HOLD_LONGEST_MS   60000
 #define HOLD_REQUESTED_MS 3600000 /* the longest that Retry-After may ask for */
 #define REVIEW_MS         3000
+#define READS_PER_MOVE    4u /* Reading so many messages costs about as much as moving one. */
 #define HTTP_GONE         410u
 #define GONE_TO_STOP      5u
 
@@ -138,10 +139,11 @@ static bool probe_is_leased(struct machine *m, struct queue *q, const struct tar
     return found.kind == HOLD_CURRENT && found.place.state == MESSAGE_LEASED;
 }
 
-static void review(struct machine *m, struct queue *q, struct target *t)
+/* Returns the number of messages that it read. */
+static uint32_t review(struct machine *m, struct queue *q, struct target *t)
 {
     const uint64_t window = breaker_window(q, t);
-    struct probe next;
+    struct probe next = {0};
 
     t->review_ms = 0;
     if (window != 0) {
@@ -154,21 +156,24 @@ static void review(struct machine *m, struct queue *q, struct target *t)
             plan_review(m, t);
         }
     }
+    return next.scanned;
 }
 
-void breaker_sweep(struct machine *m, struct queue *q)
+uint32_t breaker_sweep(struct machine *m, struct queue *q)
 {
     struct target t;
+    uint32_t scanned = 0;
 
     if (q->push_due_ms == 0 || q->push_due_ms > m->now_ms || !target_get(m, q, &t)) {
-        return;
+        return 0;
     }
     if (breaker_state(&t, m->now_ms) != t.state) {
         enter(&t, PUSH_TRYING);
     } else {
-        review(m, q, &t);
+        scanned = review(m, q, &t);
     }
     target_put(m, q, &t);
+    return scanned / READS_PER_MOVE;
 }
 
 /* ---- PUSH_CONTROL ---- */

@@ -31,8 +31,9 @@ enum push_state breaker_state(const struct target *t, int64_t now_ms);
 uint64_t breaker_window(const struct queue *q, const struct target *t);
 /* Make the target active without a window, unless it is stopped. The caller stores it. */
 void breaker_reset(struct target *t);
-/* Store the end of a hold that is over, or review a wait. This wakes the receives that wait. */
-void breaker_sweep(struct machine *m, struct queue *q);
+/* Store the end of a hold that is over, or review a wait. This wakes the receives that wait.
+ * Returns what it cost of the FIRE's limit. */
+uint32_t breaker_sweep(struct machine *m, struct queue *q);
 /* Returns HF_E_NOT_FOUND. */
 int breaker_refuse_missing(struct machine *m, struct op_error *error);
 

@@ -47,7 +47,7 @@ static bool read_candidate(struct machine *m, const struct queue *q,
         place_is_purged(q, spot->id, &slot) || place_is_expired(m, q, &slot)) {
         return false;
     }
-    *out = (struct probe){*spot, slot.deliveries};
+    *out = (struct probe){.spot = *spot, .deliveries = slot.deliveries};
     return true;
 }
 
@@ -110,5 +110,6 @@ bool probe_choose(struct machine *m, const struct queue *q, const struct target 
     if (s.last.deliveries == 0 && (t->probes % 2 == 0 || out->deliveries > 0)) {
         *out = s.last;
     }
+    out->scanned = s.steps;
     return out->spot.found;
 }

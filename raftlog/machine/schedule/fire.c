@@ -179,7 +179,7 @@ static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
     }
     pause_sweep(m, q);
     (void)group_rate_fire(m, q, budget); /* the rest stays due */
-    breaker_sweep(m, q);
+    spend(budget, breaker_sweep(m, q));
     if (age_is_due(m, q)) {
         age_begin(m, q);
     }

@@ -316,6 +316,20 @@ static void a_new_message_is_probed_soon_behind_a_long_line(void **state)
     assert_true(fail_next_probe(r) == id || fail_next_probe(r) == id);
 }
 
+/* Otherwise one FIRE could search the backlogs of a thousand failing targets. */
+static void a_review_counts_towards_the_limit_of_its_fire(void **state)
+{
+    struct rig *r = *state;
+
+    prepare_held(r, 1100);
+    for (int i = 0; i < 3; i++) {
+        (void)fail_next_probe(r);
+    }
+    r->now_ms += 3000;
+    assert_in_range(rig_fire_due(r), LIMIT_FIRE / 4, LIMIT_FIRE);
+    assert_int_equal(show(r).state, PUSH_TRYING);
+}
+
 static void a_hold_that_the_endpoint_asked_for_is_kept(void **state)
 {
     struct rig *r = *state;
@@ -435,6 +449,7 @@ int main(void)
         TEST(probes_are_spread_and_try_each_message_once),
         TEST(a_new_message_ends_a_long_hold_also_after_a_restart),
         TEST(a_new_message_is_probed_soon_behind_a_long_line),
+        TEST(a_review_counts_towards_the_limit_of_its_fire),
         TEST(a_hold_that_the_endpoint_asked_for_is_kept),
         TEST(a_slow_probe_keeps_no_other_back_and_still_counts),
         TEST(a_release_keeps_its_reason_from_level_5_on),
