@@ -452,7 +452,7 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, s
     const struct slice filter = a->request->topic_check.filter;
     const uint32_t max = a->request->topic_check.max;
     const struct op_request plain = {.op = OP_RECEIVE, .receive.filter = filter};
-    struct spot next;
+    struct publisher_search search = {0};
     const struct apply receive = {.command = a->command, .request = &plain};
     struct taking t = {.m = m, .a = &receive, .capacity = max};
 
@@ -464,8 +464,8 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, s
         take(&t, q);
     }
     while (publisher.data != NULL && may_go_on(&t) &&
-           publisher_first_check(m, q, publisher, filter, &next) &&
-           take_spot(&t, q, NULL, &next, 1)) {
+           publisher_find_check(m, q, publisher, filter, &search) &&
+           take_spot(&t, q, NULL, &search.spot, 1)) {
     }
     for (uint32_t i = 0; i < t.count; i++) {
         m->chain = machine_mix(m->chain, t.claims[i].id);

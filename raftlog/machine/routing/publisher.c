@@ -84,21 +84,19 @@ void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
     }
 }
 
-bool publisher_first_check(struct machine *m, const struct queue *q, struct slice user,
-                           struct slice filter, struct spot *out)
+bool publisher_find_check(struct machine *m, const struct queue *q, struct slice user,
+                          struct slice filter, struct publisher_search *search)
 {
-    struct spot from = {0};
+    struct spot *spot = &search->spot;
 
-    for (uint32_t seen = 0; seen < LIMIT_CONTENTS; seen++) {
+    for (; search->skipped < LIMIT_CONTENTS; search->skipped++, spot->id++) {
         uint8_t copy[LIMIT_TAG];
 
-        *out = tags_seek(m, TREE_CHECKS, q->number, user, &from);
-        if (!out->found || filter_is_open(filter) ||
-            filter_takes(filter, field_of(m, out->id, FIELD_TAG, copy))) {
-            return out->found;
+        *spot = tags_seek(m, TREE_CHECKS, q->number, user, spot);
+        if (!spot->found || filter_is_open(filter) ||
+            filter_takes(filter, field_of(m, spot->id, FIELD_TAG, copy))) {
+            return spot->found;
         }
-        from = *out;
-        from.id++;
     }
     return false;
 }
@@ -107,8 +105,8 @@ bool machine_may_check(struct machine *m, uint32_t queue, struct slice user,
                        struct slice filter)
 {
     const struct queue *q = queue_find_number(&m->queues, queue);
-    struct spot first;
+    struct publisher_search search = {0};
 
     return q == NULL || user.data == NULL || (q->flags & QUEUE_PUBLISHER_ONLY) == 0 ||
-           publisher_first_check(m, q, user, filter, &first);
+           publisher_find_check(m, q, user, filter, &search);
 }

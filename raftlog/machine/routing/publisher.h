@@ -29,9 +29,14 @@ void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
 void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
                       const struct slot *slot);
 
-/* The user's first due check that passes the tag filter. It searches the first LIMIT_CONTENTS
- * checks of that user. */
-bool publisher_first_check(struct machine *m, const struct queue *q, struct slice user,
-                           struct slice filter, struct spot *out);
+/* A search among the due checks of one user. Zero-initialise. */
+struct publisher_search {
+    struct spot spot;
+    uint32_t skipped; /* At LIMIT_CONTENTS, the search ends. */
+};
+
+/* Advance to the first check from `spot` on that passes the tag filter. */
+bool publisher_find_check(struct machine *m, const struct queue *q, struct slice user,
+                          struct slice filter, struct publisher_search *search);
 
 #endif

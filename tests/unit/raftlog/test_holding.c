@@ -1,5 +1,5 @@
 /* test_holding.c: messages that a topic holds: timers and prepared messages. */
-#include "raftlog/store/store.h"
+#include "raftlog/machine/state.h"
 #include "tests/lib/rig.h"
 
 #include <setjmp.h>
@@ -483,6 +483,39 @@ static void many_timers_are_stored_once_and_routed_in_bounded_steps(void **state
                      held.bytes + timers * SUBSCRIBERS * (48 + 8));
 }
 
+static void a_filtered_check_passes_each_message_of_its_publisher_once(void **state)
+{
+    enum { OTHERS = 500, WANTED = 100 };
+    struct rig *r = *state;
+    const struct slice user = slice_text("ann");
+    struct op_send_entry entry = {.body = slice_text("p"), .group = slice_text("g")};
+    const struct op_request restrict_topic = {
+        .op = OP_TOPIC_SET, .topic_set = {.topic = TOPIC, .access = TOPIC_ACCESS_PUBLISHER}};
+    const struct op_request prepare_one = {
+        .op = OP_TOPIC_PREPARE, .topic_prepare = {.topic = TOPIC, .send = &entry, .user = user}};
+    const struct op_request check_wanted = {
+        .op = OP_TOPIC_CHECK,
+        .topic_check = {.topic = TOPIC, .max = WANTED, .filter = slice_text("b"), .user = user}};
+    uint64_t seeks;
+
+    rig_level(r, 5);
+    assert_int_equal(apply(r, restrict_topic), HF_OK);
+    for (int i = 0; i < OTHERS + WANTED; i++) {
+        entry.tag = slice_text(i < OTHERS ? "a" : "b");
+        assert_int_equal(apply(r, prepare_one), HF_OK);
+        (void)prepare(r); /* With two messages between them, each read is a seek. */
+        (void)prepare(r);
+    }
+    r->now_ms += LIMIT_CHECK_AFTER_DEFAULT_MS + 1;
+    rig_fire_due(r);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    seeks = store_filed_seeks_total(r->machine->store);
+    assert_int_equal(rig_apply(r, &check_wanted)->receive.count, WANTED);
+    assert_in_range(store_filed_seeks_total(r->machine->store) - seeks, OTHERS,
+                    10 * (OTHERS + WANTED));
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
 
 int main(void)
@@ -500,6 +533,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(level_3_rejects_held_messages, rig_setup,
                                         rig_teardown_sound),
         T(many_timers_are_stored_once_and_routed_in_bounded_steps),
+        T(a_filtered_check_passes_each_message_of_its_publisher_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
