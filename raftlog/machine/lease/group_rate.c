@@ -170,6 +170,16 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
     expect_first_timer(m, q);
 }
 
+/* The same, and open or close the group if its wait ends or begins. */
+static void renew(struct machine *m, struct queue *q, struct slice name,
+                  const struct record *was, const struct record *r)
+{
+    replace(m, q, name, was, r);
+    if (was->waits != r->waits) {
+        group_review(m, q, name);
+    }
+}
+
 /* ---- deliveries and time ---- */
 
 uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice name)
@@ -205,7 +215,7 @@ void group_rate_refund(struct machine *m, struct queue *q, struct slice name,
         record_for(m, q, bucket_refund(was.bucket, rule_of(&q->config), taken_ms));
 
     if (was.due_ms != 0) {
-        replace(m, q, name, &was, &r);
+        renew(m, q, name, &was, &r);
     }
 }
 
@@ -248,10 +258,7 @@ bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget)
             return false;
         }
         r = record_for(m, q, was.bucket);
-        replace(m, q, name, &was, &r);
-        if (was.waits != r.waits) {
-            group_review(m, q, name);
-        }
+        renew(m, q, name, &was, &r);
     }
     return true;
 }

@@ -31,7 +31,7 @@ int64_t group_rate_waits_until(struct machine *m, const struct queue *q,
                                struct slice name);
 /* Count one delivery. The caller then updates the group. */
 void group_rate_charge(struct machine *m, struct queue *q, struct slice name);
-/* Take back the delivery that was counted at `taken_ms`. The caller then updates the group. */
+/* Take back the delivery that was counted at `taken_ms`. This may open the group. */
 void group_rate_refund(struct machine *m, struct queue *q, struct slice name,
                        int64_t taken_ms);
 /* Call before the queue gets these attributes. */

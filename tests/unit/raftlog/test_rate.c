@@ -225,6 +225,23 @@ LIMIT_TEST(a_delivery_that_is_taken_back_is_refunded_from_level_5_on)
     }
 }
 
+LIMIT_TEST(the_refund_of_an_expired_message_lets_the_next_one_go)
+{
+    struct op_receive_reply *got;
+
+    rig_level(r, 5);
+    set(r, "rate_period", DAY_MS);
+    set(r, "retention", 60000);
+    set(r, limit, 1);
+    fill(r, "g", 1);
+    (void)take(r, 1, &got);
+    r->now_ms += 60000;
+    fill(r, "g", 1);
+    take_back(r, got->messages);
+    assert_int_equal(rig_stats(r, "q")->expired, 1);
+    assert_int_equal(after(r, 0), 1);
+}
+
 static void a_late_refund_allows_no_burst(void **state)
 {
     struct rig *r = *state;
@@ -453,6 +470,7 @@ int main(void)
         TEST(a_changed_limit_applies_at_once),
         TEST(retries_count_and_a_repeated_receive_does_not),
         TEST(a_delivery_that_is_taken_back_is_refunded_from_level_5_on),
+        TEST(the_refund_of_an_expired_message_lets_the_next_one_go),
         TEST(a_late_refund_allows_no_burst),
         TEST(a_take_is_a_delivery),
         TEST(a_late_extend_is_no_delivery),
