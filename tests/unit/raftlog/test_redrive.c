@@ -138,6 +138,27 @@ static void expect(struct rig *r, uint64_t number, enum redrive_state state,
     assert_int_equal(info->ended_at != 0, state > REDRIVE_PAUSED);
 }
 
+static void only_receivers_and_managers_of_its_queue_see_it(void **state)
+{
+    const struct op_redrive_list as_ann = {.viewer = slice_text("ann")};
+    struct rig *r = *state;
+
+    rig_level(r, 5);
+    make(r, "q");
+    (void)start(r, (struct wish){.queue = "d"});
+    rig_apply(r, &(struct op_request){.op = OP_USER_SET, .user_set.user = as_ann.viewer});
+    for (uint32_t right = RIGHT_SEND; right <= RIGHT_SCHEDULE; right <<= 1) {
+        const struct op_request grant = {
+            .op = OP_GRANT_SET,
+            .grant_set = {.user = as_ann.viewer, .scope = slice_text("*"), .rights = right}};
+        struct op_reply reply = {0};
+
+        assert_int_equal(rig_apply(r, &grant)->error.status, HF_OK);
+        machine_redrive_list(r->machine, &as_ann, &r->arena, &reply);
+        assert_int_equal(reply.redrive_list.count, right != RIGHT_SEND && right != RIGHT_SCHEDULE);
+    }
+}
+
 /* R-15: each comes back once, with its id, as if it had just come; all attempts are
  * its own again, and those sent meanwhile are untouched. */
 static void r15_redriven_messages_start_fresh(void **state)
@@ -909,6 +930,7 @@ int main(void)
         T(restart_remembers_when),
         T(starts_are_checked),
         T(so_many_are_kept),
+        T(only_receivers_and_managers_of_its_queue_see_it),
         T(keys_and_copies_come_along),
         T(a_whole_queue_moves_as_it_is),
         T(rules_move_with_their_queue),
