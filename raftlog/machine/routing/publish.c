@@ -214,8 +214,8 @@ static int read_held(struct machine *m, uint64_t id, struct arena *arena,
                      struct op_send_entry *e, int64_t *sent_ms)
 {
     struct message held;
-    struct slice *const parts[] = {&e->body, &e->attributes, &e->tag,
-                                   &e->keys, &e->group,      &e->retry};
+    struct slice *const parts[] = {&e->body,  &e->attributes, &e->tag,      &e->keys,
+                                   &e->group, &e->retry,      &e->publisher};
     const uint8_t *own;
     int rc = message_read(m->store, id, arena, &held);
 
@@ -229,6 +229,7 @@ static int read_held(struct machine *m, uint64_t id, struct arena *arena,
                                 .keys = held.field[FIELD_KEYS],
                                 .group = held.field[FIELD_GROUP],
                                 .retry = held.field[FIELD_RETRY],
+                                .publisher = held.field[FIELD_PUBLISHER],
                                 .has_rank = !held.unranked,
                                 .rank = held.priority};
     if (held.field[FIELD_TTL].len == 8) {

@@ -28,12 +28,11 @@ static uint64_t publish_of(struct machine *m, struct queue *q, uint64_t id,
     struct message message;
     uint64_t publish = 0;
 
-    arena_init(&arena, 2u * LIMIT_MESSAGE_BYTES);
+    arena_init(&arena, LIMIT_BATCH_BYTES); /* for the text of `missing` */
     if (lookup_message(m, q, (struct message_id){0, id}, &arena, &found, &missing) ==
             HF_OK &&
         found.place.state == MESSAGE_SCHEDULED && found.slot.deliveries == 0 &&
-        found.slot.arrival == 0 &&
-        message_read(m->store, id, &arena, &message) == HF_OK) {
+        found.slot.arrival == 0 && message_peek(m->store, id, &message)) {
         *full_id = machine_message_id(m, message.sent_ms, id);
         publish =
             message.since_publish != 0 ? id - message.since_publish : message.original;

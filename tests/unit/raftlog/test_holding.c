@@ -483,14 +483,21 @@ static void many_timers_are_stored_once_and_routed_in_bounded_steps(void **state
                      held.bytes + timers * SUBSCRIBERS * (48 + 8));
 }
 
+static void restrict_topic(struct rig *r)
+{
+    const struct op_request set = {
+        .op = OP_TOPIC_SET, .topic_set = {.topic = TOPIC, .access = TOPIC_ACCESS_PUBLISHER}};
+
+    rig_level(r, 5);
+    assert_int_equal(apply(r, set), HF_OK);
+}
+
 static void a_filtered_check_passes_each_message_of_its_publisher_once(void **state)
 {
     enum { OTHERS = 500, WANTED = 100 };
     struct rig *r = *state;
     const struct slice user = slice_text("ann");
     struct op_send_entry entry = {.body = slice_text("p"), .group = slice_text("g")};
-    const struct op_request restrict_topic = {
-        .op = OP_TOPIC_SET, .topic_set = {.topic = TOPIC, .access = TOPIC_ACCESS_PUBLISHER}};
     const struct op_request prepare_one = {
         .op = OP_TOPIC_PREPARE, .topic_prepare = {.topic = TOPIC, .send = &entry, .user = user}};
     const struct op_request check_wanted = {
@@ -498,8 +505,7 @@ static void a_filtered_check_passes_each_message_of_its_publisher_once(void **st
         .topic_check = {.topic = TOPIC, .max = WANTED, .filter = slice_text("b"), .user = user}};
     uint64_t seeks;
 
-    rig_level(r, 5);
-    assert_int_equal(apply(r, restrict_topic), HF_OK);
+    restrict_topic(r);
     for (int i = 0; i < OTHERS + WANTED; i++) {
         entry.tag = slice_text(i < OTHERS ? "a" : "b");
         assert_int_equal(apply(r, prepare_one), HF_OK);
@@ -514,6 +520,58 @@ static void a_filtered_check_passes_each_message_of_its_publisher_once(void **st
     assert_int_equal(rig_apply(r, &check_wanted)->receive.count, WANTED);
     assert_in_range(store_filed_seeks_total(r->machine->store) - seeks, OTHERS,
                     10 * (OTHERS + WANTED));
+}
+
+/* How many copies with the key "k" a recall would cancel. */
+static uint32_t recallable(struct rig *r, struct slice user)
+{
+    const struct op_topic_recall recall = {.topic = TOPIC, .key = slice_text("k")};
+    struct op_error error = {0};
+    struct op_tx tx;
+
+    assert_int_equal(machine_recall_cancels(r->machine, &recall, user, &r->arena, &tx, &error),
+                     HF_OK);
+    return tx.count;
+}
+
+static void a_committed_message_keeps_its_publisher(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = slice_text("p"), .keys = KEY_K};
+    const struct op_request prepare_one = {
+        .op = OP_TOPIC_PREPARE,
+        .topic_prepare = {.topic = TOPIC, .send = &entry, .user = slice_text("ann")}};
+
+    restrict_topic(r);
+    subscribe(r, "q", false);
+    assert_int_equal(rig_set(r, "q", "delay", 60000), HF_OK);
+    (void)decide(r, "t", rig_apply(r, &prepare_one)->topic_prepare.id, DECISION_COMMIT);
+    assert_int_equal(recallable(r, slice_text("bob")), 0);
+    assert_int_equal(recallable(r, slice_text("ann")), 1);
+}
+
+/* The leader serves nobody while it searches, so it must not read 256 large bodies. */
+static void a_recall_reads_no_body(void **state)
+{
+    enum { COPIES = 40 };
+    static const uint8_t body[100000];
+    struct rig *r = *state;
+    struct op_send_entry entries[] = {
+        {.body = slice_of(body, sizeof body), .delay = {true, 60000}, .keys = KEY_K},
+        {.body = slice_of(body, sizeof body)}}; /* With this between them, each read is a seek. */
+    const struct op_request publish = {
+        .op = OP_PUBLISH, .publish = {.topic = TOPIC, .entries = entries, .count = 2}};
+    uint64_t seeks;
+
+    subscribe(r, "q", false);
+    for (int i = 0; i < COPIES; i++) {
+        assert_int_equal(apply(r, publish), HF_OK);
+    }
+    rig_checkpoint(r);
+    rig_reopen(r);
+    seeks = store_filed_seeks_total(r->machine->store);
+    assert_int_equal(recallable(r, (struct slice){0}), COPIES);
+    assert_in_range(store_filed_seeks_total(r->machine->store) - seeks, 1, COPIES * 3 / 2);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
@@ -534,6 +592,8 @@ int main(void)
                                         rig_teardown_sound),
         T(many_timers_are_stored_once_and_routed_in_bounded_steps),
         T(a_filtered_check_passes_each_message_of_its_publisher_once),
+        T(a_committed_message_keeps_its_publisher),
+        T(a_recall_reads_no_body),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
