@@ -144,6 +144,7 @@ static void sending_does_not_wait_for_the_export(void **state)
     nodes_wait(n, status_of(n, follower).refill_bytes >= 7u << 20);
     assert_in_range(status_of(n, follower).refill_bytes, 7u << 20, 10u << 20);
     assert_in_range(status_of(n, follower).refill_total, 20u << 20, 25u << 20);
+    assert_false(nodes_noted(n, nodes_leader(n), "has resynced"));
     holds_export = false;
     nodes_wait(n, nodes_noted(n, nodes_leader(n), "has received the snapshot"));
     assert_false(nodes_noted(n, nodes_leader(n), "ended early"));
