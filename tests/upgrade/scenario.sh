@@ -342,15 +342,64 @@ if [ "$level" -ge 2 ]; then
         await parked stranded 2
     fi
     if [ "$level" -ge 5 ]; then
-        # A suspect that waits for its turn. The queue sqs has a listed retry.
-        api queue-create '{"queue": "crashes", "ensure": true}'
-        hf send crashes suspect --group g
-        receipt_of crashes '"lease": 1'
-        receipt=$(receipt_of crashes '"isolate": true, "max_run": 2, "lease": "12h", "wait": "20s"')
-        echo "crashes $receipt" >>receipts
+        # shows COMMAND... PATTERN: a line of the command's JSON matches.
+        shows() { hf "${@:1:$#-1}" --json | grep "${!#}"; }
+        # A suspect that waits for its turn, and one that runs alone. The queue sqs has a listed retry.
+        hf queue ensure crashes
+        hf queue ensure crashes lease=1s
+        for group in g h; do hf send crashes suspect --group $group; done
+        receipt_of crashes '"lease": 1, "max": 2'
+        await shows stats crashes '"ready":2,'
+        for _ in g h; do
+            receipt=$(receipt_of crashes '"isolate": true, "max_run": 2, "lease": "12h"')
+            echo "crashes $receipt" >>receipts
+        done
+        api settle "{\"queue\": \"crashes\", \"kind\": \"extend\", \"isolation\": \"begin\",
+            \"entries\": [{\"receipt\": \"$receipt\", \"delay\": \"11h\"}]}"
+        shows stats sqs '"retrying":1'
         hf user grant shop 'timers/*' send schedule
-        hf topic set later --access publisher
         hf topic subscribe alerts crashes --where 'code IN (1, 2)'
+        # Deliveries that are refunded to the queue and the group, and a release with a reason.
+        hf queue create refunded lease=12h rate=1 group_rate=1 rate_period=1d
+        hf send refunded twice --group g
+        settle refunded release "$(receipt_of refunded)" '"untouched": true'
+        api settle "{\"queue\": \"refunded\", \"kind\": \"release\",
+            \"entries\": [{\"receipt\": \"$(receipt_of refunded)\", \"reason\": \"busy\"}]}"
+        shows peek refunded '"last_error":"busy"'
+        # A push target that has had a probe. The hold that its endpoint asked for has no review, so nothing is due.
+        hf queue create probed lease=12h
+        hf send probed probe
+        version=$(hf push set probed http://app.test/jobs --wait 0 --json | sed -n '1s/.*"version":\([0-9]*\).*/\1/p')
+        api push-control '{"queue": "probed", "kind": "hold"}'
+        id=$(api receive "{\"queues\": [\"probed\"], \"push_version\": $version, \"wait\": \"20s\"}" |
+            grep -o '"id":"[^"]*"' | field id)
+        api push-control "{\"queue\": \"probed\", \"kind\": \"hold\", \"id\": \"$id\", \"retry_after\": \"1h\"}"
+        shows push show probed '"holds":2'
+        # Dead letters of a group that are retried in the opposite order.
+        hf queue create ordered dead_letter=broken-dead
+        for i in 1 2; do
+            ids[i]=$(hf send ordered "a$i" --group a --json | field id)
+            settle ordered reject "$(receipt_of ordered)"
+        done
+        for i in 2 1; do hf failed retry ordered "${ids[i]}"; done
+        [ "$(hf peek ordered --json | field id)" = "${ids[1]}" ]
+        # A rule that fires again although its last message is parked.
+        hf queue create again
+        hf recur set again twice tick --every 1s --overlap skip
+        for _ in 1 2; do settle again park "$(receipt_of again '"wait": "20s"')"; done
+        hf recur remove again twice
+        # Messages that store their publisher, which needs nodes that ask for logins: a timer, a check that is due,
+        # and one that a filter has chosen.
+        hf topic set later --access publisher
+        restart() { for i in 1 2 3; do end $i -TERM; start $i n$i "$@"; done; }
+        as_shop() { hf --token-file token "$@"; }
+        restart --auth
+        await as_shop topic show later
+        as_shop publish later "of shop" --delay 300d --route-when-due
+        for tag in a b; do as_shop publish later "of shop" --prepare --tag $tag; done
+        as_shop topic check later --filter b --wait 20s | grep "of shop"
+        restart
+        await well
     fi
     end 4 -TERM
 fi
