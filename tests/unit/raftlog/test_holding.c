@@ -486,7 +486,8 @@ static void many_timers_are_stored_once_and_routed_in_bounded_steps(void **state
 static void restrict_topic(struct rig *r)
 {
     const struct op_request set = {
-        .op = OP_TOPIC_SET, .topic_set = {.topic = TOPIC, .access = TOPIC_ACCESS_PUBLISHER}};
+        .op = OP_TOPIC_SET,
+        .topic_set = {.topic = TOPIC, .access = TOPIC_ACCESS_PUBLISHER}};
 
     rig_level(r, 5);
     assert_int_equal(apply(r, set), HF_OK);
@@ -499,10 +500,12 @@ static void a_filtered_check_passes_each_message_of_its_publisher_once(void **st
     const struct slice user = slice_text("ann");
     struct op_send_entry entry = {.body = slice_text("p"), .group = slice_text("g")};
     const struct op_request prepare_one = {
-        .op = OP_TOPIC_PREPARE, .topic_prepare = {.topic = TOPIC, .send = &entry, .user = user}};
+        .op = OP_TOPIC_PREPARE,
+        .topic_prepare = {.topic = TOPIC, .send = &entry, .user = user}};
     const struct op_request check_wanted = {
         .op = OP_TOPIC_CHECK,
-        .topic_check = {.topic = TOPIC, .max = WANTED, .filter = slice_text("b"), .user = user}};
+        .topic_check = {
+            .topic = TOPIC, .max = WANTED, .filter = slice_text("b"), .user = user}};
     uint64_t seeks;
 
     restrict_topic(r);
@@ -529,8 +532,9 @@ static uint32_t recallable(struct rig *r, struct slice user)
     struct op_error error = {0};
     struct op_tx tx;
 
-    assert_int_equal(machine_recall_cancels(r->machine, &recall, user, &r->arena, &tx, &error),
-                     HF_OK);
+    assert_int_equal(
+        machine_recall_cancels(r->machine, &recall, user, &r->arena, &tx, &error),
+        HF_OK);
     return tx.count;
 }
 
@@ -558,7 +562,8 @@ static void a_recall_reads_no_body(void **state)
     struct rig *r = *state;
     struct op_send_entry entries[] = {
         {.body = slice_of(body, sizeof body), .delay = {true, 60000}, .keys = KEY_K},
-        {.body = slice_of(body, sizeof body)}}; /* With this between them, each read is a seek. */
+        {.body = slice_of(
+             body, sizeof body)}}; /* With this between them, each read is a seek. */
     const struct op_request publish = {
         .op = OP_PUBLISH, .publish = {.topic = TOPIC, .entries = entries, .count = 2}};
     uint64_t seeks;
@@ -571,7 +576,8 @@ static void a_recall_reads_no_body(void **state)
     rig_reopen(r);
     seeks = store_filed_seeks_total(r->machine->store);
     assert_int_equal(recallable(r, (struct slice){0}), COPIES);
-    assert_in_range(store_filed_seeks_total(r->machine->store) - seeks, 1, COPIES * 3 / 2);
+    assert_in_range(store_filed_seeks_total(r->machine->store) - seeks, 1,
+                    COPIES * 3 / 2);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
