@@ -2,10 +2,8 @@
 # A test with the label full runs only with tests/run --all, one with the label slow only with --long.
 # unit/<subject>/test_<module>.c is one cmocka binary per module.
 file(GLOB TEST_LIB_SOURCES CONFIGURE_DEPENDS lib/*.c)
-if(TEST_LIB_SOURCES)
-    add_library(testlib STATIC ${TEST_LIB_SOURCES})
-    target_link_libraries(testlib PUBLIC daemon PkgConfig::CMOCKA)
-endif()
+add_library(testlib STATIC ${TEST_LIB_SOURCES})
+target_link_libraries(testlib PUBLIC raftlog PkgConfig::CMOCKA)
 
 # What the programs of several folders share is compiled once, when one of them is built:
 # random commands and the model that knows their answers,
@@ -32,37 +30,34 @@ file(GLOB UNIT_SOURCES CONFIGURE_DEPENDS unit/*/test_*.c)
 if(CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$") # they replace the allocator that it tests
     list(FILTER UNIT_SOURCES EXCLUDE REGEX "/test_heap\\.c$")
 endif()
+add_library(unit_main OBJECT unit/main.c)
+target_compile_definitions(unit_main INTERFACE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}")
+target_link_options(unit_main INTERFACE -Wl,--wrap=main,--wrap=_cmocka_run_group_tests)
+# What the programs of each folder link, beside testlib.
+set(UNIT_daemon daemon)
+set(UNIT_gateway gateway)
+set(UNIT_message message_model)
+set(UNIT_tool tool)
 foreach(source ${UNIT_SOURCES})
     get_filename_component(name ${source} NAME_WE)
+    get_filename_component(folder ${source} DIRECTORY)
+    get_filename_component(folder ${folder} NAME)
     add_executable(${name} ${source})
     target_compile_options(${name} PRIVATE ${ASKING})
-    target_link_libraries(${name} PRIVATE daemon tool PkgConfig::CMOCKA PkgConfig::JANSSON)
-    if(TEST_LIB_SOURCES)
-        target_link_libraries(${name} PRIVATE testlib)
-    endif()
-    if(name MATCHES "^test_(memory|client|client_consumer)$") # fails allocations one by one
-        target_link_options(${name} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
-    endif()
-    if(name MATCHES "^test_(attribute|config|gateway_.*|metrics|op|op_vectors|protocol_doc|where|tool_command)$") # read docs and seeds
-        target_compile_definitions(${name} PRIVATE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}")
-    endif()
-    if(name STREQUAL test_saved_text) # plays a cluster
-        foreach(call client_open client_close pending poll send_begin tx recur_remove)
-            target_link_options(${name} PRIVATE -Wl,--wrap=hf_${call})
-        endforeach()
-    endif()
-    if(name STREQUAL test_core_contract) # plays a libraft with other rules
-        target_link_options(${name} PRIVATE -Wl,--wrap=raft_step)
-    endif()
-    if(name MATCHES "^test_(gateway_.*|json_fields)$")
-        target_link_libraries(${name} PRIVATE gateway)
-    endif()
-    if(name STREQUAL test_failed_store)
-        target_link_options(${name} PRIVATE ${LMDB_CALLS})
-    endif()
+    target_link_libraries(${name} PRIVATE unit_main ${UNIT_${folder}} testlib PkgConfig::JANSSON)
     add_test(NAME ${name} COMMAND ${name})
     set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 400)
 endforeach()
+target_link_libraries(test_where PRIVATE message_model)
+target_link_libraries(test_saved_text PRIVATE daemon)
+foreach(name test_memory test_client test_client_consumer) # they fail allocations one by one
+    target_link_options(${name} PRIVATE -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc)
+endforeach()
+foreach(call client_open client_close pending poll send_begin tx recur_remove) # it simulates a cluster
+    target_link_options(test_saved_text PRIVATE -Wl,--wrap=hf_${call})
+endforeach()
+target_link_options(test_core_contract PRIVATE -Wl,--wrap=raft_step) # it simulates a libraft with other rules
+target_link_options(test_failed_store PRIVATE ${LMDB_CALLS})
 
 # deploy/archive compiles the launcher itself. Here it gets the warnings of the other sources.
 add_library(launcher OBJECT ${CMAKE_SOURCE_DIR}/deploy/launcher.c)

@@ -35,7 +35,7 @@ set_tests_properties(test_faults_long PROPERTIES LABELS "machine;slow" TIMEOUT 3
 
 # An allocation fails while a node answers. The log is the test's own.
 add_executable(test_requests test_requests.c faults.c script.c)
-target_link_libraries(test_requests PRIVATE episode testlib ${CMAKE_DL_LIBS})
+target_link_libraries(test_requests PRIVATE daemon episode testlib ${CMAKE_DL_LIBS})
 target_link_options(test_requests PRIVATE ${LMDB_CALLS})
 if(NOT CMAKE_BUILD_TYPE STREQUAL Sanitize) # there the allocator cannot be replaced
     add_test(NAME test_requests COMMAND test_requests)

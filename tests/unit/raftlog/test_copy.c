@@ -432,7 +432,7 @@ static void a_folder_without_its_identity_is_refused(void **state)
 
 #define t(f, s) cmocka_unit_test_setup_teardown(f, s, teardown)
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         t(a_follower_gives_its_state, setup),
@@ -447,8 +447,5 @@ int main(int argc, char **argv)
         t(a_folder_without_its_identity_is_refused, setup_spare),
     };
 
-    if (argc > 1) {
-        cmocka_set_test_filter(argv[1]);
-    }
     return cmocka_run_group_tests_name("copy", tests, NULL, NULL);
 }

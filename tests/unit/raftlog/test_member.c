@@ -328,7 +328,7 @@ static void a_leader_can_be_removed(void **state)
 #define t(f, s) cmocka_unit_test_setup_teardown(f, s, teardown)
 
 /* An argument is a pattern: only tests of such names run. */
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         t(an_emptied_node_comes_back_as_a_new_member, setup_3_calm),
@@ -344,8 +344,5 @@ int main(int argc, char **argv)
         t(a_leader_can_be_removed, setup_3),
     };
 
-    if (argc > 1) {
-        cmocka_set_test_filter(argv[1]);
-    }
     return cmocka_run_group_tests_name("member", tests, NULL, NULL);
 }

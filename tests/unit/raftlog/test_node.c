@@ -803,7 +803,7 @@ static void the_write_buffer_is_drained_before_a_periodic_digest(void **state)
 #define t(f, s) cmocka_unit_test_setup_teardown(f, s, teardown)
 
 /* An argument is a pattern: only tests of such names run. */
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         t(a_single_node_serves, setup_1),
@@ -834,8 +834,5 @@ int main(int argc, char **argv)
         t(the_write_buffer_is_drained_before_a_periodic_digest, setup_3_calm),
     };
 
-    if (argc > 1) {
-        cmocka_set_test_filter(argv[1]);
-    }
     return cmocka_run_group_tests_name("node", tests, NULL, NULL);
 }

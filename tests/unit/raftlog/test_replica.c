@@ -254,7 +254,7 @@ static void a_stopped_follower_begins_anew(void **state)
 #define t(f, s) cmocka_unit_test_setup_teardown(f, s, teardown)
 
 /* An argument is a pattern: only tests of such names run. */
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         t(a_large_state_is_transferred, setup_3_calm),
@@ -265,8 +265,5 @@ int main(int argc, char **argv)
         t(a_stopped_follower_begins_anew, setup_3_calm),
     };
 
-    if (argc > 1) {
-        cmocka_set_test_filter(argv[1]);
-    }
     return cmocka_run_group_tests_name("replica", tests, NULL, NULL);
 }
