@@ -3,7 +3,6 @@
  * The canonical form lists the attributes that differ from the defaults. An entry of the
  * file means what `queue create` would make of it: the defaults, then the ordinary
  * policies, then the entry, then the overriding policies. */
-#include "broker/base/mns_queue.h"
 #include "broker/definitions/labels.h"
 #include "broker/definitions/settings.h"
 #include "proto/push_settings.h"
@@ -81,39 +80,32 @@ static bool fetch_queues(struct definitions *d)
     return remote_each_managed(d, false, add_queue);
 }
 
-/* ---- what the gateway creates; the names are those of doors/rocketmq/names.h ---- */
+/* ---- what the gateway creates ---- */
 
-bool queue_is_held(const char *name)
+static bool exists(void *d, const char *name)
 {
-    const char *last = strrchr(name, ':');
-
-    return last != NULL && strcmp(last, ":.held") == 0;
+    return existing(d, name) != NULL;
 }
 
-/* The length of the namespace, with its slash. */
-static int namespace_length(const char *name)
+static const char *creator_of(struct definitions *d, const char *name)
 {
-    const char *slash = strchr(name, '/');
+    json_t *queue = existing(d, name);
+    const char *label =
+        definitions_text(json_object_get(queue, "labels"), CREATOR_LABEL);
+    struct queue_config config;
 
-    return slash != NULL ? (int)(slash - name) + 1 : 0;
+    if (label[0] != '\0') {
+        return label;
+    }
+    settings_load(d, attributes_of(queue), &config);
+    return creator_guess(name, &config, exists, d);
 }
 
-static bool is_group_dead_letters(const char *name)
-{
-    return strncmp(name + namespace_length(name), "dlq:", 4) == 0;
-}
-
-/* A group's `dead_letter` may have been changed, but the gateway has created its own. */
 bool queue_is_of_gateway(struct definitions *d, const char *name)
 {
-    const char *group = strrchr(name, ':');
+    const char *creator = creator_of(d, name);
 
-    return group != NULL &&
-           (queue_is_held(name) || mns_queue_prefix_len(slice_text(name)) > 0 ||
-            is_group_dead_letters(name) ||
-            is_group_dead_letters(target_of(existing(d, name))) ||
-            existing(d, arena_print(&d->arena, "%.*sdlq%s", namespace_length(name),
-                                    name, group)) != NULL);
+    return creator != NULL && strcmp(creator, CREATOR_BEANSTALK) != 0;
 }
 
 static bool is_temporary(const json_t *queue)
@@ -121,21 +113,10 @@ static bool is_temporary(const json_t *queue)
     return json_is_true(json_object_get(attributes_of(queue), "temporary"));
 }
 
-/* The tube `default` is not temporary, nor is one of an older gateway or cluster. */
-static bool is_tube(struct definitions *d, const json_t *queue)
-{
-    struct queue_config config;
-
-    settings_load(d, attributes_of(queue), &config);
-    return is_temporary(queue) ||
-           (json_object_size(attributes_of(queue)) == 1 &&
-            config.value[QUEUE_max_message_bytes] == TUBE_MESSAGE_BYTES);
-}
-
 static bool covers_queue(struct definitions *d, const char *id, json_t *value)
 {
-    return definitions_in_prefix(d, id) && !is_tube(d, value) &&
-           !queue_is_of_gateway(d, id);
+    return definitions_in_prefix(d, id) && !is_temporary(value) &&
+           creator_of(d, id) == NULL;
 }
 
 /* Does another object or a `dead_letter` name it? Then an export needs it. */
@@ -165,7 +146,7 @@ static json_t *write_queue(struct definitions *d, const char *id, json_t *value)
     struct queue_config config, here, there;
     json_t *attributes;
 
-    if (!definitions_in_prefix(d, id) || queue_is_held(id) ||
+    if (!definitions_in_prefix(d, id) || creator_is_held_queue(id) ||
         (is_temporary(value) && !is_referenced(d, id))) {
         return NULL;
     }

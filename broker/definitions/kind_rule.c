@@ -224,7 +224,7 @@ static bool covers_rule(struct definitions *d, const char *id, json_t *value)
 {
     (void)id;
     return definitions_in_prefix(d, definitions_text(value, "queue")) &&
-           !queue_is_held(definitions_text(value, "queue"));
+           !creator_is_held_queue(definitions_text(value, "queue"));
 }
 
 static json_t *write_rule(struct definitions *d, const char *id, json_t *value)

@@ -336,7 +336,7 @@ static json_t *write_subscription(struct definitions *d, const char *id, json_t 
 {
     (void)d;
     (void)id;
-    return queue_is_held(definitions_text(value, "queue")) ? NULL : value;
+    return creator_is_held_queue(definitions_text(value, "queue")) ? NULL : value;
 }
 
 static bool covers_subscription(struct definitions *d, const char *id, json_t *value)

@@ -1,13 +1,14 @@
 /* labels.c: see labels.h. */
 #include "broker/definitions/labels.h"
 
+#include "broker/base/creator.h"
 #include "raftlog/rules/labels.h"
 
 #include <string.h>
 
 static bool is_of_protocol(const char *name)
 {
-    static const char *const prefixes[] = {"aws:", "mns.", "rocketmq."};
+    static const char *const prefixes[] = {"aws:", "mns.", "rocketmq.", CREATOR_LABEL};
 
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {

@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_DEFINITIONS_SETTINGS_H
 #define HF_BROKER_DEFINITIONS_SETTINGS_H
 
+#include "broker/base/creator.h"
 #include "broker/definitions/definitions.h"
 #include "raftlog/rules/attribute.h"
 
@@ -59,10 +60,8 @@ bool queue_planned(struct definitions *d, const char *name,
 /* Report a problem at this field unless the queue will exist. */
 bool queue_check_reference(struct definitions *d, const struct object *o,
                            const char *field, const char *name);
-/* Does it hold a topic's messages for the first RocketMQ group? It is not exported. */
-bool queue_is_held(const char *name);
-/* Is it that, the queue or dead-letter queue of a RocketMQ group, or the queue of an MNS
- * subscription with an HTTP endpoint? These are not pruned. */
+/* Did the gateway create it for a RocketMQ group or an MNS subscription? Then its
+ * subscriptions and their topics are not pruned. */
 bool queue_is_of_gateway(struct definitions *d, const char *name);
 
 #endif

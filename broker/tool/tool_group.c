@@ -1,5 +1,6 @@
 /* tool_group.c: group create and group reset, for the consumer groups of RocketMQ. */
 #include "broker/base/consumer_group.h"
+#include "broker/base/creator.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_ineffective.h"
@@ -104,7 +105,9 @@ static int create_queue(struct group *g, enum group_part part, int *existed)
 {
     struct hf_attribute all[SETTINGS_MAX];
     bool own = part != GROUP_ANY_QUEUE;
+    const char *name = own ? g->queue : g->dead;
     size_t count = own ? g->given_count : 0;
+    size_t labelled;
     int rc;
 
     memcpy(all, g->given, count * sizeof all[0]);
@@ -116,8 +119,12 @@ static int create_queue(struct group *g, enum group_part part, int *existed)
     if (own) {
         add_default(all, &count, "dead_letter", g->dead, 0);
     }
-    rc = hf_queue_create(g->client, own ? g->queue : g->dead, all, count, existed,
-                         &g->error);
+    labelled = count;
+    add_default(all, &labelled, "label." CREATOR_LABEL, CREATOR_ROCKETMQ, 0);
+    rc = hf_queue_create(g->client, name, all, labelled, existed, &g->error);
+    if (rc == HF_E_UNSUPPORTED) { /* a cluster at level 1 has no labels */
+        rc = hf_queue_create(g->client, name, all, count, existed, &g->error);
+    }
     *existed = *existed || rc == HF_E_QUEUE_EXISTS;
     return rc == HF_E_QUEUE_EXISTS ? HF_OK : rc;
 }

@@ -338,6 +338,20 @@ class Prune(Case):
             tool(line)
         self.assertEqual(self.settles(EMPTY, "--prune"), ["delete queue nodlq:g", "delete queue t:own"])
 
+    def test_a_labelled_queue_stays_whatever_its_name_and_attributes(self):
+        for line in (
+            "topic create t",
+            "group create t g",
+            "queue set t:g dead_letter=",
+            "queue delete dlq:g",
+            "queue create default lease=5m label.holdfast.created_by=beanstalk",
+            "topic create u",
+            "topic subscribe u default",
+        ):
+            tool(line)
+        self.assertEqual(self.settles(EMPTY, "--prune"), ["delete subscription u default", "delete topic u"])
+        self.assertEqual(self.settles({"queues": [queue("default", lease="5m")]}, "--prune"), [])
+
     def test_what_refers_to_a_temporary_queue_is_exported_and_pruned(self):
         for name in ("fed", "timed", "dead", "of-policy", "alone"):
             tool(f"queue create {name} temporary=true")

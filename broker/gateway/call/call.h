@@ -82,9 +82,11 @@ void call_expect(struct call *call, const struct op_request *request, int expect
 void call_try(struct call *call, const struct op_request *request, call_done_fn done,
               void *ctx);
 /* Like call_try: create a queue if it is missing. An existing queue counts as success,
- * whatever its attributes. Takes both maps; `labels` may be NULL. */
-void call_ensure_queue(struct call *call, struct slice queue, struct pairs *attributes,
-                       struct pairs *labels, call_done_fn done, void *ctx);
+ * whatever its attributes. A new queue gets the label of `creator` (base/creator.h), unless
+ * that is NULL. Takes both maps. */
+void call_ensure_queue(struct call *call, struct slice queue, const char *creator,
+                       struct pairs *attributes, struct pairs *labels,
+                       call_done_fn done, void *ctx);
 
 /* ---- memory that lives until the response ----
  *

@@ -309,6 +309,23 @@ def labels_reasons_and_errors_are_well_formed():
         rejected(api.call, "send", queue=queue, **{name: 1})
 
 
+@test
+def protocols_label_their_own_queues_and_sqs_does_not_show_it():
+    def creator(queue):
+        return api.call("queue-show", queue=queue)["queue_infos"][0].get("labels", {}).get("holdfast.created_by")
+
+    for tube in ("default", "passing"):
+        beanstalk.send(tube, Message(b"m"))
+    api.call("topic-create", topic="labelled")
+    rocketmq.send("labelled", Message(b"m"))
+    assert creator("labelled:.held") == "rocketmq"
+    rocketmq.receive("labelled:readers")
+    queues = ("default", "passing", "labelled:readers", "dlq:readers")
+    assert [creator(queue) for queue in queues] == ["beanstalk", None, "rocketmq", "rocketmq"]
+    assert not sqs_json.call("ListQueueTags", QueueUrl="default").get("Tags")
+    rejected(sqs_json.call, "TagQueue", QueueUrl="default", Tags={"holdfast.created_by": "me"})
+
+
 seed = int(os.environ.get("HOLDFAST_SEED") or os.environ.get("HOLDFAST_RUN_SEED") or random.getrandbits(32))
 print(f"HOLDFAST_SEED={seed}", flush=True)
 rng = random.Random(seed)

@@ -264,6 +264,7 @@ class Subscriptions(unittest.TestCase):
         for other in (endpoint.url + "/other", "acs:mns:0:0:queues/another"):
             refused("SubscriptionAlreadyExist", topic.put, "s", Endpoint=other)
         (name,) = queues(f"{topic.name}:")
+        self.assertEqual(Behind(name).show()["labels"], {"holdfast.created_by": "mns"})
         topic.publish("x")
         Behind(name).wait(acked_total=1)
         self.assertEqual([request.path for request in endpoint.requests], ["/notifications"])

@@ -1,6 +1,7 @@
 /* tube.c: see tube.h. */
 #include "broker/gateway/doors/beanstalk/tube.h"
 
+#include "broker/base/creator.h"
 #include "broker/gateway/doors/beanstalk/commands.h"
 #include "broker/gateway/codec/pairs.h"
 
@@ -138,10 +139,11 @@ static void on_made(void *ctx, const struct op_error *error,
 }
 
 /* Jobs stay until somebody deletes them, however often they fail. raftlog/machine/unused.c
- * knows these attributes. */
+ * knows these attributes, and does not take a labelled queue for an unused tube. */
 static void make(struct making *m)
 {
-    struct pairs attributes = {0};
+    const bool stays = slice_equal(m->queue, slice_text(DEFAULT_TUBE));
+    struct pairs attributes = {0}, labels = {0};
 
     pairs_number(&attributes, "retention", 0);
     pairs_number(&attributes, "max_failures", 0);
@@ -150,7 +152,8 @@ static void make(struct making *m)
     if (m->temporary) {
         pairs_flag(&attributes, "temporary", true);
     }
-    call_ensure_queue(&m->connection->call, m->queue, &attributes, NULL, on_made, m);
+    call_ensure_queue(&m->connection->call, m->queue, stays ? CREATOR_BEANSTALK : NULL,
+                      &attributes, &labels, on_made, m);
 }
 
 void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn done,

@@ -11,6 +11,7 @@
  * permission to replace the subscription. */
 #include "broker/gateway/doors/mns/endpoint.h"
 
+#include "broker/base/creator.h"
 #include "broker/base/log.h"
 #include "broker/gateway/codec/encode.h"
 #include "proto/push_settings.h"
@@ -201,15 +202,19 @@ static void on_created(void *ctx, const struct op_error *error,
 static void create_queue(struct endpoint *e)
 {
     struct op_request request = {.op = OP_QUEUE_CREATE, .queue_create.queue = e->queue};
-    struct pairs attributes = {0};
+    struct pairs attributes = {0}, labels = {0};
 
     add_strategy(&attributes, e->strategy);
     pairs_number(&attributes, "lease", LEASE_MS);
     pairs_number(&attributes, "max_inflight", MAX_INFLIGHT);
     /* A copy that is too large would fail the publish for all subscriptions. */
     pairs_number(&attributes, "max_message_bytes", LIMIT_MESSAGE_BYTES);
-    if (call_keep_pairs(&e->call->call, &attributes,
-                        &request.queue_create.attributes)) {
+    if (!call_keep_pairs(&e->call->call, &attributes,
+                         &request.queue_create.attributes)) {
+        return;
+    }
+    pairs_text(&labels, CREATOR_LABEL, slice_text(CREATOR_MNS));
+    if (call_keep_pairs(&e->call->call, &labels, &request.queue_create.labels)) {
         call_try(&e->call->call, &request, on_created, e);
     }
 }

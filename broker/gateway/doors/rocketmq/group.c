@@ -11,6 +11,7 @@
  *                                 `--yes--> does a queue hold? take it over */
 #include "broker/gateway/doors/rocketmq/group.h"
 
+#include "broker/base/creator.h"
 #include "broker/base/log.h"
 #include "broker/gateway/codec/pairs.h"
 #include "broker/gateway/doors/rocketmq/door.h"
@@ -122,7 +123,7 @@ void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
                                  call_done_fn done)
 {
     add_settings(attributes, GROUP_ANY_QUEUE);
-    call_ensure_queue(&c->call, queue, attributes, labels, done, c);
+    call_ensure_queue(&c->call, queue, CREATOR_ROCKETMQ, attributes, labels, done, c);
 }
 
 static void create_own_queue(struct rocketmq_call *c, enum group_part part);

@@ -1,6 +1,7 @@
 /* tags.c: see tags.h; and the operations on tags. */
 #include "broker/gateway/doors/sqs/tags.h"
 
+#include "broker/base/creator.h"
 #include "broker/gateway/doors/sqs/operations.h"
 
 #include <string.h>
@@ -10,12 +11,13 @@
 #define TAG_BYTES   512u /* 128 characters */
 #define VALUE_BYTES 1024u
 
-static bool is_setting(struct slice label)
+static bool is_reserved(struct slice label)
 {
     size_t len = strlen(SETTINGS_LABEL);
 
-    return label.len >= len &&
-           strncasecmp((const char *)label.data, SETTINGS_LABEL, len) == 0;
+    return slice_equal(label, slice_text(CREATOR_LABEL)) ||
+           (label.len >= len &&
+            strncasecmp((const char *)label.data, SETTINGS_LABEL, len) == 0);
 }
 
 bool sqs_tags_write(const json_t *tags, struct pairs *labels,
@@ -27,11 +29,11 @@ bool sqs_tags_write(const json_t *tags, struct pairs *labels,
     json_object_foreach((json_t *)(uintptr_t)tags, key, value)
     {
         if (*key == '\0' || strlen(key) > TAG_BYTES || !json_is_string(value) ||
-            json_string_length(value) > VALUE_BYTES || is_setting(slice_text(key))) {
+            json_string_length(value) > VALUE_BYTES || is_reserved(slice_text(key))) {
             return sqs_fault_set(
                 refusal, FAULT_VALUE,
                 "a tag needs a key of 1 to 128 characters that does not begin with "
-                "aws:, and a value of at most 256: %.64s",
+                "aws: and is not " CREATOR_LABEL ", and a value of at most 256: %.64s",
                 key);
         }
         pairs_text(labels, key, sqs_slice(value));
@@ -59,7 +61,7 @@ json_t *sqs_tags_show(const struct op_queue_info *queue)
             pack_read_bytes(&r, &value) != HF_OK) {
             break;
         }
-        if (!is_setting(key) && key.len <= TAG_BYTES) {
+        if (!is_reserved(key) && key.len <= TAG_BYTES) {
             memcpy(name, key.data, key.len);
             name[key.len] = '\0';
             /* The writers replace bytes that their format cannot hold. */
@@ -124,7 +126,7 @@ void sqs_untag_queue(struct sqs_call *c)
     {
         const char *name = json_string_value(key);
 
-        if (name == NULL || is_setting(slice_text(name)) || i >= TAGS) {
+        if (name == NULL || is_reserved(slice_text(name)) || i >= TAGS) {
             pairs_drop(&labels);
             sqs_refuse_with(c, FAULT_VALUE, "TagKeys must be a list of tag keys");
             return;

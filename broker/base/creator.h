@@ -1,0 +1,26 @@
+/* creator.h: which queues a protocol of the gateway created for its own use.
+ *
+ * Such a queue gets a label when it is created. A temporary tube gets none, because it becomes
+ * an ordinary queue when somebody changes it. Queues that SQS and MNS clients create by name
+ * are ordinary queues too. */
+#ifndef HF_BROKER_BASE_CREATOR_H
+#define HF_BROKER_BASE_CREATOR_H
+
+#include "raftlog/rules/attribute.h"
+
+#define CREATOR_LABEL "holdfast.created_by"
+/* Its values. */
+#define CREATOR_BEANSTALK "beanstalk"
+#define CREATOR_MNS       "mns"
+#define CREATOR_ROCKETMQ  "rocketmq"
+
+/* Does the queue hold a topic's messages for the first RocketMQ group? */
+bool creator_is_held_queue(const char *name);
+
+/* The value that the label would have on a queue that lacks it, or NULL for an ordinary queue.
+ * Releases before 0.4.0 set no label, and a cluster at level 1 has none. `exists` is asked
+ * about other queues. */
+const char *creator_guess(const char *name, const struct queue_config *config,
+                          bool (*exists)(void *ctx, const char *name), void *ctx);
+
+#endif
