@@ -183,11 +183,16 @@ static json_t *read_grant(struct definitions *d, const struct object *o)
 
 static bool has_cluster(const json_t *grant)
 {
-    const json_t *rights = json_object_get(grant, "rights");
-    const char *last =
-        json_string_value(json_array_get(rights, json_array_size(rights) - 1));
+    json_t *right;
+    size_t i;
 
-    return last != NULL && strcmp(last, "cluster") == 0;
+    json_array_foreach(json_object_get(grant, "rights"), i, right)
+    {
+        if (slice_equal(slice_text(json_string_value(right)), slice_text("cluster"))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void plan_grant(struct definitions *d, struct change *c)

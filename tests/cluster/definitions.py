@@ -457,6 +457,11 @@ class Permissions(Case):
         for user in ({"user": "other"}, {"user": "boss"}, {"user": "boss", "grants": [{"scope": "*", "rights": 4}]}):
             self.rejects({"users": [user]}, "lock out user boss", "--prune", token=token)
         self.settles(EXAMPLE, token=token)
+        tool("user grant boss * send manage cluster schedule")
+        user = {"user": "boss", "grants": [{"scope": "*", "rights": ["manage"]}]}
+        self.rejects({"users": [user]}, "lock out user boss", token=token)
+        user["grants"][0]["rights"] += ["cluster", "schedule"]
+        self.settles({"users": [user]}, token=token)
 
 
 class Input(Case):
