@@ -24,7 +24,7 @@ STATUSES = "proto/spec/statuses.toml"
 
 PROBE = """
 [PROBE]
-number = 127
+number = 126
 kind = "logged"
 level = 99
 permission = "manage"
@@ -54,10 +54,10 @@ reply.due = { doc = "a time" }
 
 # Each row replaces a part of PROBE, and names what the error must say after the file and the entry.
 WRONG_OPERATIONS = [
-    ("number = 127", "number = 1", "PROBE: number 1 is already used by HELLO in proto/spec/operations/"),
-    ("number = 127", "number = 128", "PROBE: 'number' is 128 and must be 1 to 127"),
-    ("number = 127", 'number = "127"', "PROBE: 'number' must be an integer"),
-    ("number = 127", "number = = 127", "Invalid value (at line 3"),
+    ("number = 126", "number = 1", "PROBE: number 1 is already used by HELLO in proto/spec/operations/"),
+    ("number = 126", "number = 128", "PROBE: 'number' is 128 and must be 1 to 127"),
+    ("number = 126", 'number = "127"', "PROBE: 'number' must be an integer"),
+    ("number = 126", "number = = 127", "Invalid value (at line 3"),
     ("[PROBE]", "[PING]", "PING: the operation is already defined in"),
     ("[PROBE]", "[probe]", "probe: the name must have the form of QUEUE_CREATE"),
     ('"logged"', '"loged"', "PROBE: unknown kind 'loged'"),
@@ -181,7 +181,7 @@ class Generator(unittest.TestCase):
         self.append(OPERATIONS, PROBE + EVERY_PLAIN_TYPE)
         self.assertEqual(self.generate()[0], 0)
         self.assertIn("HF_API int hf_probe(", (self.root / "proto/holdfast.h").read_text())
-        self.assertIn("### PROBE (127)", (self.root / "docs/protocol.md").read_text())
+        self.assertIn("### PROBE (126)", (self.root / "docs/protocol.md").read_text())
         self.assertIn("FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(99)", (self.root / "proto/records.gen.c").read_text())
         sources = [*self.root.rglob("*.gen.c"), ROOT / "broker/tool/tool_command.c"]
         flags = (

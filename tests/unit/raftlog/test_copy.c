@@ -241,18 +241,30 @@ static void without_room_nothing_is_begun(void **state)
 
 /* ---- founding on a state ---- */
 
-/* Node 1's state, restored as the data of node 2. */
+static uint64_t ready_now(struct nodes *n, uint64_t node)
+{
+    struct machine_queue q;
+
+    assert_int_equal(machine_find_queue(raftlog_machine(n->node[node].r), slice_text("fill"), &q), HF_OK);
+    assert_true(q.ready > 0);
+    return q.ready;
+}
+
+/* Node 1's state, restored as the data of node 2. Returns the number of its messages: the
+ * digest changes at the first start, which skips message ids. */
 static uint64_t restored(struct nodes *n, struct raftlog_backup *about)
 {
     struct taker t = {0};
     char file[FOLDER_BYTES + 16];
     char why[512];
     uint64_t digest;
+    uint64_t ready;
 
     nodes_start_all(n, 1);
     (void)nodes_leader(n);
     nodes_fill(n, 1u << 18);
     digest = nodes_agree(n);
+    ready = ready_now(n, 1);
     assert_int_equal(raftlog_copy_begin(n->node[1].r, &t.copy), HF_OK);
     (void)snprintf(file, sizeof file, "%s/backup", n->dir);
     take(n, &t, file, 0);
@@ -266,7 +278,8 @@ static uint64_t restored(struct nodes *n, struct raftlog_backup *about)
     n->config.peers[1] = (struct raftlog_peer){1, n->node[1].peer_address};
     n->config.peer_count = 2;
     n->node[2].bootstrap = true;
-    return digest;
+    assert_true(about->digest == digest);
+    return ready;
 }
 
 static bool has_seed(struct nodes *n)
@@ -282,10 +295,10 @@ static void a_restored_state_founds_a_cluster(void **state)
     struct nodes *n = *state;
     struct raftlog_backup about;
     struct raftlog_status status;
-    uint64_t digest = restored(n, &about);
+    uint64_t ready = restored(n, &about);
 
     assert_int_equal(nodes_start(n, 2), HF_OK);
-    assert_true(digest_now(n, 2) == digest);
+    assert_int_equal(ready_now(n, 2), ready);
     assert_true(nodes_noted(n, 2, "as its only member, from the restored state"));
     assert_int_equal(nodes_leader(n), 2);
     nodes_wait(n, nodes_applied(n, 2) > about.index);
@@ -357,12 +370,12 @@ static void a_founding_on_a_state_is_done_again(void **state)
     struct nodes *n = *state;
     struct raftlog_backup about;
     struct seed seed;
-    uint64_t digest = restored(n, &about);
+    uint64_t ready = restored(n, &about);
 
     assert_int_equal(seed_read(n->node[2].dir, &seed), HF_OK);
     begin_founding(n, &seed);
     assert_int_equal(nodes_start(n, 2), HF_OK);
-    assert_true(digest_now(n, 2) == digest);
+    assert_int_equal(ready_now(n, 2), ready);
     nodes_propose_all(n, 10, 100);
 }
 
