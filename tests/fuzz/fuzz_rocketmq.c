@@ -123,6 +123,7 @@ static struct world {
     struct op_redrive_info redrive;
     struct op_queue_info queue;
     struct op_message messages[2];
+    struct op_dead_letter move;
     struct op_publish_result published[RESULTS];
     struct op_settle_result settled[RESULTS];
 } world;
@@ -138,6 +139,8 @@ static void fill_world(const struct op_buffer *map, const struct op_request *req
                                          .undecided = 1,
                                          .subscription_count = scene.says % 3};
     world.queue = (struct op_queue_info){.attributes = pairs, .labels = pairs};
+    world.move.queue =
+        slice_text("a-namespace-with-a-long-name/orders-of-a-shop:readers");
     for (int i = 0; i < 2; i++) {
         world.messages[i] = (struct op_message){
             .queue = request->op == OP_RECEIVE ? request->receive.queues[0]
@@ -145,6 +148,8 @@ static void fill_world(const struct op_buffer *map, const struct op_request *req
             .receipt = slice_text("receipt"),
             .state = MESSAGE_SCHEDULED,
             .follows = i > 0,
+            .dead_letters = &world.move,
+            .dead_letter_count = i == 0,
             .body = scene.body,
             .tag = scene.body,
             .keys = scene.body,

@@ -48,8 +48,8 @@ Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *
 void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
                          struct pairs *labels, call_done_fn done, void *ctx);
 
-/* A zero-terminated copy in the arena, with ? for each byte that a string cannot hold; ""
- * when memory is short, and the call will end with that error. */
+/* A zero-terminated copy in the arena, with ? for each byte that a string cannot hold; a
+ * read-only "" when memory is short, and the call will end with that error. */
 char *rocketmq_text(struct rocketmq_call *c, struct slice s);
 
 /* ---- times ---- */

@@ -518,7 +518,7 @@ static Rmq__DeadLetter *origin_of(struct rocketmq_call *c, const struct op_messa
     char *topic = rocketmq_text(c, m->dead_letters[m->dead_letter_count - 1].queue);
     char *slash;
 
-    if (origin == NULL) {
+    if (origin == NULL || topic[0] == '\0') { /* an empty text may be read-only */
         return NULL;
     }
     topic[strcspn(topic, ":")] = '\0';
