@@ -1,9 +1,9 @@
 /* hasher.c: see hasher.h. */
 #include "broker/gateway/call/hasher.h"
 
+#include "broker/gateway/call/threads.h"
 #include "proto/check.h"
 
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -53,17 +53,9 @@ static void on_derived(uv_work_t *work, int status)
     job_free(job);
 }
 
-/* The first job creates libuv's threads. They must not take the signals that the main thread
- * blocks while it stops. */
 static void start(struct hash_job *job)
 {
-    sigset_t all;
-    sigset_t before;
-
-    CHECK(sigfillset(&all) == 0);
-    CHECK(pthread_sigmask(SIG_BLOCK, &all, &before) == 0);
-    CHECK(uv_queue_work(job->hasher->loop, &job->work, derive, on_derived) == 0);
-    CHECK(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    threads_queue_work(job->hasher->loop, &job->work, derive, on_derived);
 }
 
 bool hasher_add(struct hasher *h, const char *password,

@@ -2,10 +2,10 @@
 #include "broker/gateway/call/worker.h"
 
 #include "broker/gateway/call/logins.h"
+#include "broker/gateway/call/threads.h"
 #include "proto/check.h"
 #include "proto/client/embed.h"
 
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <utlist.h>
@@ -137,20 +137,6 @@ static void on_wake(uv_async_t *handle)
     }
 }
 
-/* The thread must not take the signals that the main thread blocks while it stops. */
-static bool create_thread(struct worker *w)
-{
-    sigset_t all;
-    sigset_t before;
-    int rc;
-
-    CHECK(sigfillset(&all) == 0);
-    CHECK(pthread_sigmask(SIG_BLOCK, &all, &before) == 0);
-    rc = pthread_create(&w->thread, NULL, run, w);
-    CHECK(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-    return rc == 0;
-}
-
 void worker_start(struct workers *all, struct call *call, const char *login,
                   void (*work)(void *ctx, struct worker *w), void (*done)(void *ctx),
                   void *ctx)
@@ -182,7 +168,7 @@ void worker_start(struct workers *all, struct call *call, const char *login,
     CHECK(uv_sem_init(&w->answered, 0) == 0);
     CHECK(uv_async_init(all->loop, &w->wake, on_wake) == 0);
     w->wake.data = w;
-    if (create_thread(w)) {
+    if (threads_create(&w->thread, run, w)) {
         LL_PREPEND(all->running, w);
     } else {
         uv_close((uv_handle_t *)&w->wake, on_closed);

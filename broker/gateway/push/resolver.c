@@ -1,11 +1,11 @@
 /* resolver.c: see resolver.h. */
 #include "broker/gateway/push/resolver.h"
 
+#include "broker/gateway/call/threads.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -105,23 +105,18 @@ static void abandon(struct lookup *l)
     uv_close((uv_handle_t *)&l->ended, on_closed);
 }
 
-/* The thread must not take signals: see hasher.c. If it cannot be started, the lookup fails. */
+/* If the thread cannot be started, the lookup fails. */
 static void start_thread(struct lookup *l)
 {
     pthread_t thread;
-    sigset_t all;
-    sigset_t before;
 
-    CHECK(sigfillset(&all) == 0);
-    CHECK(pthread_sigmask(SIG_BLOCK, &all, &before) == 0);
-    if (pthread_create(&thread, NULL, run_lookup, l) == 0) {
+    if (threads_create(&thread, run_lookup, l)) {
         CHECK(pthread_detach(thread) == 0);
     } else {
         l->owners = 1;
         l->status = EAI_MEMORY;
         CHECK(uv_async_send(&l->ended) == 0);
     }
-    CHECK(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
 }
 
 /* ---- names ---- */
