@@ -26,6 +26,7 @@ struct gateway {
     struct workers workers;
     struct pusher *pusher;
     struct mns_key *mns_key; /* NULL: none */
+    struct mns_call *mns_changes;
     struct console *console;
     struct visitors visitors;
     struct gateway_metrics metrics;

@@ -1,7 +1,7 @@
 /* main.c: start and end of holdfast-gateway, which serves other protocols in front of a
  * cluster.
  *
- * It has one thread, apart from password hashing, name lookups and workers. A port receives
+ * It has one thread, apart from hashing, RSA signing, name lookups and workers. A port receives
  * a request (ports.c), a door turns it into calls to the cluster (doors/), and the client
  * library carries them out (call/). The gateway stores nothing:
  * any number may run, and one that is killed loses nothing that it confirmed. */

@@ -53,7 +53,8 @@ static bool permits_endpoint(void *pusher, struct slice queue, const char *url,
 
 static void handle_mns(struct gateway *g, struct http_request *request)
 {
-    const struct mns_endpoints endpoints = {permits_endpoint, g->pusher};
+    const struct mns_endpoints endpoints = {permits_endpoint, g->pusher,
+                                            &g->mns_changes};
 
     if (!reject_forged(g, request)) {
         mns_handle(g->logins, g->options.key_secret, token_of(g, request), &endpoints,

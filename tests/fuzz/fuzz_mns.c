@@ -252,7 +252,8 @@ static void run(const uint8_t *data, size_t size, size_t arena_bytes)
     request.body = scene.body;
     mns_handle((struct logins *)(uintptr_t)&scene,
                (scene.says & 64) != 0 ? "secret" : "", NULL,
-               &(struct mns_endpoints){permits, NULL}, &request);
+               &(struct mns_endpoints){permits, NULL, &(struct mns_call *){NULL}},
+               &request);
     CHECK(scene.answers == 1);
     arena_done(&request.arena);
     free(parameter);

@@ -2,6 +2,8 @@
 #include "broker/gateway/push/inside.h"
 
 #include "broker/base/log.h"
+#include "broker/gateway/push/headers.h"
+#include "broker/gateway/push/mns_key.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 
@@ -15,6 +17,7 @@ struct push_delivery {
     struct push_feed *feed;
     struct push_route *route;
     struct push_request request;
+    struct mns_signing *signing; /* Not NULL while the transfer waits for it. */
     struct transfer *transfer;
     struct message_id id;
     uint32_t number; /* of this delivery of the message */
@@ -245,8 +248,13 @@ static void abort_one(struct push_delivery *d, enum hf_outcome outcome,
     if (outcome == HF_OUTCOME_FAIL) {
         how.entry.reason = hf_text(reason);
     }
-    end(d, (struct push_try){.outcome = PUSH_OUTCOME_ABORTED}, reason,
-        transfer_abort(d->transfer) ? how : untouched);
+    if (d->signing != NULL) {
+        mns_key_cancel(d->signing);
+        how = untouched;
+    } else if (!transfer_abort(d->transfer)) {
+        how = untouched;
+    }
+    end(d, (struct push_try){.outcome = PUSH_OUTCOME_ABORTED}, reason, how);
 }
 
 /* If the cluster has not yet seen the lease expire, the failure counts as the expiry would. */
@@ -269,6 +277,41 @@ void push_deliveries_abort(struct push_feed *f)
 
 /* ---- the beginning ---- */
 
+static void fail_for_memory(struct push_delivery *d)
+{
+    on_done(d, &(struct push_answer){.text = "the gateway is out of memory"});
+}
+
+/* False: out of memory. */
+static bool begin_transfer(struct push_delivery *d)
+{
+    const struct transfer_plan plan = {.url = &d->route->url,
+                                       .line = d->route->line,
+                                       .request = &d->request,
+                                       .timeout_ms = d->route->settings.timeout_ms,
+                                       .keep_alive_s = d->feed->target->keep_alive_s,
+                                       .sent = on_sent,
+                                       .done = on_done,
+                                       .ctx = d};
+
+    d->transfer = transfer_begin(d->feed->target->pusher->transfers, &plan);
+    return d->transfer != NULL;
+}
+
+static void on_signed(void *ctx, const char *signature)
+{
+    struct push_delivery *d = ctx;
+
+    d->signing = NULL;
+    if (signature != NULL) {
+        push_header_add_plain(&d->request.headers, "Authorization",
+                              slice_text(signature));
+    }
+    if (signature == NULL || d->request.headers.failed || !begin_transfer(d)) {
+        fail_for_memory(d);
+    }
+}
+
 static int send_request(struct push_delivery *d, const struct hf_message *m)
 {
     const struct push_route *route = d->route;
@@ -283,22 +326,19 @@ static int send_request(struct push_delivery *d, const struct hf_message *m)
         .more_headers = route->line->headers,
         .last_try = client_consumer_is_last_try(d->feed->consumer),
         .now_ms = client_cluster_ms(d->feed->client)};
-    const struct transfer_plan plan = {.url = &route->url,
-                                       .line = route->line,
-                                       .request = &d->request,
-                                       .timeout_ms = route->settings.timeout_ms,
-                                       .keep_alive_s = d->feed->target->keep_alive_s,
-                                       .sent = on_sent,
-                                       .done = on_done,
-                                       .ctx = d};
     int rc = push_request_init(&d->request, &source);
 
     p->open_bytes += d->request.body.len;
     if (rc != HF_OK) {
         return rc;
     }
-    d->transfer = transfer_begin(p->transfers, &plan);
-    return d->transfer != NULL ? HF_OK : HF_E_MEMORY_LOW;
+    if (d->request.to_sign.len == 0) {
+        return begin_transfer(d) ? HF_OK : HF_E_MEMORY_LOW;
+    }
+    d->signing = mns_key_sign(route->mns_key, p->config.loop,
+                              slice_of(d->request.to_sign.data, d->request.to_sign.len),
+                              on_signed, d);
+    return d->signing != NULL ? HF_OK : HF_E_MEMORY_LOW;
 }
 
 void push_delivery_begin(struct push_feed *f, const struct hf_message *m)
@@ -335,6 +375,6 @@ void push_delivery_begin(struct push_feed *f, const struct hf_message *m)
         end(d, (struct push_try){.outcome = PUSH_OUTCOME_REJECT}, too_large.reason,
             settlement_of(d, &too_large));
     } else if (rc != HF_OK) {
-        on_done(d, &(struct push_answer){.text = "the gateway is out of memory"});
+        fail_for_memory(d);
     }
 }

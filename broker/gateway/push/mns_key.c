@@ -2,6 +2,7 @@
 #include "broker/gateway/push/mns_key.h"
 
 #include "broker/base/log.h"
+#include "broker/gateway/call/threads.h"
 #include "proto/secret.h"
 
 #include <errno.h>
@@ -33,6 +34,18 @@ struct mns_key {
     char url[BASE64_BYTES(2 * URL_BYTES)];
 };
 
+/* It holds a reference to the key, because it may outlive struct mns_key. */
+struct mns_signing {
+    uv_work_t work;
+    EVP_PKEY *key;
+    mns_signed_fn done; /* NULL: cancelled */
+    void *ctx;
+    bool made;
+    char signature[MNS_KEY_SIGNATURE_BYTES];
+    size_t len;
+    uint8_t text[];
+};
+
 static bool refuse(struct config_error *error, const char *option, const char *path,
                    const char *why, const char *remedy)
 {
@@ -41,6 +54,24 @@ static bool refuse(struct config_error *error, const char *option, const char *p
     (void)snprintf(error->remedy, sizeof error->remedy, "%s", remedy);
     ERR_clear_error(); /* TLS connections of this thread read the same queue */
     return false;
+}
+
+static bool sign(EVP_PKEY *key, struct slice text, char out[MNS_KEY_SIGNATURE_BYTES])
+{
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    uint8_t signature[MNS_KEY_BITS_MAX / 8];
+    size_t len = sizeof signature;
+    bool made = context != NULL &&
+                EVP_DigestSignInit(context, NULL, EVP_sha1(), NULL, key) == 1 &&
+                EVP_DigestSign(context, signature, &len, text.data, text.len) == 1;
+
+    EVP_MD_CTX_free(context);
+    if (made) {
+        (void)encoding_to_base64(slice_of(signature, len), out);
+    } else {
+        ERR_clear_error();
+    }
+    return made;
 }
 
 /* ---- read ---- */
@@ -122,7 +153,7 @@ static bool load(struct mns_key *k, struct config_error *error)
     bool loaded = read_key(k->config.key_path, &k->key, error) &&
                   read_certificate(k->config.cert_path, k->key, &cert, error);
 
-    if (loaded && !(publish(k, cert) && mns_key_sign(k, slice_text("?"), signature))) {
+    if (loaded && !(publish(k, cert) && sign(k->key, slice_text("?"), signature))) {
         loaded = refuse(error, KEY_OPTION, k->config.key_path, "OpenSSL cannot sign",
                         "allow RSA signatures with SHA-1 in its configuration");
     }
@@ -250,23 +281,45 @@ bool mns_key_prepare(struct mns_key *k)
     return false;
 }
 
-bool mns_key_sign(const struct mns_key *k, struct slice text,
-                  char out[MNS_KEY_SIGNATURE_BYTES])
+static void run_signing(uv_work_t *work)
 {
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    uint8_t signature[MNS_KEY_BITS_MAX / 8];
-    size_t len = sizeof signature;
-    bool made = context != NULL &&
-                EVP_DigestSignInit(context, NULL, EVP_sha1(), NULL, k->key) == 1 &&
-                EVP_DigestSign(context, signature, &len, text.data, text.len) == 1;
+    struct mns_signing *s = work->data;
 
-    EVP_MD_CTX_free(context);
-    if (made) {
-        (void)encoding_to_base64(slice_of(signature, len), out);
-    } else {
-        ERR_clear_error();
+    s->made = sign(s->key, slice_of(s->text, s->len), s->signature);
+}
+
+static void on_signed(uv_work_t *work, int status)
+{
+    struct mns_signing *s = work->data;
+
+    (void)status; /* it fails only if it was cancelled */
+    if (s->done != NULL) {
+        s->done(s->ctx, s->made ? s->signature : NULL);
     }
-    return made;
+    EVP_PKEY_free(s->key);
+    free(s);
+}
+
+struct mns_signing *mns_key_sign(const struct mns_key *k, struct uv_loop_s *loop,
+                                 struct slice text, mns_signed_fn done, void *ctx)
+{
+    struct mns_signing *s = malloc(sizeof *s + text.len);
+
+    if (s == NULL || EVP_PKEY_up_ref(k->key) != 1) {
+        free(s);
+        return NULL;
+    }
+    *s = (struct mns_signing){
+        .work.data = s, .key = k->key, .done = done, .ctx = ctx, .len = text.len};
+    memcpy(s->text, text.data, text.len);
+    threads_queue_work(loop, &s->work, run_signing, on_signed);
+    return s;
+}
+
+void mns_key_cancel(struct mns_signing *s)
+{
+    s->done = NULL;
+    (void)uv_cancel((uv_req_t *)&s->work); /* on_signed runs in any case */
 }
 
 const char *mns_key_url(const struct mns_key *k)

@@ -21,6 +21,8 @@ struct mns_key_config {
 };
 
 struct mns_key;
+struct mns_signing;
+struct uv_loop_s;
 
 /* `base_url` is how receivers reach the gateway, without a slash at its end. NULL: `error` says
  * why. */
@@ -32,10 +34,15 @@ void mns_key_close(struct mns_key *k);
 /* Can it sign? Creates the files if that is due, and logs a failure. Accepts NULL. */
 bool mns_key_prepare(struct mns_key *k);
 
-/* Only after mns_key_prepare. The signature is PKCS #1 v1.5 with SHA-1, in base64. False: out of
- * memory. */
-bool mns_key_sign(const struct mns_key *k, struct slice text,
-                  char out[MNS_KEY_SIGNATURE_BYTES]);
+/* The signature is PKCS #1 v1.5 with SHA-1, in base64, and borrowed. NULL: out of memory. */
+typedef void (*mns_signed_fn)(void *ctx, const char *signature);
+/* Only after mns_key_prepare. Copies the text, and signs it on libuv's threads, because that can
+ * take many milliseconds. `done` runs later on the loop. NULL: out of memory, and it never runs. */
+struct mns_signing *mns_key_sign(const struct mns_key *k, struct uv_loop_s *loop,
+                                 struct slice text, mns_signed_fn done, void *ctx);
+/* Before `done` has run, which then never does. The loop must run once more. */
+void mns_key_cancel(struct mns_signing *s);
+
 /* The certificate's URL in base64. */
 const char *mns_key_url(const struct mns_key *k);
 

@@ -140,36 +140,26 @@ static void append(struct op_buffer *out, const char *text)
 }
 
 /* `first` is where Content-md5 begins. The other signed headers follow it, and none is empty. */
-static void add_signature(const struct push_source *from, size_t first,
-                          struct op_buffer *list)
+static void write_signed_text(const struct push_source *from, size_t first,
+                              const struct op_buffer *list, struct op_buffer *text)
 {
-    char signature[MNS_KEY_SIGNATURE_BYTES];
-    struct op_buffer text = {0};
-
-    append(&text, "POST\n");
+    append(text, "POST\n");
     for (size_t at = first; at < list->len;) {
         const char *line = (const char *)list->data + at;
         const size_t name_len = strcspn(line, ":") + 1;
 
         if (strncmp(line, PREFIX, strlen(PREFIX)) == 0) {
-            op_buffer_append(&text, line, name_len);
+            op_buffer_append(text, line, name_len);
         }
-        append(&text, line + name_len + 1);
-        append(&text, "\n");
+        append(text, line + name_len + 1);
+        append(text, "\n");
         at += strlen(line) + 1;
     }
-    append(&text, from->url->path);
+    append(text, from->url->path);
     if (from->url->has_query) {
-        append(&text, "?");
-        append(&text, from->url->query);
+        append(text, "?");
+        append(text, from->url->query);
     }
-    if (!text.failed &&
-        mns_key_sign(from->mns_key, slice_of(text.data, text.len), signature)) {
-        push_header_add_plain(list, "Authorization", slice_text(signature));
-    } else {
-        list->failed = true;
-    }
-    op_buffer_done(&text);
 }
 
 void push_write_mns(const struct push_source *from, struct push_request *out)
@@ -197,6 +187,6 @@ void push_write_mns(const struct push_source *from, struct push_request *out)
     push_header_add_plain(&out->headers, "Date", slice_text(date));
     add_mns_headers(from, &n, &out->headers);
     if (from->mns_key != NULL && !out->headers.failed) {
-        add_signature(from, first, &out->headers);
+        write_signed_text(from, first, &out->headers, &out->to_sign);
     }
 }

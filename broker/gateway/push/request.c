@@ -265,11 +265,13 @@ int push_request_init(struct push_request *r, const struct push_source *from)
         return HF_E_TOO_LARGE;
     }
     op_buffer_append(&r->headers, from->more_headers.data, from->more_headers.len);
-    return r->headers.failed || r->body.failed ? HF_E_MEMORY_LOW : HF_OK;
+    return r->headers.failed || r->body.failed || r->to_sign.failed ? HF_E_MEMORY_LOW
+                                                                    : HF_OK;
 }
 
 void push_request_done(struct push_request *r)
 {
     op_buffer_done(&r->headers);
     op_buffer_done(&r->body);
+    op_buffer_done(&r->to_sign);
 }

@@ -30,6 +30,8 @@ struct push_source {
 struct push_request {
     struct op_buffer headers; /* a list of headers.h */
     struct op_buffer body;
+    /* Unless it is empty, its signature by `mns_key` must be added as Authorization. */
+    struct op_buffer to_sign;
 };
 
 /* Write the body, Content-Type and the format's own headers. */

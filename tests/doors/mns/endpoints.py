@@ -13,6 +13,7 @@ import hashlib
 import http.client
 import json
 import os
+import signal
 import ssl
 import subprocess
 import sys
@@ -404,6 +405,40 @@ class Subscriptions(unittest.TestCase):
         self.assertTrue(is_signed(request, Path("a.pem").read_text()))
         self.assertEqual(fetch(gateway.address, f"/mns-certificates/{'0' * 64}.pem").status, 404)
         self.assertEqual(fetch(rig.control.address, path).status, 404)
+
+    def test_only_one_of_overlapping_subscribes_succeeds(self):
+        endpoint, topic = Endpoint(self), self.topic()
+        connections = [http.client.HTTPConnection(self.gateway.address, timeout=60) for _ in range(8)]
+        self.gateway.process.send_signal(signal.SIGSTOP)  # so that it finds all requests at once
+        try:
+            for number, connection in enumerate(connections):
+                body = f"<Subscription><Endpoint>{endpoint.url}/{number}</Endpoint></Subscription>"
+                connection.request("PUT", f"{topic.path}/subscriptions/s", body)
+        finally:
+            self.gateway.process.send_signal(signal.SIGCONT)
+        statuses = [rig.gateways.finish(connection).status for connection in connections]
+        self.assertEqual(sorted(statuses), [201] + [409] * 7)
+        path = f"/{statuses.index(201)}"
+        self.assertEqual(topic("GET", "/subscriptions/s")[1]["Endpoint"], endpoint.url + path)
+        topic.publish("hello")
+        self.assertEqual(endpoint.wait(1)[0].path, path)
+
+    def test_signatures_are_not_computed_on_the_loop(self):
+        def ticks_of_other_threads():
+            tasks = Path(f"/proc/{self.gateway.process.pid}/task")
+            others = [task for task in tasks.iterdir() if task.name != tasks.parent.name]
+            return sum(int((task / "stat").read_text().rpartition(")")[2].split()[11]) for task in others)
+
+        endpoint, topic = Endpoint(self), self.topic()
+        topic.subscribe("s", endpoint.url)
+        before, sent = ticks_of_other_threads(), 0
+        while ticks_of_other_threads() == before:
+            self.assertLess(sent, 2000, "no other thread has used the CPU")
+            for _ in range(20):
+                topic.publish("hello")
+            sent += 20
+            endpoint.wait(sent)
+        self.assertTrue(is_signed(endpoint.requests[-1]))
 
     def test_keys_that_cannot_be_used(self):
         make_key("b")

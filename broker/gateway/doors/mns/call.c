@@ -2,6 +2,7 @@
 #include "broker/gateway/doors/mns/call.h"
 
 #include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/mns/changes.h"
 #include "proto/limits.h"
 
 #include <ctype.h>
@@ -16,10 +17,15 @@
 static void end(struct mns_call *c, unsigned code, const char *id,
                 struct op_buffer *body)
 {
+    struct mns_call *next = mns_changes_leave(c);
+
     call_close(&c->call);
     http_add_header(c->call.http, "x-mns-request-id", id);
     http_add_header(c->call.http, "x-mns-version", MNS_VERSION);
     http_answer(c->call.http, code, "text/xml", body);
+    if (next != NULL) {
+        next->start(next);
+    }
 }
 
 void mns_done(struct mns_call *c, unsigned code)

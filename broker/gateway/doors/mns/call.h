@@ -12,10 +12,12 @@
 struct mns_call {
     struct call call;
     struct mns_endpoints endpoints;
-    const struct xml *input;   /* the root of the body; NULL without a body */
-    struct slice name;         /* queue or topic; absent in a listing */
-    struct slice subscription; /* absent in a listing */
-    void *state;               /* owned by the operation */
+    const struct xml *input;      /* the root of the body; NULL without a body */
+    struct slice name;            /* queue or topic; absent in a listing */
+    struct slice subscription;    /* absent in a listing */
+    void *state;                  /* owned by the operation */
+    struct mns_call *prev, *next; /* owned by changes.c */
+    void (*start)(struct mns_call *c);
 };
 
 /* Each of these ends the call. mns_done sends no body; mns_answer takes `body`. */

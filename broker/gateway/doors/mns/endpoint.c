@@ -6,9 +6,9 @@
  * The target is tried first: that checks the cluster level and the permissions before anything
  * is created.
  *
- * WEAK: if two subscribes of one name with different endpoints overlap, both succeed, and the
- * target may have one URL and the subscription's label the other. Both callers had the
- * permission to replace the subscription. */
+ * WEAK: if two gateways subscribe one name to different endpoints at the same moment, both
+ * succeed, and the target may have one URL and the subscription's label the other. Both callers
+ * had the permission to replace the subscription. */
 #include "broker/gateway/doors/mns/endpoint.h"
 
 #include "broker/base/creator.h"

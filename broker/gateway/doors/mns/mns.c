@@ -5,6 +5,7 @@
 #include "broker/gateway/doors/mns/mns.h"
 
 #include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/mns/changes.h"
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/doors/mns/signature.h"
 #include "proto/limits.h"
@@ -318,11 +319,30 @@ void mns_reject(struct http_request *http, const struct op_error *error)
     }
 }
 
+/* A request that is ready to run. */
+struct accepted {
+    struct mns_call c;
+    void (*run)(struct mns_call *c);
+    struct logins *logins;
+    const char *token;
+    char key[ACCESS_KEY_SECRET_BYTES];
+};
+
+/* The cluster client is chosen only now, because an idle one may be closed at any turn. */
+static void start(struct mns_call *c)
+{
+    const struct accepted *a = (const struct accepted *)c;
+
+    if (call_sign_in(&c->call, a->logins, a->key, a->token)) {
+        a->run(c);
+    }
+}
+
 void mns_handle(struct logins *logins, const char *key_secret, const char *token,
                 const struct mns_endpoints *endpoints, struct http_request *http)
 {
-    struct mns_call *c = call_open_http(http, sizeof *c, mns_refuse_error);
-    char key[ACCESS_KEY_SECRET_BYTES] = "";
+    struct accepted *a = call_open_http(http, sizeof *a, mns_refuse_error);
+    struct mns_call *c = (struct mns_call *)a;
     const struct route *route;
     struct mns_refusal refusal;
     struct slice override;
@@ -332,18 +352,21 @@ void mns_handle(struct logins *logins, const char *key_secret, const char *token
     }
     c->endpoints = *endpoints;
     route = read_request(c, &refusal);
-    if (route == NULL || !mns_signature_check(c, key_secret, key, &refusal)) {
+    if (route == NULL || !mns_signature_check(c, key_secret, a->key, &refusal)) {
         mns_refuse(c, &refusal);
         return;
     }
-    if (!call_sign_in(&c->call, logins, key, token)) {
-        return;
-    }
     override = mns_parameter(c, "metaoverride");
-    if (route->override != NULL && override.len == 4 &&
-        strncasecmp((const char *) override.data, "true", 4) == 0) {
-        route->override(c);
+    a->run = route->override != NULL && override.len == 4 &&
+                     strncasecmp((const char *) override.data, "true", 4) == 0
+                 ? route->override
+                 : route->run;
+    a->logins = logins;
+    a->token = token;
+    c->start = start;
+    if (route->place == PLACE_SUBSCRIPTION && route->run != mns_subscription_show) {
+        mns_changes_enter(c);
     } else {
-        route->run(c);
+        start(c);
     }
 }

@@ -8,6 +8,7 @@
 #include "broker/gateway/net/http.h"
 
 struct logins;
+struct mns_call;
 struct op_error;
 
 /* Decides which HTTP endpoints may subscribe. */
@@ -16,13 +17,14 @@ struct mns_endpoints {
     bool (*permits)(void *ctx, struct slice queue, const char *url, char *why,
                     size_t size);
     void *ctx;
+    struct mns_call **changes; /* The list of changes.h, which begins as NULL. */
 };
 
 /* Is this a request of the MNS protocol? */
 bool mns_claims(const struct http_request *http);
 /* Make a call to the cluster of it; the answer is given later. A signature is checked
  * unless the key secret is empty; a request without one acts with `token`, which may be
- * NULL. `endpoints` is copied. */
+ * NULL and must live as long as the request. `endpoints` is copied. */
 void mns_handle(struct logins *logins, const char *key_secret, const char *token,
                 const struct mns_endpoints *endpoints, struct http_request *http);
 /* Respond with the error of MNS for a request whose body was not accepted. */
