@@ -76,6 +76,52 @@ exports.dead_letters_are_grouped_and_handled_in_bulk = async (reader) => {
   assert.equal((await peek(neighbour)).length, 1);
 };
 
+exports.a_failed_job_is_counted_once_in_eight_tabs = async (reader) => {
+  const queue = "many/0066";
+  await call("queue-set", { queue, attributes: { retry: "fixed", retry_initial: "1h", retry_max: "1h" } });
+  await fail(queue, 1, "parked for good");
+  await fill(queue, 1, { body: "once more" });
+  await consume(queue, 1, "fail", "timed out");
+  await fill(queue, 1, { body: "tomorrow", delay: "1d" });
+  await reader.open(`queue/${queue}`, "timed out");
+  assert.equal((await reader.texts("main .tabs a")).length, 8);
+  assert.deepEqual(await reader.texts("main nav small"), ["0", "0", "2", "1", "0"]);
+  await reader.sees("2 (1 retrying)", ".cards");
+  await reader.sees(":", "[data-head='Next attempt'] time");
+  await reader.sees("tomorrow", "main", false);
+  await reader.inspect();
+  await reader.press("All");
+  await reader.sees("tomorrow");
+  await reader.press("Dead letters");
+  await reader.press("Parked");
+  await reader.sees("Retry many");
+  await reader.open("queues?find=many%2F0066", "2 (1 retrying)");
+};
+
+exports.an_open_message_has_a_url = async (reader) => {
+  const [queue, { page }] = ["many/0067", reader];
+  const isClosed = () =>
+    reader.wait(() => !document.querySelector("dialog[open]") && !location.hash.includes("message="));
+  await call("queue-set", { queue, attributes: { dead_letter: "many/0068" } });
+  await fail(queue, 1, "no stock", { body: "order 18" });
+  await reader.open(`queue/${queue}`);
+  await reader.press("order 18");
+  await reader.sees("no stock", "dialog[open]");
+  const url = page.url();
+  await page.reload();
+  await reader.sees("no stock", "dialog[open]");
+  await page.goBack();
+  await isClosed();
+  await page.goForward();
+  await reader.sees("no stock", "dialog[open]");
+  await reader.does("Delete", {}, "Deleted 1 message");
+  await isClosed();
+  await reader.open(url.split("#/")[1]);
+  await reader.sees("", "dialog[open] .notice.bad");
+  await reader.press("Close");
+  await isClosed();
+};
+
 exports.json_is_indented_without_changing_a_value = async (reader) => {
   const queue = "many/0063";
   const body = '{"id":9007199254740993,"price":1.10,"2":[1e400, { }],"note":"a, {b}: \\" \\\\"}';

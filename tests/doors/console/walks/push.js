@@ -37,7 +37,7 @@ exports.a_push_target_is_set_watched_and_removed = async (reader) => {
   await reader.press("Stop push");
   await reader.press("Ready");
   await reader.sees("Push is stopped", "main .notice");
-  await reader.press("Push");
+  await reader.press("Delivery");
   await reader.press("Resume push");
   await reader.sees("Push is stopped", "main", false);
 

@@ -73,4 +73,8 @@ exports.timers_and_undecided_messages_are_handled = async (reader) => {
   await reader.does("Change", { check_interval: "2m", max_held: 5 }, "are changed");
   const [{ check_interval, max_held }] = (await call("topic-show", { topic })).topics;
   assert.deepEqual([check_interval, max_held], [120000, 5]);
+  await reader.does("Change", { access: "publisher" }, "are changed");
+  await reader.sees("only its publisher");
+  await reader.does("Change", { access: "shared" }, "are changed");
+  await reader.sees("every user who may publish");
 };

@@ -1,6 +1,6 @@
 // Users are made in the console, and the console is what their rights allow.
 const assert = require("node:assert/strict");
-const { ROOT_TOKEN, call } = require("../cluster.js");
+const { ROOT_TOKEN, call, fill } = require("../cluster.js");
 
 const passwords = (password) => ({ password, again: password });
 
@@ -33,6 +33,24 @@ exports.tokens_and_keys_work_until_they_are_taken_away = async (reader) => {
   await reader.sees("is disabled", "main", false);
   await reader.does("Delete", { confirmed: "bob" }, "Deleted bob");
   await reader.sees("bob", "main", false);
+};
+
+exports.the_schedule_permission_offers_only_its_actions = async (reader) => {
+  const queue = "many/0031";
+  await fill(queue, 1, { body: "later", delay: "1h" });
+  await reader.open("users");
+  await reader.does("Create user", { user: "eve", ...passwords("correct horse") }, "Created eve");
+  await reader.does("Grant permissions", { scope: queue, receive: true, schedule: true }, "are set");
+  await reader.signOut();
+  await reader.signIn({ user: "eve", password: "correct horse" });
+  await reader.sees("eve", "#who");
+  await reader.open(`queue/${queue}`, "later");
+  assert.deepEqual(await reader.texts(".actions button"), ["Deliver now", "Reschedule", "Delete"]);
+  await reader.does("Reschedule", { delay: "2h" }, "Rescheduled 1 message");
+  await reader.does("Delete", {}, "Deleted 1 message");
+  await reader.signOut();
+  await reader.signIn({ token: ROOT_TOKEN });
+  await reader.sees("root", "#who");
 };
 
 exports.a_user_sees_and_does_only_what_it_may = async (reader) => {

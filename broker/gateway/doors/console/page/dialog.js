@@ -2,7 +2,7 @@
 import { node } from "./dom.js";
 import { count, sentence } from "./format.js";
 import { button, options } from "./parts.js";
-import { refresh } from "./route.js";
+import { here, refresh, varied } from "./route.js";
 
 const OUTCOME_MS = 8000;
 const dialog = document.getElementById("dialog");
@@ -128,6 +128,24 @@ export function show(title, ...content) {
     ),
   );
 }
+
+let messageUrl; // the URL while the dialog shows a message, or a question about it
+
+/** Like show, but the URL names the message until the dialog closes. */
+export function showMessage(queue, message, title, ...content) {
+  const { name, view } = here();
+  // The history entry of a closed message is reused, so that Back need not pass through many equal pages.
+  const method = view.message || history.state?.closed ? "replaceState" : "pushState";
+  history[method](null, "", varied({ after: view.after, message, in: queue !== name && queue }));
+  messageUrl = location.href;
+  show(title, ...content);
+}
+
+dialog.addEventListener("close", () => {
+  if (!dialog.open && location.href === messageUrl) {
+    history.replaceState({ closed: true }, "", varied({ after: here().view.after }));
+  }
+});
 
 /** Lines of name=value as an object. */
 export function readPairs(text = "", convert = (value) => value) {

@@ -164,7 +164,7 @@ export async function failed(queue, { error, after }) {
   if (!queue.dead && (queue.dead_lettered || queue.parked) && (await nodesAreTooOld(name))) {
     return empty(
       "Upgrade the nodes to list dead letters here. Until then, see ",
-      holder ? link("queue", holder) : "the Parked tab",
+      holder ? link("queue", holder) : "Parked above",
       ".",
     );
   }

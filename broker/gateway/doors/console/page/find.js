@@ -1,9 +1,10 @@
 // Look up a message by id or key, and say why it is not delivered.
 import { call, may, queueNow } from "./call.js";
-import { ask, show } from "./dialog.js";
+import { ask, explain, showMessage } from "./dialog.js";
 import { some } from "./format.js";
 import { changes, describe, STATES, WHY, whyNotDelivered } from "./message.js";
 import { notice, PAGE_ROWS, row, soft } from "./parts.js";
+import { here } from "./route.js";
 
 const DEAD_LETTERED = 3; // as `gone`
 const NOT_FOUND = "There is no such message in this queue.";
@@ -33,21 +34,38 @@ function allOfKey({ queue, messages, cursor }, key) {
 /** `text` is a key or an id; a key wins. Throws the explanation if the message is gone. */
 export async function showFound(queue, text) {
   const key = text.trim();
+  const url = location.href;
   const id = /^\d{1,19}$/.test(key) ? BigInt(key).toString(16).padStart(32, "0") : key;
   const byKey = await lookUp(queue, { key });
   const by = !byKey.messages && !byKey.gone && /^[0-9a-f]{32}$/i.test(id) ? { id } : { key };
   const [found, explanation] = await Promise.all([by.id ? lookUp(queue, by) : byKey, whyNotDelivered(queue, by)]);
+  if (location.href !== url) {
+    return;
+  }
   if (!found.messages) {
     throw new Error(explanation ?? NOT_FOUND);
   }
   const several = found.messages.length > 1;
-  show(
+  showMessage(
+    queue,
+    key,
     some(found.messages.length, "message"),
     explanation && notice("why", several && "First message: ", explanation),
     found.cursor && soft("More messages have this key. These are the oldest."),
     allOfKey(found, key),
     found.messages.map((message) => describe(message, found.queue)),
   );
+}
+
+/** Opens the message that the URL names, if it names one. */
+export function showLinked() {
+  const { name, view } = here();
+  const queue = view.in ?? name;
+  if (view.message) {
+    showFound(queue, view.message).catch((error) =>
+      showMessage(queue, view.message, "Message", notice("bad", explain(error))),
+    );
+  }
 }
 
 function askForMessage(queue, title, text, action) {

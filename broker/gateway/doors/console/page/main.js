@@ -4,6 +4,7 @@ import { cluster } from "./cluster.js";
 import { connectionPage, connections } from "./connections.js";
 import { explain, show } from "./dialog.js";
 import { node, patch } from "./dom.js";
+import { showLinked } from "./find.js";
 import { sentence, time } from "./format.js";
 import { watchNodes } from "./health.js";
 import { button, link, notice, row, soft } from "./parts.js";
@@ -41,6 +42,7 @@ let admitted = false;
 let turn = 0; // grows with each request for a page, so that late answers are dropped
 let shown = {}; // {place, at} of the figures on the screen
 let timer;
+let arrived = true; // the URL is new, and may name a message
 
 const currentTab = () => main.querySelector(".tabs [aria-current]");
 
@@ -182,6 +184,10 @@ async function draw() {
     return;
   }
   present(page, place);
+  if (arrived) {
+    arrived = false;
+    showLinked();
+  }
   shown.at = Date.now();
   patch(part("as-of"), "as of ", time(shown.at));
   warn("");
@@ -201,6 +207,7 @@ addEventListener("unhandledrejection", (event) => {
 });
 addEventListener("hashchange", () => {
   part("dialog").close();
+  arrived = true;
   redraw();
 });
 matchMedia("(orientation: portrait)").onchange = centerTab;

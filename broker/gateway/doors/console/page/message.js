@@ -1,7 +1,7 @@
 // One message: its content, its history, and what can be done with it.
 import { call, exactText, inSteps, may, when } from "./call.js";
 import { DELAY, DELIVER_AT, PRIORITY } from "./compose.js";
-import { ask, done, show } from "./dialog.js";
+import { ask, done, showMessage } from "./dialog.js";
 import { download, node } from "./dom.js";
 import { bytes, count, indented, some, time } from "./format.js";
 import { badge, button, facts, link, notice, row } from "./parts.js";
@@ -47,7 +47,7 @@ export const bodyButton = (message, queue) =>
     async () => {
       const source = lastMove(message, queue)?.queue;
       const why = notice("why");
-      show("Message", describe(message, queue, why));
+      showMessage(queue, message.id, "Message", describe(message, queue, why));
       const asked = source && may("receive", source) ? source : queue;
       const explanation = await whyNotDelivered(asked, { id: message.id }).catch(({ message: cause }) => cause);
       why.append(...(explanation ? [node("b", {}, `${WHY} `), explanation] : []));

@@ -16,10 +16,10 @@ export const cards = (...content) => node("div", { class: "cards" }, content);
 export const card = (label, value, kind) => node("div", {}, node("span", {}, label), node("b", { class: kind }, value));
 
 /** `labels` is {tab: content}. */
-export const tabBar = (name, labels, current) =>
+export const tabBar = (name, labels, current, kind = "tabs") =>
   node(
     "nav",
-    { class: "tabs", "aria-label": name },
+    { class: kind, "aria-label": name },
     Object.entries(labels).map(([tab, label]) =>
       node("a", { href: varied({ tab, error: "" }), "aria-current": tab === current && "true" }, label),
     ),

@@ -7,12 +7,13 @@ import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { failed } from "./failed.js";
 import { explainQueue, find } from "./find.js";
-import { bytes, count, sentence, some, span, time } from "./format.js";
+import { bytes, count, some, span, time } from "./format.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
 import { button, card, cards, facts, notice, tabBar } from "./parts.js";
 import { push, pushTrouble, rateNotice, targetOf } from "./push.js";
+import { scheduledOf } from "./queues.js";
 import { redrives } from "./redrives.js";
 import { go, here, varied } from "./route.js";
 import { rules } from "./rules.js";
@@ -22,6 +23,17 @@ import { topicsOf } from "./topics.js";
 
 const PAUSES = { 1: "stops deliveries", 2: "rejects sends", 3: "rejects sends and stops deliveries" };
 const COUNTED = [...STATES, "retrying", "dead"];
+/** The tabs, and the views of each with their labels. `tab` in the URL names a view. */
+const TABS = {
+  Ready: { ready: "" },
+  Leased: { leased: "" },
+  Scheduled: { scheduled: "All", retrying: "Retrying", recurring: "Recurring rules" },
+  "Dead letters": { dead: "By error", parked: "Parked" },
+  Acked: { acked: "" },
+  History: { history: "Charts", totals: "Totals", contents: "Contents" },
+  Delivery: { push: "Push", clients: "Clients", topics: "Topics" },
+  Settings: { settings: "" },
+};
 const total = (queue) => STATES.reduce((sum, state) => sum + (queue[state] ?? 0), 0);
 
 function pause(name) {
@@ -130,8 +142,8 @@ function notices(one) {
   ];
 }
 
-/** The tabs that the user may see: name -> function of (queue, view). */
-function tabsOf({ name, parked, retrying, dead_held }, chosen) {
+/** The views that the user may see: name -> function of (queue, view). */
+function viewsOf({ name, parked, retrying, dead_held }, chosen) {
   const reads = may("receive", name);
   const all = {
     ready: reads && messages,
@@ -159,9 +171,26 @@ function openingTab(one, tabs) {
   const tab = names.find((name) => COUNTED.includes(name) && one[name]) ?? names[0];
   const { page, name, view } = here();
   if (page === "queue" && name === one.name && !tabs.has(view.tab)) {
-    window.history.replaceState(null, "", varied({ tab, after: view.after }));
+    window.history.replaceState(null, "", varied({ ...view, tab }));
   }
   return tab;
+}
+
+/** Only tabs have counts, because the other views of a tab list a part of the same messages. */
+function tabBars(one, views, current) {
+  const counts = { ...one, dead: deadOf(one) };
+  const tabs = Object.entries(TABS)
+    .map(([label, all]) => ({ label, all, names: Object.keys(all).filter((name) => views.has(name)) }))
+    .filter(({ names }) => names.length > 0);
+  const labels = tabs.map(({ label, names: [first] }) => [
+    first,
+    [label, COUNTED.includes(first) && node("small", {}, count(counts[first]))],
+  ]);
+  const { label, all, names } = tabs.find((tab) => current in tab.all);
+  return [
+    tabBar("Queue sections", Object.fromEntries(labels), names[0]),
+    names.length > 1 && tabBar(label, Object.fromEntries(names.map((name) => [name, all[name]])), current, "views"),
+  ];
 }
 
 function figures(one, rates) {
@@ -170,7 +199,7 @@ function figures(one, rates) {
   return cards(
     card("Ready", count(backlogOf(one))),
     card("Leased", count(one.leased)),
-    card("Scheduled", count(one.scheduled)),
+    card("Scheduled", scheduledOf(one)),
     card("Dead letters", count(dead), dead && "bad"),
     card("Oldest wait", one.oldest_ready && backlogOf(one) ? span(one.oldest_ready) : "–"),
     rate("Sent/s", "sent"),
@@ -185,16 +214,12 @@ export async function queue(name, view) {
     historyOf(name).catch(when(["QueueNotFound"], { rates: [] })), // queueNow reports it
     may("receive", name) && targetOf(name),
   ]);
-  const tabs = tabsOf(one, view.tab);
+  const tabs = viewsOf(one, view.tab);
   const tab = tabs.has(view.tab) ? view.tab : openingTab(one, tabs);
   const [moving, content] = await Promise.all([
     tabs.has("recurring") && redrives(one),
     tabs.get(tab)({ ...one, history, target }, { ...view, tab }),
   ]);
-  const label = (to) => [
-    to,
-    [to === "dead" ? "Dead letters" : sentence(to), COUNTED.includes(to) && node("small", {}, count(one[to]))],
-  ];
   const resume = () => call("pause", { queue: name, mode: 0 }).then(() => done(`Resumed ${name}.`));
   return {
     title: name,
@@ -213,7 +238,7 @@ export async function queue(name, view) {
       !(target && tab === "push") && ((target && pushTrouble(target)) || rateNotice(one)),
       figures(one, one.rates ?? history.rates.at(-1)),
       moving.running,
-      tabBar("Queue sections", Object.fromEntries([...tabs.keys()].map(label)), tab),
+      tabBars(one, tabs, tab),
       node("div", { id: "tab", "data-key": tab }, content),
       moving.ended,
     ],

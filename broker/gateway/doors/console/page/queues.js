@@ -60,6 +60,12 @@ const nameOf = ({ name, paused, dead_held }) => [
   dead_held && [" ", badge(`holds ${some(dead_held, "dead letter")}`)],
 ];
 
+/** Retries are among the scheduled messages. */
+export const scheduledOf = ({ scheduled, retrying }) => [
+  count(scheduled),
+  retrying && node("small", {}, ` (${count(retrying)} retrying)`),
+];
+
 /** Nodes of release 0.2.0 have no `dead`, and list only parked messages. */
 export const deadLink = ({ name, dead }, text, kind = "bad") =>
   node("a", { href: address("queue", name, { tab: dead ? "dead" : "parked" }), class: kind }, text);
@@ -79,8 +85,7 @@ export function queueTable(items, none, clients) {
       ["Queue", nameOf, "long"],
       ["Ready", (queue) => count(backlogOf(queue)), "number"],
       ["Leased", ({ leased }) => figure(leased), "number"],
-      ["Scheduled", ({ scheduled }) => figure(scheduled), "number"],
-      items.some(({ retrying }) => retrying) && ["Retrying", ({ retrying }) => figure(retrying), "number"],
+      ["Scheduled", (queue) => (queue.scheduled ? scheduledOf(queue) : figure(0)), "number"],
       ["Dead letters", (queue) => (deadOf(queue) ? deadLink(queue, count(deadOf(queue))) : figure(0)), "number"],
       ["Oldest wait", (queue) => figure(backlogOf(queue) && queue.oldest_ready, span), "number"],
       ["Size", (queue) => figure(queue.bytes, bytes), "number"],

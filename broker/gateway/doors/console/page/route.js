@@ -1,4 +1,5 @@
 // The address says what is shown, so that a view can be bookmarked and passed on: #/queue/mail?tab=leased
+// An open message adds `message`, its id or key, and `in` if it is in another queue than that of the page.
 
 export function here() {
   const [path, query] = location.hash.replace(/^#\/?/, "").split("?");
@@ -15,7 +16,7 @@ export function address(page, name, view = {}) {
 /** This address with some parts of the view changed; lists begin again unless `after` is among them. */
 export function varied(changes) {
   const { page, name, view } = here();
-  return address(page, name, { ...view, after: "", ...changes });
+  return address(page, name, { ...view, after: "", message: "", in: "", ...changes });
 }
 
 export const go = (...where) => location.assign(address(...where));
