@@ -1095,6 +1095,7 @@ struct hf_node {
     unsigned char level; /* of the cluster, as this node has applied it; 0 = release 0.1.0 */
     unsigned char level_highest; /* that its program knows; 0 = release 0.1.0, which knows 1 */
     unsigned char refill_percent; /* 1 to 100 while it is being sent the whole state; else 0 */
+    unsigned char large_state; /* 1: above 16 MiB, so a digest is costly; 0 up to release 0.3.0 */
     uint64_t cluster_id; /* 0 = it belongs to none, or does not know */
     char version[33];
     char state[17]; /* "blank", "joining", "follower", "candidate", "leader", "removed",

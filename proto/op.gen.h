@@ -1525,6 +1525,7 @@ struct op_node_status_reply {
     /* with `range`: oldest first, at the intervals of QUEUE_HISTORY; 0..LIMIT_LIST */
     struct op_node_sample *samples;
     uint32_t sample_count;
+    uint64_t state_bytes; /* size of the node's state, all of which a digest reads */
 };
 
 struct op_auth_reply {

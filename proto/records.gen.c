@@ -1920,6 +1920,9 @@ static const struct field op_node_status_reply_fields[] = {
      .offset_more = offsetof(struct op_node_status_reply, sample_count),
      .high = LIMIT_LIST, .record = &op_node_sample_record,
      .meaning = "with `range`: oldest first, at the intervals of QUEUE_HISTORY"},
+    {.number = FIELD_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_node_status_reply, state_bytes),
+     .meaning = "size of the node's state, all of which a digest reads"},
 };
 
 static const struct field op_auth_reply_fields[] = {

@@ -62,6 +62,17 @@ static void print_node(const struct tool *t, const struct hf_node *n, const char
     }
 }
 
+/* A digest reads the whole state, so a status computes one only if that is small. */
+static bool has_large_state(const struct hf_node *nodes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (nodes[i].large_state) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum agreement { AGREE, DIFFER, NOT_COMPARABLE };
 
 /* Digests prove something only at the same index. Of those that answered, unless
@@ -149,7 +160,7 @@ static json_t *json_findings(const struct tool_health *h)
 }
 
 static void print_summary(const struct tool *t, const struct tool_health *h,
-                          enum agreement agreement, size_t answered)
+                          enum agreement agreement, size_t answered, bool earlier)
 {
     static const char *const words[] = {"same digest", "DIFFERENT DIGESTS",
                                         "digests not comparable now"};
@@ -175,7 +186,10 @@ static void print_summary(const struct tool *t, const struct tool_health *h,
     } else {
         printf("no leader");
     }
-    printf(", %zu of %zu nodes answered, %s\n", answered, h->members, words[agreement]);
+    printf(", %zu of %zu nodes answered, %s\n", answered, h->members,
+           !earlier || agreement == DIFFER ? words[agreement]
+           : agreement == AGREE            ? "same digest at the last comparison"
+                                           : "digests not compared ('holdfast cluster digest' does it)");
     for (size_t i = 0; i < h->count; i++) {
         format_print(stdout, "%s\n", h->findings[i]);
     }
@@ -184,10 +198,10 @@ static void print_summary(const struct tool *t, const struct tool_health *h,
     }
 }
 
-/* Replace what the nodes said by what they say together with a fresh digest, where that
- * comes in time: a node that hashes a large state is not an unreachable one. */
-static void add_digests(struct tool *t, struct hf_client *client, struct hf_node *nodes,
-                        size_t count)
+/* Replace what the nodes said by what they say now, with a fresh digest if `digest`. A node
+ * whose response is late keeps its earlier one: it may be busy hashing. */
+static void ask_again(struct tool *t, struct hf_client *client, struct hf_node *nodes,
+                      size_t count, bool digest)
 {
     struct hf_node *fresh = calloc(HF_MEMBERS_MAX, sizeof *fresh);
     struct hf_error ignored; /* the nodes' last digests stay */
@@ -197,7 +211,7 @@ static void add_digests(struct tool *t, struct hf_client *client, struct hf_node
         return;
     }
     hf_client_set_timeout(client, t->timeout_ms / 2 > 0 ? t->timeout_ms / 2 : 1);
-    if (hf_cluster_status(client, 1, fresh, HF_MEMBERS_MAX, &found, &ignored) ==
+    if (hf_cluster_status(client, digest, fresh, HF_MEMBERS_MAX, &found, &ignored) ==
         HF_OK) {
         for (size_t i = 0; i < count; i++) {
             for (size_t j = 0; j < found; j++) {
@@ -233,13 +247,13 @@ static void look_again(struct tool *t, struct hf_client *client, struct hf_node 
            compare(nodes, tool_health_sort(nodes, count), strict) == NOT_COMPARABLE &&
            clock_mono_ms() < end_ms) {
         (void)poll(NULL, 0, PAUSE_MS); /* a pause; cut short by a signal is fine */
-        add_digests(t, client, nodes, count);
+        ask_again(t, client, nodes, count, true);
     }
 }
 
 /* Does a node that does not answer work for the leader, or was it not missed yet? */
 static void settle_doubt(struct tool *t, struct hf_client *client, struct hf_node *nodes,
-                         size_t count)
+                         size_t count, bool digest)
 {
     int64_t end_ms = clock_mono_ms() + DOUBT_MS;
     struct tool_health health;
@@ -250,7 +264,7 @@ static void settle_doubt(struct tool *t, struct hf_client *client, struct hf_nod
             return;
         }
         (void)poll(NULL, 0, PAUSE_MS); /* a pause; cut short by a signal is fine */
-        add_digests(t, client, nodes, count);
+        ask_again(t, client, nodes, count, digest);
     }
 }
 
@@ -258,6 +272,7 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
 {
     struct tool_health health;
     enum agreement agreement;
+    bool earlier = !strict && has_large_state(nodes, count);
     size_t answered = 0;
 
     tool_health_judge(nodes, count, &health);
@@ -267,13 +282,13 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
     }
     /* Scripts read the first line. */
     if (t->json) {
-        print_summary(t, &health, agreement, answered);
+        print_summary(t, &health, agreement, answered, earlier);
     }
     for (size_t i = 0; i < count; i++) {
         print_node(t, &nodes[i], tool_health_role(&health, &nodes[i]));
     }
     if (!t->json) {
-        print_summary(t, &health, agreement, answered);
+        print_summary(t, &health, agreement, answered, earlier);
     }
     if (agreement == DIFFER) {
         return tool_failed(t, "nodes at the same log index have different states",
@@ -299,6 +314,7 @@ static int show_cluster(struct tool *t, bool strict)
     struct hf_node *nodes;
     struct hf_error error;
     size_t count = 0;
+    bool digest;
     int rc;
 
     if (client == NULL) {
@@ -313,11 +329,14 @@ static int show_cluster(struct tool *t, bool strict)
         rc = tool_refused(t, NULL, &error);
         goto done;
     }
-    if (!strict) {
-        add_digests(t, client, nodes, count);
+    digest = strict || !has_large_state(nodes, count);
+    if (digest && !strict) {
+        ask_again(t, client, nodes, count, true);
     }
-    look_again(t, client, nodes, count, strict);
-    settle_doubt(t, client, nodes, count);
+    if (digest) {
+        look_again(t, client, nodes, count, strict);
+    }
+    settle_doubt(t, client, nodes, count, digest);
     rc = show_nodes(t, nodes, count, strict);
 done:
     free(nodes);

@@ -872,7 +872,8 @@ const struct tool_command tool_commands[] = {
      NULL, tool_connection_close},
     GENERATED_CONNECTION_COMMANDS
     {"cluster status", "", 0, 0, "show the role and health of every node",
-     "After the list of nodes, the output says whether they agree. It then describes "
+     "After the list of nodes, the output says whether they agree; if the state is "
+     "larger than 16 MiB, it shows the last comparison and starts none. It then describes "
      "each problem or change in progress, its effect on the service, and what to do. "
      "The command exits with 0 if there is a leader; with --check, only if there is "
      "no problem. A node that rejects your login counts as healthy if the other "
@@ -881,7 +882,8 @@ const struct tool_command tool_commands[] = {
      "problem, `findings` has the descriptions, and `may_fail` is the number of "
      "voting nodes that can still fail without stopping the service.",
      cluster_status_flags, tool_cluster_status},
-    {"cluster digest", "", 0, 0, "check that all nodes have the same state", NULL,
+    {"cluster digest", "", 0, 0, "check that all nodes have the same state",
+     "Every node reads its whole state, which slows a busy cluster with a large backlog.",
      NULL, tool_cluster_digest},
     {"cluster add", "ID [ADDR]", 1, 2, "add a running node to the cluster",
      "Start the new node first, so that it contacts the cluster. ADDR is optional, "

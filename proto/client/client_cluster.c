@@ -26,6 +26,8 @@ int hf_ping(struct hf_client *c, struct hf_error *error)
 
 /* ---- status ---- */
 
+#define LARGE_STATE_BYTES (16u << 20)
+
 static void copy_text(char *to, size_t size, struct slice from)
 {
     size_t len = from.data == NULL ? 0 : from.len;
@@ -65,6 +67,7 @@ static void convert_status(const struct op_node_status_reply *from, struct hf_no
     to->level = (unsigned char)from->level;
     to->level_highest = (unsigned char)from->level_highest;
     to->refill_percent = refill_percent(from);
+    to->large_state = from->state_bytes > LARGE_STATE_BYTES;
     to->cluster_id = from->cluster_id;
     copy_text(to->version, sizeof to->version, from->version);
     copy_text(to->state, sizeof to->state, from->state);

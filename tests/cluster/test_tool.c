@@ -991,6 +991,41 @@ static int setup_upgraded(void **state)
     return rc;
 }
 
+static int64_t digest_index(struct cluster *c, const char *command)
+{
+    json_t *line = json_line(c, 0, 1, command);
+    int64_t index = number(line, "digest_index");
+
+    json_decref(line);
+    return index;
+}
+
+static void a_status_does_not_read_a_large_state(void **state)
+{
+    enum { BODY_BYTES = 3 << 20 };
+    struct cluster *c = *state;
+    char *body = calloc(1, BODY_BYTES);
+    int64_t compared;
+    struct run r;
+
+    assert_non_null(body);
+    tool(c, 0, "queue create backlog --set max_message_bytes=4MiB");
+    for (int i = 0; i < 7; i++) {
+        tool_input(c, &r, body, BODY_BYTES, "send backlog --file -");
+        assert_int_equal(r.exit_code, 0);
+        run_done(&r);
+    }
+    free(body);
+    compared = digest_index(c, "cluster digest");
+    tool(c, 0, "send backlog x");
+    assert_int_equal(digest_index(c, "cluster status"), compared);
+    tool_input(c, &r, "", 0, "cluster status");
+    assert_non_null(strstr(r.out, "same digest at the last comparison"));
+    run_done(&r);
+    assert_true(digest_index(c, "cluster digest") > compared);
+    tool(c, 0, "queue delete backlog --force");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1013,6 +1048,7 @@ int main(void)
         cluster_unit_test(a_backup_says_what_it_does_to_files),
         cluster_unit_test(connections_are_seen_and_closed),
         cluster_unit_test(lines_are_published_to_the_widest_topic),
+        cluster_unit_test(a_status_does_not_read_a_large_state),
         cluster_unit_test(stale_looks_need_no_leader),
     };
 

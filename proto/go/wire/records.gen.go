@@ -4903,6 +4903,8 @@ type NodeStatusReply struct {
 	Limit uint64
 	// Samples: with range: oldest first, at the intervals of QUEUE_HISTORY.
 	Samples []NodeSample
+	// Bytes: size of the node's state, all of which a digest reads.
+	Bytes uint64
 }
 
 func (r *NodeStatusReply) encode(e *encoder) {
@@ -5019,6 +5021,10 @@ func (r *NodeStatusReply) encode(e *encoder) {
 		e.field(&m, 227)
 		encodeList(e, r.Samples)
 	}
+	if r.Bytes != 0 {
+		e.field(&m, 76)
+		e.uint(r.Bytes)
+	}
 	e.endRecord(m)
 }
 
@@ -5081,6 +5087,8 @@ func (r *NodeStatusReply) decode(d *decoder) {
 			r.Limit = d.uint()
 		case 227:
 			r.Samples = decodeList[NodeSample](d)
+		case 76:
+			r.Bytes = d.uint()
 		default:
 			d.skip()
 		}

@@ -1248,6 +1248,8 @@ export interface NodeStatusReply {
   limit: number;
   /** with `range`: oldest first, at the intervals of QUEUE_HISTORY */
   samples: NodeSample[];
+  /** size of the node's state, all of which a digest reads */
+  bytes: number;
 }
 
 export interface ConnectionUse {

@@ -838,6 +838,7 @@ const nodeStatusReplyRecord = {
   files: { number: 206, type: "uint" },
   limit: { number: 31, type: "uint" },
   samples: { number: 227, type: "maps", record: nodeSampleRecord },
+  bytes: { number: 76, type: "uint" },
 };
 
 /** @type {Table} */

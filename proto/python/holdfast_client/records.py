@@ -761,6 +761,8 @@ class NodeStatusReply:
     """with `range`: maximum number of open files"""
     samples: list[NodeSample]
     """with `range`: oldest first, at the intervals of QUEUE_HISTORY"""
+    bytes: int
+    """size of the node's state, all of which a digest reads"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -793,6 +795,7 @@ class NodeStatusReply:
             files=fields.get(206, 0),
             limit=fields.get(31, 0),
             samples=[NodeSample.decode(item) for item in fields.get(227, [])],
+            bytes=fields.get(76, 0),
         )
 
 

@@ -5978,10 +5978,16 @@ public final class Wire {
         public List<NodeSample> samples() { return samples == null ? List.of() : samples; }
         public NodeStatusReply samples(List<NodeSample> value) { samples = value; return this; }
 
+        Long bytes;
+        /** Size of the node's state, all of which a digest reads. */
+        public long bytes() { return bytes == null ? 0 : bytes; }
+        public NodeStatusReply bytes(long value) { bytes = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {node, leader, leaderId, term, cluster, program, nodeState, applied, commit,
                 lastIndex, firstIndex, digestIndex, digest, clusterMs, members, clusterId, diskFree, diskLow,
-                refillBytes, refillTotal, level, levelHighest, startedAt, memory, count, files, limit, samples});
+                refillBytes, refillTotal, level, levelHighest, startedAt, memory, count, files, limit, samples,
+                bytes});
             out.unsigned(35, node);
             out.text(54, leader);
             out.unsigned(55, leaderId);
@@ -6010,6 +6016,7 @@ public final class Wire {
             out.unsigned(206, files);
             out.unsigned(31, limit);
             out.records(227, samples);
+            out.unsigned(76, bytes);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6042,6 +6049,7 @@ public final class Wire {
                 case 206 -> files = in.unsigned();
                 case 31 -> limit = in.unsigned();
                 case 227 -> samples = in.records(NodeSample::new);
+                case 76 -> bytes = in.unsigned();
                 default -> in.skip();
             }
         }
