@@ -561,7 +561,7 @@ const struct tool_command tool_commands[] = {
      queue_pause_flags, tool_queue_pause},
     {"queue resume", "QUEUE", 1, 1, "resume a paused queue", NULL, NULL, tool_queue_resume},
     GENERATED_QUEUE_COMMANDS
-    {"send", "QUEUE [BODY]", 1, 2, "send a message, or one per line of stdin",
+    {"send", "QUEUE [BODY]", 1, 2, "send a message, or one per line with --lines",
      "Prints the message ID once a majority of the nodes has the message on disk. If "
      "the body starts with -, put -- before it.\n"
      "With --lines, the command exits after all lines are confirmed. A lost response "
@@ -761,7 +761,7 @@ const struct tool_command tool_commands[] = {
      "time, as far as the group has kept them.",
      group_reset_flags, tool_group_reset},
     {"publish", "TOPIC [BODY]", 1, 2,
-     "publish a message, or one per line of stdin",
+     "publish a message, or one per line with --lines",
      "Works like 'send', but every subscribed queue whose filter matches gets a "
      "copy. If one of these queues cannot accept the message, none of them gets it. "
      "Prints the ID that all copies share.",

@@ -269,6 +269,9 @@ int tool_peek(struct tool *t)
             HF_OK) {
             return tool_refused(t, t->words[0], &error);
         }
+        if (messages->count == 0 && cursor.data == NULL && state_name == NULL && isatty(STDOUT_FILENO)) {
+            fprintf(stderr, "no ready messages; use --state to see the others\n");
+        }
         tool_show_peeked(t, messages);
         limit -= (int64_t)messages->count;
         cursor.data = NULL;
