@@ -440,6 +440,23 @@ class Subscriptions(unittest.TestCase):
             endpoint.wait(sent)
         self.assertTrue(is_signed(endpoint.requests[-1]))
 
+    def test_a_gateway_that_is_aborted_while_it_signs_loses_nothing(self):
+        make_key("slow", "rsa:4096")
+        endpoint, queue = Endpoint(self), rig.Queue(self, max_inflight=256)
+        self.gateway.process.send_signal(signal.SIGSTOP)  # so that the other one gets the messages
+        try:
+            key = ("--mns-signing-cert", "slow.pem", "--mns-signing-key", "slow.key")
+            with rig.Gateway(LOOPBACK, "--token-file", "root", *key, secret=False) as gateway:
+                queue.send(*["hello"] * 250)
+                queue.push(endpoint.url, format="mns_simplified")
+                endpoint.wait(1)
+                gateway.process.send_signal(signal.SIGINT)
+                gateway.process.send_signal(signal.SIGTERM)
+                self.assertEqual(gateway.process.wait(), 0)
+        finally:
+            self.gateway.process.send_signal(signal.SIGCONT)
+        queue.wait(acked_total=250)
+
     def test_keys_that_cannot_be_used(self):
         make_key("b")
         make_key("edwards", "ed25519")
