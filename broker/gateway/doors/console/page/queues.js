@@ -63,7 +63,7 @@ const nameOf = ({ name, paused, dead_held }) => [
 /** Retries are among the scheduled messages. */
 export const scheduledOf = ({ scheduled, retrying }) => [
   count(scheduled),
-  retrying && node("small", {}, ` (${count(retrying)} retrying)`),
+  retrying && [" ", node("small", {}, `(${count(retrying)} retrying)`)],
 ];
 
 /** Nodes of release 0.2.0 have no `dead`, and list only parked messages. */
