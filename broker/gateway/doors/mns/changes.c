@@ -31,9 +31,9 @@ struct mns_call *mns_changes_leave(struct mns_call *c)
     if (c->prev == NULL) {
         return NULL;
     }
+    DL_DELETE(*c->endpoints.changes, c);
     while (next != NULL && !slice_equal(next->name, c->name)) {
         next = next->next;
     }
-    DL_DELETE(*c->endpoints.changes, c);
     return next;
 }
