@@ -62,9 +62,11 @@ export function showLinked() {
   const { name, view } = here();
   const queue = view.in ?? name;
   if (view.message) {
-    showFound(queue, view.message).catch((error) =>
-      showMessage(queue, view.message, "Message", notice("bad", explain(error))),
-    );
+    showFound(queue, view.message).catch((error) => {
+      if (here().view.message === view.message) {
+        showMessage(queue, view.message, "Message", notice("bad", explain(error)));
+      }
+    });
   }
 }
 
