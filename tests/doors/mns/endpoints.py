@@ -416,7 +416,7 @@ class Subscriptions(unittest.TestCase):
                 connection.request("PUT", f"{topic.path}/subscriptions/s", body)
         finally:
             self.gateway.process.send_signal(signal.SIGCONT)
-        statuses = [rig.gateways.finish(connection).status for connection in connections]
+        statuses = [support.finish(connection).status for connection in connections]
         self.assertEqual(sorted(statuses), [201] + [409] * 7)
         path = f"/{statuses.index(201)}"
         self.assertEqual(topic("GET", "/subscriptions/s")[1]["Endpoint"], endpoint.url + path)
