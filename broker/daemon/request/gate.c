@@ -233,13 +233,14 @@ bool gate_knows_no_users(const struct dispatch *d)
 }
 
 /* A node with an empty disk tells everybody that it is one: in an emergency there may be no
- * other. Once it is a member its guests have to log in, on a new connection. */
+ * other. Once it is a member its guests have to log in, on a new connection. They get
+ * Unavailable, because clients take AuthFailed as final. */
 static int guest_pass(struct dispatch *d, struct dispatch_session *s,
                       const struct op_request *request, uint64_t start_ns,
                       bool *answered)
 {
     if (!gate_knows_no_users(d)) {
-        refuse_with(d, s, request, HF_E_AUTH_FAILED,
+        refuse_with(d, s, request, HF_E_UNAVAILABLE,
                     "this node is now a member of a cluster that requires a login: "
                     "reconnect and log in", start_ns);
         return HF_E_AUTH_FAILED;

@@ -6,20 +6,25 @@ import secrets
 import ssl
 import subprocess
 
+from support import until
 from context import case
 from driver import message
-from proxy import CHANGED
+from proxy import CHANGED, CUT
 
 PASSWORD = "Gru\u0308ße, ﬁve=5 🙂"  # normalising would change it
 TOKEN = "hft_" + secrets.token_hex(24)
 
 
-def node_with_logins(t):
+def use_cluster_with_logins(t, size):
     root = secrets.token_hex(32)
     file = t.folder / "root-token"
     file.write_text(root + "\n")
     file.chmod(0o600)
-    t.use_own_cluster(size=1, flags=["--auth", "--root-token-file", file], token=root)
+    t.use_own_cluster(size=size, flags=["--auth", "--root-token-file", file], token=root)
+
+
+def node_with_logins(t):
+    use_cluster_with_logins(t, 1)
     t.cluster.heal()
     t.create()
     salt = secrets.token_bytes(16)
@@ -83,6 +88,23 @@ def token(t):
     t.cluster.call("TOKEN_REVOKE", user="ann", name="web")
     t.network.cut_all()
     assert client.error("stats", queue=t.queue)["status"] == "AuthFailed"
+
+
+@case()
+def login_after_the_node_has_joined(t):
+    """A node with an empty disk asks for no login, so its first clients have to connect again."""
+    use_cluster_with_logins(t, 3)
+    t.cluster.start(1)
+    until(lambda: t.cluster.status(1), "the first node")
+    # Of the members, the client can reach only the node that it has already asked.
+    t.network.add(lambda passing: CUT if passing.link.node != 1 else None)
+    client = t.driver([1], TOKEN=t.cluster.token)
+    create = client.start("create", queue=t.queue, max_failures=3, lease_ms=60_000)
+    until(lambda: any(passing.is_reply("HELLO") for passing in list(t.network.passed)), "the first connection")
+    t.cluster.heal()
+    until(lambda: t.network.requests("AUTH_TOKEN") or not client.inbox(create).empty(), "a login")
+    t.network.faults.clear()
+    client.result(create)
 
 
 @case()

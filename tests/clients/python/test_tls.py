@@ -11,7 +11,7 @@ from pathlib import Path
 import holdfast_client as hf
 import pytest
 from conftest import ROOT
-from support import PATIENCE, until
+from support import PATIENCE
 
 HOSTS = ["127.0.98.1", "127.0.98.2", "127.0.98.3"]
 BUILD = Path(os.environ["HOLDFASTD"]).parent
@@ -26,15 +26,6 @@ def free_port():
     with socket.socket() as reserved:
         reserved.bind((HOSTS[0], 0))
         return str(reserved.getsockname()[1])
-
-
-def create_queue(token_file):
-    """A node that joins the cluster rejects the connections that it accepted before."""
-    with hf.Client(token_file=token_file, timeout=PATIENCE) as root:
-        try:
-            return root.queue("jobs").create()
-        except hf.AuthFailed as error:
-            assert "is now a member" in error.message
 
 
 @contextmanager
@@ -54,7 +45,8 @@ def cluster(folder, monkeypatch):
         ca = folder / "1/etc/clients-ca.crt"
         monkeypatch.setenv("HOLDFAST_CLUSTER", ",".join(f"{host}:{ports['7400']}" for host in HOSTS))
         monkeypatch.setenv("HOLDFAST_TLS_CA", str(ca))
-        until(lambda: create_queue(folder / "1/etc/root-token"))
+        with hf.Client(token_file=folder / "1/etc/root-token", timeout=PATIENCE) as root:
+            root.queue("jobs").create()
         commands = "holdfast user create ann --new-password-file password; holdfast user grant ann jobs send receive"
         token = (folder / "1/etc/root-token").read_text().strip()
         shell(f"echo a-long-password >password; {commands}", folder, HOLDFAST_TOKEN=token)
