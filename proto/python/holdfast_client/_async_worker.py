@@ -33,6 +33,7 @@ from ._message import AsyncMessage
 from ._runners import LoopRunner, ThreadRunner
 from ._signals import Override, raised_by_a_signal_handler
 from ._spec import Field
+from ._subtasks import current_job, guard_subtasks
 from ._verdict import check_handler, check_result, verdict
 from .records import SettleKind
 
@@ -77,6 +78,7 @@ class TaskPool(Executor):
         self._in_main_thread = threading.current_thread() is threading.main_thread()
         self.done = asyncio.Event()
         super().__init__(consumer._background.thread(), consumer._policy, consumer._policy.concurrency)
+        self._remove_guard = guard_subtasks(self._loop)
         if hasattr(signal, "SIGURG"):
             override_default(signal.SIGURG, _interrupt_abandoned_task)
 
@@ -107,6 +109,7 @@ class TaskPool(Executor):
     def _finish(self) -> None:
         for task in self._tasks.values():
             asyncio._unregister_task(task)  # or asyncio.run would wait for a task that ignores its cancellation
+        self._remove_guard()
         self.done.set()
 
     def _start_task(self) -> None:
@@ -125,6 +128,7 @@ class TaskPool(Executor):
             return
         message, hooks = AsyncMessage(self._runner, job.fields, job), self._runner.settings.hooks
         error = None
+        current_job.set(job)
         try:
             with hooks.handling(message) if hooks else nullcontext():
                 result: object = self._handler(message)

@@ -214,7 +214,37 @@ def test_a_result_is_reported_before_the_next_task_blocks_the_loop(jobs, run):
         await_stats(jobs, acked_total=done)
 
 
-def test_exit_in_a_task_of_the_handler_counts_as_a_crash(jobs, run):
+def test_exit_in_a_task_of_the_handler_fails_only_its_message(holdfast, jobs, run):
+    jobs.send_batch(["gather", "wait_for", "group", "cancel"])
+    program = run(
+        """
+        async def leave():
+            sys.exit(2)
+        async def handle(message):
+            if message.text() == "gather":
+                await asyncio.gather(leave())
+            elif message.text() == "wait_for":
+                await asyncio.wait_for(leave(), 600)
+            else:
+                async with asyncio.TaskGroup() as group:
+                    task = group.create_task(leave())
+                    assert "leave()" in repr(task)
+                    if message.text() == "cancel":
+                        task.cancel()
+        async def main():
+            async with holdfast.AsyncClient() as client:
+                await client.serve(client.queue("jobs").consumer(handle))
+            print(asyncio.get_running_loop().get_task_factory())
+        asyncio.run(main())
+        """
+    )
+    await_stats(jobs, scheduled=3, acked_total=1)
+    assert all("SystemExit: 2" in error for error in stored_errors(holdfast).values())
+    program.process.terminate()
+    assert program.ends() == ["None"]
+
+
+def test_exit_in_a_task_of_another_factory_counts_as_a_crash(jobs, run):
     jobs.send("x")
     run(
         """
@@ -222,7 +252,10 @@ def test_exit_in_a_task_of_the_handler_counts_as_a_crash(jobs, run):
             sys.exit(2)
         async def handle(message):
             await asyncio.gather(leave())
-        asyncio.run(holdfast.AsyncClient().queue("jobs").work(handle))
+        async def main():
+            asyncio.get_running_loop().set_task_factory(lambda loop, *rest, **more: asyncio.Task(*rest, **more))
+            await holdfast.AsyncClient().queue("jobs").work(handle)
+        asyncio.run(main())
         """
     ).ends(2)
     await_stats(jobs, failed=1)
