@@ -13,7 +13,7 @@ from ._plan import Caller, Plan
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import DURATION_ATTRIBUTES, Field, Op
 from ._values import Duration, Fields, id_bytes, milliseconds, pack, unix_ms
-from .errors import InFlight, InvalidArgument, MessageNotFound, UnknownOutcome
+from .errors import InFlight, InvalidArgument, MessageNotFound, QueueExists, UnknownOutcome
 from .records import (
     ModifyKind,
     QueueAttributes,
@@ -84,7 +84,10 @@ def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
 def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     """Create the queue with these attributes if it is missing. Otherwise change nothing, and return False."""
     fields = {**_with_attributes(self, attributes), Field.ENSURE: True}
-    return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
+    try:
+        return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
+    except QueueExists:  # a node of release 0.3.0 ignores `ensure`
+        return False
 
 
 def set(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[None]:

@@ -375,6 +375,11 @@ public final class Holdfast implements AutoCloseable {
          * Use it if several services prepare messages for one topic.
          */
         public List<Wire.Message> check(String filter, int max, Duration wait) {
+            // An older node would ignore the filter.
+            if (filter != null && !filter.isEmpty() && ops.nodeStatus(new Wire.NodeStatusRequest()).level() < 5) {
+                throw Errors.of(Wire.Status.UNSUPPORTED,
+                        "the filter of a check needs cluster level 5: upgrade all nodes");
+            }
             var request = new Wire.TopicCheckRequest().topic(name).filter(filter);
             return ops.topicCheck(request.max(max).waitTime(wait)).messages();
         }
