@@ -40,7 +40,10 @@ static void on_renewed(void *ctx, const struct hf_error *error,
         if (lease == NULL || !lease->kept) {
             continue;
         }
-        if (results == NULL || i >= count) {
+        if (r->marks && error->status == HF_E_QUEUE_NOT_FOUND) {
+            keeper_remove(&c->keeper, lease);
+            lost(held_of(lease), error);
+        } else if (results == NULL || i >= count) {
             keeper_retry(&c->keeper, lease, now_ms);
         } else if (results[i].error.status == HF_E_LEASE_CAP_REACHED &&
                    (held_of(lease)->state == HELD_BEGUN || r->marks)) {

@@ -87,6 +87,12 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 		w.end(j, *result)
 		return
 	}
+	// The cluster does not take back a delivery that it has repeated after a lost connection.
+	if j.outcome.untouched && hasStatus(result.err, wire.StatusStaleReceipt) &&
+		asError(result.err).MessageState == wire.MessageLeased {
+		w.settle(j, outcome{kind: wire.SettleRelease})
+		return
+	}
 	lost := j.lost
 	go func() { // the logger is the program's code, and may block
 		if !lost {

@@ -52,7 +52,7 @@ def main():
         importlib.import_module("cases." + file.stem)
     if unknown := set(chosen) - set(CASES):
         sys.exit(f"no such case: {' '.join(unknown)}")
-    lacks = LACKS[driver] | ({"c"} if driver != "c" else set())  # what only the C library offers or promises
+    lacks = LACKS[driver] | ({"c", "js"} - {driver})  # what only that library offers or promises
     names = chosen or [name for name, (_, needs) in CASES.items() if not needs & lacks]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))

@@ -1,10 +1,12 @@
 """A message whose last lease expired runs alone, so that a further crash is charged to nothing else."""
 
+import threading
 import time
 
 from support import until
 from context import case
 from driver import body_of
+from proxy import CUT
 
 HOUR = 3_600_000
 EXTEND = 2
@@ -112,6 +114,22 @@ def suspect_in_a_run(t):
 
 
 @case()
+def repeated_delivery_is_released_for_a_suspect(t):
+    """The cluster rejects `untouched` for a delivery that it has repeated after a lost connection."""
+    t.create()
+    put_suspects(t, "suspect")
+    t.put("single")
+    t.put("1", "2", group="g")
+    t.network.once(lambda passing: passing.is_reply("SUBSCRIBE") and passing.frame.fields.get("messages"), CUT)
+    client = t.worker(4)
+    suspect = client.begun()
+    assert body_of(suspect) == "suspect"
+    t.expect_stats(leased=1, ready=3)
+    client.finish(suspect)
+    assert sorted((body_of(m), m["failures"]) for m in (client.begun(), client.begun())) == [("1", 0), ("single", 0)]
+
+
+@case()
 def isolation_can_be_turned_off(t):
     t.create()
     put_suspects(t, "a", "b", "c", repeated=True)
@@ -133,6 +151,24 @@ def stop_releases_a_waiting_suspect(t):
     assert not isolations(t) and client.inbox("begin").empty()
 
 
+@case("js")
+def suspect_starts_after_a_blocked_event_loop(t):
+    """The blocked worker takes the suspect back, and recovers before it can release it."""
+    t.create(retry="fixed", retry_initial=HOUR, retry_max=HOUR)
+    held = hold_suspects(t, "suspect", repeated=True)
+    t.put("blocker")
+    client = t.worker(2, give_up_after_ms=1000)
+    blocker = client.begun()
+    recovered = threading.Event()
+    t.network.once(lambda passing: passing.is_request("UNSUBSCRIBE"), lambda _: recovered.wait() and None)
+    client.start("finish", receipt=blocker["receipt"], outcome="ack", burn_ms=3000)
+    expire(t, held)
+    client.await_log("was cancelled")
+    time.sleep(0.3)  # nothing shows when the lease thread notices the recovery; too short a pause only hides the fault
+    recovered.set()
+    assert body_of(client.begun()) == "suspect"
+
+
 @case()
 def suspect_that_loses_its_lease_is_dropped(t):
     client, [running] = suspect_behind_running_handlers(t, "a")
@@ -141,6 +177,18 @@ def suspect_that_loses_its_lease_is_dropped(t):
     t.put("b", "c")
     client.finish(running)
     assert sorted(body_of(client.begun()) for _ in range(2)) == ["b", "c"]
+
+
+@case()
+def suspect_of_a_deleted_queue_is_dropped(t):
+    client, [running] = suspect_behind_running_handlers(t, "a")
+    t.cluster.call("QUEUE_DELETE", queue=t.queue, force=True)
+    answered = t.network.once(lambda passing: passing.frame.status and "isolation" in passing.request.fields, None)
+    client.finish(running)
+    until(answered.is_set, "the reply to the start of the isolation")
+    t.create()
+    t.put("b")
+    assert body_of(client.begun()) == "b"
 
 
 @case("serve")

@@ -88,6 +88,8 @@ class Isolation {
           this.#host.start(job);
         });
       }
+    } else if (step === "alone" && job.state === "waiting") {
+      this.#host.start(job); // A blocked event loop has kept it from starting.
     } else if (step === "alone" && job.state === "running" && usedUp) {
       current.step = "ending";
       this.#host.mark(job, Mark.END, () => this.#finish(job, false));

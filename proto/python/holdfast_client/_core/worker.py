@@ -5,6 +5,7 @@ A job that waits behind another of its run takes no place, so that free slots ar
 """
 
 import logging
+import math
 from collections import deque
 from collections.abc import Callable
 from functools import partial
@@ -229,7 +230,12 @@ class Worker:
                 temporary = outcome.category in ("retriable", "unknown")
                 if temporary and not self._stopping and self._host.now() < job.expires_at:
                     return self._settle(job, verdict, untouched)
-                if not (isinstance(outcome, GONE) and (untouched or job.cancellation)):
+                # The cluster does not take back a delivery that it has repeated after a lost connection.
+                leased = isinstance(outcome, StaleReceipt) and outcome.details.message_state == MessageState.LEASED
+                if untouched and leased:
+                    return self._settle(job, verdict)
+                started = job.give_up_at < math.inf
+                if not isinstance(outcome, GONE) or started and not job.cancellation:
                     log.warning("the %s of %s was not confirmed: %s", kind.name.lower(), self._name(job), outcome)
             self._settled(job, outcome)
 

@@ -305,6 +305,12 @@ final class Jobs {
         }
         client.settler.settleAsync(job.message, outcome, announcer).thenAccept(result -> {
             HoldfastException error = result.error();
+            // The cluster does not take back a delivery that it has repeated after a lost connection.
+            if (outcome.untouched() && Errors.has(error, Status.STALE_RECEIPT)
+                    && error.detail().messageState() == Wire.MessageState.LEASED) {
+                settle(job, Outcome.release(null));
+                return;
+            }
             if (error != null && !job.message.cancelled) {
                 Holdfast.LOG.log(Level.WARNING, "cannot settle " + job.message + ": " + error.getMessage());
             }
