@@ -277,6 +277,8 @@ static void w03_every_operation_is_answered(void **state)
             request.settle.closed = false;
         } else if (request.op == OP_RECEIVE) {
             request.receive.wait_ms = 0;
+        } else if (request.op == OP_TOPIC_CHECK) {
+            request.topic_check.wait_ms = 0;
         }
         if (request.op == OP_AUTH_START || request.op == OP_AUTH_CONTINUE ||
             request.op == OP_AUTH_TOKEN) {

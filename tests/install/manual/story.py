@@ -145,17 +145,18 @@ def stuck_message(one):
     one.run("holdfast send mail stuck && holdfast receive mail --lease 1h")
     one.inline("queue show Q")
     assert "leased 1" in one.inline("stats Q")
+    assert "leased" in one.inline("holdfast explain QUEUE", QUEUE="mail")
     held = one.json("peek mail --state leased")[0]
     assert held["consumer"] in one.inline("peek Q --state leased")
     one.inline("reclaim Q --consumer NAME", NAME=held["consumer"])
     one.has("mail", "stuck")
     reject = "holdfast worker mail --until-empty -- sh -c 'echo no paper >&2; exit 65'"
     one.run(reject)
-    assert "no paper" in one.inline("peek Q --state parked")
-    one.inline("kick Q ID", ID=held["id"])
+    assert "no paper" in one.inline("failed list Q")
+    one.inline("failed retry Q ID", ID=held["id"])
     one.run("holdfast queue create dead && holdfast queue set mail dead_letter=dead && " + reject)
-    assert "no paper" in one.inline("holdfast peek DEAD", DEAD="dead")
-    one.inline("holdfast redrive start DEAD", DEAD="dead")
+    assert "no paper" in one.inline("holdfast failed list QUEUE", QUEUE="mail")
+    one.inline("holdfast failed retry QUEUE --all", QUEUE="mail")
     one.has("mail", "stuck")
 
 
@@ -206,6 +207,9 @@ def renewal(one, three):
     three.run("cmp before.crt /etc/holdfast/clients.crt", code=1)
     three.until(served + " | cmp - /etc/holdfast/clients.crt")
     three.inline("systemctl reload holdfastd")
+    one.run("cp /etc/holdfast/authority/clients-ca.key .")
+    one.block("A CA without key usage", 1)
+    one.run("openssl verify -CAfile clients-ca.crt /etc/holdfast/clients.crt")
 
 
 def lost_disks(one, two, three):
