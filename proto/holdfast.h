@@ -1361,7 +1361,7 @@ HF_API int hf_consumer_watch(struct hf_consumer *consumer, int fd,
 HF_API int hf_consumer_stop(struct hf_consumer *consumer);
 /* As hf_consumer_stop, and wait until everything is settled: by on_ready (see
  * hf_consumer_watch), or by the program before. HF_E_TIMEOUT: it was not, within timeout_ms.
- * Then what is left is released, which takes a second more at most. It does not wait for work
+ * Then the remaining messages are released, which takes a second more at most. It does not wait for work
  * that is 5 s past give_up_after. Frees the consumer. */
 HF_API int hf_consumer_close(struct hf_consumer *consumer, int64_t timeout_ms);
 

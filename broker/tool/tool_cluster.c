@@ -168,11 +168,11 @@ static void print_summary(const struct tool *t, const struct tool_health *h,
     const struct hf_node *leader = h->leader != NULL ? h->leader : h->best;
 
     if (t->json) {
-        tool_print(json_pack("{s:I, s:s, s:I, s:I, s:I, s:s, s:b, s:I, s:i, s:o}", "leader",
+        tool_print(json_pack("{s:I, s:s, s:I, s:I, s:I, s:s, s:b, s:b, s:I, s:i, s:o}", "leader",
                              (json_int_t)h->leader_id, "leader_address", h->leader_address,
                              "term", (json_int_t)h->term, "nodes", (json_int_t)h->members,
                              "answered", (json_int_t)answered, "digests",
-                             json_words[agreement], "well", is_well(h, agreement),
+                             json_words[agreement], "compared_now", !earlier, "well", is_well(h, agreement),
                              "may_fail", (json_int_t)health_may_fail(&h->voters), "level",
                              h->leader_id == 0    ? 0
                              : leader->level == 0 ? 1
@@ -198,11 +198,12 @@ static void print_summary(const struct tool *t, const struct tool_health *h,
     }
 }
 
-/* Replace what the nodes said by what they say now, with a fresh digest if `digest`. A node
- * whose response is late keeps its earlier one: it may be busy hashing. */
+/* Replace what the nodes said by what they say now, with a fresh digest if `strict` or the
+ * state is small. A node whose response is late keeps its earlier one: it may be busy hashing. */
 static void ask_again(struct tool *t, struct hf_client *client, struct hf_node *nodes,
-                      size_t count, bool digest)
+                      size_t count, bool strict)
 {
+    bool digest = strict || !has_large_state(nodes, count);
     struct hf_node *fresh = calloc(HF_MEMBERS_MAX, sizeof *fresh);
     struct hf_error ignored; /* the nodes' last digests stay */
     size_t found = 0;
@@ -243,17 +244,18 @@ static void look_again(struct tool *t, struct hf_client *client, struct hf_node 
 {
     int64_t end_ms = clock_mono_ms() + (strict ? t->timeout_ms : LOOKS_MS);
 
-    while (all_answered(nodes, tool_health_sort(nodes, count)) &&
+    while ((strict || !has_large_state(nodes, count)) &&
+           all_answered(nodes, tool_health_sort(nodes, count)) &&
            compare(nodes, tool_health_sort(nodes, count), strict) == NOT_COMPARABLE &&
            clock_mono_ms() < end_ms) {
         (void)poll(NULL, 0, PAUSE_MS); /* a pause; cut short by a signal is fine */
-        ask_again(t, client, nodes, count, true);
+        ask_again(t, client, nodes, count, strict);
     }
 }
 
 /* Does a node that does not answer work for the leader, or was it not missed yet? */
 static void settle_doubt(struct tool *t, struct hf_client *client, struct hf_node *nodes,
-                         size_t count, bool digest)
+                         size_t count, bool strict)
 {
     int64_t end_ms = clock_mono_ms() + DOUBT_MS;
     struct tool_health health;
@@ -264,7 +266,7 @@ static void settle_doubt(struct tool *t, struct hf_client *client, struct hf_nod
             return;
         }
         (void)poll(NULL, 0, PAUSE_MS); /* a pause; cut short by a signal is fine */
-        ask_again(t, client, nodes, count, digest);
+        ask_again(t, client, nodes, count, strict);
     }
 }
 
@@ -314,7 +316,6 @@ static int show_cluster(struct tool *t, bool strict)
     struct hf_node *nodes;
     struct hf_error error;
     size_t count = 0;
-    bool digest;
     int rc;
 
     if (client == NULL) {
@@ -329,14 +330,11 @@ static int show_cluster(struct tool *t, bool strict)
         rc = tool_refused(t, NULL, &error);
         goto done;
     }
-    digest = strict || !has_large_state(nodes, count);
-    if (digest && !strict) {
-        ask_again(t, client, nodes, count, true);
+    if (!strict) {
+        ask_again(t, client, nodes, count, false);
     }
-    if (digest) {
-        look_again(t, client, nodes, count, strict);
-    }
-    settle_doubt(t, client, nodes, count, digest);
+    look_again(t, client, nodes, count, strict);
+    settle_doubt(t, client, nodes, count, strict);
     rc = show_nodes(t, nodes, count, strict);
 done:
     free(nodes);

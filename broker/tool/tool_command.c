@@ -880,7 +880,8 @@ const struct tool_command tool_commands[] = {
      "nodes can reach it.\n"
      "With --json, the first line is a summary: `well` is true if there is no "
      "problem, `findings` has the descriptions, and `may_fail` is the number of "
-     "voting nodes that can still fail without stopping the service.",
+     "voting nodes that can still fail without stopping the service. `compared_now` is "
+     "false if `digests` is about the last comparison.",
      cluster_status_flags, tool_cluster_status},
     {"cluster digest", "", 0, 0, "check that all nodes have the same state",
      "Every node reads its whole state, which slows a busy cluster with a large backlog.",

@@ -10,7 +10,7 @@
  *
  * Nodes of different versions are compared too: what a state holds depends on the level of
  * the cluster and never on the program (level.h). WEAK: two damaged nodes of three are not told from one
- * another; `holdfast cluster status` shows three digests then. */
+ * another; `holdfast cluster digest` shows three digests then. */
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"

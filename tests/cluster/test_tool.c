@@ -1022,6 +1022,9 @@ static void a_status_does_not_read_a_large_state(void **state)
     tool_input(c, &r, "", 0, "cluster status");
     assert_non_null(strstr(r.out, "same digest at the last comparison"));
     run_done(&r);
+    tool_input(c, &r, "", 0, "cluster status --json");
+    assert_non_null(strstr(r.out, "\"compared_now\":false"));
+    run_done(&r);
     assert_true(digest_index(c, "cluster digest") > compared);
     tool(c, 0, "queue delete backlog --force");
 }

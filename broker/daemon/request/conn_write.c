@@ -2,7 +2,7 @@
  *
  * Two buffers: `out` collects answers, `sending` is what libuv is writing. First a
  * write without waiting is tried, which nearly always takes all. With TLS there is a
- * third between them, tls_out; what is read is made plain text in one go, so that none
+ * third between them, tls_out; received bytes are decrypted at once, so that none
  * waits as ciphertext. */
 #include "broker/daemon/request/conn_inside.h"
 #include "proto/check.h"

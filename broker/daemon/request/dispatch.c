@@ -237,7 +237,7 @@ static void members_on_done(void *ctx, int status, const char *why)
         if (why != NULL && why[0] != '\0') {
             reply.error.message = slice_text(why);
         }
-        reply_refuse(r->dispatch, &reply, status);
+        reply_refuse_proposal(r->dispatch, &reply, status);
     }
     request_answer(r, &reply);
 }

@@ -11,10 +11,10 @@
 #define HOLD_LONGEST_MS   60000
 #define HOLD_REQUESTED_MS 3600000 /* the longest that Retry-After may ask for */
 #define REVIEW_MS         3000
-#define READS_PER_MOVE                                                                 \
-    4u /* Reading so many messages costs about as much as moving one. */
-#define HTTP_GONE    410u
-#define GONE_TO_STOP 5u
+/* Reading this many messages costs about as much as moving one. */
+#define READS_PER_MOVE 4u
+#define HTTP_GONE      410u
+#define GONE_TO_STOP   5u
 
 enum push_state breaker_state(const struct target *t, int64_t now_ms)
 {
