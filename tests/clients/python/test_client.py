@@ -212,11 +212,11 @@ def test_topics_hold_timers_and_prepared_messages(holdfast, jobs):
     with pytest.raises(hf.AlreadyDecided):
         orders.commit(dropped)
     assert orders.cancel(key="cancelled") == orders.reschedule(key="moved", delay=0) == 1
-    assert [jobs.receive(wait=PATIENCE)[0].text() for _ in range(2)] == ["kept", "moved"]
+    assert [jobs.receive(wait=60)[0].text() for _ in range(2)] == ["kept", "moved"]
 
     holdfast.client.ops.topic_set(topic="orders", check_after=timedelta(0))
     forgotten = orders.prepare("forgotten")
-    assert [message.id for message in orders.check(max=5, wait=PATIENCE)] == [forgotten]
+    assert [message.id for message in orders.check(max=5, wait=60)] == [forgotten]
 
 
 def test_push_target(holdfast, jobs):
