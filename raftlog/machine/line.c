@@ -335,7 +335,7 @@ void line_drop(struct line *l, const struct spot *head)
 {
     uint8_t at[READY_KEY_BYTES];
 
-    if (l->last->tag.data != NULL) {
+    if (l->last != NULL && l->last->tag.data != NULL) {
         tags_drop_head(l->m, l->q, l->last->tag, head);
     } else {
         (void)store_delete(

@@ -46,7 +46,8 @@ bool line_after(struct machine *m, const struct queue *q, const struct spot *bou
                 struct spot *out);
 /* Something of this group was taken or removed: it has another head, or none. */
 void line_moved(struct line *l, struct slice group);
-/* The head that was given last is left over from before a purge: remove it. */
+/* Remove a head that is left over from before a purge. If the line has a filter, it must be the
+ * one that was given last. */
 void line_drop(struct line *l, const struct spot *head);
 
 /* The name of the group that a head stands for; false: it is left over. */
