@@ -1,5 +1,6 @@
 """The worker: outcomes, leases, groups and credit."""
 
+import os
 import signal
 import time
 
@@ -123,6 +124,7 @@ def expired_delivery_is_not_started(t):
     until(lambda: any(p.is_reply("SUBSCRIBE") for p in list(t.network.passed)), "the subscription")
     client.do("stats", queue=t.queue)
     client.process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, client.process.pid, os.WSTOPPED)  # until then, its other threads keep running
     t.put("stale")
     until(lambda: any(map(has_messages, list(t.network.passed))), "the delivery")
     [taken] = t.cluster.call("RECEIVE", queues=[t.queue], wait=20_000, lease=HOUR)["messages"]
