@@ -245,6 +245,15 @@ static void hide_retry(const struct client_call *sent, const struct op_reply *re
     }
 }
 
+static void unhook(const struct step *step)
+{
+    struct gone_hook *hook = step->call->on_gone;
+
+    if (hook != NULL && hook->ctx == step) {
+        *hook = (struct gone_hook){0};
+    }
+}
+
 static void on_done(struct client_call *sent, const struct hf_error *error,
                     const struct op_reply *reply, struct client_answer *kept)
 {
@@ -253,9 +262,7 @@ static void on_done(struct client_call *sent, const struct hf_error *error,
     const struct op_receive_reply *received;
 
     (void)kept;
-    if (call->on_gone != NULL && call->on_gone->ctx == step) {
-        *call->on_gone = (struct gone_hook){0};
-    }
+    unhook(step);
     call->retried = sent->doubt;
     if (reply == NULL) {
         on_error(step, sent, error);
@@ -340,7 +347,9 @@ static void begin(struct step wanted, const struct op_request *request)
 {
     struct call *call = wanted.call;
     struct op_request named = *request;
+    struct client_ticket ticket = {0};
     struct step *step;
+    bool gone;
 
     CHECK(!call->ended);
     CHECK(call->cluster != NULL);
@@ -356,12 +365,17 @@ static void begin(struct step wanted, const struct op_request *request)
     if (step->waits) {
         begin_wait(step);
     }
-    if (client_forward(call->cluster, &named, on_done, step, &step->ticket) != HF_OK) {
-        finish(step, &no_memory, NULL);
-    } else if (step->waits && *call->gone) {
-        withdraw(step);
-    } else if (step->waits && call->on_gone != NULL) {
+    gone = step->waits && *call->gone;
+    if (step->waits && !gone && call->on_gone != NULL) {
         *call->on_gone = (struct gone_hook){withdraw, step};
+    }
+    /* Once it is forwarded, the step belongs to on_done, which may free it. */
+    if (client_forward(call->cluster, &named, on_done, step,
+                       gone ? &ticket : &step->ticket) != HF_OK) {
+        unhook(step);
+        finish(step, &no_memory, NULL);
+    } else if (gone) {
+        client_withdraw(ticket);
     }
 }
 
