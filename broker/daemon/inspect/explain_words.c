@@ -110,7 +110,8 @@ static void say_id(struct words *w, const char *before, struct message_id id)
 static void say_error(struct words *w, const char *before, struct slice error)
 {
     if (slice_equal(error, slice_text("lease_expired"))) {
-        say(w, "%s\"lease_expired\" (the consumer died, or did not settle it in time)", before);
+        say(w, "%s\"lease_expired\" (the consumer died, or did not settle it in time)",
+            before);
     } else if (error.len > 0) {
         say(w, "%s", before);
         say_text(w, "\"", error_text_summary(error), "\"");
