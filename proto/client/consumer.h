@@ -90,7 +90,7 @@ struct hf_consumer {
     size_t settling;
     struct consumer_limits limits;
     struct consumer_isolation isolation;
-    unsigned ahead;              /* so many more may come than may be worked on */
+    unsigned ahead;              /* messages to prefetch beyond the concurrency */
     const struct hf_error *lost; /* for on_lost: what refused the renewal, or NULL */
     size_t calls;                /* that will call back */
     struct renewal *renewal;

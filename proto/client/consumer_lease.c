@@ -97,7 +97,7 @@ void client_consumer_renew(struct hf_consumer *c, int64_t now_ms)
     r->consumer = c;
     r->count = keeper_take(&c->keeper, now_ms, r->leases, HF_BATCH_MAX);
     if (r->count == 0) {
-        free(r); /* their time is given up */
+        free(r); /* no lease is left to renew */
         return;
     }
     memset(entries, 0, sizeof entries);

@@ -269,7 +269,7 @@ public final class Driver {
         }
     }
 
-    /** The wrappers have so many frames that the cause is in the middle of a long trace. */
+    /** The frames of the wrappers put the cause in the middle of a long trace. */
     private static Exception wrap(Exception cause) {
         Exception wrapper = new CompletionException("the job failed", new ExecutionException("a step failed", cause));
         for (Throwable each = wrapper; each != null; each = each.getCause()) {
