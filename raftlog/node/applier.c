@@ -158,7 +158,7 @@ static void checkpoint_after(uv_work_t *work, int status)
 static void hurry_when_awaited(struct raftlog *r)
 {
     if (r->checkpoint != NULL && r->driver != NULL &&
-        (r->staged || driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
+        (replica_staged(r) || driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
         r->checkpoint_hurry = true;
     }
 }
@@ -176,7 +176,7 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
     if (r->shrink.phase == SHRINK_EXCHANGED) {
         return true; /* a stop waits for it too */
     }
-    if (r->staged || r->phase != NODE_RUNNING ||
+    if (replica_staged(r) || r->phase != NODE_RUNNING ||
         machine_applied(r->machine) <= machine_durable(r->machine)) {
         return false;
     }
@@ -275,11 +275,11 @@ void applier_final_checkpoint(struct raftlog *r)
 
 bool applier_busy(const struct raftlog *r)
 {
-    return r->checkpoint != NULL || r->digest != NULL;
+    return r->checkpoint != NULL || r->compare.digest != NULL;
 }
 
 void applier_stop_jobs(struct raftlog *r)
 {
-    r->digest_stop = true;
+    r->compare.stop = true;
     r->checkpoint_hurry = true;
 }

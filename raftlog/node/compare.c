@@ -56,7 +56,7 @@ void compare_judge(struct raftlog *r)
     uint64_t value = 0;
     uint32_t i;
 
-    if (r->driver == NULL || r->digest_index == 0 || r->damaged) {
+    if (r->driver == NULL || r->compare.index == 0 || r->damaged) {
         return;
     }
     m = driver_membership(r->driver);
@@ -68,7 +68,7 @@ void compare_judge(struct raftlog *r)
         }
         voters++;
         if (m->members[i].raft_id == r->raft_id || p == NULL ||
-            p->digest_index != r->digest_index || p->digest == r->digest_value ||
+            p->digest_index != r->compare.index || p->digest == r->compare.value ||
             (others > 0 && p->digest != value)) {
             continue;
         }
@@ -81,7 +81,7 @@ void compare_judge(struct raftlog *r)
         (void)snprintf(how, sizeof how,
                        "at entry %" PRIu64 " it differs from the state of a majority "
                        "of the nodes",
-                       r->digest_index);
+                       r->compare.index);
         compare_damaged(r, how);
     }
 }
@@ -92,8 +92,8 @@ static void digest_work(uv_work_t *work)
 {
     struct raftlog *r = work->data;
 
-    r->digest_status = digest_run(r->digest, &r->digest_run_index, &r->digest_run_value,
-                                  &r->digest_stop);
+    r->compare.status = digest_run(r->compare.digest, &r->compare.run_index, &r->compare.run_value,
+                                  &r->compare.stop);
 }
 
 static void digest_after(uv_work_t *work, int status)
@@ -101,30 +101,30 @@ static void digest_after(uv_work_t *work, int status)
     struct raftlog *r = work->data;
 
     CHECK(status == 0);
-    machine_digest_end(r->machine, r->digest);
-    r->digest = NULL;
-    if (r->digest_status == HF_OK) {
-        r->digest_index = r->digest_run_index;
-        r->digest_value = r->digest_run_value;
+    machine_digest_end(r->machine, r->compare.digest);
+    r->compare.digest = NULL;
+    if (r->compare.status == HF_OK) {
+        r->compare.index = r->compare.run_index;
+        r->compare.value = r->compare.run_value;
         report_all(r);
         compare_judge(r);
-    } else if (r->digest_status == HF_E_CORRUPT) {
+    } else if (r->compare.status == HF_E_CORRUPT) {
         compare_damaged(r, "it cannot be read completely");
     }
-    if (r->digest_done != NULL) {
-        r->digest_done(r->digest_ctx, r->digest_status, r->digest_run_index,
-                       r->digest_run_value);
+    if (r->compare.done != NULL) {
+        r->compare.done(r->compare.ctx, r->compare.status, r->compare.run_index,
+                       r->compare.run_value);
     }
 }
 
 static int digest_begin(struct raftlog *r)
 {
-    int rc = machine_digest_begin(r->machine, &r->digest);
+    int rc = machine_digest_begin(r->machine, &r->compare.digest);
 
     if (rc == HF_OK) {
-        r->digest_stop = false;
-        r->digest_work.data = r;
-        CHECK(uv_queue_work(r->loop, &r->digest_work, digest_work, digest_after) == 0);
+        r->compare.stop = false;
+        r->compare.work.data = r;
+        CHECK(uv_queue_work(r->loop, &r->compare.work, digest_work, digest_after) == 0);
     }
     return rc;
 }
@@ -134,22 +134,22 @@ static int digest_admit(const struct raftlog *r)
     if (r->failed || r->phase != NODE_RUNNING || r->machine == NULL) {
         return HF_E_UNAVAILABLE;
     }
-    return r->digest != NULL || r->staged ? HF_E_CONFLICT : HF_OK;
+    return r->compare.digest != NULL || replica_staged(r) ? HF_E_CONFLICT : HF_OK;
 }
 
 int raftlog_digest(struct raftlog *r,
                    void (*done)(void *ctx, int status, uint64_t index, uint64_t digest),
                    void *ctx)
 {
-    int rc = r->digest_waits ? HF_E_CONFLICT : digest_admit(r);
+    int rc = r->compare.waits ? HF_E_CONFLICT : digest_admit(r);
 
     if (rc != HF_OK) {
         return rc;
     }
-    r->digest_done = done;
-    r->digest_ctx = ctx;
-    r->digest_waits = applier_flush(r);
-    return r->digest_waits ? HF_OK : digest_begin(r);
+    r->compare.done = done;
+    r->compare.ctx = ctx;
+    r->compare.waits = applier_flush(r);
+    return r->compare.waits ? HF_OK : digest_begin(r);
 }
 
 static bool compares(const struct raftlog *r)
@@ -171,7 +171,7 @@ void compare_tick(struct raftlog *r)
 {
     int rc;
 
-    if (!r->digest_waits) {
+    if (!r->compare.waits) {
         if (comparison_is_near(r)) {
             (void)applier_flush(r);
         }
@@ -181,10 +181,10 @@ void compare_tick(struct raftlog *r)
     if (rc == HF_OK && applier_flush(r)) {
         return;
     }
-    r->digest_waits = false;
+    r->compare.waits = false;
     rc = rc == HF_OK ? digest_begin(r) : rc;
-    if (rc != HF_OK && r->digest_done != NULL) {
-        r->digest_done(r->digest_ctx, rc, 0, 0);
+    if (rc != HF_OK && r->compare.done != NULL) {
+        r->compare.done(r->compare.ctx, rc, 0, 0);
     }
 }
 
@@ -195,8 +195,8 @@ void compare_applied(struct raftlog *r, int64_t before_ms)
     /* What cannot be now is in the next period. */
     if (period > 0 && before_ms > 0 &&
         before_ms / period != machine_cluster_ms(r->machine) / period && compares(r) &&
-        !r->digest_waits && digest_admit(r) == HF_OK) {
-        r->digest_done = NULL;
+        !r->compare.waits && digest_admit(r) == HF_OK) {
+        r->compare.done = NULL;
         (void)digest_begin(r);
     }
 }

@@ -164,7 +164,7 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     uint64_t available = 0;
     int rc;
 
-    if (r->failed || r->phase != NODE_RUNNING || r->driver == NULL || r->staged ||
+    if (r->failed || r->phase != NODE_RUNNING || r->driver == NULL || replica_staged(r) ||
         machine_applied(r->machine) == 0) {
         return HF_E_UNAVAILABLE;
     }

@@ -24,6 +24,7 @@
 #define HF_RAFTLOG_NODE_H
 
 #include "raftlog/node/cluster_time.h"
+#include "raftlog/node/compare.h"
 #include "raftlog/log/disk_posix.h"
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/identity.h"
@@ -234,15 +235,9 @@ struct raftlog {
     /* compare.c */
     bool damaged; /* the state is not that of the others */
     bool contradicts; /* the process before found that (damage.h): nothing is applied */
-    bool digest_waits; /* for applier_flush */
-    struct digest *digest;
-    uv_work_t digest_work;
-    int digest_status;
-    atomic_bool digest_stop;
-    void (*digest_done)(void *ctx, int status, uint64_t index, uint64_t digest);
-    void *digest_ctx;
-    uint64_t digest_index, digest_value;         /* the newest */
-    uint64_t digest_run_index, digest_run_value; /* of the one under way */
+    struct compare compare;
+
+    /* watch.c */
     int64_t gap_ms; /* wall clock minus cluster time, when last known */
     bool gap_warned;
 
@@ -415,19 +410,6 @@ void applier_stop_jobs(struct raftlog *r);
 /* The last checkpoint, here and now. */
 void applier_final_checkpoint(struct raftlog *r);
 
-/* ---- compare.c ---- */
-
-/* The way digests are made: those of another one cannot be compared. */
-uint32_t compare_program(void);
-/* Hold the newest digest against what others reported. */
-void compare_judge(struct raftlog *r);
-void compare_tick(struct raftlog *r);
-/* The state is not that of the others, as `how` says: this node serves nobody from now on,
- * and is filled anew when they can do without it. */
-void compare_damaged(struct raftlog *r, const char *how);
-/* An entry was applied; cluster time was before_ms until then. */
-void compare_applied(struct raftlog *r, int64_t before_ms);
-
 /* ---- welcome.c ---- */
 
 extern const struct peer_callbacks welcome_callbacks;
@@ -498,6 +480,12 @@ void replica_cancel(struct raftlog *r);
 /* This member is sent the whole state, or waits for it. */
 bool replica_fills(const struct raftlog *r, uint64_t raft_id);
 bool replica_busy(const struct raftlog *r);
+/* A received state waits to be installed: no new job may begin to read the present one. */
+bool replica_staged(const struct raftlog *r);
+/* A transfer to another node may be reading the state. */
+bool replica_sends(const struct raftlog *r);
+/* A state directory is being built or removed. */
+bool replica_uses_directories(const struct raftlog *r);
 void replica_opened(struct raftlog *r, struct peer_link *l);
 int replica_frame(struct raftlog *r, struct peer_link *l, uint32_t type,
                   struct slice payload);

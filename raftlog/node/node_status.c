@@ -143,8 +143,8 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->state = state_name(r);
     out->applied = r->machine == NULL ? 0 : machine_applied(r->machine);
     out->store_bytes = r->machine == NULL ? 0 : machine_store_bytes(r->machine);
-    out->digest_index = r->digest_index;
-    out->digest = r->digest_value;
+    out->digest_index = r->compare.index;
+    out->digest = r->compare.value;
     out->disk_free_bytes = r->disk_free;
     out->disk_why = r->disk_why;
     out->shrinks = r->shrink.count;

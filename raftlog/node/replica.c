@@ -428,3 +428,18 @@ bool replica_busy(const struct raftlog *r)
 {
     return r->out != NULL || r->in != NULL || r->garbage_busy;
 }
+
+bool replica_staged(const struct raftlog *r)
+{
+    return r->staged;
+}
+
+bool replica_sends(const struct raftlog *r)
+{
+    return r->out != NULL;
+}
+
+bool replica_uses_directories(const struct raftlog *r)
+{
+    return r->in != NULL || r->garbage_busy || r->garbage_count > 0;
+}

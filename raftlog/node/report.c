@@ -201,8 +201,8 @@ void report_send(struct raftlog *r, struct peer_link *l)
         bytes_put_u64(payload + 42, driver_term(r->driver));
         bytes_put_u64(payload + 50, driver_applied(r->driver));
         bytes_put_u32(payload + 58, compare_program());
-        bytes_put_u64(payload + 62, r->digest_index);
-        bytes_put_u64(payload + 70, r->digest_value);
+        bytes_put_u64(payload + 62, r->compare.index);
+        bytes_put_u64(payload + 70, r->compare.value);
         bytes_put_u64(payload + 78, (uint64_t)node_mono(r));
         bytes_put_u64(payload + 86, p != NULL ? p->clock : 0);
         bytes_put_u64(payload + 94, (uint64_t)node_wall(r));

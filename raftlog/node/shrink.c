@@ -128,7 +128,7 @@ void shrink_tick(struct raftlog *r)
         remove_other(r);
     } else if (!compaction_is_ready(r->shrink.compaction)) {
         begin_round(r);
-    } else if (applier_busy(r) || copy_busy(r) || r->out != NULL) {
+    } else if (applier_busy(r) || copy_busy(r) || replica_sends(r)) {
         r->shrink.rounds = 0; /* it has caught up, and waits for readers of the file */
     } else {
         exchange(r);
@@ -212,7 +212,7 @@ void shrink_consider(struct raftlog *r, int64_t now)
     };
 
     if (r->shrink.phase != SHRINK_IDLE || r->phase != NODE_RUNNING || r->damaged ||
-        r->in != NULL || r->garbage_busy || r->garbage_count > 0) {
+        replica_uses_directories(r)) {
         return;
     }
     look_at_members(r, &facts);

@@ -1,0 +1,34 @@
+/* compare.h: digests, which tell whether this node's state is that of the others. */
+#ifndef HF_RAFTLOG_COMPARE_H
+#define HF_RAFTLOG_COMPARE_H
+
+#include "raftlog/raftlog.h"
+
+#include <stdatomic.h>
+
+struct compare {
+    uint64_t index, value; /* of the newest digest; index 0 = none yet */
+
+    /* The digest that is being computed. */
+    bool waits; /* for applier_flush */
+    struct digest *digest;
+    uv_work_t work;
+    int status;
+    atomic_bool stop;
+    uint64_t run_index, run_value;
+    void (*done)(void *ctx, int status, uint64_t index, uint64_t digest);
+    void *ctx;
+};
+
+/* Identifies the digest algorithm: digests of another one cannot be compared. */
+uint32_t compare_program(void);
+/* Compare the newest digest with those that other nodes reported. */
+void compare_judge(struct raftlog *r);
+void compare_tick(struct raftlog *r);
+/* The state differs from that of the others, as `how` says. This node serves nobody from now on,
+ * and is refilled when they can do without it. */
+void compare_damaged(struct raftlog *r, const char *how);
+/* An entry was applied; cluster time was before_ms until then. */
+void compare_applied(struct raftlog *r, int64_t before_ms);
+
+#endif
