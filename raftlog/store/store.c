@@ -13,6 +13,7 @@
 #include "proto/bytes.h"
 #include "raftlog/store/key_order.h"
 #include "raftlog/store/store_inside.h"
+#include "raftlog/store/page_cache.h"
 #include "raftlog/store/writeout.h"
 
 #include <errno.h>
@@ -719,6 +720,29 @@ int filed_commit(struct store *s)
     return HF_OK;
 }
 
+int store_evict(struct store *s)
+{
+    mdb_filehandle_t fd;
+    int rc;
+
+    CHECK(s->pin == NULL);
+    if (store_commit(s) != HF_OK) {
+        return s->status;
+    }
+    /* Mapped pages cannot be dropped, and this maps the file anew. */
+    rc = mdb_env_set_mapsize(s->env, s->map_bytes);
+    if (rc == 0) {
+        rc = mdb_env_get_fd(s->env, &fd);
+    }
+    if (rc == 0) {
+        rc = page_cache_drop_written(fd);
+    }
+    if (rc != 0) {
+        fail_lmdb(s, rc);
+    }
+    return s->status;
+}
+
 uint64_t store_filed_writes_total(const struct store *s)
 {
     return s->filed_writes_total;
@@ -820,6 +844,15 @@ void store_view_close(struct store_view *v)
         mdb_txn_abort(v->txn);
         free(v);
     }
+}
+
+int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count)
+{
+    MDB_stat st;
+    int rc = mdb_stat(v->txn, v->store->dbi[tree], &st);
+
+    *count = rc == 0 && st.ms_entries > 0 ? st.ms_entries - 1 : 0;
+    return status_from_lmdb(rc);
 }
 
 bool store_view_has(struct store_view *v, enum store_tree tree)

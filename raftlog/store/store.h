@@ -199,6 +199,9 @@ uint64_t store_spilled_bytes(const struct store *s);
 uint64_t store_shed(struct store *s);
 /* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
+/* For a store that is being built, and has no view or pin: commit, and take its file out of the
+ * page cache (page_cache.h). Returns the store's status. */
+int store_evict(struct store *s);
 
 /* Records put or deleted since the open; and those puts and deletes that LMDB had to do. */
 uint64_t store_writes_total(const struct store *s);
@@ -229,6 +232,8 @@ void store_view_close(struct store_view *v);
  * as it holds a record. Streams and digests leave out the others: so they are the same in
  * a neighbouring release. */
 bool store_view_has(struct store_view *v, enum store_tree tree);
+/* The number of records in a tree, without the sentinel. */
+int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count);
 /* Every record of a tree in key order, without the sentinel; stops at the first result
  * other than HF_OK and returns it. */
 int store_view_each(struct store_view *v, enum store_tree tree,

@@ -24,8 +24,7 @@ static void pause_ms(int64_t ms)
     (void)nanosleep(&pause, NULL); /* a shorter one does no harm */
 }
 
-/* Not every file system or sandbox has the call. Any other error is of a write. */
-static bool is_failure(int error)
+bool writeout_is_failure(int error)
 {
     return error != EINVAL && error != ESPIPE && error != ENOSYS &&
            error != EOPNOTSUPP && error != EPERM;
@@ -51,7 +50,7 @@ int writeout(const char *path, const atomic_bool *hurry)
         if (sync_file_range(fd, at, bytes,
                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                                 SYNC_FILE_RANGE_WAIT_AFTER) != 0) {
-            error = is_failure(errno) ? errno : 0;
+            error = writeout_is_failure(errno) ? errno : 0;
             break;
         }
         at += bytes;

@@ -15,5 +15,8 @@
  * Returns 0, or the errno of a write that failed: Linux before 4.13 tells of it once,
  * and the sync would know nothing of it. That it cannot be done here is no failure. */
 int writeout(const char *path, const atomic_bool *hurry);
+/* Does this errno of sync_file_range report a failed write? Not every file system or sandbox has
+ * the call. */
+bool writeout_is_failure(int error);
 
 #endif

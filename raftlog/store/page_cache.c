@@ -1,0 +1,35 @@
+/* page_cache.c: see page_cache.h. */
+#include "raftlog/store/page_cache.h"
+
+#include "raftlog/store/writeout.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+bool page_cache_is_due(uint64_t *counter, uint64_t bytes)
+{
+    *counter += bytes;
+    if (*counter < PAGE_CACHE_STEP_BYTES) {
+        return false;
+    }
+    *counter = 0;
+    return true;
+}
+
+int page_cache_drop_written(int fd)
+{
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
+        writeout_is_failure(errno)) {
+        return errno;
+    }
+    /* This also starts the writeback of dirty pages, which it leaves in the cache. */
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    return 0;
+}
+
+void page_cache_drop_read(int fd, uint64_t offset)
+{
+    if (offset > 0) { /* 0 would mean the whole file */
+        (void)posix_fadvise(fd, 0, (off_t)offset, POSIX_FADV_DONTNEED);
+    }
+}
