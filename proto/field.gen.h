@@ -255,6 +255,8 @@
     X(ANY_DELIVERY, 248, "any_delivery", "bool") \
     X(REDRIVEN_AT, 249, "redriven_at", "int") \
     X(COUNTED_BYTES, 250, "counted_bytes", "uint") \
+    X(IF_LABELS, 251, "if_labels", "map") \
+    X(UNIQUE_LABEL, 252, "unique_label", "text") \
     X(IN_ORDER, 260, "in_order", "bool") \
     X(INDEPENDENT, 261, "independent", "bool") \
     X(INCLUDE_RETURNED, 262, "include_returned", "bool") \

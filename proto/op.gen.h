@@ -422,6 +422,9 @@ struct op_queue_set {
     struct slice attributes;
     /* labels to set; null removes one; raw msgpack; 0..LIMIT_LABELS */
     struct slice labels;
+    /* fail with VersionMismatch unless the queue has these labels (null = absent),
+     * or already has `labels`; raw msgpack; 0..LIMIT_LABELS */
+    struct slice if_labels;
 };
 
 struct op_queue_show {
@@ -981,6 +984,10 @@ struct op_topic_subscribe {
     /* a filter expression over attributes, such as `region = 'eu' AND amount > 100`;
      * absent = none; 0..LIMIT_WHERE bytes */
     struct slice where;
+    /* the one of `labels` that names the subscription: fail with InUse if another
+     * subscription of the topic has the same value, or if this one already has a
+     * value and would change; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice unique_label;
 };
 
 struct op_topic_unsubscribe {

@@ -220,6 +220,10 @@ static const struct field op_queue_set_fields[] = {
      .offset = offsetof(struct op_queue_set, labels), .high = LIMIT_LABELS,
      .types = 1u << PACK_NIL | 1u << PACK_TEXT | 1u << PACK_BYTES,
      .meaning = "labels to set; null removes one"},
+    {.number = FIELD_IF_LABELS, .kind = KIND_MAP, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_queue_set, if_labels), .high = LIMIT_LABELS,
+     .types = 1u << PACK_NIL | 1u << PACK_TEXT | 1u << PACK_BYTES,
+     .meaning = "fail with VersionMismatch unless the queue has these labels (null = absent), or already has `labels`"},
 };
 
 static const struct field op_queue_show_fields[] = {
@@ -981,6 +985,10 @@ static const struct field op_topic_subscribe_fields[] = {
     {.number = FIELD_WHERE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_topic_subscribe, where), .high = LIMIT_WHERE,
      .meaning = "a filter expression over attributes, such as `region = 'eu' AND amount > 100`; absent = none"},
+    {.number = FIELD_UNIQUE_LABEL, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_topic_subscribe, unique_label), .low = 1,
+     .high = LIMIT_QUEUE_NAME,
+     .meaning = "the one of `labels` that names the subscription: fail with InUse if another subscription of the topic has the same value, or if this one already has a value and would change"},
 };
 
 static const struct field op_topic_unsubscribe_fields[] = {

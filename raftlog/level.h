@@ -64,6 +64,7 @@
  *      the permission `schedule`
  *      a parked message does not hold back a recurring rule with overlap=skip
  *      FAILED_RETRY keeps the order of a group
+ *      a QUEUE_SET with `if_labels`; a TOPIC_SUBSCRIBE with `unique_label`
  *      a filter expression can list numbers after IN
  *      a release keeps its `reason`; a delivery that is taken back returns its share of `rate` and `group_rate`
  *      the breaker of a push target spreads its probes and reviews its waits (push/breaker.h)

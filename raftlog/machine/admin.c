@@ -149,6 +149,12 @@ static int check_set(struct machine *m, const struct op_queue_set *op,
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
+    /* The second test lets the retry of a change that was made succeed. */
+    if (!labels_match(q->config.labels, op->if_labels) &&
+        (op->labels.len == 0 || !labels_match(q->config.labels, op->labels))) {
+        return refuse(&m->arena, error, HF_E_VERSION_MISMATCH, "if_labels",
+                      "the queue's labels have changed: read them again");
+    }
     queue_config_defaults(&unset, m->level);
     *config = q->config;
     config->level = m->level;

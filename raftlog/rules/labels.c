@@ -110,3 +110,32 @@ int labels_change(struct slice labels, struct slice changes, uint32_t bytes_max,
     }
     return rc;
 }
+
+struct slice labels_get(struct slice labels, struct slice name)
+{
+    struct label list[LIMIT_LABELS];
+    uint32_t count = 0;
+
+    (void)overlay(labels, list, &count); /* what it cannot read is absent */
+    for (uint32_t i = 0; i < count; i++) {
+        if (slice_equal(list[i].name, name)) {
+            return list[i].value;
+        }
+    }
+    return (struct slice){0};
+}
+
+bool labels_match(struct slice labels, struct slice changes)
+{
+    struct label list[LIMIT_LABELS];
+    uint32_t count = 0;
+    bool match = overlay(changes, list, &count);
+
+    for (uint32_t i = 0; i < count && match; i++) {
+        const struct slice value = labels_get(labels, list[i].name);
+
+        match = (value.data == NULL) == (list[i].value.data == NULL) &&
+                slice_equal(value, list[i].value);
+    }
+    return match;
+}

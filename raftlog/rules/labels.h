@@ -13,5 +13,9 @@
  * or `bytes_max`. HF_E_MEMORY_LOW. */
 int labels_change(struct slice labels, struct slice changes, uint32_t bytes_max,
                   struct arena *arena, struct slice *out, struct op_error *error);
+/* The value of a label, borrowed from `labels`; absent if there is none. */
+struct slice labels_get(struct slice labels, struct slice name);
+/* Would these changes leave the labels as they are? */
+bool labels_match(struct slice labels, struct slice changes);
 
 #endif

@@ -592,6 +592,9 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         q->queue_set.attributes = draw_attributes(e, config);
         if (e->model.level >= 2 && one_in(e, 4)) {
             q->queue_set.labels = draw_labels(e);
+        } else if (e->model.level >= 5 && one_in(e, 4)) {
+            /* No queue has this label: it is absent, or the command fails. */
+            q->queue_set.if_labels = slice_text(one_in(e, 2) ? "\x81\xa1x\xc0" : "\x81\xa1x\xa1y");
         }
     } else if (dice < 955) {
         draw_purge(e, q);

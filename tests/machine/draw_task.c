@@ -105,6 +105,11 @@ void draw_topic(struct episode *e, struct op_request *q)
                 one_in(e, 2) ? draw_labels(e)
                              : slice_text("\x81\xaamns.format\xa4JSON");
         }
+        if (e->model.level >= 5 && one_in(e, 3)) {
+            q->topic_subscribe.unique_label = slice_text("name");
+            q->topic_subscribe.labels =
+                rig_attribute_text(&e->rig, "name", one_in(e, 2) ? "a" : "b");
+        }
         if (one_in(e, 2)) {
             q->topic_subscribe.filter = draw_filter(e);
         }

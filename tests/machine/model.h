@@ -279,6 +279,7 @@ struct model_topic {
     int filter[MODEL_QUEUES]; /* 0 = it does not subscribe; else 1 + model_filters */
     bool fallback[MODEL_QUEUES];
     int where[MODEL_QUEUES]; /* in model_wheres */
+    uint8_t name[MODEL_QUEUES]; /* its unique label, which is one letter; 0 = none */
     uint64_t published, unrouted;
     uint32_t holder[2]; /* queue numbers: of its timers, of its prepared messages; 0 = none yet */
     struct optional_ms check_after;

@@ -177,6 +177,9 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
     if (i < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
+    if (op->if_labels.len > 0 && op->if_labels.data[op->if_labels.len - 1] == 'y') {
+        return model_same_status(m, reply->error.status, HF_E_VERSION_MISMATCH);
+    }
     if (memcmp(m->queues[i].config.dead_letter, config->dead_letter,
                sizeof config->dead_letter) != 0 &&
         dead_letter_verdict(m, op->queue, config) != HF_OK) {

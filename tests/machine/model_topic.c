@@ -77,6 +77,23 @@ void model_topic_drop_queue(struct model *m, int queue)
     }
 }
 
+static bool is_name_taken(const struct model_topic *t, int queue, uint8_t name,
+                          const struct op_topic_subscribe *sub)
+{
+    /* The first two filters, "*" and "", are stored alike. */
+    const int filter = 1 + (int)(model_filter_of(sub->filter) - model_filters);
+
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        if (i != queue && t->filter[i] != 0 && t->name[i] == name) {
+            return true;
+        }
+    }
+    return t->filter[queue] != 0 && t->name[queue] != 0 &&
+           (t->name[queue] != name || t->fallback[queue] != sub->fallback ||
+            t->where[queue] != where_of(sub->where) ||
+            (filter != t->filter[queue] && (filter > 2 || t->filter[queue] > 2)));
+}
+
 bool model_topic(struct model *m, const struct op_request *q,
                  const struct op_reply *reply)
 {
@@ -132,6 +149,16 @@ bool model_topic(struct model *m, const struct op_request *q,
     if (model_filter_of(sub->filter)->refused ||
         where_of(sub->where) >= MODEL_WHERES_VALID) {
         return model_same_status(m, reply->error.status, HF_E_INVALID_ARGUMENT);
+    }
+    if (sub->unique_label.data != NULL) {
+        const uint8_t name = sub->labels.data[sub->labels.len - 1];
+
+        if (is_name_taken(t, queue, name, sub)) {
+            return model_same_status(m, reply->error.status, HF_E_IN_USE);
+        }
+        t->name[queue] = name;
+    } else if (!existed) {
+        t->name[queue] = 0;
     }
     t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
     t->fallback[queue] = sub->fallback;

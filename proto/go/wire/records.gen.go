@@ -422,6 +422,8 @@ type QueueSetRequest struct {
 	Attributes map[string]any
 	// Labels: labels to set; null removes one.
 	Labels map[string]any
+	// IfLabels: fail with VersionMismatch unless the queue has these labels (null = absent), or already has labels.
+	IfLabels map[string]any
 }
 
 func (r *QueueSetRequest) encode(e *encoder) {
@@ -433,6 +435,10 @@ func (r *QueueSetRequest) encode(e *encoder) {
 	if r.Labels != nil {
 		e.field(&m, 230)
 		e.values(r.Labels)
+	}
+	if r.IfLabels != nil {
+		e.field(&m, 251)
+		e.values(r.IfLabels)
 	}
 	e.endRecord(m)
 }
@@ -446,6 +452,8 @@ func (r *QueueSetRequest) decode(d *decoder) {
 			r.Attributes = d.values()
 		case 230:
 			r.Labels = d.values()
+		case 251:
+			r.IfLabels = d.values()
 		default:
 			d.skip()
 		}
@@ -2524,6 +2532,9 @@ type TopicSubscribeRequest struct {
 	Labels map[string]any
 	// Where: a filter expression over attributes, such as region = 'eu' AND amount > 100; absent = none.
 	Where string
+	// UniqueLabel: the one of labels that names the subscription: fail with InUse if another subscription of the
+	// topic has the same value, or if this one already has a value and would change.
+	UniqueLabel string
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -2548,6 +2559,10 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 480)
 		e.text(r.Where)
 	}
+	if r.UniqueLabel != "" {
+		e.field(&m, 252)
+		e.text(r.UniqueLabel)
+	}
 	e.endRecord(m)
 }
 
@@ -2566,6 +2581,8 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.Labels = d.values()
 		case 480:
 			r.Where = d.text()
+		case 252:
+			r.UniqueLabel = d.text()
 		default:
 			d.skip()
 		}

@@ -143,6 +143,8 @@ export interface QueueSetInput {
   attributes: Readonly<Record<string, unknown>>;
   /** labels to set; null removes one */
   labels?: Readonly<Record<string, unknown>>;
+  /** fail with VersionMismatch unless the queue has these labels (null = absent), or already has `labels` */
+  ifLabels?: Readonly<Record<string, unknown>>;
 }
 
 export interface QueueShowInput {
@@ -641,6 +643,11 @@ export interface TopicSubscribeInput {
   labels?: Readonly<Record<string, unknown>>;
   /** a filter expression over attributes, such as `region = 'eu' AND amount > 100`; absent = none */
   where?: string;
+  /**
+   * the one of `labels` that names the subscription: fail with InUse if another subscription of the topic has the
+   * same value, or if this one already has a value and would change
+   */
+  uniqueLabel?: string;
 }
 
 export interface TopicUnsubscribeInput {

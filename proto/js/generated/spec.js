@@ -83,6 +83,7 @@ const queueSetRecord = {
   queue: { number: 1, type: "text" },
   attributes: { number: 4, type: "map" },
   labels: { number: 230, type: "map" },
+  ifLabels: { number: 251, type: "map" },
 };
 
 /** @type {Table} */
@@ -429,6 +430,7 @@ const topicSubscribeRecord = {
   fallback: { number: 237, type: "bool" },
   labels: { number: 230, type: "map" },
   where: { number: 480, type: "text" },
+  uniqueLabel: { number: 252, type: "text" },
 };
 
 /** @type {Table} */

@@ -102,6 +102,7 @@ def queue_set(
     queue: str,
     attributes: dict[str, Any],
     labels: dict[str, Any] | None = None,
+    if_labels: dict[str, Any] | None = None,
 ) -> Plan[None]:
     """Change the attributes of a queue. The change takes effect at once. Attributes that are not given keep their
     values."""
@@ -110,6 +111,8 @@ def queue_set(
     fields[4] = attributes
     if labels is not None:
         fields[230] = labels
+    if if_labels is not None:
+        fields[251] = if_labels
     yield Request(Op.QUEUE_SET, fields)
 
 
@@ -885,6 +888,7 @@ def topic_subscribe(
     fallback: bool | None = None,
     labels: dict[str, Any] | None = None,
     where: str | None = None,
+    unique_label: str | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
     Subscribing again replaces them. A topic has at most 256 subscriptions."""
@@ -899,6 +903,8 @@ def topic_subscribe(
         fields[230] = labels
     if where is not None:
         fields[480] = where
+    if unique_label is not None:
+        fields[252] = unique_label
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 

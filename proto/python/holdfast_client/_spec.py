@@ -350,6 +350,8 @@ class Field:
     ANY_DELIVERY: Final = 248
     REDRIVEN_AT: Final = 249
     COUNTED_BYTES: Final = 250
+    IF_LABELS: Final = 251
+    UNIQUE_LABEL: Final = 252
     IN_ORDER: Final = 260
     INDEPENDENT: Final = 261
     INCLUDE_RETURNED: Final = 262

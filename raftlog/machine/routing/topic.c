@@ -314,6 +314,51 @@ int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
     return HF_OK;
 }
 
+/* Does the queue already subscribe exactly as the command asks? */
+static bool is_subscribed_so(struct machine *m, const struct op_topic_subscribe *op,
+                             uint32_t queue)
+{
+    uint8_t encoded[SUB_VALUE_MAX];
+    uint8_t key[SUB_KEY_MAX];
+    struct slice value;
+
+    return store_get(m->store, TREE_TOPICSUB, sub_key(key, op->topic, queue), &value) &&
+           slice_equal(value, encode_subscription(op, encoded)) &&
+           labels_match(topic_subscription_labels(m, queue, op->topic), op->labels);
+}
+
+static int check_unique_label(struct machine *m, const struct op_topic_subscribe *op,
+                              uint32_t queue, struct op_error *error)
+{
+    const struct slice name = labels_get(op->labels, op->unique_label);
+    uint8_t from[SUB_KEY_MAX];
+    struct slice key;
+    struct slice value;
+
+    if (name.data == NULL) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "unique_label",
+                      "unique_label must name a label that this request sets");
+    }
+    if (is_subscribed_so(m, op, queue)) {
+        return HF_OK; /* a retry */
+    }
+    for (bool more = store_seek(m->store, TREE_TOPICSUB, sub_key(from, op->topic, 0), &key,
+                                &value);
+         more && is_sub_of(key, op->topic);
+         more = store_next(m->store, TREE_TOPICSUB, &key, &value)) {
+        const uint32_t other = bytes_get_u32(key.data + op->topic.len + 1);
+
+        value = labels_get(topic_subscription_labels(m, other, op->topic), op->unique_label);
+        if (value.data != NULL && (other == queue || slice_equal(value, name))) {
+            return refuse(&m->arena, error, HF_E_IN_USE, "unique_label", "%s",
+                          other == queue
+                              ? "the queue already subscribes with this label"
+                              : "another subscription has this value of the label");
+        }
+    }
+    return HF_OK;
+}
+
 int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op,
                           struct op_error *error)
 {
@@ -340,6 +385,9 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     }
     if (rc == HF_OK && op->labels.data != NULL) {
         rc = subscribed_labels(m, op, q->number, &value, error);
+    }
+    if (rc == HF_OK && op->unique_label.data != NULL) {
+        rc = check_unique_label(m, op, q->number, error);
     }
     if (rc != HF_OK ||
         store_get(m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number),

@@ -423,6 +423,49 @@ class Subscriptions(unittest.TestCase):
         topic.publish("hello")
         self.assertEqual(endpoint.wait(1)[0].path, path)
 
+    def overlap(self, requests):
+        """Send each through a gateway of its own, so that all read before one writes. Returns the responses."""
+        options = (LOOPBACK, "--token-file", "root", *KEY)
+        gateways = [self.enterContext(rig.Gateway(*options, secret=False)) for _ in requests]
+        connections = [http.client.HTTPConnection(gateway.address, timeout=60) for gateway in gateways]
+        node = int(Path("cluster/n1/pid").read_text())
+        for gateway in gateways:
+            gateway.request("POST", "/v1/queue-list", {})  # it connects
+        os.kill(node, signal.SIGSTOP)
+        try:
+            for gateway, connection, request in zip(gateways, connections, requests, strict=True):
+                connection.request(*request)
+                until(lambda gateway=gateway: gateway.metric("requests_pending") == 1)
+        finally:
+            os.kill(node, signal.SIGCONT)
+        return [support.finish(connection).status for connection in connections]
+
+    def subscribe_overlapping(self, topic, *pairs):
+        """Returns the index of the only one that succeeds."""
+        body = "<Subscription><Endpoint>{}</Endpoint></Subscription>"
+        statuses = self.overlap([("PUT", f"{topic.path}/subscriptions/{n}", body.format(to)) for n, to in pairs])
+        self.assertEqual(sorted(statuses), [201, 409])
+        return statuses.index(201)
+
+    def test_only_one_of_two_gateways_subscribes_an_endpoint(self):
+        endpoint, topic = Endpoint(self), self.topic()
+        won = self.subscribe_overlapping(topic, ("s", endpoint.url + "/0"), ("s", endpoint.url + "/1"))
+        self.assertEqual(topic("GET", "/subscriptions/s")[1]["Endpoint"], f"{endpoint.url}/{won}")
+        self.assertEqual(Behind(f"{topic.name}:.http.s").target()["attributes"]["url"], f"{endpoint.url}/{won}")
+
+    def test_only_one_of_two_gateways_subscribes_a_queue(self):
+        a, b = (f"acs:mns:0:0:queues/{rig.Queue(self).name}" for _ in range(2))
+        self.subscribe_overlapping(self.topic(), ("s", a), ("s", b))
+        self.subscribe_overlapping(self.topic(), ("s", a), ("z", a))
+
+    def test_overlapping_sqs_permissions_are_all_kept(self):
+        queue, headers = rig.Queue(self), {"X-Amz-Target": "AmazonSQS.AddPermission"}
+        grant = {"QueueUrl": queue.name, "AWSAccountIds": ["123456789012"], "Actions": ["SendMessage"]}
+        requests = [("POST", "/", json.dumps({**grant, "Label": label}), headers) for label in "abc"]
+        self.assertEqual(self.overlap(requests), [200] * 3)
+        (policy,) = queue.show()["labels"].values()
+        self.assertEqual(sorted(statement["Sid"] for statement in json.loads(policy)["Statement"]), ["a", "b", "c"])
+
     def test_signatures_are_not_computed_on_the_loop(self):
         def ticks_of_other_threads():
             tasks = Path(f"/proc/{self.gateway.process.pid}/task")

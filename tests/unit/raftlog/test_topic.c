@@ -585,6 +585,36 @@ static void a_subscription_begins_with_its_labels(void **state)
     expect_notices(r, "a", AS_XML, AS_XML);
 }
 
+static int subscribe_as(struct rig *r, const char *queue, const char *name, const char *filter)
+{
+    const struct op_request request = {
+        .op = OP_TOPIC_SUBSCRIBE,
+        .topic_subscribe = {.topic = slice_text("t"),
+                            .queue = slice_text(queue),
+                            .filter = slice_text(filter),
+                            .labels = rig_attribute_text(r, name != NULL ? "name" : "other",
+                                                         name != NULL ? name : "x"),
+                            .unique_label = slice_text("name")}};
+
+    return rig_apply(r, &request)->error.status;
+}
+
+static void a_unique_label_is_taken_once(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 5);
+    topic_with(r, "t", "a", "b", NULL);
+    assert_int_equal(subscribe_as(r, "a", NULL, "*"), HF_E_INVALID_ARGUMENT);
+    assert_int_equal(subscribe_as(r, "a", "s", "red"), HF_OK);
+    assert_int_equal(subscribe_as(r, "a", "s", "red"), HF_OK);
+    assert_int_equal(subscribe_as(r, "a", "s", "blue"), HF_E_IN_USE);
+    assert_int_equal(subscribe_as(r, "a", "z", "red"), HF_E_IN_USE);
+    assert_int_equal(subscribe_as(r, "b", "s", "red"), HF_E_IN_USE);
+    ask(r, OP_TOPIC_UNSUBSCRIBE, "t", "a", NULL);
+    assert_int_equal(subscribe_as(r, "b", "s", "red"), HF_OK);
+}
+
 static void lists_are_in_the_order_of_names(void **state)
 {
     struct rig *r = *state;
@@ -787,6 +817,7 @@ int main(void)
         T(an_older_dead_letter_has_the_notice_of_its_first_queue),
         T(the_name_of_the_topic_makes_no_message_too_large),
         T(a_subscription_begins_with_its_labels),
+        T(a_unique_label_is_taken_once),
         T(deletion_by_force),
         T(uncounted_attributes_fit_beside_the_largest_body),
         T(expressions_choose_among_queues),

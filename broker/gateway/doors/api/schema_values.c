@@ -427,7 +427,7 @@ json_t *api_schema_of_map(json_t *schemas, const struct field *f, bool request)
                                 request ? "QueueAttributes" : "StoredQueueAttributes",
                                 of_settings(schemas, request, false));
     }
-    if (f->number == FIELD_LABELS) {
+    if (f->number == FIELD_LABELS || f->number == FIELD_IF_LABELS) {
         return api_schema_named(
             schemas, "Labels",
             of_pairs(f, json_pack("{s:s, s:b}", "type", "string", "nullable", true),

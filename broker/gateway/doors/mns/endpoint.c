@@ -6,9 +6,9 @@
  * The target is tried first: that checks the cluster level and the permissions before anything
  * is created.
  *
- * WEAK: if two gateways subscribe one name to different endpoints at the same moment, both
- * succeed, and the target may have one URL and the subscription's label the other. Both callers
- * had the permission to replace the subscription. */
+ * WEAK: if two gateways subscribe one name to different endpoints at the same moment, the target
+ * can have the loser's settings until the loser restores the winner's, and keeps them if the
+ * loser's gateway dies first. Both callers had the permission to replace the subscription. */
 #include "broker/gateway/doors/mns/endpoint.h"
 
 #include "broker/base/creator.h"
@@ -240,6 +240,29 @@ static void on_tried(void *ctx, const struct op_error *error,
 void endpoint_open(struct endpoint *e)
 {
     set_target(e, on_tried);
+}
+
+static void on_target_restored(void *ctx, const struct op_error *error,
+                               const struct op_reply *reply)
+{
+    if (reply != NULL) {
+        set_strategy(ctx, on_opened);
+    } else {
+        on_opened(ctx, error, reply);
+    }
+}
+
+void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,
+                      struct slice strategy, void (*restored)(struct mns_call *c))
+{
+    e->url = url_with_path(e->call->call.arena, text);
+    e->format = format;
+    e->strategy = strategy;
+    e->opened = restored;
+    e->created = false; /* the queue is the winner's now */
+    if (call_keep(&e->call->call, &e->strategy)) {
+        set_target(e, on_target_restored);
+    }
 }
 
 /* ---- change ---- */

@@ -31,6 +31,10 @@ bool endpoint_check(struct endpoint *e, struct slice text);
 
 /* Give it its queue and its target, then call e->opened. An error refuses the call. */
 void endpoint_open(struct endpoint *e);
+/* Another request has subscribed the queue with these values: write them over those of this
+ * call, then call `restored`. An error refuses the call. */
+void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,
+                      struct slice strategy, void (*restored)(struct mns_call *c));
 /* Refuse the call, and delete the queue if this call has created it in vain. */
 void endpoint_abandon(struct endpoint *e, const struct op_error *error);
 

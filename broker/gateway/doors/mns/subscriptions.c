@@ -10,6 +10,9 @@
  * From level 4 on the queue subscribes with its labels, so that no publish finds it without
  * its format. They are set again because nodes of 0.2.0 ignore that field.
  *
+ * From level 5 on the cluster rejects a name that was taken since the topic was shown, which
+ * only a request through another gateway can do (changes.h). The topic is then shown again.
+ *
  * An HTTP endpoint first gets a queue of its own (endpoint.h). */
 #include "broker/gateway/doors/mns/endpoint.h"
 #include "broker/gateway/doors/mns/listing.h"
@@ -38,7 +41,7 @@ struct subscription {
     /* While it is stored: */
     struct endpoint *http; /* NULL: the endpoint is a queue */
     struct slice labels;
-    bool with_labels;
+    uint32_t level; /* the highest whose fields the cluster may know */
     call_reply_fn done;
 };
 
@@ -179,6 +182,7 @@ static void subscribed(void *ctx, const struct op_reply *reply)
 }
 
 static void subscribe(struct mns_call *c);
+static void shown_after_loss(void *ctx, const struct op_reply *reply);
 
 static void on_stored(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
@@ -191,11 +195,13 @@ static void on_stored(void *ctx, const struct op_error *error,
 
     if (reply != NULL) {
         call_send(&c->call, &request, s->done);
+    } else if (error->status == HF_E_IN_USE) {
+        show_topic(c, shown_after_loss);
+    } else if (error->status == HF_E_UNSUPPORTED && s->level >= 4) {
+        s->level--;
+        subscribe(c);
     } else if (s->http != NULL) {
         endpoint_abandon(s->http, error);
-    } else if (error->status == HF_E_UNSUPPORTED && s->with_labels) {
-        s->with_labels = false; /* the cluster is below level 4 */
-        subscribe(c);
     } else {
         call_refuse(&c->call, error);
     }
@@ -208,13 +214,16 @@ static void subscribe(struct mns_call *c)
         .op = OP_TOPIC_SUBSCRIBE,
         .topic_subscribe = {.topic = c->name, .queue = s->queue, .filter = s->filter}};
 
-    if (s->with_labels) {
+    if (s->level >= 4) {
         request.topic_subscribe.labels = s->labels;
+    }
+    if (s->level >= 5) {
+        request.topic_subscribe.unique_label = slice_text(NOTICE_NAME);
     }
     call_try(&c->call, &request, on_stored, c);
 }
 
-/* The slices of `s` must outlive the reply that they may be from. */
+/* It copies the queue and the filter of `s`, which may be from a reply. */
 static void store(struct mns_call *c, const struct subscription *s, call_reply_fn done)
 {
     struct subscription *kept = call_alloc(&c->call, sizeof *kept);
@@ -223,11 +232,9 @@ static void store(struct mns_call *c, const struct subscription *s, call_reply_f
     if (kept == NULL) {
         return;
     }
-    *kept = (struct subscription){.queue = s->queue,
-                                  .filter = s->filter,
-                                  .http = s->http,
-                                  .with_labels = true,
-                                  .done = done};
+    *kept = *s;
+    kept->level = done == subscribed ? 5 : 4; /* a change keeps its name */
+    kept->done = done;
     pairs_text(&labels, NOTICE_NAME, c->subscription);
     pairs_text(&labels, NOTICE_FORMAT, s->format);
     pairs_text(&labels, NOTICE_STRATEGY, s->strategy);
@@ -267,6 +274,51 @@ static bool want_http(struct mns_call *c, struct subscription *wanted)
     return true;
 }
 
+static void answer_same(struct mns_call *c)
+{
+    http_add_header(c->call.http, "Location", mns_subscription_url(c, c->subscription));
+    mns_done(c, 204);
+}
+
+static void refuse_taken(struct mns_call *c)
+{
+    mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
+                    "a subscription with this name already exists with different "
+                    "attributes");
+}
+
+static void refuse_queue_taken(struct mns_call *c)
+{
+    mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
+                    "the queue already subscribes to this topic under "
+                    "another name: it can subscribe only once");
+}
+
+/* Another request has won. An HTTP endpoint shares its queue with a winner of the same name,
+ * whose settings this call may have overwritten. */
+static void shown_after_loss(void *ctx, const struct op_reply *reply)
+{
+    struct mns_call *c = ctx;
+    const struct subscription *wanted = c->state;
+    const struct op_subscription *there =
+        find(&reply->topic_list.topics[0], c->subscription);
+    struct subscription won;
+
+    if (there == NULL) {
+        refuse_queue_taken(c);
+        return;
+    }
+    won = read_stored(there);
+    if (wanted->http != NULL && is_pushed(c, there)) {
+        endpoint_restore(wanted->http, won.endpoint, won.format, won.strategy,
+                         is_same(&won, wanted) ? answer_same : refuse_taken);
+    } else if (is_same(&won, wanted)) {
+        answer_same(c);
+    } else {
+        refuse_taken(c);
+    }
+}
+
 static void topic_shown(void *ctx, const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
@@ -294,9 +346,7 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
 
         if (slice_equal(s->queue, wanted.queue) &&
             label_of(s, NOTICE_NAME, (struct slice){0}).len > 0) {
-            mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
-                            "the queue already subscribes to this topic under "
-                            "another name: it can subscribe only once");
+            refuse_queue_taken(c);
             return;
         }
     }
@@ -305,13 +355,9 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
                           label_of(there, NOTICE_NAME, (struct slice){0}).len == 0)) {
         store(c, &wanted, subscribed);
     } else if (is_same(&stored, &wanted)) {
-        http_add_header(c->call.http, "Location",
-                        mns_subscription_url(c, c->subscription));
-        mns_done(c, 204);
+        answer_same(c);
     } else {
-        mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
-                        "a subscription with this name already exists with different "
-                        "attributes");
+        refuse_taken(c);
     }
 }
 

@@ -1,5 +1,8 @@
 /* permissions.c: AddPermission and RemovePermission: statements in the policy of a queue,
- * which is kept as text. Who may do what is decided by the cluster's own rights. */
+ * which is kept as text. Who may do what is decided by the cluster's own rights.
+ *
+ * The policy is read, changed, and written only if it is still the same. Otherwise the call
+ * starts again. */
 #include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/sqs/operations.h"
 #include "broker/gateway/doors/sqs/settings.h"
@@ -13,40 +16,85 @@
 #define LABEL_CHARACTERS                                                               \
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
-/* Store the policy, or remove it when no statement is left. */
-static void store(struct sqs_call *c, const json_t *policy)
+#define POLICY_LABEL SETTINGS_LABEL "Policy"
+#define ATTEMPTS_MAX 100u
+
+struct changing {
+    call_reply_fn on_shown;
+    struct op_request set;
+    unsigned attempts;
+};
+
+static void show(struct sqs_call *c)
 {
-    struct op_request set = {
-        .op = OP_QUEUE_SET, .queue_set = {.queue = c->queue, .attributes = PAIRS_NONE}};
-    struct pairs labels = {0};
+    const struct op_request request = {.op = OP_QUEUE_SHOW,
+                                       .queue_show.queue = c->queue};
+    const struct changing *g = c->state;
 
-    if (json_array_size(json_object_get(policy, "Statement")) == 0) {
-        pairs_nil(&labels, SETTINGS_LABEL "Policy");
+    call_send(&c->call, &request, g->on_shown);
+}
+
+static void on_stored(void *ctx, const struct op_error *error,
+                      const struct op_reply *reply)
+{
+    struct sqs_call *c = ctx;
+    struct changing *g = c->state;
+
+    if (reply != NULL) {
+        sqs_answer_empty(c, reply);
+    } else if (error->status == HF_E_UNSUPPORTED &&
+               g->set.queue_set.if_labels.len > 0) {
+        g->set.queue_set.if_labels =
+            (struct slice){0}; /* the cluster is below level 5 */
+        call_try(&c->call, &g->set, on_stored, c);
+    } else if (error->status != HF_E_VERSION_MISMATCH) {
+        call_refuse(&c->call, error);
+    } else if (++g->attempts < ATTEMPTS_MAX) {
+        show(c);
     } else {
-        char *text = json_dumps(policy, JSON_COMPACT);
-
-        if (text == NULL) {
-            call_refuse_memory(&c->call);
-            return;
-        }
-        pairs_text(&labels, SETTINGS_LABEL "Policy", slice_text(text));
-        free(text);
-    }
-    if (call_keep_pairs(&c->call, &labels, &set.queue_set.labels)) {
-        call_send(&c->call, &set, sqs_answer_empty);
+        sqs_refuse_with(c, FAULT_THROTTLED,
+                        "too many requests are changing the policy");
     }
 }
 
+/* An absent `text` stands for no policy. False: the call was refused. */
+static bool keep_label(struct sqs_call *c, struct slice text, struct slice *out)
+{
+    struct pairs labels = {0};
+
+    if (text.data != NULL) {
+        pairs_text(&labels, POLICY_LABEL, text);
+    } else {
+        pairs_nil(&labels, POLICY_LABEL);
+    }
+    return call_keep_pairs(&c->call, &labels, out);
+}
+
+/* Store the policy in place of `before`, or remove it when no statement is left. */
+static void store(struct sqs_call *c, struct slice before, const json_t *policy)
+{
+    const bool empty = json_array_size(json_object_get(policy, "Statement")) == 0;
+    char *text = json_dumps(policy, JSON_COMPACT);
+    struct changing *g = c->state;
+
+    g->set = (struct op_request){
+        .op = OP_QUEUE_SET, .queue_set = {.queue = c->queue, .attributes = PAIRS_NONE}};
+    if (text == NULL) {
+        call_refuse_memory(&c->call);
+    } else if (keep_label(c, before, &g->set.queue_set.if_labels) &&
+               keep_label(c, empty ? (struct slice){0} : slice_text(text),
+                          &g->set.queue_set.labels)) {
+        call_try(&c->call, &g->set, on_stored, c);
+    }
+    free(text);
+}
+
 /* Gives the policy, a new one if there is none. */
-static json_t *policy_of(const struct sqs_call *c, const struct op_queue_info *queue)
+static json_t *policy_of(const struct sqs_call *c, struct slice text)
 {
     json_t *arn = sqs_arn(c, c->queue);
-    struct pack_scalar text;
-    json_t *policy = NULL;
+    json_t *policy = text.data != NULL ? json_read(text, 0, NULL) : NULL;
 
-    if (pairs_find(queue->labels, SETTINGS_LABEL "Policy", &text)) {
-        policy = json_read(text.bytes, 0, NULL);
-    }
     if (policy == NULL) {
         policy = json_pack("{s:s, s:o, s:[]}", "Version", "2008-10-17", "Id",
                            json_sprintf("%s/SQSDefaultPolicy", json_string_value(arn)),
@@ -115,7 +163,12 @@ static json_t *statement_of(const struct sqs_call *c, const char *label)
 static void change(struct sqs_call *c, const struct op_reply *reply, bool add)
 {
     const char *label = json_string_value(json_object_get(c->input, "Label"));
-    json_t *policy = policy_of(c, &reply->queue_list.queues[0]);
+    struct pack_scalar stored;
+    const struct slice before =
+        pairs_find(reply->queue_list.queues[0].labels, POLICY_LABEL, &stored)
+            ? stored.bytes
+            : (struct slice){0};
+    json_t *policy = policy_of(c, before);
     json_t *statements = json_object_get(policy, "Statement");
     size_t at = find_statement(policy, label);
     bool found = at < json_array_size(statements);
@@ -129,7 +182,7 @@ static void change(struct sqs_call *c, const struct op_reply *reply, bool add)
                    : json_array_remove(statements, at) != 0) {
         sqs_refuse_with(c, FAULT_VALUE, "the policy has no list of statements");
     } else {
-        store(c, policy);
+        store(c, before, policy);
     }
     json_decref(policy);
 }
@@ -216,8 +269,8 @@ static bool check_label(struct slice label, struct sqs_refusal *refusal)
 
 static void begin(struct sqs_call *c, const char *const *members, call_reply_fn done)
 {
-    struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = c->queue};
     struct sqs_refusal refusal;
+    struct changing *g;
 
     if (sqs_text(c->input, "Label").len == 0) {
         sqs_refuse_missing(c, "Label");
@@ -235,7 +288,12 @@ static void begin(struct sqs_call *c, const char *const *members, call_reply_fn 
         sqs_refuse(c, &refusal);
         return;
     }
-    call_send(&c->call, &show, done);
+    g = call_alloc(&c->call, sizeof *g);
+    if (g != NULL) {
+        c->state = g;
+        g->on_shown = done;
+        show(c);
+    }
 }
 
 void sqs_add_permission(struct sqs_call *c)

@@ -1402,6 +1402,11 @@ public final class Wire {
         public Map<String, Object> labels() { return labels == null ? Map.of() : labels; }
         public QueueSetRequest labels(Map<String, Object> value) { labels = value; return this; }
 
+        Map<String, Object> ifLabels;
+        /** Fail with VersionMismatch unless the queue has these labels (null = absent), or already has labels. */
+        public Map<String, Object> ifLabels() { return ifLabels == null ? Map.of() : ifLabels; }
+        public QueueSetRequest ifLabels(Map<String, Object> value) { ifLabels = value; return this; }
+
         @Override public int operation() { return 11; }
         @Override public Empty newReply() { return new Empty(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1410,10 +1415,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, labels});
+            out.begin(new Object[] {queue, attributes, labels, ifLabels});
             out.text(1, queue);
             out.values(4, attributes);
             out.values(230, labels);
+            out.values(251, ifLabels);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1421,6 +1427,7 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 4 -> attributes = in.values();
                 case 230 -> labels = in.values();
+                case 251 -> ifLabels = in.values();
                 default -> in.skip();
             }
         }
@@ -3537,6 +3544,14 @@ public final class Wire {
         public String where() { return where == null ? "" : where; }
         public TopicSubscribeRequest where(String value) { where = value; return this; }
 
+        String uniqueLabel;
+        /**
+         * The one of labels that names the subscription: fail with InUse if another subscription of the topic has
+         * the same value, or if this one already has a value and would change.
+         */
+        public String uniqueLabel() { return uniqueLabel == null ? "" : uniqueLabel; }
+        public TopicSubscribeRequest uniqueLabel(String value) { uniqueLabel = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3545,13 +3560,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, queue, filter, fallback, labels, where});
+            out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
             out.bool(237, fallback);
             out.values(230, labels);
             out.text(480, where);
+            out.text(252, uniqueLabel);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3562,6 +3578,7 @@ public final class Wire {
                 case 237 -> fallback = in.bool();
                 case 230 -> labels = in.values();
                 case 480 -> where = in.text();
+                case 252 -> uniqueLabel = in.text();
                 default -> in.skip();
             }
         }
