@@ -12,6 +12,7 @@
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/fake_cluster.h"
+#include "tests/lib/fake_http.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,7 +44,6 @@ static const struct {
               {"DELETE", "/topics/news/subscriptions/new"}};
 
 static struct scene {
-    const char *parameter;
     struct slice body;
     uint8_t says;
     unsigned calls;
@@ -62,28 +62,7 @@ const char *http_header(const struct http_request *request, const char *name)
                    : "MNS4-HMAC-SHA256 Credential=a@b/20261224/x/mns/aliyun_v4_request,"
                      "Signature=00";
     }
-    return strncmp(name, "x-mns-", 6) == 0 ? scene.parameter : NULL;
-}
-
-void http_headers(const struct http_request *request,
-                  void (*visit)(void *ctx, const char *name, const char *value),
-                  void *ctx)
-{
-    (void)request;
-    visit(ctx, "X-MNS-Version", scene.parameter);
-}
-
-const char *http_parameter(const struct http_request *request, const char *name)
-{
-    (void)request;
-    (void)name;
-    return scene.parameter;
-}
-
-const char *http_base(struct http_request *request)
-{
-    (void)request;
-    return "http://localhost";
+    return strncmp(name, "x-mns-", 6) == 0 ? fake_parameter : NULL;
 }
 
 void http_query(const struct http_request *request, http_form_fn visit, void *ctx)
@@ -93,29 +72,10 @@ void http_query(const struct http_request *request, http_form_fn visit, void *ct
 
     (void)request;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        visit(ctx, names[i], scene.parameter, strlen(scene.parameter));
+        visit(ctx, names[i], fake_parameter, strlen(fake_parameter));
     }
     visit(ctx, "metaoverride", "true", (scene.says & 8) != 0 ? 4 : 0);
     visit(ctx, "peekonly", "true", (scene.says & 16) != 0 ? 4 : 0);
-}
-
-const bool *http_stops(const struct http_request *request)
-{
-    static const bool no = false;
-
-    (void)request;
-    return &no;
-}
-
-void http_wait(struct http_request *request)
-{
-    request->waits = true;
-}
-
-void http_add_header(struct http_request *request, const char *name, const char *value)
-{
-    (void)request;
-    CHECK(name[0] != '\0' && strpbrk(value, "\r\n") == NULL);
 }
 
 void http_answer(struct http_request *request, unsigned code, const char *type,
@@ -244,8 +204,8 @@ static void run(const uint8_t *data, size_t size, size_t arena_bytes)
     CHECK(parameter != NULL && body != NULL);
     memcpy(parameter, data + 2, (size_t)(end - data) - 2);
     memcpy(body, end + 1, len);
-    scene = (struct scene){
-        .parameter = parameter, .body = slice_of(body, len), .says = data[1]};
+    scene = (struct scene){.body = slice_of(body, len), .says = data[1]};
+    fake_parameter = parameter;
     request.method = places[data[0] % (sizeof places / sizeof places[0])].method;
     request.path = places[data[0] % (sizeof places / sizeof places[0])].path;
     arena_init(&request.arena, arena_bytes);

@@ -9,6 +9,7 @@
 #include "proto/pack.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/lib/fake_cluster.h"
+#include "tests/lib/fake_http.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -64,28 +65,6 @@ const char *http_header(const struct http_request *request, const char *name)
     return NULL;
 }
 
-void http_headers(const struct http_request *request,
-                  void (*visit)(void *ctx, const char *name, const char *value),
-                  void *ctx)
-{
-    (void)request;
-    (void)visit;
-    (void)ctx;
-}
-
-const char *http_parameter(const struct http_request *request, const char *name)
-{
-    (void)request;
-    (void)name;
-    return NULL;
-}
-
-const char *http_base(struct http_request *request)
-{
-    (void)request;
-    return "http://localhost";
-}
-
 void http_query(const struct http_request *request, http_form_fn visit, void *ctx)
 {
     (void)request;
@@ -116,25 +95,6 @@ bool http_form(const struct http_request *request, http_form_fn visit, void *ctx
         at += len + 1;
     }
     return true;
-}
-
-const bool *http_stops(const struct http_request *request)
-{
-    static const bool no = false;
-
-    (void)request;
-    return &no;
-}
-
-void http_wait(struct http_request *request)
-{
-    request->waits = true;
-}
-
-void http_add_header(struct http_request *request, const char *name, const char *value)
-{
-    (void)request;
-    CHECK(name[0] != '\0' && strpbrk(value, "\r\n") == NULL);
 }
 
 void http_answer(struct http_request *request, unsigned code, const char *type,

@@ -2,6 +2,7 @@
  * the whole response or an error. This file takes the place of the HTTP port. */
 #include "broker/gateway/doors/sqs/sqs.h"
 #include "tests/lib/fake_cluster.h"
+#include "tests/lib/fake_http.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,28 +25,6 @@ const char *http_header(const struct http_request *request, const char *name)
     return strcmp(name, "X-Amz-Target") == 0 ? t.target : NULL;
 }
 
-void http_headers(const struct http_request *request,
-                  void (*visit)(void *ctx, const char *name, const char *value),
-                  void *ctx)
-{
-    (void)request;
-    (void)visit;
-    (void)ctx;
-}
-
-const char *http_parameter(const struct http_request *request, const char *name)
-{
-    (void)request;
-    (void)name;
-    return NULL;
-}
-
-const char *http_base(struct http_request *request)
-{
-    (void)request;
-    return "http://localhost";
-}
-
 void http_query(const struct http_request *request, http_form_fn visit, void *ctx)
 {
     (void)request;
@@ -57,23 +36,6 @@ bool http_form(const struct http_request *request, http_form_fn visit, void *ctx
 {
     http_query(request, visit, ctx);
     return false;
-}
-
-const bool *http_stops(const struct http_request *request)
-{
-    return &request->gone;
-}
-
-void http_wait(struct http_request *request)
-{
-    request->waits = true;
-}
-
-void http_add_header(struct http_request *request, const char *name, const char *value)
-{
-    (void)request;
-    (void)name;
-    (void)value;
 }
 
 void http_answer(struct http_request *request, unsigned code, const char *type,
