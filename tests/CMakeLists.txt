@@ -57,6 +57,7 @@ foreach(call client_open client_close pending poll send_begin tx recur_remove) #
     target_link_options(test_saved_text PRIVATE -Wl,--wrap=hf_${call})
 endforeach()
 target_link_options(test_core_contract PRIVATE -Wl,--wrap=raft_step) # it simulates a libraft with other rules
+target_link_options(test_gateway_openapi PRIVATE -Wl,--wrap=http_answer)
 target_link_options(test_failed_store PRIVATE ${LMDB_CALLS})
 
 # deploy/archive compiles the launcher itself. Here it gets the warnings of the other sources.

@@ -49,6 +49,11 @@ void call_watch_json(void *(*allocate)(size_t bytes))
     json_set_alloc_funcs(allocate_counted, free);
 }
 
+uint64_t call_json_failures(void)
+{
+    return json_failures;
+}
+
 bool call_json_is_whole(const struct call *call)
 {
     return call->json_failures == json_failures;

@@ -108,6 +108,8 @@ bool call_keep_pairs(struct call *call, struct pairs *pairs, struct slice *out);
 
 /* Call once, before any JSON value exists. `allocate` is malloc, except in tests. */
 void call_watch_json(void *(*allocate)(size_t bytes));
+/* How many JSON allocations have failed so far. */
+uint64_t call_json_failures(void);
 /* False if a JSON allocation, of any call, has failed since call_open_http. */
 bool call_json_is_whole(const struct call *call);
 

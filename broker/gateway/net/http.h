@@ -33,9 +33,10 @@ struct http_request {
     struct arena arena; /* for the handler; freed with the request */
     bool gone;          /* nobody is there any more to read the answer */
     struct gone_hook on_gone;
-    bool waits;             /* http_wait was called */
-    unsigned door;          /* for the metrics */
-    void *data;             /* of the handler */
+    bool waits;      /* http_wait was called */
+    bool keeps_body; /* the handler holds a parsed copy, so it stays in the budget */
+    unsigned door;   /* for the metrics */
+    void *data;      /* of the handler */
     struct visitor visitor; /* for the metrics; zeroed until then */
 };
 
@@ -112,7 +113,7 @@ struct visitor_socket *http_client(const struct http_request *request);
 bool http_is_from_other_site(const struct http_request *request);
 /* The compression that Content-Encoding names, such as "gzip"; NULL: none. */
 const char *http_compression(const struct http_request *request);
-/* The request is a long poll. Its body is freed when `handle` returns. */
+/* The request is a long poll. Its body is freed when `handle` returns, unless `keeps_body`. */
 void http_wait(struct http_request *request);
 /* Is the gateway stopping? Borrowed until the answer. */
 const bool *http_stops(const struct http_request *request);

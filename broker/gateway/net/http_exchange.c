@@ -230,7 +230,7 @@ static void hand_over(struct exchange *x)
     } else {
         h->config.handle(h->config.ctx, &x->request);
     }
-    if (x->request.waits) {
+    if (x->request.waits && !x->request.keeps_body) {
         drop_body(x);
     }
 }

@@ -16,7 +16,8 @@
 struct mns_key_config {
     const char *cert_path;
     const char *key_path;
-    /* Create missing files. That takes up to a second, so it waits until the key is needed. */
+    /* Create missing files. That takes up to a second, so it waits until the key is needed, and
+     * then blocks the loop once. This is why the option is only for development. */
     bool create;
 };
 

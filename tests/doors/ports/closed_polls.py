@@ -165,5 +165,18 @@ class ClosedPolls(unittest.TestCase):
         self.check(native, "native")
 
 
+class LargePolls(unittest.TestCase):
+    def test_the_parsed_body_of_a_poll_counts_against_the_budget(self) -> None:
+        """Bodies may take 256 MiB in all."""
+        rig.call("queue-create", queue="large")
+        filler, headers = "x" * (4 << 20), {"X-Amz-Target": "AmazonSQS.ReceiveMessage"}
+        body = {"QueueUrl": "large", "WaitTimeSeconds": 20, "filler": filler}
+        with support.Gateway() as gateway:
+            for number in range(1, 64):
+                self.addCleanup(gateway.begin("POST", "/", body, headers).close)
+                until(lambda n=number: gateway.metric("receives_waiting") == n)
+            self.assertIn("too much data buffered", gateway.request("POST", "/", body, headers).text)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -130,18 +130,43 @@ static void answer_reply(struct http_request *http, const struct op_reply *reply
     answer_error(http, outcome.error, json);
 }
 
-/* Without `servers`, the document's paths begin at the root of the host. */
+/* The document is built once, because that takes thousands of allocations. Returns its text
+ * without the closing brace; absent: out of memory. */
+static struct slice openapi_text(void)
+{
+    static struct op_buffer text;
+
+    if (text.len == 0) {
+        const uint64_t failures = call_json_failures();
+        json_t *document = api_openapi_document();
+
+        json_write(&text, document);
+        json_decref(document);
+        if (text.failed || call_json_failures() != failures) {
+            op_buffer_done(&text);
+            return (struct slice){0};
+        }
+    }
+    return slice_of(text.data, text.len - 1);
+}
+
 static void answer_openapi(struct http_request *http)
 {
-    json_t *document = api_openapi_document();
+    const struct slice text = openapi_text();
+    struct op_buffer body = {.failed = text.data == NULL};
 
-    if (http->public_path != NULL &&
-        json_object_set_new(document, "servers",
-                            json_pack("[{ss}]", "url", http_base(http))) != 0) {
-        json_decref(document);
-        document = NULL;
+    op_buffer_append(&body, text.data, text.len);
+    /* Without `servers`, the document's paths begin at the root of the host. */
+    if (http->public_path != NULL) {
+        static const char key[] = ",\"servers\":";
+        json_t *servers = json_pack("[{ss}]", "url", http_base(http));
+
+        op_buffer_append(&body, key, sizeof key - 1);
+        json_write(&body, servers);
+        json_decref(servers);
     }
-    answer_json(http, 200, document);
+    op_buffer_append(&body, "}\n", 2);
+    http_answer(http, 200, "application/json", &body);
 }
 
 /* ---- one call ---- */

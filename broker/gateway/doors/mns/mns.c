@@ -282,6 +282,7 @@ static const struct route *read_request(struct mns_call *c, struct mns_refusal *
         return NULL;
     }
     if (c->call.http->body.len > 0) {
+        c->call.http->keeps_body = true;
         c->input = xml_read(c->call.http->body, c->call.arena);
         if (c->input == NULL) {
             (void)mns_fault_set(refusal, MNS_FAULT_XML,

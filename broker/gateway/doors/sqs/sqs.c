@@ -228,6 +228,7 @@ void sqs_handle(struct logins *logins, const char *key_secret, const char *token
         return;
     }
     read_region(c);
+    http->keeps_body = true;
     if (!read_input(c, &name, &refusal)) {
         sqs_refuse(c, &refusal);
         return;

@@ -1,0 +1,62 @@
+/* test_gateway_openapi.c: the OpenAPI document is built once, and only a whole one is kept. */
+#include "broker/gateway/call/call.h"
+#include "broker/gateway/doors/api/api.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static unsigned allocations, failing; /* the allocation of this number fails; 0: none */
+static struct op_buffer response;
+
+void keep_response(struct http_request *request, unsigned code, const char *type,
+                   struct op_buffer *body) __asm__("__wrap_http_answer");
+void keep_response(struct http_request *request, unsigned code, const char *type,
+                   struct op_buffer *body)
+{
+    (void)request;
+    (void)code;
+    (void)type;
+    op_buffer_done(&response);
+    response = *body;
+}
+
+static void *allocate(size_t bytes)
+{
+    return ++allocations == failing ? NULL : malloc(bytes);
+}
+
+static bool fetch(void)
+{
+    allocations = 0;
+    api_handle(NULL,
+               &(struct http_request){.method = "GET", .path = "/v1/openapi.json"});
+    return !response.failed;
+}
+
+static void the_document_is_built_once_and_whole(void **state)
+{
+    json_t *document;
+
+    (void)state;
+    call_watch_json(allocate);
+    failing = 1000;
+    assert_false(fetch());
+    failing = 0;
+    assert_true(fetch());
+    assert_true(fetch());
+    assert_int_equal(allocations, 0);
+    document = json_loadb((const char *)response.data, response.len, 0, NULL);
+    assert_non_null(json_object_get(document, "paths"));
+    json_decref(document);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_document_is_built_once_and_whole)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
