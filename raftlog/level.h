@@ -68,6 +68,7 @@
  *      a filter expression can list numbers after IN
  *      a release keeps its `reason`; a delivery that is taken back returns its share of `rate` and `group_rate`
  *      the breaker of a push target spreads its probes and reviews its waits (push/breaker.h)
+ *      a node's data file may have runs (store/runs.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

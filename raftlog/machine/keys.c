@@ -57,8 +57,8 @@ void keys_put(struct machine *m, uint32_t queue, uint64_t id, struct slice keys)
         return;
     }
     while (next_key(&r, &key)) {
-        store_put(m->store, TREE_KEY, index_key(at, queue, key, id),
-                  slice_of(nothing, 1));
+        store_insert(m->store, TREE_KEY, index_key(at, queue, key, id),
+                     slice_of(nothing, 1));
     }
 }
 

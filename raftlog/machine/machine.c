@@ -122,6 +122,14 @@ static int meta_load(struct machine *m)
     return HF_OK;
 }
 
+/* Below level 5, release 0.3.0 must be able to open the file again. */
+static void allow_runs(struct machine *m)
+{
+    uint32_t records = m->run_records != 0 ? m->run_records : STORE_RUN_RECORDS;
+
+    store_set_runs(m->store, m->level >= 5 ? records : 0);
+}
+
 static void meta_init(struct machine *m, uint16_t shard)
 {
     m->level = 1;
@@ -277,6 +285,7 @@ int machine_open(const struct machine_config *config, struct machine **out, char
     arena_init(&m->arena, ARENA_BYTES);
     arena_init(&m->check_arena, ARENA_BYTES);
     m->quota_bytes = config->quota_bytes;
+    m->run_records = config->run_records;
     rc =
         store_open(config->dir, config->map_bytes, &m->store, &index, &term, why, size);
     if (rc == HF_OK) {
@@ -290,6 +299,7 @@ int machine_open(const struct machine_config *config, struct machine **out, char
         return rc;
     }
     store_watch(m->store, config->failed, config->ctx);
+    allow_runs(m);
     m->durable = m->applied;
     m->users_changed = m->applied;
     *out = m;
@@ -389,6 +399,7 @@ static void apply_level_command(struct machine *m, const struct command *c)
         stop_at_command(m);
     } else if (level > m->level) {
         m->level = level;
+        allow_runs(m);
         age_touch_queues(m);
     }
 }

@@ -37,6 +37,7 @@ struct machine_config {
     const char *dir;      /* the state directory; created when missing */
     uint64_t map_bytes;   /* LMDB map; 0 = 1 TiB. Never resized */
     uint64_t quota_bytes; /* used pages above it: machine_store_full; 0 = no quota */
+    uint32_t run_records; /* for store_set_runs; 0 = STORE_RUN_RECORDS */
     uint16_t shard;       /* goes into message ids; 0 today */
     /* The store has failed: called once, from within the function that met it, between
      * machine_open and machine_close. The owner ends the process; if it returns, no

@@ -94,6 +94,7 @@ struct machine {
     bool dirty;
     uint64_t durable;  /* index of the newest checkpoint */
     uint64_t quota_bytes;
+    uint32_t run_records;
     bool checkpointing;
     struct op_buffer scratch; /* packed attributes of an answer */
 };

@@ -25,7 +25,7 @@ struct compaction {
     struct store_view *view;
     struct changed_keys due;
     const atomic_bool *stop;
-    enum store_tree tree;
+    unsigned table;
 
     char dir[STORE_PATH_BYTES];
 };
@@ -93,7 +93,7 @@ static int create_copy(struct compaction *c)
 static int append_record(void *ctx, struct slice key, struct slice value)
 {
     struct compaction *c = ctx;
-    uint8_t *room = filed_put(c->other, c->tree, key, value.len, true);
+    uint8_t *room = filed_put(c->other, c->table, key, value.len, true);
 
     if (room == NULL) {
         return store_status(c->other);
@@ -109,23 +109,30 @@ static int copy_all(struct compaction *c)
 {
     int rc = create_copy(c);
 
-    for (c->tree = 0; c->tree < STORE_TREES && rc == HF_OK; c->tree++) {
-        rc = store_view_each(c->view, c->tree, append_record, c);
+    for (c->table = 0; c->table < STORE_TABLES && rc == HF_OK; c->table++) {
+        rc = filed_view_each(c->view, c->table, append_record, c);
     }
     return rc;
 }
 
-static int copy_record(struct compaction *c, enum store_tree tree, struct slice key)
+/* Tables are copied as they are, so what the store knows of its runs stays true. */
+static int copy_record(struct compaction *c, unsigned table, struct slice key)
 {
+    struct slice found;
     struct slice value;
-    int rc = filed_view_get(c->view, tree, key, &value);
+    int rc = filed_view_get(c->view, table, key, &value);
 
     if (rc == HF_OK) {
-        store_put(c->other, tree, key, value);
-    } else if (rc == HF_E_MESSAGE_NOT_FOUND) {
-        (void)store_delete(c->other, tree, key); /* it may never have been copied */
-    } else {
+        uint8_t *room = filed_put(c->other, table, key, value.len, false);
+
+        if (room != NULL) {
+            memcpy(room, value.data, value.len);
+        }
+    } else if (rc != HF_E_MESSAGE_NOT_FOUND) {
         return rc;
+    } else if (filed_seek(c->other, table, key, &found, &value) &&
+               slice_equal(found, key)) { /* it may never have been copied */
+        filed_drop(c->other, table);
     }
     return store_status(c->other);
 }
@@ -136,7 +143,7 @@ static int copy_changed(struct compaction *c)
     int rc = HF_OK;
 
     for (uint64_t done = 1; done <= c->due.count && rc == HF_OK; done++) {
-        rc = copy_record(c, (enum store_tree)at[0], slice_of(at + 2, at[1]));
+        rc = copy_record(c, at[0], slice_of(at + 2, at[1]));
         at += 2 + at[1];
         if (rc == HF_OK && done % TRIM_CHANGES == 0) {
             rc = is_stopped(c) ? HF_E_CLOSED : store_trim(c->other);

@@ -6,6 +6,9 @@
  * costs LMDB nothing, and no marks of deleted records pile up at the head of a queue. A filed
  * record that is changed twice in a row, as that of a busy producer is, becomes young again.
  *
+ * A filed record is in the tree's base or in one of its runs, and a count may have a part in each
+ * of these places and in memory (runs.h). Gaps, prefixes and the filed answer concern the base.
+ *
  * No result depends on where a record is: nodes file at different moments. */
 #include "proto/check.h"
 #include "raftlog/store/key_order.h"
@@ -13,20 +16,8 @@
 
 #include <stdlib.h>
 
-#define TRIM_RECORDS 512u /* filed in one run, so that they share pages */
+#define TRIM_RECORDS 512u /* filed in one batch, so that they share pages */
 #define TRIM_BYTES   (256u << 10)
-
-static struct slice key_of(const struct key_copy *copy)
-{
-    return slice_of(copy->data, copy->len);
-}
-
-static void key_keep(struct key_copy *copy, struct slice key)
-{
-    CHECK(key.len <= sizeof copy->data);
-    memmove(copy->data, key.data, key.len);
-    copy->len = key.len;
-}
 
 static bool same_prefix(struct slice a, struct slice b)
 {
@@ -120,10 +111,10 @@ static inline bool is_vacant(struct store *s, enum store_tree tree, struct slice
     return state == PREFIX_UNKNOWN ? ask_vacant(s, tree, key) : state == PREFIX_VACANT;
 }
 
-static void note_change(struct store *s, enum store_tree tree, struct slice key,
-                        size_t value_bytes)
+void records_note_change(struct store *s, unsigned table, struct slice key,
+                         size_t value_bytes)
 {
-    const uint8_t head[2] = {(uint8_t)tree, (uint8_t)key.len};
+    const uint8_t head[2] = {(uint8_t)table, (uint8_t)key.len};
     struct changed_keys *c = s->changed;
 
     if (c == NULL) {
@@ -150,7 +141,7 @@ static void drop_filed(struct store *s, enum store_tree tree)
     if (place != NULL) {
         read_ahead_from(ahead, place);
     }
-    note_change(s, tree, a->key, 0);
+    records_note_change(s, tree, a->key, 0);
     filed_drop(s, tree);
     take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
     if (by_queue && !(a->found && has_queue_prefix(tree, a->key) &&
@@ -178,8 +169,33 @@ static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice ke
         prefixes_set(&s->trees[tree].prefixes, bytes_get_u32(key.data),
                      PREFIX_OCCUPIED);
     }
-    note_change(s, tree, key, value.len);
+    records_note_change(s, tree, key, value.len);
     return fill(filed_put(s, tree, key, value.len, append), value);
+}
+
+void records_file(struct store *s, unsigned table, struct slice key, struct slice value,
+                  bool append)
+{
+    uint8_t sum[COUNT_BYTES];
+    struct slice found;
+    struct slice part;
+
+    if (!append && tree_has_counts(table_tree(table)) &&
+        filed_seek(s, table, key, &found, &part) && slice_equal(found, key)) {
+        bytes_put_u64(sum, count_part(s, value) + count_part(s, part));
+        value = slice_of(sum, sizeof sum);
+    }
+    if (table < STORE_TREES) {
+        (void)put_filed(s, (enum store_tree)table, key, value, append);
+    } else {
+        records_note_change(s, table, key, value.len);
+        (void)fill(filed_put(s, table, key, value.len, append), value);
+    }
+}
+
+static inline bool has_runs(struct store *s, enum store_tree tree)
+{
+    return run_tree_index(tree) < RUN_TREES && store_runs(s, tree)->used != 0;
 }
 
 /* ---- young records ---- */
@@ -221,19 +237,44 @@ static void drop_young(struct store *s, struct young *y)
 
 /* ---- by key ---- */
 
-enum where { NOWHERE, YOUNG, FILED };
+/* Bits, because a count may be in several places. FILED is the base. */
+enum where { NOWHERE = 0, YOUNG = 1, FILED = 2, IN_RUN = 4 };
 
-/* Leaves the young table at the key; and the filed answer too, if the record is filed. */
-static enum where find(struct store *s, enum store_tree tree, struct slice key,
-                       struct slice *value)
+static enum where find_count(struct store *s, enum store_tree tree, struct slice key,
+                             struct slice *value)
+{
+    struct tree_records *t = &s->trees[tree];
+    unsigned where = NOWHERE;
+    uint64_t sum = 0;
+    bool exact;
+    const struct young_record *r = young_seek(&t->young, key, &exact);
+
+    if (exact) {
+        sum += count_part(s, young_value(r));
+        where |= YOUNG;
+    }
+    if (ask_filed(s, tree, key)) {
+        sum += count_part(s, t->filed.value);
+        where |= FILED;
+    }
+    if (has_runs(s, tree) && runs_sum(s, tree, key, &sum)) {
+        where |= IN_RUN;
+    }
+    if (where == NOWHERE || s->status != HF_OK) {
+        return NOWHERE;
+    }
+    bytes_put_u64(s->count, sum);
+    *value = slice_of(s->count, sizeof s->count);
+    return (enum where)where;
+}
+
+static enum where find_outside_runs(struct store *s, enum store_tree tree,
+                                    struct slice key, struct slice *value)
 {
     struct tree_records *t = &s->trees[tree];
     const struct young_record *r;
     bool exact;
 
-    if (s->status != HF_OK) {
-        return NOWHERE;
-    }
     r = young_seek(&t->young, key, &exact);
     if (exact) {
         *value = young_value(r);
@@ -249,6 +290,43 @@ static enum where find(struct store *s, enum store_tree tree, struct slice key,
     gaps_add(&t->gaps, key_of(&t->filed.from),
              t->filed.found ? t->filed.key : slice_of(NULL, 0));
     return NOWHERE;
+}
+
+/* Leaves the young table at the key; and the filed answer or the runs too, if they have it. */
+static enum where find(struct store *s, enum store_tree tree, struct slice key,
+                       struct slice *value)
+{
+    enum where where;
+
+    if (s->status != HF_OK) {
+        return NOWHERE;
+    }
+    if (tree_has_counts(tree)) {
+        return find_count(s, tree, key, value);
+    }
+    where = find_outside_runs(s, tree, key, value);
+    return where == NOWHERE && has_runs(s, tree) && runs_may_hold(tree, key) &&
+                   runs_find(s, tree, key, value)
+               ? IN_RUN
+               : where;
+}
+
+/* Delete what `find` has just found. */
+static void drop_found(struct store *s, enum store_tree tree, struct slice key,
+                       enum where where)
+{
+    if ((where & IN_RUN) != 0) {
+        struct key_copy kept;
+
+        key_keep(&kept, key);
+        runs_drop(s, tree, key_of(&kept));
+    }
+    if ((where & FILED) != 0) {
+        drop_filed(s, tree);
+    }
+    if ((where & YOUNG) != 0) {
+        drop_young(s, &s->trees[tree].young);
+    }
 }
 
 /* Find a record that is about to change, and note for undo.h what it was. */
@@ -284,6 +362,7 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
 {
     struct tree_records *t = &s->trees[tree];
     enum where where = find_to_change(s, tree, key);
+    struct key_copy kept;
     uint8_t *room = NULL;
 
     if (append && s->status == HF_OK &&
@@ -297,8 +376,14 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     CHECK(key.len > 0);
     CHECK(key.len <= STORE_KEY_MAX);
     s->writes_total++;
+    if (tree_has_counts(tree) && where != NOWHERE) { /* the value replaces all parts */
+        key_keep(&kept, key);
+        key = key_of(&kept);
+        drop_found(s, tree, key, where);
+        where = NOWHERE;
+    }
     if (where == YOUNG ||
-        (write_buffer_has_room(s) && (where == NOWHERE || changes_again(t, key)))) {
+        (write_buffer_has_room(s) && (where != FILED || changes_again(t, key)))) {
         room = put_young(s, &t->young, key, value, where == YOUNG);
     }
     if (room == NULL) {
@@ -308,6 +393,9 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
         }
     } else if (where == FILED) {
         drop_filed(s, tree);
+    }
+    if (where == IN_RUN) {
+        drop_found(s, tree, key, where);
     }
     return room;
 }
@@ -324,6 +412,63 @@ uint8_t *store_put_space(struct store *s, enum store_tree tree, struct slice key
     return put(s, tree, key, slice_of(NULL, len), append);
 }
 
+/* Write a record at the position of the young table, without a search in LMDB. */
+static void put_unchecked(struct store *s, enum store_tree tree, struct slice key,
+                          struct slice value, bool replace)
+{
+    CHECK(key.len > 0);
+    CHECK(key.len <= STORE_KEY_MAX);
+    s->writes_total++;
+    store_runs(s, tree)->new_records++;
+    if (!(replace || write_buffer_has_room(s)) ||
+        put_young(s, &s->trees[tree].young, key, value, replace) == NULL) {
+        CHECK(!replace); /* a value of the same length needs no memory */
+        records_file(s, tree, key, value, false);
+    }
+}
+
+void store_insert(struct store *s, enum store_tree tree, struct slice key,
+                  struct slice value)
+{
+    bool exact = false;
+
+    CHECK(!tree_has_counts(tree));
+    if (has_runs(s, tree) && !s->undo.on && s->status == HF_OK) {
+        (void)young_seek(&s->trees[tree].young, key, &exact);
+        if (!exact) {
+            put_unchecked(s, tree, key, value, false);
+            return;
+        }
+    }
+    store_put(s, tree, key, value);
+}
+
+void store_add(struct store *s, enum store_tree tree, struct slice key, int64_t amount)
+{
+    uint8_t part[COUNT_BYTES];
+    const struct young_record *r;
+    bool exact;
+
+    CHECK(tree_has_counts(tree));
+    if (amount < 0 || s->undo.on) {
+        enum where where = find_to_change(s, tree, key);
+        int64_t count = (where != NOWHERE ? bytes_get_i64(s->count) : 0);
+
+        store_expect(s, count >= 0 && count >= -amount);
+        if (count == -amount && s->status == HF_OK) {
+            s->writes_total++;
+            drop_found(s, tree, key, where); /* R2 */
+            return;
+        }
+    }
+    if (amount == 0 || s->status != HF_OK) {
+        return;
+    }
+    r = young_seek(&s->trees[tree].young, key, &exact);
+    bytes_put_u64(part, (exact ? count_part(s, young_value(r)) : 0) + (uint64_t)amount);
+    put_unchecked(s, tree, key, slice_of(part, sizeof part), exact);
+}
+
 bool store_delete(struct store *s, enum store_tree tree, struct slice key)
 {
     enum where where = find_to_change(s, tree, key);
@@ -332,11 +477,7 @@ bool store_delete(struct store *s, enum store_tree tree, struct slice key)
         return false;
     }
     s->writes_total++;
-    if (where == YOUNG) {
-        drop_young(s, &s->trees[tree].young);
-    } else {
-        drop_filed(s, tree);
-    }
+    drop_found(s, tree, key, where);
     return s->status == HF_OK;
 }
 
@@ -357,12 +498,35 @@ static bool may_be_filed(struct store *s, enum store_tree tree, struct slice fro
     return !stays || !is_vacant(s, tree, from);
 }
 
+/* Take the first record of the runs instead of *key, if it comes earlier. `key` is what the rest
+ * of the tree has; without data if nothing. */
+static void move_in_runs(struct store *s, enum store_tree tree, struct slice from,
+                         unsigned move, struct slice *key, struct slice *value)
+{
+    const struct run_head *head;
+
+    if (key->data != NULL &&
+        (slice_equal(*key, from) ||
+         (!runs_may_hold(tree, from) && from.len >= RUNS_CLASS_BYTES &&
+          key->len >= RUNS_CLASS_BYTES &&
+          memcmp(key->data, from.data, RUNS_CLASS_BYTES) == 0))) {
+        return;
+    }
+    head = runs_seek(s, tree, from, (move & MOVE_BEHIND) != 0);
+    if (head != NULL && (key->data == NULL || key_order(head->key, *key) < 0)) {
+        *key = head->key;
+        *value = head->value;
+    }
+}
+
 /* Put the cursor on the first record at `from` or behind it. */
 static bool move_cursor(struct store *s, enum store_tree tree, struct slice from,
                         unsigned move, struct slice *key, struct slice *value)
 {
     struct tree_records *t = &s->trees[tree];
     const struct young_record *r;
+    struct slice found = {NULL, 0};
+    struct slice found_value = {NULL, 0};
     bool filed = false;
     bool exact;
 
@@ -381,15 +545,24 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
         filed =
             t->filed.found && (r == NULL || key_order(t->filed.key, young_key(r)) < 0);
     }
-    if (s->status != HF_OK || (r == NULL && !filed) ||
-        ((move & MOVE_WITHIN) != 0 &&
-         !same_prefix(filed ? t->filed.key : young_key(r), from))) {
+    if (filed || r != NULL) {
+        found = filed ? t->filed.key : young_key(r);
+        found_value = filed ? t->filed.value : young_value(r);
+    }
+    if (has_runs(s, tree)) {
+        move_in_runs(s, tree, from, move, &found, &found_value);
+    }
+    if (found.data != NULL && tree_has_counts(tree)) {
+        (void)find_count(s, tree, found, &found_value); /* only a failure hides it */
+    }
+    if (s->status != HF_OK || found.data == NULL ||
+        ((move & MOVE_WITHIN) != 0 && !same_prefix(found, from))) {
         t->cursor.len = 0;
         return false;
     }
-    *key = filed ? t->filed.key : young_key(r);
-    *value = filed ? t->filed.value : young_value(r);
-    key_keep(&t->cursor, *key);
+    *key = found;
+    *value = found_value;
+    key_keep(&t->cursor, found);
     return true;
 }
 
@@ -429,8 +602,11 @@ bool store_here(struct store *s, enum store_tree tree, struct slice *key,
     enum where where =
         t->cursor.len > 0 ? find(s, tree, key_of(&t->cursor), value) : NOWHERE;
 
+    if (where == IN_RUN) {
+        return store_seek(s, tree, key_of(&t->cursor), key, value);
+    }
     if (where != NOWHERE) {
-        *key = where == YOUNG ? young_key(young_here(&t->young)) : t->filed.key;
+        *key = (where & YOUNG) != 0 ? young_key(young_here(&t->young)) : t->filed.key;
     }
     return where != NOWHERE;
 }
@@ -444,8 +620,8 @@ void store_drop(struct store *s, enum store_tree tree)
 
 /* ---- filing ---- */
 
-/* File a run of neighbours. Runs go round the tree, so that every record has its turn. */
-void records_file_run(struct store *s, enum store_tree tree)
+/* File a batch of neighbours. Batches go round the tree, so that every record has its turn. */
+void records_file_batch(struct store *s, enum store_tree tree)
 {
     struct tree_records *t = &s->trees[tree];
     uint64_t bytes_before = t->young.bytes;
@@ -453,11 +629,16 @@ void records_file_run(struct store *s, enum store_tree tree)
     const struct young_record *r =
         young_seek(&t->young, key_of(&t->next_filed), &exact);
     bool append = r != NULL && !ask_filed(s, tree, young_key(r)) && !t->filed.found;
+    bool to_run = !append && runs_are_cheaper(s, tree, TRIM_RECORDS);
 
     for (uint32_t n = 0;
          r != NULL && n < TRIM_RECORDS && bytes_before - t->young.bytes < TRIM_BYTES;
          n++) {
-        if (put_filed(s, tree, young_key(r), young_value(r), append) == NULL) {
+        if (!to_run || !runs_may_hold(tree, young_key(r)) ||
+            !runs_put(s, tree, young_key(r), young_value(r))) {
+            records_file(s, tree, young_key(r), young_value(r), append);
+        }
+        if (s->status != HF_OK) {
             return;
         }
         drop_young(s, &t->young);
@@ -471,6 +652,9 @@ int records_commit_filed(struct store *s)
     for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
         s->trees[tree].filed.known = false;
         s->trees[tree].last_changed.len = 0;
+    }
+    for (unsigned index = 0; index < RUN_TREES; index++) {
+        s->runs[index].known = false;
     }
     return filed_commit(s);
 }

@@ -38,6 +38,7 @@
 struct store_view {
     struct store *store;
     MDB_txn *txn;
+    MDB_dbi dbi[STORE_TABLES]; /* 0: a run that did not exist yet */
 };
 
 struct store_pin {
@@ -102,11 +103,27 @@ static struct slice slice_of_val(const MDB_val *v)
 
 /* ---- open and close ---- */
 
+#define TABLE_NAME_BYTES 24u
+
+/* A run has the name of its tree and a number: "due.0". */
+static const char *table_name(unsigned table, char name[TABLE_NAME_BYTES])
+{
+    if (table < STORE_TREES) {
+        return tree_names[table];
+    }
+    (void)snprintf(name, TABLE_NAME_BYTES, "%s.%u", tree_names[table_tree(table)],
+                   (table - STORE_TREES) % RUNS_MAX);
+    return name;
+}
+
 static bool is_known(const MDB_val *name)
 {
-    for (int i = 0; i < STORE_TREES; i++) {
-        if (strlen(tree_names[i]) == name->mv_size &&
-            memcmp(tree_names[i], name->mv_data, name->mv_size) == 0) {
+    for (unsigned table = 0; table < STORE_TABLES; table++) {
+        char room[TABLE_NAME_BYTES];
+        const char *known = table_name(table, room);
+
+        if (strlen(known) == name->mv_size &&
+            memcmp(known, name->mv_data, name->mv_size) == 0) {
             return true;
         }
     }
@@ -179,14 +196,54 @@ static int compare_keys(const MDB_val *a, const MDB_val *b)
 }
 
 /* A tree begins with its sentinel. */
-static int make_tree(MDB_txn *txn, int tree, MDB_dbi *dbi)
+static int make_tree(MDB_txn *txn, unsigned table, MDB_dbi *dbi)
 {
     static const uint8_t zero[STORE_KEY_MAX];
-    MDB_val key = {sentinel_bytes[tree], (void *)(uintptr_t)zero};
+    MDB_val key = {sentinel_bytes[table_tree(table)], (void *)(uintptr_t)zero};
     MDB_val value = {1, (void *)(uintptr_t)zero};
-    int rc = mdb_dbi_open(txn, tree_names[tree], MDB_CREATE, dbi);
+    char name[TABLE_NAME_BYTES];
+    int rc = mdb_dbi_open(txn, table_name(table, name), MDB_CREATE, dbi);
 
     return rc == 0 ? mdb_put(txn, *dbi, &key, &value, 0) : rc;
+}
+
+/* The runs of a tree are created in the order of their numbers, and never removed. */
+static int make_runs_up_to(struct store *s, unsigned last)
+{
+    int rc = 0;
+
+    for (unsigned table = run_table(table_tree(last), 0); table <= last && rc == 0;
+         table++) {
+        if (s->dbi[table] == 0) {
+            rc = make_tree(s->txn, table, &s->dbi[table]);
+            rc = rc == 0 ? mdb_set_compare(s->txn, s->dbi[table], compare_keys) : rc;
+        }
+    }
+    return rc;
+}
+
+static int open_runs(struct store *s, MDB_txn *txn, enum store_tree tree)
+{
+    int rc = 0;
+
+    for (unsigned run = 0; run < RUNS_MAX && rc == 0; run++) {
+        const unsigned table = run_table(tree, run);
+        char name[TABLE_NAME_BYTES];
+        MDB_stat st;
+        MDB_dbi dbi;
+
+        rc = mdb_dbi_open(txn, table_name(table, name), 0, &dbi);
+        if (rc == MDB_NOTFOUND) {
+            return 0;
+        }
+        rc = rc == 0 ? mdb_set_compare(txn, dbi, compare_keys) : rc;
+        rc = rc == 0 ? mdb_stat(txn, dbi, &st) : rc;
+        if (rc == 0) {
+            s->dbi[table] = dbi;
+            store_runs(s, tree)->used |= (uint64_t)(st.ms_entries > 1) << run;
+        }
+    }
+    return rc;
 }
 
 /* Open all trees, or make them. One that an older release did not have yet stays 0:
@@ -204,7 +261,7 @@ static int open_trees(struct store *s, bool create)
         return rc;
     }
     for (int i = 0; i < STORE_TREES && rc == 0; i++) {
-        rc = create ? make_tree(txn, i, &s->dbi[i])
+        rc = create ? make_tree(txn, (unsigned)i, &s->dbi[i])
                     : mdb_dbi_open(txn, tree_names[i], 0, &s->dbi[i]);
         if (rc == MDB_NOTFOUND && i >= STORE_TREES_FIRST) {
             s->dbi[i] = 0;
@@ -212,6 +269,9 @@ static int open_trees(struct store *s, bool create)
         } else if (rc == 0) {
             rc = mdb_set_compare(txn, s->dbi[i], compare_keys);
         }
+    }
+    for (unsigned i = 0; i < RUN_TREES && rc == 0 && !create; i++) {
+        rc = open_runs(s, txn, run_trees[i]);
     }
     if (rc != 0) {
         mdb_txn_abort(txn);
@@ -235,7 +295,7 @@ static int add_missing(struct store *s)
             rc = mdb_txn_begin(s->env, NULL, 0, &txn);
         }
         if (rc == 0) {
-            rc = make_tree(txn, i, &s->dbi[i]);
+            rc = make_tree(txn, (unsigned)i, &s->dbi[i]);
             s->writes_total++;
         }
     }
@@ -260,7 +320,7 @@ static int env_begin(struct store *s)
     rc = mdb_env_set_mapsize(s->env, s->map_bytes > MAP_BYTES_LEAST ? s->map_bytes
                                                                     : MAP_BYTES_LEAST);
     if (rc == 0) {
-        rc = mdb_env_set_maxdbs(s->env, STORE_TREES + STRANGE_TREES);
+        rc = mdb_env_set_maxdbs(s->env, STORE_TABLES + STRANGE_TREES);
     }
     if (rc == 0) {
         rc = mdb_env_set_maxreaders(s->env, 64);
@@ -527,9 +587,9 @@ static bool ready(struct store *s)
 }
 
 /* Some keys are numbers that clients draw, or say that they did. */
-static bool is_sentinel(enum store_tree tree, struct slice key, struct slice value)
+static bool is_sentinel(unsigned table, struct slice key, struct slice value)
 {
-    return value.len == 1 && key.len == sentinel_bytes[tree] &&
+    return value.len == 1 && key.len == sentinel_bytes[table_tree(table)] &&
            bytes_are_zero(key.data, key.len);
 }
 
@@ -538,16 +598,19 @@ struct undo *store_undo(struct store *s)
     return &s->undo;
 }
 
-static bool cursor_ready(struct store *s, enum store_tree tree)
+static bool cursor_ready(struct store *s, unsigned table)
 {
     if (!ready(s)) {
         return false;
     }
-    if (s->cursor[tree] == NULL) {
-        int rc = mdb_cursor_open(s->txn, s->dbi[tree], &s->cursor[tree]);
+    if (s->cursor[table] == NULL) {
+        int rc = s->dbi[table] == 0 ? make_runs_up_to(s, table) : 0;
 
+        if (rc == 0) {
+            rc = mdb_cursor_open(s->txn, s->dbi[table], &s->cursor[table]);
+        }
         if (rc != 0) {
-            s->cursor[tree] = NULL;
+            s->cursor[table] = NULL;
             fail_lmdb(s, rc);
             return false;
         }
@@ -562,7 +625,7 @@ static void count_write(struct store *s, size_t bytes)
     s->txn_bytes += bytes;
 }
 
-uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size_t len,
+uint8_t *filed_put(struct store *s, unsigned table, struct slice key, size_t len,
                    bool append)
 {
     MDB_val k = val_of(key);
@@ -570,10 +633,10 @@ uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size
     unsigned flags = append ? MDB_RESERVE | MDB_APPEND : MDB_RESERVE;
     int rc;
 
-    if (!cursor_ready(s, tree)) {
+    if (!cursor_ready(s, table)) {
         return NULL;
     }
-    rc = mdb_cursor_put(s->cursor[tree], &k, &v, flags);
+    rc = mdb_cursor_put(s->cursor[table], &k, &v, flags);
     if (rc != 0) {
         fail_lmdb(s, rc == MDB_KEYEXIST ? MDB_CORRUPTED : rc);
         return NULL;
@@ -582,11 +645,11 @@ uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size
     return v.mv_data;
 }
 
-static bool cursor_go(struct store *s, enum store_tree tree, MDB_val *k,
+static bool cursor_go(struct store *s, unsigned table, MDB_val *k,
                       MDB_cursor_op op, struct slice *key, struct slice *value)
 {
     MDB_val v;
-    int rc = mdb_cursor_get(s->cursor[tree], k, &v, op);
+    int rc = mdb_cursor_get(s->cursor[table], k, &v, op);
 
     if (rc == 0) {
         *key = slice_of_val(k);
@@ -599,24 +662,24 @@ static bool cursor_go(struct store *s, enum store_tree tree, MDB_val *k,
     return false;
 }
 
-bool filed_seek(struct store *s, enum store_tree tree, struct slice from,
+bool filed_seek(struct store *s, unsigned table, struct slice from,
                 struct slice *key, struct slice *value)
 {
     MDB_val k = val_of(from);
 
     s->filed_seeks_total++;
-    return cursor_ready(s, tree) && cursor_go(s, tree, &k, MDB_SET_RANGE, key, value) &&
-           (!is_sentinel(tree, *key, *value) ||
-            cursor_go(s, tree, &k, MDB_NEXT, key, value));
+    return cursor_ready(s, table) && cursor_go(s, table, &k, MDB_SET_RANGE, key, value) &&
+           (!is_sentinel(table, *key, *value) ||
+            cursor_go(s, table, &k, MDB_NEXT, key, value));
 }
 
-bool filed_next(struct store *s, enum store_tree tree, struct slice *key,
+bool filed_next(struct store *s, unsigned table, struct slice *key,
                 struct slice *value)
 {
     MDB_val k;
 
-    CHECK(s->cursor[tree] != NULL);
-    return s->status == HF_OK && cursor_go(s, tree, &k, MDB_NEXT, key, value);
+    CHECK(s->cursor[table] != NULL);
+    return s->status == HF_OK && cursor_go(s, table, &k, MDB_NEXT, key, value);
 }
 
 void *filed_place(struct store *s, enum store_tree tree, struct slice key)
@@ -628,17 +691,33 @@ void *filed_place(struct store *s, enum store_tree tree, struct slice key)
                                                                              : NULL;
 }
 
-void filed_drop(struct store *s, enum store_tree tree)
+void filed_drop(struct store *s, unsigned table)
 {
     int rc;
 
-    CHECK(s->cursor[tree] != NULL);
-    rc = mdb_cursor_del(s->cursor[tree], 0);
+    CHECK(s->cursor[table] != NULL);
+    rc = mdb_cursor_del(s->cursor[table], 0);
     if (rc != 0) {
         fail_lmdb(s, rc);
         return;
     }
     count_write(s, 0);
+}
+
+uint64_t filed_count(struct store *s, unsigned table)
+{
+    MDB_stat st;
+    int rc;
+
+    if (!cursor_ready(s, table)) {
+        return 0;
+    }
+    rc = mdb_stat(s->txn, s->dbi[table], &st);
+    if (rc != 0) {
+        fail_lmdb(s, rc);
+        return 0;
+    }
+    return st.ms_entries - 1;
 }
 
 static uint64_t file_pages(const struct store *s)
@@ -777,8 +856,17 @@ uint64_t store_file_bytes(const struct store *s)
     return file_pages(s) * STORE_PAGE;
 }
 
-/* Of all trees, as last committed. */
-static int stat_trees(const struct store *s, MDB_stat out[STORE_TREES])
+/* A read transaction does not know a run that the open write transaction has created. */
+static bool is_committed(const struct store *s, MDB_txn *txn, unsigned table)
+{
+    unsigned flags;
+
+    return table < STORE_TREES ||
+           (s->dbi[table] != 0 && mdb_dbi_flags(txn, s->dbi[table], &flags) == 0);
+}
+
+/* Of all tables, as last committed. A run that does not exist counts as one with a sentinel. */
+static int stat_trees(const struct store *s, MDB_stat out[STORE_TABLES])
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn);
@@ -786,8 +874,9 @@ static int stat_trees(const struct store *s, MDB_stat out[STORE_TREES])
     if (rc != 0) {
         return status_from_lmdb(rc);
     }
-    for (int i = 0; i < STORE_TREES && rc == 0; i++) {
-        rc = mdb_stat(txn, s->dbi[i], &out[i]);
+    for (unsigned i = 0; i < STORE_TABLES && rc == 0; i++) {
+        out[i] = (MDB_stat){.ms_entries = 1};
+        rc = is_committed(s, txn, i) ? mdb_stat(txn, s->dbi[i], &out[i]) : 0;
     }
     mdb_txn_abort(txn);
     return status_from_lmdb(rc);
@@ -795,13 +884,13 @@ static int stat_trees(const struct store *s, MDB_stat out[STORE_TREES])
 
 uint64_t store_live_bytes(const struct store *s)
 {
-    MDB_stat trees[STORE_TREES];
+    MDB_stat trees[STORE_TABLES];
     uint64_t pages = 0;
 
     if (store_file_bytes(s) < SMALL_FILE_BYTES || stat_trees(s, trees) != HF_OK) {
         return store_file_bytes(s) + coming_bytes(s);
     }
-    for (int i = 0; i < STORE_TREES; i++) {
+    for (unsigned i = 0; i < STORE_TABLES; i++) {
         pages += trees[i].ms_branch_pages + trees[i].ms_leaf_pages +
                  trees[i].ms_overflow_pages;
     }
@@ -834,6 +923,9 @@ int store_view_open(struct store *s, struct store_view **out)
         free(v);
         return status_from_lmdb(rc);
     }
+    for (unsigned table = 0; table < STORE_TABLES; table++) {
+        v->dbi[table] = is_committed(s, v->txn, table) ? s->dbi[table] : 0;
+    }
     *out = v;
     return HF_OK;
 }
@@ -846,11 +938,24 @@ void store_view_close(struct store_view *v)
     }
 }
 
+static int count_record(void *count, struct slice key, struct slice value)
+{
+    (void)key;
+    (void)value;
+    ++*(uint64_t *)count;
+    return HF_OK;
+}
+
 int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count)
 {
     MDB_stat st;
-    int rc = mdb_stat(v->txn, v->store->dbi[tree], &st);
+    int rc;
 
+    if (run_tree_index(tree) < RUN_TREES && v->dbi[run_table(tree, 0)] != 0) {
+        *count = 0;
+        return store_view_each(v, tree, count_record, count);
+    }
+    rc = mdb_stat(v->txn, v->dbi[tree], &st);
     *count = rc == 0 && st.ms_entries > 0 ? st.ms_entries - 1 : 0;
     return status_from_lmdb(rc);
 }
@@ -858,45 +963,67 @@ int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count
 bool store_view_has(struct store_view *v, enum store_tree tree)
 {
     MDB_stat st;
-    int rc = mdb_stat(v->txn, v->store->dbi[tree], &st);
+    int rc = mdb_stat(v->txn, v->dbi[tree], &st);
 
     /* A failure is met by whoever reads the tree. */
     return rc != 0 || st.ms_entries > 1 || (int)tree < STORE_TREES_FIRST;
 }
 
-int store_view_each(struct store_view *v, enum store_tree tree,
+int filed_view_next(struct store_view *v, unsigned table, MDB_cursor **cursor,
+                    struct slice *key, struct slice *value)
+{
+    MDB_val k;
+    MDB_val found;
+    int rc = v->dbi[table] != 0 ? 0 : MDB_NOTFOUND;
+
+    if (rc == 0 && *cursor == NULL) {
+        rc = mdb_cursor_open(v->txn, v->dbi[table], cursor);
+        if (rc == 0) {
+            rc = mdb_cursor_get(*cursor, &k, &found, MDB_FIRST); /* the sentinel */
+        }
+    }
+    if (rc == 0) {
+        rc = mdb_cursor_get(*cursor, &k, &found, MDB_NEXT);
+    }
+    if (rc == 0) {
+        *key = slice_of_val(&k);
+        *value = slice_of_val(&found);
+    }
+    return rc == MDB_NOTFOUND ? HF_E_MESSAGE_NOT_FOUND : status_from_lmdb(rc);
+}
+
+void filed_view_cursor_close(MDB_cursor *cursor)
+{
+    if (cursor != NULL) {
+        mdb_cursor_close(cursor);
+    }
+}
+
+int filed_view_each(struct store_view *v, unsigned table,
                     int (*each)(void *ctx, struct slice key, struct slice value),
                     void *ctx)
 {
-    MDB_cursor *c;
-    MDB_val k;
-    MDB_val value;
+    MDB_cursor *cursor = NULL;
+    struct slice key;
+    struct slice value;
     int status = HF_OK;
-    int rc = mdb_cursor_open(v->txn, v->store->dbi[tree], &c);
+    int rc = HF_OK;
 
-    if (rc != 0) {
-        return status_from_lmdb(rc);
+    while (status == HF_OK &&
+           (rc = filed_view_next(v, table, &cursor, &key, &value)) == HF_OK) {
+        status = each(ctx, key, value);
     }
-    rc = mdb_cursor_get(c, &k, &value, MDB_FIRST); /* the sentinel */
-    while (rc == 0 && status == HF_OK) {
-        rc = mdb_cursor_get(c, &k, &value, MDB_NEXT);
-        if (rc == 0) {
-            status = each(ctx, slice_of_val(&k), slice_of_val(&value));
-        }
-    }
-    mdb_cursor_close(c);
-    if (rc != 0 && rc != MDB_NOTFOUND) {
-        return status_from_lmdb(rc);
-    }
-    return status;
+    filed_view_cursor_close(cursor);
+    return rc == HF_OK || rc == HF_E_MESSAGE_NOT_FOUND ? status : rc;
 }
 
-int filed_view_get(struct store_view *v, enum store_tree tree, struct slice key,
+int filed_view_get(struct store_view *v, unsigned table, struct slice key,
                    struct slice *value)
 {
     MDB_val k = val_of(key);
     MDB_val found;
-    int rc = mdb_get(v->txn, v->store->dbi[tree], &k, &found);
+    int rc =
+        v->dbi[table] != 0 ? mdb_get(v->txn, v->dbi[table], &k, &found) : MDB_NOTFOUND;
 
     if (rc == 0) {
         *value = slice_of_val(&found);
@@ -908,14 +1035,14 @@ int filed_view_get(struct store_view *v, enum store_tree tree, struct slice key,
 
 static int compare_counts(const struct store *a, const struct store *b)
 {
-    MDB_stat of_a[STORE_TREES];
-    MDB_stat of_b[STORE_TREES];
+    MDB_stat of_a[STORE_TABLES];
+    MDB_stat of_b[STORE_TABLES];
     int rc = stat_trees(a, of_a);
 
     if (rc == HF_OK) {
         rc = stat_trees(b, of_b);
     }
-    for (int i = 0; i < STORE_TREES && rc == HF_OK; i++) {
+    for (unsigned i = 0; i < STORE_TABLES && rc == HF_OK; i++) {
         rc = of_a[i].ms_entries == of_b[i].ms_entries ? HF_OK : HF_E_CORRUPT;
     }
     return rc;

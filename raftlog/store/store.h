@@ -148,7 +148,8 @@ void store_watch(struct store *s, void (*failed)(void *ctx, int status), void *c
 
 /* ---- the write transaction; it begins with the first call that needs it ---- */
 
-/* Values are borrowed until the next write to the store, a trim or a commit. */
+/* Values are borrowed until the next write to the store, a trim or a commit; a count
+ * (store_add) only until the next read of its tree. */
 bool store_get(struct store *s, enum store_tree tree, struct slice key,
                struct slice *value);
 void store_put(struct store *s, enum store_tree tree, struct slice key,
@@ -157,6 +158,13 @@ void store_put(struct store *s, enum store_tree tree, struct slice key,
  * NULL after a failure. append: the key is greater than every other in the tree. */
 uint8_t *store_put_space(struct store *s, enum store_tree tree, struct slice key,
                          size_t len, bool append);
+/* As store_put, for a key that is absent or was inserted by the same command. That spares a tree
+ * with runs the search. */
+void store_insert(struct store *s, enum store_tree tree, struct slice key,
+                  struct slice value);
+/* Change a count in TREE_PLAN, whose values are u64 and never 0: an absent record counts as 0. An
+ * increase needs no search. A count that would fall below 0 is damage. */
+void store_add(struct store *s, enum store_tree tree, struct slice key, int64_t amount);
 /* True when the record was there. */
 bool store_delete(struct store *s, enum store_tree tree, struct slice key);
 
@@ -197,6 +205,13 @@ uint64_t store_spilled_bytes(const struct store *s);
  * that are left; 0: no step was needed, or the store has failed. */
 #define STORE_SHED_BYTES (512u << 10)
 uint64_t store_shed(struct store *s);
+/* Let scattered new records of a tree with `least_records` go to runs (runs.h). With 0, as after
+ * the open, no run is written. Releases before 0.4.0 cannot open a file that has runs. */
+#define STORE_RUN_RECORDS 4096u
+void store_set_runs(struct store *s, uint32_t least_records);
+uint32_t store_run_count(const struct store *s, enum store_tree tree);
+/* The values of the fifth key byte with which a record of TREE_DUE may be in a run, as bits. */
+#define STORE_SCATTERED_LANES (1u << 2 | 1u << 3)
 /* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
 /* For a store that is being built, and has no view or pin: commit, and take its file out of the

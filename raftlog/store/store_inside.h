@@ -3,19 +3,17 @@
 #define HF_RAFTLOG_STORE_INSIDE_H
 
 #include "raftlog/store/gaps.h"
+#include "raftlog/store/key_copy.h"
+#include "raftlog/store/key_order.h"
 #include "raftlog/store/prefixes.h"
 #include "raftlog/store/read_ahead.h"
 #include "raftlog/store/roots.h"
+#include "raftlog/store/runs.h"
 #include "raftlog/store/store.h"
 #include "raftlog/store/undo.h"
 #include "raftlog/store/young.h"
 
 #define STORE_PATH_BYTES 4096u
-
-struct key_copy {
-    uint32_t len;
-    uint8_t data[STORE_KEY_MAX + 1]; /* one byte more makes the next possible key */
-};
 
 /* The last answer of LMDB for a tree: `key` is its first record at or behind `from`, and
  * its cursor stands there. That answers every seek between the two keys as well. */
@@ -39,7 +37,7 @@ struct tree_records {
     struct read_ahead ahead;
 };
 
-/* The keys of filed records that have changed, for compact.c: each as u8 tree, u8 length, key.
+/* The keys of filed records that have changed, for compact.c: each as u8 table, u8 length, key.
  * `keys.failed` when they exceed CHANGED_KEYS_BYTES. */
 #define CHANGED_KEYS_BYTES (64u << 20)
 
@@ -60,9 +58,9 @@ struct write_buffer {
 
 struct store {
     struct MDB_env *env;
-    struct MDB_txn *txn; /* the open write transaction, or NULL */
-    unsigned dbi[STORE_TREES];
-    struct MDB_cursor *cursor[STORE_TREES]; /* of txn; opened when needed */
+    struct MDB_txn *txn;                     /* the open write transaction, or NULL */
+    unsigned dbi[STORE_TABLES];              /* 0: a run that was never written */
+    struct MDB_cursor *cursor[STORE_TABLES]; /* of txn; opened when needed */
     int status;
     void (*failed)(void *ctx, int status); /* may be NULL */
     void *failed_ctx;
@@ -80,34 +78,59 @@ struct store {
     struct write_buffer buffer;
     struct undo undo;
     struct tree_records trees[STORE_TREES];
+    struct runs runs[RUN_TREES];
+    uint32_t run_records;       /* of store_set_runs */
+    uint8_t count[COUNT_BYTES]; /* the value that a tree of counts has last lent */
     uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
     char dir[STORE_PATH_BYTES];
 };
 
-/* The filed records alone (store.c), by LMDB's cursor of the tree. A failure fails the
- * store. Keys and values are borrowed until the next write to that tree, or the commit. */
-bool filed_seek(struct store *s, enum store_tree tree, struct slice from,
-                struct slice *key, struct slice *value);
-bool filed_next(struct store *s, enum store_tree tree, struct slice *key,
+static inline struct runs *store_runs(struct store *s, enum store_tree tree)
+{
+    CHECK(run_tree_index(tree) < RUN_TREES);
+    return &s->runs[run_tree_index(tree)];
+}
+
+/* The records of one table alone (store.c, runs.h), by its cursor in LMDB. A failure fails the
+ * store. Keys and values are borrowed until the next write to that table, or the commit. */
+bool filed_seek(struct store *s, unsigned table, struct slice from, struct slice *key,
                 struct slice *value);
-void filed_drop(struct store *s, enum store_tree tree);
+bool filed_next(struct store *s, unsigned table, struct slice *key,
+                struct slice *value);
+void filed_drop(struct store *s, unsigned table);
+uint64_t filed_count(struct store *s, unsigned table);
 /* Where in the map the last checkpoint has this record; NULL: it has none. */
 void *filed_place(struct store *s, enum store_tree tree, struct slice key);
 /* As store_put_space. It moves the cursor. */
-uint8_t *filed_put(struct store *s, enum store_tree tree, struct slice key, size_t len,
+uint8_t *filed_put(struct store *s, unsigned table, struct slice key, size_t len,
                    bool append);
 int filed_commit(struct store *s);
 /* HF_E_MESSAGE_NOT_FOUND; a failure does not fail the store. */
-int filed_view_get(struct store_view *v, enum store_tree tree, struct slice key,
+int filed_view_get(struct store_view *v, unsigned table, struct slice key,
                    struct slice *value);
+/* As store_view_each, for one table. */
+int filed_view_each(struct store_view *v, unsigned table,
+                    int (*each)(void *ctx, struct slice key, struct slice value),
+                    void *ctx);
+/* The next record of a table, or the first if *cursor is NULL. HF_E_MESSAGE_NOT_FOUND at the end.
+ * Records are borrowed until the view closes. */
+int filed_view_next(struct store_view *v, unsigned table, struct MDB_cursor **cursor,
+                    struct slice *key, struct slice *value);
+void filed_view_cursor_close(struct MDB_cursor *cursor); /* accepts NULL */
 /* Exchange the files of two stores that have committed the same filed records. `s` is without a
  * checkpoint afterwards. HF_E_CORRUPT: a tree has other counts in them; nothing has changed. */
 int filed_exchange(struct store *s, struct store *copy);
 
 /* records.c: commit the write transaction, and leave young records in memory. */
 int records_commit_filed(struct store *s);
+/* records.c: write a record to a table. A part of a count is added to what the table has. */
+void records_file(struct store *s, unsigned table, struct slice key, struct slice value,
+                  bool append);
+/* records.c: tell a running compaction that a record of a table changes. */
+void records_note_change(struct store *s, unsigned table, struct slice key,
+                         size_t value_bytes);
 /* records.c: move a few hundred young records of a tree to LMDB. */
-void records_file_run(struct store *s, enum store_tree tree);
+void records_file_batch(struct store *s, enum store_tree tree);
 
 /* False: one command has written so much that its further records go straight to LMDB. */
 static inline bool write_buffer_has_room(const struct store *s)

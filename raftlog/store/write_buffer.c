@@ -51,12 +51,12 @@ static void file_down_to(struct store *s, uint64_t records, uint64_t bytes)
 {
     for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
         while (s->trees[tree].young.count > records && s->status == HF_OK) {
-            records_file_run(s, tree);
+            records_file_batch(s, tree);
         }
     }
     while (s->young_bytes > bytes && s->status == HF_OK) {
         commit_if_large(s);
-        records_file_run(s, largest_tree(s));
+        records_file_batch(s, largest_tree(s));
     }
 }
 
@@ -98,6 +98,7 @@ int store_trim(struct store *s)
     b->added_bytes = 0;
     file_down_to(s, records_limit(b), limit_bytes);
     b->spilled_bytes += before_bytes - s->young_bytes;
+    runs_merge(s);
     commit_if_large(s);
     return s->status;
 }

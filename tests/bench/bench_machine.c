@@ -106,6 +106,8 @@ static void bench_open(struct bench *b)
 {
     memset(b, 0, sizeof *b);
     rig_open(&b->rig);
+    b->rig.config.run_records = 0; /* as a node has it */
+    rig_reopen(&b->rig);
 }
 
 static void bench_done(struct bench *b)

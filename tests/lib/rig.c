@@ -72,6 +72,7 @@ void rig_open_sized(struct rig *r, uint64_t map_bytes)
     (void)snprintf(r->state, sizeof r->state, "%s/state", r->dir);
     r->config.dir = r->state;
     r->config.map_bytes = map_bytes;
+    r->config.run_records = RIG_RUN_RECORDS;
     r->now_ms = RIG_START_MS;
     r->random = 0x1234567;
     r->actor = "tester";

@@ -29,6 +29,9 @@ struct rig {
     struct op_buffer answers; /* with a log: rig_answer of each of its entries */
 };
 
+/* So few that a small schedule has runs and merges too (store_set_runs). */
+#define RIG_RUN_RECORDS 1u
+
 #define RIG_START_MS 1700000000000ll
 
 void rig_open(struct rig *r);

@@ -100,7 +100,8 @@ static void remove_dir(const char *path)
 static struct sim_machine *lmdb_open(const struct sim_state *durable)
 {
     struct sim_machine *m = calloc(1, sizeof *m);
-    struct machine_config config = {.map_bytes = LMDB_MAP_BYTES};
+    struct machine_config config = {.map_bytes = LMDB_MAP_BYTES,
+                                    .run_records = RIG_RUN_RECORDS};
     char why[WHY_BYTES];
 
     CHECK(m != NULL);

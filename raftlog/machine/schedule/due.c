@@ -6,6 +6,9 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/lease/consumer.h"
 
+_Static_assert(STORE_SCATTERED_LANES == (1U << LANE_SCHEDULED | 1U << LANE_EXPIRE),
+               "the store keeps the lanes with distant deadlines in runs");
+
 struct slice due_key(uint8_t key[DUE_KEY_BYTES], uint32_t queue, enum lane lane,
                      int64_t due_ms, uint64_t id)
 {
@@ -22,8 +25,7 @@ void due_put(struct machine *m, struct queue *q, enum lane lane, int64_t due_ms,
 {
     uint8_t key[DUE_KEY_BYTES];
 
-    store_put(m->store, TREE_DUE, due_key(key, q->number, lane, due_ms, id),
-              value);
+    store_insert(m->store, TREE_DUE, due_key(key, q->number, lane, due_ms, id), value);
     queue_expect(&m->queues, q, lane, due_ms);
 }
 

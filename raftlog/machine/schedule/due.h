@@ -21,6 +21,7 @@
 struct slice due_key(uint8_t key[DUE_KEY_BYTES], uint32_t queue, enum lane lane,
                      int64_t due_ms, uint64_t id);
 
+/* The record must not exist. */
 void due_put(struct machine *m, struct queue *q, enum lane lane, int64_t due_ms,
              uint64_t id, struct slice value);
 

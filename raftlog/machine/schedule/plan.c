@@ -31,16 +31,11 @@ static struct slice plan_key(uint8_t key[PLAN_KEY_BYTES], uint32_t queue,
 static void row_write(struct machine *m, struct plan_row *row)
 {
     uint8_t key[PLAN_KEY_BYTES];
-    uint8_t value[8];
-    struct slice k = plan_key(key, row->queue, row->floor_id, row->unit, row->number);
 
-    if (row->count == 0) {
-        (void)store_delete(m->store, TREE_PLAN, k); /* absent when it came and went
-                                                       between two writes */
-    } else {
-        bytes_put_u64(value, row->count);
-        store_put(m->store, TREE_PLAN, k, slice_of(value, sizeof value));
-    }
+    store_add(m->store, TREE_PLAN,
+              plan_key(key, row->queue, row->floor_id, row->unit, row->number),
+              row->change);
+    row->change = 0;
     row->dirty = false;
 }
 
@@ -51,8 +46,6 @@ static struct plan_row *row_get(struct machine *m, const struct queue *q,
     uint64_t hash = machine_mix(machine_mix(q->number, q->floor_id),
                                 (uint64_t)number << 1 | (unsigned)unit);
     struct plan_row *row = &m->plan.rows[hash % PLAN_CACHE_ROWS];
-    uint8_t key[PLAN_KEY_BYTES];
-    struct slice value;
 
     if (row->queue == q->number && row->number == number && row->unit == unit &&
         row->floor_id == q->floor_id) {
@@ -65,14 +58,6 @@ static struct plan_row *row_get(struct machine *m, const struct queue *q,
                              .number = number,
                              .floor_id = q->floor_id,
                              .unit = (uint8_t)unit};
-    if (store_get(m->store, TREE_PLAN,
-                  plan_key(key, q->number, q->floor_id, row->unit, number), &value)) {
-        if (value.len == 8) {
-            row->count = bytes_get_u64(value.data);
-        } else {
-            store_fail(m->store, HF_E_CORRUPT);
-        }
-    }
     return row;
 }
 
@@ -108,7 +93,7 @@ void plan_add(struct machine *m, const struct queue *q, int64_t due_ms)
     for (int unit = PLAN_MINUTE; unit < PLAN_UNITS; unit++) {
         struct plan_row *row = row_get(m, q, (enum plan_unit)unit, due_ms);
 
-        row->count++;
+        row->change++;
         mark_dirty(m, row);
     }
 }
@@ -118,8 +103,7 @@ void plan_remove(struct machine *m, const struct queue *q, int64_t due_ms)
     for (int unit = PLAN_MINUTE; unit < PLAN_UNITS; unit++) {
         struct plan_row *row = row_get(m, q, (enum plan_unit)unit, due_ms);
 
-        store_expect(m->store, row->count > 0);
-        row->count--;
+        row->change--;
         mark_dirty(m, row);
     }
 }

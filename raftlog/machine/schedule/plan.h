@@ -5,8 +5,8 @@
  * queue when they were counted: a purge raises it, so that all counts are 0 at once,
  * and the records of former floors are swept.
  *
- * Only scheduled messages pay: two counts, which a cache gathers and writes when they
- * leave it, at the latest at commit.
+ * Only scheduled messages pay: two counts. A cache gathers their changes and writes
+ * them when they leave it, at the latest at commit.
  *
  * I11: for each minute and day there is the count of the messages that stand SCHEDULED
  *      in it, and no other record of the present floor. */
@@ -28,7 +28,7 @@ struct plan_row {
     uint32_t queue; /* 0 = empty */
     uint32_t number;
     uint64_t floor_id;
-    uint64_t count;
+    int64_t change; /* that the store does not have yet */
     uint8_t unit;
     bool dirty;
 };

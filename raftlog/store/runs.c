@@ -1,0 +1,282 @@
+/* runs.c: read the runs of a tree as one sequence, and delete from them. See runs.h. */
+#include "proto/check.h"
+#include "raftlog/store/store_inside.h"
+
+/* ---- heads ---- */
+
+static const struct run_head *heads_lowest(const struct run_heads *heads)
+{
+    return heads->count > 0 ? &heads->items[heads->count - 1] : NULL;
+}
+
+static bool heads_begin_with(const struct run_heads *heads, struct slice key)
+{
+    return heads->count > 0 && key_order(heads_lowest(heads)->key, key) == 0;
+}
+
+/* The largest runs have the next key most often, so a head seldom moves far. */
+static void heads_insert(struct run_heads *heads, const struct run_head *head)
+{
+    unsigned at = heads->count++;
+
+    CHECK(at < RUNS_MAX);
+    for (; at > 0 && key_order(heads->items[at - 1].key, head->key) < 0; at--) {
+        heads->items[at] = heads->items[at - 1];
+    }
+    heads->items[at] = *head;
+}
+
+/* A key before `from` is damage: a walk might never end. */
+static void take_head(struct store *s, struct run_heads *heads,
+                      const struct run_head *head, struct slice from)
+{
+    if (head->key.len > STORE_KEY_MAX || key_order(head->key, from) < 0) {
+        store_fail(s, HF_E_CORRUPT);
+    } else {
+        heads_insert(heads, head);
+    }
+}
+
+void run_heads_seek(struct store *s, enum store_tree tree, uint64_t mask,
+                    struct slice from, struct run_heads *heads)
+{
+    heads->count = 0;
+    for (; mask != 0; mask &= mask - 1) {
+        struct run_head head = {.run = (unsigned)__builtin_ctzll(mask)};
+
+        if (filed_seek(s, run_table(tree, head.run), from, &head.key, &head.value)) {
+            take_head(s, heads, &head, from);
+        }
+    }
+}
+
+/* Delete the record under the cursor of a run. False: no record follows it. */
+static bool drop_head(struct store *s, enum store_tree tree, struct slice key,
+                      struct run_head *head)
+{
+    const unsigned table = run_table(tree, head->run);
+
+    records_note_change(s, table, key, 0);
+    filed_drop(s, table);
+    if (filed_next(s, table, &head->key, &head->value)) {
+        return true;
+    }
+    if (filed_count(s, table) == 0) {
+        store_runs(s, tree)->used &= ~(1ULL << head->run);
+    }
+    return false;
+}
+
+void run_heads_drop(struct store *s, enum store_tree tree, struct slice key,
+                    struct run_heads *heads)
+{
+    for (bool first = true; heads_begin_with(heads, key); first = false) {
+        struct run_head head = heads->items[--heads->count];
+
+        store_expect(s, first || tree_has_counts(tree)); /* R1 */
+        if (drop_head(s, tree, key, &head)) {
+            take_head(s, heads, &head, key);
+        }
+    }
+}
+
+uint64_t count_part(struct store *s, struct slice value)
+{
+    store_expect(s, value.len == COUNT_BYTES);
+    return value.len == COUNT_BYTES ? bytes_get_u64(value.data) : 0;
+}
+
+uint64_t run_heads_sum(struct store *s, const struct run_heads *heads, struct slice key)
+{
+    uint64_t sum = 0;
+
+    for (unsigned at = heads->count;
+         at > 0 && key_order(heads->items[at - 1].key, key) == 0; at--) {
+        sum += count_part(s, heads->items[at - 1].value);
+    }
+    return sum;
+}
+
+/* ---- in the write transaction ---- */
+
+const struct run_head *runs_seek(struct store *s, enum store_tree tree,
+                                 struct slice from, bool behind)
+{
+    struct runs *r = store_runs(s, tree);
+    struct key_copy next;
+
+    /* A longer key than any record has sorts like its beginning. */
+    from.len = from.len < sizeof next.data ? from.len : sizeof next.data;
+    if (behind) {
+        key_keep(&next, from);
+        CHECK(next.len < sizeof next.data);
+        next.data[next.len++] = 0;
+        from = key_of(&next);
+    }
+    if (!r->known || key_order(from, key_of(&r->from)) < 0) {
+        key_keep(&r->from, from);
+        run_heads_seek(s, tree, r->used, key_of(&r->from), &r->heads);
+        r->known = true;
+    }
+    while (r->heads.count > 0 && key_order(heads_lowest(&r->heads)->key, from) < 0) {
+        struct run_head head = r->heads.items[--r->heads.count];
+        const unsigned table = run_table(tree, head.run);
+
+        key_keep(&r->from, from);
+        /* Mostly the next record is wanted, and a step is cheaper than a seek. */
+        if (filed_next(s, table, &head.key, &head.value) &&
+            (key_order(head.key, from) >= 0 ||
+             filed_seek(s, table, from, &head.key, &head.value))) {
+            take_head(s, &r->heads, &head, from);
+        }
+    }
+    return s->status == HF_OK ? heads_lowest(&r->heads) : NULL;
+}
+
+bool runs_find(struct store *s, enum store_tree tree, struct slice key,
+               struct slice *value)
+{
+    struct runs *r = store_runs(s, tree);
+    const struct run_head *lowest = heads_lowest(&r->heads);
+
+    if (r->known && key_order(key, key_of(&r->from)) >= 0 &&
+        (lowest == NULL || key_order(key, lowest->key) <= 0)) {
+        if (!heads_begin_with(&r->heads, key)) {
+            return false;
+        }
+        *value = lowest->value;
+        return true;
+    }
+    /* Records that were written together are often deleted together: begin at the last hit. */
+    r->known = false;
+    for (unsigned i = 0; i < RUNS_MAX; i++) {
+        const unsigned run = (r->hit + i) % RUNS_MAX;
+        struct run_head head;
+
+        if ((r->used >> run & 1U) != 0 &&
+            filed_seek(s, run_table(tree, run), key, &head.key, &head.value) &&
+            slice_equal(head.key, key)) {
+            *value = head.value;
+            r->hit = run;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool runs_sum(struct store *s, enum store_tree tree, struct slice key, uint64_t *sum)
+{
+    const struct run_heads *heads = &store_runs(s, tree)->heads;
+
+    if (runs_seek(s, tree, key, false) == NULL || !heads_begin_with(heads, key)) {
+        return false;
+    }
+    *sum += run_heads_sum(s, heads, key);
+    return true;
+}
+
+void runs_drop(struct store *s, enum store_tree tree, struct slice key)
+{
+    struct runs *r = store_runs(s, tree);
+    struct run_head head = {.run = r->hit};
+
+    if (r->known) {
+        run_heads_drop(s, tree, key, &r->heads);
+    } else {
+        (void)drop_head(s, tree, key, &head); /* no cursor depends on the next record */
+    }
+}
+
+/* ---- in a view ---- */
+
+/* A walk over the base, into which the records of the runs are merged. */
+struct view_merge {
+    struct store_view *view;
+    enum store_tree tree;
+    struct run_heads heads;
+    struct MDB_cursor *cursors[RUNS_MAX];
+    int (*each)(void *ctx, struct slice key, struct slice value);
+    void *ctx;
+};
+
+static int view_advance(struct view_merge *m, unsigned run)
+{
+    struct run_head head = {.run = run};
+    int rc = filed_view_next(m->view, run_table(m->tree, run), &m->cursors[run],
+                             &head.key, &head.value);
+
+    if (rc == HF_OK) {
+        heads_insert(&m->heads, &head);
+    }
+    return rc == HF_E_MESSAGE_NOT_FOUND ? HF_OK : rc;
+}
+
+/* Report a record that is not among the heads, together with its parts that are. */
+static int view_report(struct view_merge *m, struct slice key, struct slice value)
+{
+    uint8_t sum[COUNT_BYTES];
+    int rc = HF_OK;
+
+    while (rc == HF_OK && heads_begin_with(&m->heads, key)) {
+        const struct run_head part = m->heads.items[--m->heads.count];
+
+        if (!tree_has_counts(m->tree) || value.len != COUNT_BYTES ||
+            part.value.len != COUNT_BYTES) {
+            return HF_E_CORRUPT; /* R1 */
+        }
+        bytes_put_u64(sum, bytes_get_u64(value.data) + bytes_get_u64(part.value.data));
+        value = slice_of(sum, sizeof sum);
+        rc = view_advance(m, part.run);
+    }
+    return rc == HF_OK ? m->each(m->ctx, key, value) : rc;
+}
+
+/* Report the records of the runs before a key; all of them if it is NULL. */
+static int view_report_before(struct view_merge *m, const struct slice *key)
+{
+    int rc = HF_OK;
+
+    while (rc == HF_OK && m->heads.count > 0 &&
+           (key == NULL || key_order(heads_lowest(&m->heads)->key, *key) < 0)) {
+        const struct run_head head = m->heads.items[--m->heads.count];
+
+        rc = runs_may_hold(m->tree, head.key) ? view_advance(m, head.run)
+                                              : HF_E_CORRUPT; /* R3 */
+        if (rc == HF_OK) {
+            rc = view_report(m, head.key, head.value);
+        }
+    }
+    return rc;
+}
+
+static int view_see_base(void *ctx, struct slice key, struct slice value)
+{
+    int rc = view_report_before(ctx, &key);
+
+    return rc == HF_OK ? view_report(ctx, key, value) : rc;
+}
+
+int store_view_each(struct store_view *v, enum store_tree tree,
+                    int (*each)(void *ctx, struct slice key, struct slice value),
+                    void *ctx)
+{
+    struct view_merge m = {.view = v, .tree = tree, .each = each, .ctx = ctx};
+    int rc = HF_OK;
+
+    if (run_tree_index(tree) == RUN_TREES) {
+        return filed_view_each(v, tree, each, ctx);
+    }
+    for (unsigned run = 0; run < RUNS_MAX && rc == HF_OK; run++) {
+        rc = view_advance(&m, run);
+    }
+    if (rc == HF_OK) {
+        rc = filed_view_each(v, tree, view_see_base, &m);
+    }
+    if (rc == HF_OK) {
+        rc = view_report_before(&m, NULL);
+    }
+    for (unsigned run = 0; run < RUNS_MAX; run++) {
+        filed_view_cursor_close(m.cursors[run]);
+    }
+    return rc;
+}
