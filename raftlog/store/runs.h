@@ -37,12 +37,10 @@ static const enum store_tree run_trees[RUN_TREES] = {TREE_DUE, TREE_KEY, TREE_PL
 /* The position of a tree in run_trees; RUN_TREES if it never has runs. */
 static inline unsigned run_tree_index(enum store_tree tree)
 {
-    unsigned index = 0;
-
-    while (index < RUN_TREES && run_trees[index] != tree) {
-        index++;
-    }
-    return index;
+    return tree == run_trees[0]   ? 0
+           : tree == run_trees[1] ? 1
+           : tree == run_trees[2] ? 2
+                                  : RUN_TREES;
 }
 
 static inline unsigned run_table(enum store_tree tree, unsigned run)

@@ -87,8 +87,10 @@ struct store {
 
 static inline struct runs *store_runs(struct store *s, enum store_tree tree)
 {
-    CHECK(run_tree_index(tree) < RUN_TREES);
-    return &s->runs[run_tree_index(tree)];
+    const unsigned index = run_tree_index(tree);
+
+    CHECK(index < RUN_TREES);
+    return &s->runs[index];
 }
 
 /* The records of one table alone (store.c, runs.h), by its cursor in LMDB. A failure fails the
