@@ -6,16 +6,7 @@
 #include "proto/limits.h"
 #include "tests/lib/cluster.h"
 #include "tests/lib/probe.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* How late an effect may show on a slow machine. Loose: wrong rules are off by a
  * second and more. Early is never allowed, not by 1 ms. */

@@ -1,18 +1,11 @@
 /* certificates.c: see certificates.h. */
 #include "tests/lib/certificates.h"
+#include "tests/lib/test.h"
 
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
-
-#include <cmocka.h>
 
 #define DAY_S 86400
 

@@ -4,17 +4,10 @@
 #include "proto/check.h"
 #include "proto/limits.h"
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdatomic.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
 
 #define LOAD_MESSAGES 400000u /* per sender */
 #define LOAD_THREADS  16

@@ -1,5 +1,6 @@
 /* probe.c: see probe.h. */
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -8,12 +9,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -23,8 +19,6 @@
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define WORDS_MAX 30 /* of run_words */
 

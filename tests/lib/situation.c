@@ -2,15 +2,7 @@
 #include "tests/lib/situation.h"
 
 #include "tests/lib/probe.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define SITUATION_MS 20000
 #define LINE_BYTES   1024

@@ -11,13 +11,7 @@
 #include "proto/check.h"
 #include "raftlog/machine/explain.h"
 #include "raftlog/raftlog.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define FAKE_QUEUES   8u
 #define FAKE_COMMANDS 4096u

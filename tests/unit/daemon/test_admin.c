@@ -1,20 +1,13 @@
 /* test_admin.c: what HTTP answers, while the node starts and on the loop. */
 #include "broker/daemon/admin.h"
+#include "tests/lib/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
 #include <netinet/in.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static struct admin *admin;
 static uv_loop_t loop;

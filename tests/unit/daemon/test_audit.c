@@ -1,13 +1,7 @@
 /* test_audit.c: what the log says an administrator has changed. */
 #include "broker/daemon/request/audit.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void expect(const struct op_request *request, const char *wanted)
 {

@@ -2,14 +2,7 @@
 #include "broker/daemon/request/access.h"
 #include "tests/lib/op_random.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct rig rig;
 static struct auth_rules rules;

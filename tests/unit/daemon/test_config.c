@@ -2,17 +2,11 @@
  * in docs/options. */
 #include "broker/daemon/config.h"
 #include "proto/status.h"
+#include "tests/lib/test.h"
 
 #include <dirent.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static struct config config;
 static struct config_error error;

@@ -1,15 +1,10 @@
 /* test_heap.c: free memory stays with a busy program, and leaves a quiet one. */
 #include "broker/base/heap.h"
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define MIB    (1u << 20)
 #define BLOCKS 16u

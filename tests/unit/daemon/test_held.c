@@ -1,13 +1,6 @@
 /* test_held.c: the leases of a session, remembered and taken out. */
 #include "broker/daemon/request/held.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct slice receipt_of(uint8_t bytes[RECEIPT_BYTES], uint32_t number)
 {

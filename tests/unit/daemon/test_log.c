@@ -1,15 +1,7 @@
 /* test_log.c: the form of a log line, and what happens to lines that repeat. */
 #include "broker/base/audit_line.h"
 #include "broker/base/log.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int64_t now_ms;
 static FILE *out;

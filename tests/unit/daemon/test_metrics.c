@@ -1,15 +1,7 @@
 /* test_metrics.c: buckets, the text for Prometheus, and the list in the docs. */
 #include "broker/base/metrics.h"
 #include "tests/lib/page.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct metrics metrics;
 

@@ -1,11 +1,6 @@
 /* test_networks.c: lists of addresses and networks. */
 #include "broker/base/networks.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void a_network_ends_at_its_prefix_length(void **state)
 {

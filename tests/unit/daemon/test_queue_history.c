@@ -1,12 +1,6 @@
 /* test_queue_history.c: the last hour of every queue: what was noted is read, in bounded memory. */
 #include "broker/daemon/inspect/node_history.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct queue_history *history;
 static struct arena arena;

@@ -1,13 +1,6 @@
 /* test_quota.c: connections and requests of one name are counted and bounded. */
 #include "broker/daemon/request/quota.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define SECOND 1000000000ull
 

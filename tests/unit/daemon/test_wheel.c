@@ -2,15 +2,7 @@
 #include "broker/daemon/leader/wheel.h"
 
 #include "tests/lib/probe.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define YEARS_10_MS 315360000000ll
 #define START_MS    1767323045678ll

@@ -2,12 +2,7 @@
  * by one. This file takes the place of connection.c. */
 #include "broker/gateway/doors/beanstalk/commands.h"
 #include "tests/lib/fake_cluster.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define JOB 7u
 

@@ -2,15 +2,12 @@
  * little memory is left; messages of a client that left are released. */
 #include "broker/gateway/call/release.h"
 #include "tests/lib/fake_cluster.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define ARENA_BYTES 4096u
 

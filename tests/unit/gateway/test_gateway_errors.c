@@ -5,11 +5,7 @@
 #include "broker/gateway/doors/mns/fault.h"
 #include "broker/gateway/doors/rocketmq/code.h"
 #include "broker/gateway/doors/sqs/fault.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static const int statuses[] = {
 #define X(code, ...) code,

@@ -1,11 +1,6 @@
 /* test_gateway_gathering.c: for whom commands of beanstalkd wait, and how long. */
 #include "broker/gateway/doors/beanstalk/gathering.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* Both are answered, and the first sends a command 10 us later. Returns its wait. */
 static int64_t first_returns(struct gathering *g, struct pace p[2], int64_t now_us)

@@ -4,15 +4,9 @@
 #include "broker/gateway/net/proxy.h"
 #include "broker/gateway/net/stream.h"
 #include "proto/status.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static void handle(void *ctx, struct http_request *request)
 {

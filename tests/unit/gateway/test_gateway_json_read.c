@@ -3,12 +3,7 @@
 #include "broker/gateway/codec/json_read.h"
 #include "proto/field.h"
 #include "proto/limits.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void expect_same(const char *text, size_t len)
 {

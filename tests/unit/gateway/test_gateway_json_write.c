@@ -1,11 +1,6 @@
 /* test_gateway_json_write.c: the gateway's JSON text is jansson's, and always valid. */
 #include "broker/gateway/codec/json_write.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* Takes the value. */
 static void expect_same(json_t *value)

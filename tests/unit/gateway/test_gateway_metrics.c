@@ -3,15 +3,7 @@
 #include "broker/gateway/call/door_metrics.h"
 
 #include "tests/lib/page.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct gateway_metrics metrics;
 

@@ -1,10 +1,6 @@
 /* test_gateway_numbers.c: the doors' parser of whole numbers. */
 #include "broker/gateway/codec/encode.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void numbers_are_read_up_to_the_limits_of_their_type(void **state)
 {

@@ -1,12 +1,7 @@
 /* test_gateway_openapi.c: the OpenAPI document is built once, and only a whole one is kept. */
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/api/api.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static unsigned allocations, failing; /* the allocation of this number fails; 0: none */
 static struct op_buffer response;

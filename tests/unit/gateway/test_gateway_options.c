@@ -3,15 +3,7 @@
 
 #include "tests/lib/folder.h"
 #include "tests/lib/page.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define ARGS_MAX 16
 

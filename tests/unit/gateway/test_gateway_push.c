@@ -4,13 +4,9 @@
 #include "broker/gateway/push/allow.h"
 #include "broker/gateway/push/breaker.h"
 #include "broker/gateway/push/sign.h"
+#include "tests/lib/test.h"
 
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -2,14 +2,9 @@
  * no name server is asked. */
 #include "broker/gateway/push/resolver.h"
 #include "broker/gateway/push/transfer.h"
+#include "tests/lib/test.h"
 
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
 
 #define DEAD_NAMES (RESOLVER_LOOKUPS_MAX + 50)
 

@@ -3,12 +3,7 @@
 #include "broker/gateway/doors/sqs/sqs.h"
 #include "tests/lib/fake_cluster.h"
 #include "tests/lib/fake_http.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct {
     const char *target;

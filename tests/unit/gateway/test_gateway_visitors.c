@@ -1,14 +1,10 @@
 /* test_gateway_visitors.c: the programs behind a gateway are told apart, in bounded memory. */
 #include "broker/gateway/net/visitors.h"
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <netinet/in.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 static void the_longest_silent_visitor_makes_room(void **state)
 {

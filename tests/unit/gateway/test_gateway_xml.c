@@ -1,10 +1,6 @@
 /* test_gateway_xml.c: the XML writer produces a well-formed document from any bytes. */
 #include "broker/gateway/codec/xml.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* Write the text, parse the document with expat and compare what comes back. */
 static void expect_read_back(struct slice text, struct slice expected)

@@ -3,13 +3,7 @@
 
 #include "proto/field.h"
 #include "tests/lib/op_random.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define ARENA_BYTES (8u << 20)
 
@@ -49,7 +43,7 @@ static int read(struct fixture *x, enum op_code op, const char *text)
     return rc;
 }
 
-static bool says(const struct fixture *x, const char *word)
+static bool error_says(const struct fixture *x, const char *word)
 {
     return memmem(x->error.message.data, x->error.message.len, word, strlen(word)) !=
            NULL;
@@ -89,7 +83,7 @@ static void ids_and_receipts_are_hexadecimal(void **state)
     assert_int_equal(x->request.get.id.low, 255);
     assert_int_equal(read(x, OP_GET, "{\"queue\": \"q\", \"id\": \"xyz\"}"),
                      HF_E_INVALID_ARGUMENT);
-    assert_true(says(x, "id must be an id"));
+    assert_true(error_says(x, "id must be an id"));
 }
 
 /* What people write instead of numbers. */
@@ -201,7 +195,7 @@ static void a_refusal_names_the_member(void **state)
 
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         assert_int_equal(read(x, OP_SEND, wrong[i].text), HF_E_INVALID_ARGUMENT);
-        if (!says(x, wrong[i].word)) {
+        if (!error_says(x, wrong[i].word)) {
             fail_msg("%s: not \"%s\" but \"%.*s\"", wrong[i].text, wrong[i].word,
                      (int)x->error.message.len, (const char *)x->error.message.data);
         }

@@ -3,13 +3,9 @@
 #include "broker/message/text.h"
 #include "broker/message/view.h"
 #include "broker/message/view_json.h"
+#include "tests/lib/test.h"
 
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
 
 static void expect_text(struct slice text, const char *expected)
 {

@@ -1,13 +1,7 @@
 /* test_arena.c: what the arena hands out is zeroed, aligned, bounded, and forgotten by
  * a reset. */
 #include "proto/arena.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* Memory of every size up to a few blocks is zeroed, aligned and does not overlap what
  * came before. */

@@ -1,11 +1,8 @@
 /* test_backoff.c: delays grow, are bounded, and spread over their whole range. */
 #include "proto/client/backoff.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdbool.h>
-#include <stddef.h>
-#include <cmocka.h>
 
 /* The n-th delay lies in 0..min(60 s, 1 s * 2^n), for every n. */
 static void delays_stay_in_their_range(void **state)

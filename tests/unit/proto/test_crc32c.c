@@ -1,12 +1,7 @@
 /* test_crc32c.c: the published values, and that instruction and table agree at every
  * length and alignment. */
 #include "proto/crc32c.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* The vectors of RFC 3720, section B.4, and the check value of the CRC catalogue. */
 static void published_vectors_hold(void **state)

@@ -1,11 +1,6 @@
 /* test_encoding.c: hexadecimal, base64 and UTF-8, at the edges of what is valid. */
 #include "proto/encoding.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void bytes_of_each_length_survive_both_encodings(void **state)
 {

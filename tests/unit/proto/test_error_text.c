@@ -2,13 +2,7 @@
 #include "proto/encoding.h"
 #include "proto/error_text.h"
 #include "proto/limits.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static bool is_utf8(struct slice text)
 {

@@ -2,13 +2,7 @@
  * costs. */
 #include "proto/frame.h"
 #include "proto/limits.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static uint64_t random_state;
 

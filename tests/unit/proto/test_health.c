@@ -1,11 +1,6 @@
 /* test_health.c: how many voting nodes may fail, and what is said of it. */
 #include "proto/health.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void what_may_fail_is_said(void **state)
 {

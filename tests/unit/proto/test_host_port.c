@@ -1,11 +1,6 @@
 /* test_host_port.c: what is an address, and what its two parts are. */
 #include "proto/host_port.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void addresses_come_apart(void **state)
 {

@@ -1,12 +1,6 @@
 /* test_keeper.c: when leases are renewed, when no more, and what is refused. */
 #include "proto/client/keeper.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
-#include <string.h>
+#include "tests/lib/test.h"
 
 static const struct keeper_options options = {.min_life_ms = 5000,
                                               .interval_ms = 10000,

@@ -1,10 +1,6 @@
 /* test_may_repeat.c: the requests that are repeated only under a condition. */
 #include "proto/client/client.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define REPEATS(...) client_may_repeat(&(struct op_request){__VA_ARGS__})
 

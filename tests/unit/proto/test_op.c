@@ -4,14 +4,9 @@
 #include "proto/op.h"
 #include "proto/pack.h"
 #include "tests/lib/op_random.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
 #include <ctype.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <cmocka.h>
 
 #define ARENA_BYTES (64u << 20)
 

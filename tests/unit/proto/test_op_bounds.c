@@ -5,13 +5,7 @@
 #include "proto/op.h"
 #include "proto/pack.h"
 #include "tests/lib/op_random.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define ARENA_BYTES (64u << 20)
 

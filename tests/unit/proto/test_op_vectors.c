@@ -4,14 +4,9 @@
  * The test decodes the bytes of a line, prints the line anew from the decoded struct, and
  * compares the two lines. proto/spec/README.md describes the format. */
 #include "proto/field.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <cmocka.h>
 #include <jansson.h>
 
 #define VECTORS       HOLDFAST_SOURCE "/proto/spec/vectors.jsonl"

@@ -2,13 +2,7 @@
  * hostile bytes. */
 #include "proto/limits.h"
 #include "proto/pack.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #include <msgpack.h>
 

@@ -10,14 +10,9 @@
 #include "raftlog/machine/queue.h"
 #include "tests/lib/op_random.h"
 #include "tests/lib/page.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <cmocka.h>
 
 static struct page page;
 static char *flat; /* the page with white space as one space, for running text */

@@ -3,12 +3,7 @@
 #include "proto/push_secret.h"
 #include "proto/push_settings.h"
 #include "proto/push_url.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void plain_urls_are_valid(void **state)
 {

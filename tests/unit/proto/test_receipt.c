@@ -2,11 +2,7 @@
  */
 #include "proto/crc32c.h"
 #include "proto/receipt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static const struct receipt example = {
     .shard = 0x0102,

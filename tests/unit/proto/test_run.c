@@ -1,10 +1,6 @@
 /* test_run.c: what may begin now of messages that were received together. */
 #include "proto/client/run.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static enum run_turn turn(int status, int state, int late)
 {

@@ -1,14 +1,7 @@
 /* test_scram.c: both sides of SCRAM-SHA-256, against each other and the example of
  * RFC 7677. */
 #include "proto/scram.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct slice message_of(const uint8_t *data, uint32_t len)
 {

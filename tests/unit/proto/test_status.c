@@ -1,13 +1,9 @@
 /* test_status.c: the status list: names, classes and the way over the wire. */
 #include "proto/status.h"
 #include "proto/holdfast.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <limits.h>
-#include <string.h>
-#include <cmocka.h>
 
 static const int codes[] = {
 #define X(code, wire, name, class, text) code,

@@ -4,17 +4,11 @@
 #include "tests/lib/certificates.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
 #include <malloc.h>
 #include <openssl/ssl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define CHUNK_MAX (64u << 10)
 

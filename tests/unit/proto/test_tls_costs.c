@@ -2,17 +2,12 @@
 #include "proto/client/link.h"
 #include "proto/limits.h"
 #include "proto/tls.h"
+#include "tests/lib/test.h"
 
 #include <errno.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
 
 #define RESPONSE_BYTES (128u << 10)
 #define RESPONSES      8u

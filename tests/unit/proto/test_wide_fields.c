@@ -4,11 +4,7 @@
  * functions itself, the linker leaves records.gen.c out, and the real encoder and decoder
  * walk the record below. */
 #include "proto/field.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define BYTES_FIELD(n, member)                                                         \
     {                                                                                  \

@@ -4,14 +4,7 @@
 #define HF_TESTS_UNIT_RAFTLOG_GROUP_RIG_H
 
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int setup(void **state)
 {

@@ -3,13 +3,7 @@
 #include "tests/lib/rig.h"
 
 #include "proto/bytes.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define LEASE_MS 10000
 

@@ -1,11 +1,6 @@
 /* test_age.c: the oldest message is found among any number of ranks. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* More than one FIRE can index. */
 #define RANKS (2 * LIMIT_FIRE)

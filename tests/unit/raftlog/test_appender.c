@@ -1,19 +1,13 @@
 /* test_appender.c: whole blocks are written, and the file holds the bytes that were appended. */
 #include "raftlog/log/appender.h"
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define BLOCK      APPENDER_BLOCK_BYTES
 #define GROWTH     APPENDER_GROWTH_BYTES

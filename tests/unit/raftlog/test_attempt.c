@@ -4,13 +4,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/attempt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define BATCH LIMIT_BATCH
 /* As attempt.h says: key, head, and one entry per message. */

@@ -4,14 +4,7 @@
 #include "raftlog/rules/attribute.h"
 #include "tests/lib/page.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int parse(struct rig *r, struct slice attributes, struct queue_config *c,
                  struct op_error *error)
@@ -102,11 +95,6 @@ static void choices_and_switches_are_words(void **state)
     assert_int_equal(c.value[QUEUE_strict_receipts], 1);
     assert_int_equal(parse(r, rig_attribute(r, "strict_receipts", 1), &c, &error),
                      HF_E_INVALID_ARGUMENT);
-}
-
-static bool says(struct slice text, const char *word)
-{
-    return text.data != NULL && memmem(text.data, text.len, word, strlen(word)) != NULL;
 }
 
 /* A name that is nearly right is answered with the right one. */

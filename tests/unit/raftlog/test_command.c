@@ -2,12 +2,7 @@
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
 #include "raftlog/command.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct command sample(uint8_t type, const char *actor, const char *body)
 {

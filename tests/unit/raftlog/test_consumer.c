@@ -2,13 +2,7 @@
  * tells what it lost. */
 #include "raftlog/machine/lease/consumer.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define A 'a'
 #define B 'b'

@@ -3,18 +3,7 @@
 #include "proto/pack.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
-static bool says(struct slice text, const char *word)
-{
-    return text.data != NULL && memmem(text.data, text.len, word, strlen(word)) != NULL;
-}
+#include "tests/lib/test.h"
 
 /* Queue `q` that gives up after `max` failures, to `d`. */
 static void make_pair(struct rig *r, long long max)

@@ -2,21 +2,15 @@
 #include "raftlog/log/appender.h"
 #include "raftlog/log/disk_posix.h"
 #include "tests/lib/folder.h"
+#include "tests/lib/test.h"
 
 #include <dlfcn.h>
 #include <fcntl.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define NEXT_IS_READY (DISK_SEGMENT_BYTES / 4 * 3) /* a log this long has a spare file */
 

@@ -1,10 +1,6 @@
 /* test_displace.c: full queues that make room. The model draws more cases. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void make(struct rig *r, const char *queue, const char *limit, int value,
                  const char *on_full)

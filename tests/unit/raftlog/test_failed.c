@@ -2,13 +2,7 @@
  * is checked against the model, and in tests/doors/troubleshooting. */
 #include "proto/limits.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void create_queues(struct rig *r)
 {

@@ -1,12 +1,6 @@
 /* test_gone.c: what is remembered of messages that are no more. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int setup(void **state)
 {

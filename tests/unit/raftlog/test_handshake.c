@@ -2,13 +2,7 @@
 #include "proto/bytes.h"
 #include "raftlog/level.h"
 #include "raftlog/peer/handshake.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static const struct handshake_self acceptor = {"cluster", "secret", 1, 1001, 0};
 static const struct handshake_self dialer = {"cluster", "secret", 2, 1002, 0};

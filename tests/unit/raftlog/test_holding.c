@@ -1,13 +1,7 @@
 /* test_holding.c: messages that a topic holds: timers and prepared messages. */
 #include "raftlog/machine/state.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define TOPIC slice_text("t")
 #define KEY_K slice_text("\x91\xa1k")

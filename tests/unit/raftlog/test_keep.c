@@ -1,14 +1,7 @@
 /* test_keep.c: pauses, expiry to the dead-letter queue, purging a part, and messages that
  * are kept after their ack. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int setup(void **state)
 {
@@ -25,11 +18,6 @@ static int teardown(void **state)
     rig_verify(*state);
     rig_done(*state);
     return 0;
-}
-
-static bool says(struct slice text, const char *word)
-{
-    return text.data != NULL && memmem(text.data, text.len, word, strlen(word)) != NULL;
 }
 
 static int pause(struct rig *r, enum pause_mode mode, int64_t until_ms)
@@ -567,7 +555,6 @@ static void a_replay_ends_where_it_began(void **state)
     assert_int_equal(rig_stats(r, "q")->ready, 1499);
     assert_int_equal(rig_stats(r, "q")->acked, 1);
 }
-
 
 static void acked_messages_are_kept_and_replayed(void **state)
 {

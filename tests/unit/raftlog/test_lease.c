@@ -2,13 +2,7 @@
 #include "proto/pack.h"
 #include "raftlog/rules/retry.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* The first message of a queue, held for lease_ms. */
 static struct slice take(struct rig *r, const char *queue, int64_t lease_ms)

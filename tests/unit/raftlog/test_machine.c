@@ -1,15 +1,9 @@
 /* test_machine.c: a message's life in the state machine, and what apply promises. */
 #include "proto/pack.h"
 #include "tests/lib/rig.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 /* Send, receive, ack: the message goes through and leaves nothing. */
 static void message_lives_and_goes(void **state)

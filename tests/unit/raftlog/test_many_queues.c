@@ -4,14 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/lease/attempt.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define IN_FLIGHT     64U
 #define MESSAGES      (500 * IN_FLIGHT)

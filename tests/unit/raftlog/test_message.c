@@ -1,15 +1,9 @@
 /* test_message.c: message records of every length, damage, and slots. */
 #include "raftlog/machine/message.h"
 #include "tests/lib/rig.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
-
-#include <cmocka.h>
 
 struct bench {
     char base[256];

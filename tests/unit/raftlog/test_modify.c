@@ -2,13 +2,7 @@
  * stands. Cancelling by id is in test_schedule.c. */
 #include "proto/pack.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct slice keys_of(struct rig *r, const char *a, const char *b)
 {

@@ -1,12 +1,7 @@
 /* test_oldest.c: the age of the oldest message of a queue, and the warning before the
  * first one is deleted for it. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static void send_grouped(struct rig *r, const char *body, const char *group)
 {

@@ -2,13 +2,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/once.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int setup(void **state)
 {

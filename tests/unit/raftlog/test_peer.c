@@ -7,21 +7,15 @@
 #include "tests/lib/certificates.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/probe.h"
+#include "tests/lib/test.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define WAIT_MS 10000
 

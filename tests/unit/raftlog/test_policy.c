@@ -2,12 +2,9 @@
 #include "proto/limits.h"
 #include "raftlog/rules/pattern.h"
 #include "tests/lib/rig.h"
+#include "tests/lib/test.h"
 
 #include <fnmatch.h>
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
 
 #define NOTHING slice_text("\x80")
 

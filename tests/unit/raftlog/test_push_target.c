@@ -1,11 +1,6 @@
 /* test_push_target.c: push targets and their circuit breaker. The model draws more cases. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define DAY_MS 86400000
 

@@ -4,14 +4,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/queue.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int parse(struct rig *r, struct slice attributes, struct queue_config *c,
                  struct op_error *error)
@@ -22,11 +15,6 @@ static int parse(struct rig *r, struct slice attributes, struct queue_config *c,
     queue_config_defaults(&unset, LEVEL_HIGHEST);
     *c = unset;
     return queue_config_parse(attributes, &unset, &r->arena, c, error);
-}
-
-static bool says(struct slice text, const char *word)
-{
-    return text.data != NULL && memmem(text.data, text.len, word, strlen(word)) != NULL;
 }
 
 static void names_are_of_a_documented_set(void **state)

@@ -1,11 +1,6 @@
 /* test_reclaim.c: messages are taken from a consumer that hangs. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static const uint8_t session_id[16] = {7};
 

@@ -1,18 +1,7 @@
 /* test_redrive.c: dead letters that are brought back: each once, in steps, with a rate,
  * and what becomes of those that cannot be. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
-static bool says(struct slice text, const char *word)
-{
-    return text.data != NULL && memmem(text.data, text.len, word, strlen(word)) != NULL;
-}
+#include "tests/lib/test.h"
 
 /* A queue that gives up at the first failure, to d. */
 static void make(struct rig *r, const char *queue)

@@ -1,13 +1,7 @@
 /* test_session.c: numbered sends: stored once, whatever is repeated. */
 #include "raftlog/machine/session.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static const uint8_t session_id[16] = "producer session";
 

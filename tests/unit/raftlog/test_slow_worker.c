@@ -1,12 +1,7 @@
 /* test_slow_worker.c: settling with `any_delivery`, after the message has moved on. */
 #include "raftlog/machine/lookup.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define LEASE_MS 1000
 

@@ -1,13 +1,6 @@
 /* test_tags.c: receives with a tag filter. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static int setup(void **state)
 {

@@ -4,14 +4,7 @@
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/state.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static struct op_reply *ask(struct rig *r, enum op_code op, const char *topic,
                             const char *queue, const char *filter)
@@ -82,11 +75,6 @@ static void topic_with(struct rig *r, const char *topic, const char *a, const ch
                 HF_OK);
         }
     }
-}
-
-static bool says(struct slice text, const char *word)
-{
-    return text.data != NULL && memmem(text.data, text.len, word, strlen(word)) != NULL;
 }
 
 static void a_filter_takes_its_tags(void **state)

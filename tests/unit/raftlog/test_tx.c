@@ -2,13 +2,7 @@
 #include "raftlog/machine/state.h"
 #include "raftlog/store/undo.h"
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define ITEMS 8u
 

@@ -1,10 +1,6 @@
 /* test_unused.c: which unused queues may go. The model draws more cases. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static uint64_t mark(struct rig *r)
 {

@@ -1,12 +1,6 @@
 /* test_user.c: users, tokens and grants as replicated state. */
 #include "tests/lib/rig.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 static const uint8_t *bytes_of(char fill)
 {

@@ -2,14 +2,9 @@
 #include "raftlog/log/wal.h"
 #include "proto/bytes.h"
 #include "tests/lib/simdisk.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
-
-#include <cmocka.h>
 
 #define LOG_ID 0x5eed
 

@@ -3,15 +3,9 @@
 #include "broker/message/text.h"
 #include "proto/limits.h"
 #include "raftlog/rules/where_cache.h"
+#include "tests/lib/test.h"
 
 #include <math.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
 
 #define VECTORS HOLDFAST_SOURCE "/tests/unit/raftlog/where_vectors.txt"
 

@@ -1,14 +1,8 @@
 /* test_progress.c: what the progress line writes to a pseudo-terminal, at given times. */
 #include "broker/base/progress.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 

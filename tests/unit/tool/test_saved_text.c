@@ -5,16 +5,10 @@
 #include "broker/tool/tool_command.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/probe.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #include <iconv.h>
 #include <poll.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -4,14 +4,8 @@
 #include "broker/tool/tool_example.h"
 #include "broker/tool/tool_near.h"
 #include "tests/lib/page.h"
+#include "tests/lib/test.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 /* Run with stdout and stderr in one text; the caller frees it. */

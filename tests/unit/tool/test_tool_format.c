@@ -3,14 +3,7 @@
 
 #include "broker/tool/tool_format.h"
 #include "broker/base/units.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
-#include <stdlib.h>
-#include <string.h>
+#include "tests/lib/test.h"
 
 static void expect_duration(const char *text, int64_t ms)
 {

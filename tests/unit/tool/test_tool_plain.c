@@ -1,10 +1,6 @@
 /* test_tool_plain.c: how generated commands read their arguments. */
 #include "broker/tool/tool_plain.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 /* Read the command line "jobs --it VALUE", without the flag if `value` is NULL. */
 static bool read_flag(struct tool_plain_argument *flag, const char *value)

@@ -1,12 +1,6 @@
 /* test_tool_retention.c: the warning of `queue set retention=...`. */
 #include "broker/tool/tool_retention.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/lib/test.h"
 
 #define HOUR_MS INT64_C(3600000)
 
