@@ -88,7 +88,7 @@ static void a_crowd_disturbs_nobody(void **state)
     struct rlimit files;
     struct memory before;
     struct memory after;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "crowd");
     struct pace alone;
     struct pace crowded;
     char *body = calloc(1, BODY);
@@ -103,14 +103,13 @@ static void a_crowd_disturbs_nobody(void **state)
                       (unsigned long long)files.rlim_max);
         skip();
     }
-    cluster_caller(c, &k, "crowd");
-    assert_status(queue_create(&k, "busy", ""), HF_OK);
-    assert_status(queue_create(&k, "large", ""), HF_OK);
+    assert_status(queue_create(k, "busy", ""), HF_OK);
+    assert_status(queue_create(k, "large", ""), HF_OK);
     for (int i = 0; i < 10; i++) {
-        assert_status(queue_send(&k, "large", body, BODY, NULL).status, HF_OK);
+        assert_status(queue_send(k, "large", body, BODY, NULL).status, HF_OK);
     }
     leader = cluster_leader(c, 10000);
-    alone = measure(&k, NULL, 0);
+    alone = measure(k, NULL, 0);
     before = probe_memory(c->node[leader].pid);
     for (int i = 0; i < idle_count; i++) {
         idle[i] = wire_open(c->node[leader].client_port, "idle");
@@ -119,7 +118,7 @@ static void a_crowd_disturbs_nobody(void **state)
     for (int i = 0; i < slow_count; i++) {
         slow[i] = slow_one(c, leader, i);
     }
-    crowded = measure(&k, slow, slow_count);
+    crowded = measure(k, slow, slow_count);
     after = probe_memory(c->node[leader].pid);
     print_message("crowd: %d idle and %d slow connections: send + receive + ack p50 %lld us, "
                   "p99 %lld us (alone %lld, %lld); %llu bytes of memory each\n",
@@ -142,7 +141,6 @@ static void a_crowd_disturbs_nobody(void **state)
     for (int i = 0; i < slow_count; i++) {
         wire_close(slow[i]);
     }
-    caller_done(&k);
     free(idle);
     free(slow);
     free(body);

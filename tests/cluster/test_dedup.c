@@ -77,15 +77,14 @@ static void o08_lost_try_burns_no_id(void **state)
 {
     static struct seen s;
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "o08");
     uint64_t seed = probe_seed();
     uint64_t sent[ROUNDS_MAX];
     int rounds = cluster_long() ? ROUNDS_MAX : 6;
     int lost = 0;
 
     memset(&s, 0, sizeof s);
-    cluster_caller(c, &k, "o08");
-    assert_status(queue_create(&k, "o08", ""), HF_OK);
+    assert_status(queue_create(k, "o08", ""), HF_OK);
     for (int i = 0; i < rounds; i++) {
         int leader = cluster_leader(c, 10000);
         struct wire *w = wire_open(c->node[leader].client_port, "o08");
@@ -119,19 +118,18 @@ static void o08_lost_try_burns_no_id(void **state)
         answer_done(&a);
         link_heal_all(c);
         wire_close(w);
-        once = send_once(&k, "o08", id);
+        once = send_once(k, "o08", id);
         assert_status(once.status, HF_OK);
         sent[i] = once.id.low;
         assert_true(!before || !once.duplicate);
     }
     assert_true(lost > 0);
-    queue_drain(&k, "o08", (uint64_t)rounds, 3000, see, &s);
+    queue_drain(k, "o08", (uint64_t)rounds, 3000, see, &s);
     assert_int_equal(s.wrong, 0);
     for (int i = 0; i < rounds; i++) {
         assert_int_equal(s.count[i], 1);
         assert_int_equal(s.id[i], sent[i]);
     }
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -139,34 +137,32 @@ static void o08_lost_try_burns_no_id(void **state)
 static void dedup_ids_survive_failover(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "dedup");
     struct once first;
     struct once again;
     struct taken t;
     int leader = cluster_leader(c, 10000);
     struct wire *w = wire_open(c->node[leader].client_port, "dedup");
 
-    cluster_caller(c, &k, "dedup");
-    assert_status(queue_create(&k, "dedup", ""), HF_OK);
-    assert_status(queue_create(&k, "until", "dedup_mode=until_done"), HF_OK);
-    first = send_once(&k, "dedup", "a");
+    assert_status(queue_create(k, "dedup", ""), HF_OK);
+    assert_status(queue_create(k, "until", "dedup_mode=until_done"), HF_OK);
+    first = send_once(k, "dedup", "a");
     assert_status(send_once_at(w, "until", "b", 5000), HF_OK);
-    t = queue_take(&k, "dedup", 1000, 60000);
+    t = queue_take(k, "dedup", 1000, 60000);
     assert_true(t.any);
-    assert_status(queue_ack(&k, "dedup", t.receipt).status, HF_OK);
+    assert_status(queue_ack(k, "dedup", t.receipt).status, HF_OK);
     wire_close(w);
     node_kill(c, leader);
-    again = send_once(&k, "dedup", "a");
+    again = send_once(k, "dedup", "a");
     assert_true(again.duplicate);
     assert_int_equal(again.id.low, first.id.low);
     assert_int_equal(again.id.high, first.id.high);
-    assert_true(send_once(&k, "until", "b").duplicate);
-    t = queue_take(&k, "until", 1000, 60000);
+    assert_true(send_once(k, "until", "b").duplicate);
+    t = queue_take(k, "until", 1000, 60000);
     assert_true(t.any);
-    assert_status(queue_ack(&k, "until", t.receipt).status, HF_OK);
-    assert_false(send_once(&k, "until", "b").duplicate);
+    assert_status(queue_ack(k, "until", t.receipt).status, HF_OK);
+    assert_false(send_once(k, "until", "b").duplicate);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -193,7 +189,7 @@ static int do_and_kill(struct cluster *c, struct caller *k, struct op_request *r
 static void lost_tx_is_done_once(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "tx");
     struct taken t;
     struct answer a = {0};
     struct op_settle_entry ack = {.receipt = {NULL, 0}};
@@ -204,39 +200,37 @@ static void lost_tx_is_done_once(void **state)
     struct op_request r = {.op = OP_TX, .tx = {.items = items, .count = 2}};
     int leader;
 
-    cluster_caller(c, &k, "tx");
-    assert_status(queue_create(&k, "in", ""), HF_OK);
-    assert_status(queue_create(&k, "out", ""), HF_OK);
-    assert_status(queue_text(&k, "in", "M").status, HF_OK);
-    assert_status(caller_session(&k), HF_OK);
-    t = queue_take(&k, "in", 1000, 60000);
+    assert_status(queue_create(k, "in", ""), HF_OK);
+    assert_status(queue_create(k, "out", ""), HF_OK);
+    assert_status(queue_text(k, "in", "M").status, HF_OK);
+    assert_status(caller_session(k), HF_OK);
+    t = queue_take(k, "in", 1000, 60000);
     assert_true(t.any);
     ack.receipt = slice_of(t.receipt, RECEIPT_BYTES);
-    r.tx.session = slice_of(k.session, 16);
-    r.tx.epoch = k.epoch;
-    r.tx.sequence = ++k.sequence;
-    leader = do_and_kill(c, &k, &r, "out", queue_ready_is, 1);
+    r.tx.session = slice_of(k->session, 16);
+    r.tx.epoch = k->epoch;
+    r.tx.sequence = ++k->sequence;
+    leader = do_and_kill(c, k, &r, "out", queue_ready_is, 1);
     for (int i = 0; i < 2; i++) {
-        assert_status(caller_call(&k, &r, true, &a), HF_OK);
+        assert_status(caller_call(k, &r, true, &a), HF_OK);
         assert_int_equal(a.reply.tx.count, 2);
         assert_int_equal(a.reply.tx.results[0].state, MESSAGE_DELETED);
         assert_true(a.reply.tx.results[1].duplicate);
         assert_true(a.reply.tx.results[1].id.low != 0);
     }
-    assert_int_equal(queue_stats(&k, "out", NULL).sent, 1);
-    assert_int_equal(queue_stats(&k, "in", NULL).acked_total, 1);
+    assert_int_equal(queue_stats(k, "out", NULL).sent, 1);
+    assert_int_equal(queue_stats(k, "in", NULL).acked_total, 1);
     /* Refused, nothing of it is done: the receipt is used up. */
-    r.tx.sequence = ++k.sequence;
+    r.tx.sequence = ++k->sequence;
     next.body = slice_text("never");
     items[0].kind = TX_EXTEND;
     ack.delay = (struct optional_ms){true, 1000};
-    assert_status(caller_call(&k, &r, true, &a), HF_E_MESSAGE_NOT_FOUND);
+    assert_status(caller_call(k, &r, true, &a), HF_E_MESSAGE_NOT_FOUND);
     assert_true(a.reply.error.has_item);
     assert_int_equal(a.reply.error.item, 0);
-    assert_int_equal(queue_stats(&k, "out", NULL).sent, 1);
+    assert_int_equal(queue_stats(k, "out", NULL).sent, 1);
     answer_done(&a);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -245,7 +239,7 @@ static void lost_tx_is_done_once(void **state)
 static void lost_receive_and_ack_are_done_once(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "attempt");
     struct taken t;
     struct answer a = {0};
     struct slice name = slice_text("attempt");
@@ -259,16 +253,15 @@ static void lost_receive_and_ack_are_done_once(void **state)
     struct op_settle_entry e = {.receipt = {NULL, 0}};
     int leader;
 
-    cluster_caller(c, &k, "attempt");
-    assert_status(queue_create(&k, "attempt", ""), HF_OK);
+    assert_status(queue_create(k, "attempt", ""), HF_OK);
     for (int i = 0; i < 4; i++) {
-        assert_status(queue_text(&k, "attempt", "M").status, HF_OK);
+        assert_status(queue_text(k, "attempt", "M").status, HF_OK);
     }
-    leader = do_and_kill(c, &k, &r, "attempt", leased_is, 2);
-    assert_status(caller_call(&k, &r, true, &a), HF_OK);
+    leader = do_and_kill(c, k, &r, "attempt", leased_is, 2);
+    assert_status(caller_call(k, &r, true, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 2);
     assert_int_equal(a.reply.receive.messages[0].deliveries, 1);
-    assert_int_equal(queue_stats(&k, "attempt", NULL).leased, 2);
+    assert_int_equal(queue_stats(k, "attempt", NULL).leased, 2);
     taken_from(&t, &a, 0);
     node_start(c, leader);
 
@@ -277,12 +270,11 @@ static void lost_receive_and_ack_are_done_once(void **state)
     e.receipt = slice_of(t.receipt, RECEIPT_BYTES);
     r.settle = (struct op_settle){
         .queue = name, .kind = SETTLE_ACK, .entries = &e, .count = 1};
-    leader = do_and_kill(c, &k, &r, "attempt", leased_is, 1);
-    assert_true(queue_ack(&k, "attempt", t.receipt).already);
-    assert_int_equal(queue_stats(&k, "attempt", NULL).acked_total, 1);
+    leader = do_and_kill(c, k, &r, "attempt", leased_is, 1);
+    assert_true(queue_ack(k, "attempt", t.receipt).already);
+    assert_int_equal(queue_stats(k, "attempt", NULL).acked_total, 1);
     answer_done(&a);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -291,7 +283,7 @@ static void lost_receive_and_ack_are_done_once(void **state)
 static void heartbeats_survive_failover(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "beat");
     struct answer a = {0};
     struct slice name = slice_text("beat");
     uint8_t session[16] = "consumer session";
@@ -308,12 +300,11 @@ static void heartbeats_survive_failover(void **state)
             .queue = name, .kind = MODIFY_CANCEL, .has_id = true, .revoke = true}};
     int leader = cluster_leader(c, 10000);
 
-    cluster_caller(c, &k, "beat");
-    assert_status(queue_create(&k, "beat", ""), HF_OK);
+    assert_status(queue_create(k, "beat", ""), HF_OK);
     for (int i = 0; i < 3; i++) {
-        assert_status(queue_text(&k, "beat", "M").status, HF_OK);
+        assert_status(queue_text(k, "beat", "M").status, HF_OK);
     }
-    assert_status(caller_call(&k, &r, false, &a), HF_OK);
+    assert_status(caller_call(k, &r, false, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 3);
     cancel.modify.id = a.reply.receive.messages[1].id;
     node_kill(c, leader);
@@ -322,28 +313,27 @@ static void heartbeats_survive_failover(void **state)
     r.heartbeat.session = slice_of(session, 16);
     r.heartbeat.attempt = slice_of(attempt, 16);
     r.heartbeat.lease = (struct optional_ms){true, 30000};
-    assert_status(caller_call(&k, &r, true, &a), HF_OK);
+    assert_status(caller_call(k, &r, true, &a), HF_OK);
     assert_int_equal(a.reply.heartbeat.extended, 3);
     assert_int_equal(a.reply.heartbeat.lost_count, 0);
     assert_true(a.reply.heartbeat.next_visible_at >=
                 a.reply.stamp.cluster_ms + 30000 - LATE_MS);
     node_start(c, leader);
-    assert_status(caller_call(&k, &cancel, true, &a), HF_OK);
+    assert_status(caller_call(k, &cancel, true, &a), HF_OK);
     attempt[0] = 'B';
     leader = cluster_leader(c, 10000);
-    assert_status(caller_call(&k, &r, true, &a), HF_OK);
+    assert_status(caller_call(k, &r, true, &a), HF_OK);
     assert_int_equal(a.reply.heartbeat.lost_count, 1);
     node_kill(c, leader);
-    assert_status(caller_call(&k, &r, true, &a), HF_OK);
+    assert_status(caller_call(k, &r, true, &a), HF_OK);
     assert_int_equal(a.reply.heartbeat.lost_count, 1);
     assert_int_equal(a.reply.heartbeat.lost[0].id.low, cancel.modify.id.low);
     assert_int_equal(a.reply.heartbeat.extended, 2);
     attempt[0] = 'C';
-    assert_status(caller_call(&k, &r, true, &a), HF_OK);
+    assert_status(caller_call(k, &r, true, &a), HF_OK);
     assert_int_equal(a.reply.heartbeat.lost_count, 0);
     answer_done(&a);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -11,20 +11,19 @@
 static void lease_survives_failover(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "lease");
     struct taken t, next;
     int64_t lease = cluster_long() ? 20000 : 6000;
     int leader;
 
-    cluster_caller(c, &k, "lease");
-    assert_status(queue_create(&k, "lease", ""), HF_OK);
-    assert_status(queue_text(&k, "lease", "M").status, HF_OK);
-    t = queue_take(&k, "lease", 1000, lease);
+    assert_status(queue_create(k, "lease", ""), HF_OK);
+    assert_status(queue_text(k, "lease", "M").status, HF_OK);
+    t = queue_take(k, "lease", 1000, lease);
     assert_true(t.any);
     leader = cluster_leader(c, 10000);
     node_kill(c, leader);
     do {
-        next = queue_take(&k, "lease", 20000, 60000);
+        next = queue_take(k, "lease", 20000, 60000);
     } while (next.status == HF_E_UNKNOWN_OUTCOME);
     assert_true(next.any);
     assert_int_equal(next.id.low, t.id.low);
@@ -33,9 +32,8 @@ static void lease_survives_failover(void **state)
     /* No later than the deadline, or the grace that a new leader gives, whichever is
      * later. */
     assert_true(next.cluster_ms <= t.next_visible_at + LIMIT_GRACE_MS + LATE_MS);
-    assert_status(queue_ack(&k, "lease", next.receipt).status, HF_OK);
+    assert_status(queue_ack(k, "lease", next.receipt).status, HF_OK);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -45,16 +43,15 @@ static void lease_survives_failover(void **state)
 static void lease_that_ends_in_an_outage_can_be_renewed(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "grace");
     struct taken t;
     struct settled s;
     int leader = cluster_leader(c, 10000);
     int other = leader % 3 + 1;
 
-    cluster_caller(c, &k, "grace");
-    assert_status(queue_create(&k, "grace", ""), HF_OK);
-    assert_status(queue_text(&k, "grace", "M").status, HF_OK);
-    t = queue_take(&k, "grace", 1000, 1000);
+    assert_status(queue_create(k, "grace", ""), HF_OK);
+    assert_status(queue_text(k, "grace", "M").status, HF_OK);
+    t = queue_take(k, "grace", 1000, 1000);
     assert_true(t.any);
     node_pause(c, other);
     node_kill(c, leader);
@@ -62,13 +59,12 @@ static void lease_that_ends_in_an_outage_can_be_renewed(void **state)
         probe_pause(10);
     }
     node_resume(c, other);
-    s = queue_settle(&k, "grace", SETTLE_EXTEND, t.receipt, 30000);
+    s = queue_settle(k, "grace", SETTLE_EXTEND, t.receipt, 30000);
     assert_status(s.status, HF_OK);
     assert_true(s.late);
-    assert_int_equal(queue_stats(&k, "grace", NULL).failed, 0);
-    assert_status(queue_ack(&k, "grace", t.receipt).status, HF_OK);
+    assert_int_equal(queue_stats(k, "grace", NULL).failed, 0);
+    assert_status(queue_ack(k, "grace", t.receipt).status, HF_OK);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -76,24 +72,22 @@ static void lease_that_ends_in_an_outage_can_be_renewed(void **state)
 static void receipts_survive_failover(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "receipt");
     struct taken t;
     struct settled s;
     int leader = cluster_leader(c, 10000);
 
-    cluster_caller(c, &k, "receipt");
-    assert_status(queue_create(&k, "receipt", ""), HF_OK);
-    queue_text(&k, "receipt", "M");
-    t = queue_take(&k, "receipt", 1000, 60000);
+    assert_status(queue_create(k, "receipt", ""), HF_OK);
+    queue_text(k, "receipt", "M");
+    t = queue_take(k, "receipt", 1000, 60000);
     assert_true(t.any);
     node_kill(c, leader);
-    s = queue_settle(&k, "receipt", SETTLE_EXTEND, t.receipt, 30000);
+    s = queue_settle(k, "receipt", SETTLE_EXTEND, t.receipt, 30000);
     assert_status(s.status, HF_OK);
     assert_false(s.late);
-    assert_status(queue_ack(&k, "receipt", t.receipt).status, HF_OK);
-    assert_true(queue_ack(&k, "receipt", t.receipt).already);
+    assert_status(queue_ack(k, "receipt", t.receipt).status, HF_OK);
+    assert_true(queue_ack(k, "receipt", t.receipt).already);
     node_start(c, leader);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -102,15 +96,14 @@ static void receipts_survive_failover(void **state)
 static void f06_leases_do_not_start_over(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "f06");
     struct taken t, next;
     int64_t lease = 8000;
     int i;
 
-    cluster_caller(c, &k, "f06");
-    assert_status(queue_create(&k, "f06", ""), HF_OK);
-    queue_text(&k, "f06", "M");
-    t = queue_take(&k, "f06", 1000, lease);
+    assert_status(queue_create(k, "f06", ""), HF_OK);
+    queue_text(k, "f06", "M");
+    t = queue_take(k, "f06", 1000, lease);
     assert_true(t.any);
     for (i = 0; i < 4; i++) {
         int leader = cluster_leader(c, 10000);
@@ -122,17 +115,16 @@ static void f06_leases_do_not_start_over(void **state)
         } else {
             cluster_transfer(c, leader % 3 + 1);
         }
-        assert_false(queue_take(&k, "f06", 500, 60000).any);
+        assert_false(queue_take(k, "f06", 500, 60000).any);
     }
     do {
-        next = queue_take(&k, "f06", 20000, 60000);
+        next = queue_take(k, "f06", 20000, 60000);
     } while (next.status == HF_E_UNKNOWN_OUTCOME);
     assert_true(next.any);
     assert_int_equal(next.deliveries, 2);
     assert_true(next.cluster_ms >= t.next_visible_at);
     assert_true(next.cluster_ms <= t.next_visible_at + 2000 + LATE_MS);
-    assert_status(queue_ack(&k, "f06", next.receipt).status, HF_OK);
-    caller_done(&k);
+    assert_status(queue_ack(k, "f06", next.receipt).status, HF_OK);
     cluster_agree(c);
 }
 
@@ -282,15 +274,14 @@ static void c04_frozen_leader_serves_nothing_stale(void **state)
 static void f14_planned_hand_over_loses_nothing(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "f14");
     struct load *l;
     struct load_options o = {
         .queue = "f14", .senders = 2, .consumers = 2, .pause_ms = 4, .body_bytes = 100};
     int rounds = cluster_long() ? 30 : 6, i;
     int64_t longest = 0;
 
-    cluster_caller(c, &k, "f14");
-    assert_status(queue_create(&k, "f14", "lease=30000"), HF_OK);
+    assert_status(queue_create(k, "f14", "lease=30000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < rounds; i++) {
         int leader = cluster_leader(c, 10000);
@@ -310,7 +301,6 @@ static void f14_planned_hand_over_loses_nothing(void **state)
                   rounds, (long long)longest, (long long)load_longest_gap_ms(l));
     assert_true(load_longest_gap_ms(l) < 3000);
     load_check(l);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -319,14 +309,13 @@ static void f14_planned_hand_over_loses_nothing(void **state)
 static void kills_under_load_lose_nothing(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "kills");
     struct load *l;
     struct load_options o = {
         .queue = "kills", .senders = 2, .consumers = 2, .batch = 10, .body_bytes = 100};
     int i;
 
-    cluster_caller(c, &k, "kills");
-    assert_status(queue_create(&k, "kills", "lease=4000"), HF_OK);
+    assert_status(queue_create(k, "kills", "lease=4000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < 4; i++) {
         int leader = cluster_leader(c, 10000);
@@ -340,7 +329,6 @@ static void kills_under_load_lose_nothing(void **state)
     }
     load_stop(l);
     load_check(l);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -46,40 +46,38 @@ static void an_unacked_message_returns_after_2_4_8_seconds(void **state)
 {
     struct cluster *c = *state;
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "backoff");
     struct taken t;
 
-    cluster_caller(c, &k, "backoff");
     assert_status(
-        queue_create(&k, "backoff",
+        queue_create(k, "backoff",
                      "lease=1000 retry_initial=2000 retry_jitter=0 lease_backoff=true"),
         HF_OK);
-    assert_status(queue_text(&k, "backoff", "M").status, HF_OK);
-    t = next(&k, "backoff");
+    assert_status(queue_text(k, "backoff", "M").status, HF_OK);
+    t = next(k, "backoff");
     for (int64_t wait_ms = 2000; wait_ms <= 8000; wait_ms *= 2) {
         int64_t due_ms = t.next_visible_at + wait_ms;
         uint32_t failures = t.failures;
 
         if (wait_ms == 8000) {
-            assert_true(queue_until(&k, "backoff", BOUND_MS, is_scheduled, 1));
+            assert_true(queue_until(k, "backoff", BOUND_MS, is_scheduled, 1));
         }
         if (wait_ms > 2000) {
             kill_leader(c);
         }
-        assert_status(queue_peek(&k, "backoff", MESSAGE_SCHEDULED, 1, &a), HF_OK);
+        assert_status(queue_peek(k, "backoff", MESSAGE_SCHEDULED, 1, &a), HF_OK);
         if (a.reply.receive.count ==
             1) { /* else it is still leased, or ready already */
             assert_int_equal(a.reply.receive.messages[0].next_visible_at, due_ms);
         }
-        t = next(&k, "backoff");
+        t = next(k, "backoff");
         print_message("%lld ms after a wait of %lld ms\n",
                       (long long)(t.cluster_ms - due_ms), (long long)wait_ms);
         assert_true(t.cluster_ms >= due_ms);
         assert_int_equal(t.failures, failures + 1);
     }
-    assert_status(queue_delete(&k, "backoff", true), HF_OK);
+    assert_status(queue_delete(k, "backoff", true), HF_OK);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -201,25 +199,24 @@ static void the_rate_holds_for_two_protocols_across_a_failover(void **state)
     static atomic_bool stop;
     struct cluster *c = *state;
     pthread_t threads[2];
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "paced");
     size_t count;
     size_t calm;
     bool served;
 
-    cluster_caller(c, &k, "paced");
-    assert_status(queue_create(&k, "paced", "lease=3600000 rate=200 rate_burst=5"),
+    assert_status(queue_create(k, "paced", "lease=3600000 rate=200 rate_burst=5"),
                   HF_OK);
     native.cluster = c;
     native.stop = sqs.stop = &stop;
     gateway_start(&sqs.gateway, c, NULL);
-    fill(&k, "paced", MESSAGES);
+    fill(k, "paced", MESSAGES);
     assert_int_equal(pthread_create(&threads[0], NULL, consume_natively, &native), 0);
     assert_int_equal(pthread_create(&threads[1], NULL, consume_by_sqs, &sqs), 0);
-    served = queue_until(&k, "paced", BOUND_MS, is_half_done, MESSAGES) &&
-             both_consume(&k, &native, &sqs);
+    served = queue_until(k, "paced", BOUND_MS, is_half_done, MESSAGES) &&
+             both_consume(k, &native, &sqs);
     calm = native.count + sqs.count;
     kill_leader(c);
-    served = served && both_consume(&k, &native, &sqs);
+    served = served && both_consume(k, &native, &sqs);
     stop = true;
     assert_int_equal(pthread_join(threads[0], NULL), 0);
     assert_int_equal(pthread_join(threads[1], NULL), 0);
@@ -236,8 +233,7 @@ static void the_rate_holds_for_two_protocols_across_a_failover(void **state)
             (double)(native.stamps_ms[calm - 1] - native.stamps_ms[0] + 20));
     assert_int_equal(rate_promise_excess(native.stamps_ms, count, RATE, 1000, BURST),
                      0);
-    assert_status(queue_delete(&k, "paced", true), HF_OK);
-    caller_done(&k);
+    assert_status(queue_delete(k, "paced", true), HF_OK);
     cluster_agree(c);
 }
 
@@ -259,24 +255,23 @@ static void a_waiting_queue_writes_nothing_and_says_so(void **state)
 {
     struct cluster *c = *state;
     struct gateway g = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "daily");
     struct taken t;
     struct run r;
     char text[256];
     struct op_stamp before, now;
 
-    cluster_caller(c, &k, "daily");
     gateway_start(&g, c, NULL);
     assert_status(
-        queue_create(&k, "daily", "lease=3600000 rate=1 rate_period=86400000"), HF_OK);
-    fill(&k, "daily", 100);
-    t = next(&k, "daily");
+        queue_create(k, "daily", "lease=3600000 rate=1 rate_period=86400000"), HF_OK);
+    fill(k, "daily", 100);
+    t = next(k, "daily");
     do { /* an election writes entries of its own */
-        before = log_end(&k, "daily");
+        before = log_end(k, "daily");
         for (int i = 0; i < 20; i++) {
-            assert_false(queue_take(&k, "daily", i % 2 * 50, NO_LEASE).any);
+            assert_false(queue_take(k, "daily", i % 2 * 50, NO_LEASE).any);
         }
-        now = log_end(&k, "daily");
+        now = log_end(k, "daily");
     } while (now.term != before.term);
     assert_true(before.index > 0);
     assert_int_equal(now.index, before.index);
@@ -291,10 +286,9 @@ static void a_waiting_queue_writes_nothing_and_says_so(void **state)
     assert_non_null(strstr(r.out, "at its rate limit until"));
     run_done(&r);
 
-    assert_status(queue_set(&k, "daily", "rate_period=100"), HF_OK);
-    (void)next(&k, "daily");
-    assert_status(queue_delete(&k, "daily", true), HF_OK);
-    caller_done(&k);
+    assert_status(queue_set(k, "daily", "rate_period=100"), HF_OK);
+    (void)next(k, "daily");
+    assert_status(queue_delete(k, "daily", true), HF_OK);
     cluster_agree(c);
 }
 

@@ -55,28 +55,26 @@ static void l01_extend_counts_from_the_call(void **state)
 static void l03_ack_inside_extended_lease(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "l03");
     struct taken t;
     struct settled s;
     struct op_queue_info q;
 
-    cluster_caller(c, &k, "l03");
-    assert_status(queue_create(&k, "l03", "lease=1000"), HF_OK);
-    assert_status(queue_text(&k, "l03", "M").status, HF_OK);
-    t = queue_take(&k, "l03", 1000, NO_LEASE);
+    assert_status(queue_create(k, "l03", "lease=1000"), HF_OK);
+    assert_status(queue_text(k, "l03", "M").status, HF_OK);
+    t = queue_take(k, "l03", 1000, NO_LEASE);
     assert_true(t.any);
     probe_pause(600);
-    assert_status(queue_settle(&k, "l03", SETTLE_EXTEND, t.receipt, 3000).status,
+    assert_status(queue_settle(k, "l03", SETTLE_EXTEND, t.receipt, 3000).status,
                   HF_OK);
-    assert_false(queue_take(&k, "l03", 1900, NO_LEASE).any);
-    s = queue_ack(&k, "l03", t.receipt);
+    assert_false(queue_take(k, "l03", 1900, NO_LEASE).any);
+    s = queue_ack(k, "l03", t.receipt);
     assert_status(s.status, HF_OK);
     assert_false(s.late);
-    assert_false(queue_take(&k, "l03", 1500, NO_LEASE).any);
-    q = queue_stats(&k, "l03", NULL);
+    assert_false(queue_take(k, "l03", 1500, NO_LEASE).any);
+    q = queue_stats(k, "l03", NULL);
     assert_int_equal(q.leased, 0);
     assert_int_equal(q.ready, 0);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -85,17 +83,16 @@ static void l03_ack_inside_extended_lease(void **state)
 static void l05_vanished_consumers_orphan_nothing(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "l05");
     struct answer a = {0};
     struct wire *gone[3];
     int64_t latest = 0;
     uint32_t i, back = 0;
     int leader = cluster_leader(c, 10000);
 
-    cluster_caller(c, &k, "l05");
-    assert_status(queue_create(&k, "l05", "lease=3000"), HF_OK);
+    assert_status(queue_create(k, "l05", "lease=3000"), HF_OK);
     for (i = 0; i < 30; i++) {
-        assert_status(queue_text(&k, "l05", "M").status, HF_OK);
+        assert_status(queue_text(k, "l05", "M").status, HF_OK);
     }
     for (i = 0; i < 3; i++) {
         struct slice name = slice_text("l05");
@@ -112,20 +109,19 @@ static void l05_vanished_consumers_orphan_nothing(void **state)
     wire_close(gone[0]);
     wire_reset(gone[1]); /* gone[2] stays open and silent */
     while (back < 30) {
-        assert_status(queue_receive(&k, "l05", 30, 6000, 60000, &a), HF_OK);
+        assert_status(queue_receive(k, "l05", 30, 6000, 60000, &a), HF_OK);
         assert_true(a.reply.receive.count > 0);
         for (i = 0; i < a.reply.receive.count; i++) {
             assert_int_equal(a.reply.receive.messages[i].deliveries, 2);
         }
         back += a.reply.receive.count;
         assert_true(a.reply.stamp.cluster_ms <= latest + LATE_MS);
-        assert_status(queue_ack_all(&k, "l05", &a), HF_OK);
+        assert_status(queue_ack_all(k, "l05", &a), HF_OK);
     }
     assert_int_equal(back, 30);
-    assert_int_equal(queue_stats(&k, "l05", NULL).leased, 0);
+    assert_int_equal(queue_stats(k, "l05", NULL).leased, 0);
     wire_close(gone[2]);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -134,30 +130,28 @@ static void l05_vanished_consumers_orphan_nothing(void **state)
 static void l09_request_lease_beats_queue_lease(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "l09");
     struct taken t, back;
 
-    cluster_caller(c, &k, "l09");
-    assert_status(queue_create(&k, "l09", "lease=1000"), HF_OK);
-    assert_status(queue_text(&k, "l09", "M").status, HF_OK);
+    assert_status(queue_create(k, "l09", "lease=1000"), HF_OK);
+    assert_status(queue_text(k, "l09", "M").status, HF_OK);
 
-    t = queue_take(&k, "l09", 1000, NO_LEASE);
+    t = queue_take(k, "l09", 1000, NO_LEASE);
     assert_int_equal(t.deliveries, 1);
-    back = queue_take(&k, "l09", 5000, 1700);
+    back = queue_take(k, "l09", 5000, 1700);
     assert_int_equal(back.deliveries, 2);
     assert_from(back.cluster_ms, t.next_visible_at);
     assert_from(t.next_visible_at, t.cluster_ms + 1000 - 50);
 
-    t = queue_take(&k, "l09", 5000, 0);
+    t = queue_take(k, "l09", 5000, 0);
     assert_int_equal(t.deliveries, 3);
     assert_from(t.cluster_ms, back.next_visible_at);
     assert_from(back.next_visible_at, back.cluster_ms + 1700 - 50);
 
-    t = queue_take(&k, "l09", 300, NO_LEASE);
+    t = queue_take(k, "l09", 300, NO_LEASE);
     assert_true(t.any);
     assert_int_equal(t.deliveries, 4);
-    assert_status(queue_ack(&k, "l09", t.receipt).status, HF_OK);
-    caller_done(&k);
+    assert_status(queue_ack(k, "l09", t.receipt).status, HF_OK);
     cluster_agree(c);
 }
 
@@ -209,39 +203,37 @@ static void l13_receipts_cannot_be_altered(void **state)
 static void late_ack_is_told_and_strict_queues_refuse_it(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "late");
     struct taken t, again;
     struct settled s;
 
-    cluster_caller(c, &k, "late");
-    assert_status(queue_create(&k, "late", "lease=1000"), HF_OK);
-    assert_status(queue_create(&k, "late-strict", "lease=1000 strict_receipts=true"),
+    assert_status(queue_create(k, "late", "lease=1000"), HF_OK);
+    assert_status(queue_create(k, "late-strict", "lease=1000 strict_receipts=true"),
                   HF_OK);
 
-    queue_text(&k, "late", "M");
-    t = queue_take(&k, "late", 1000, 200);
-    assert_true(queue_until(&k, "late", 5000, queue_ready_is, 1));
-    s = queue_ack(&k, "late", t.receipt);
+    queue_text(k, "late", "M");
+    t = queue_take(k, "late", 1000, 200);
+    assert_true(queue_until(k, "late", 5000, queue_ready_is, 1));
+    s = queue_ack(k, "late", t.receipt);
     assert_status(s.status, HF_OK);
     assert_true(s.late);
-    s = queue_ack(&k, "late", t.receipt);
+    s = queue_ack(k, "late", t.receipt);
     assert_status(s.status, HF_OK);
     assert_true(s.already);
 
-    queue_text(&k, "late", "N");
-    t = queue_take(&k, "late", 1000, 200);
-    again = queue_take(&k, "late", 5000, 60000);
+    queue_text(k, "late", "N");
+    t = queue_take(k, "late", 1000, 200);
+    again = queue_take(k, "late", 5000, 60000);
     assert_int_equal(again.deliveries, 2);
-    s = queue_ack(&k, "late", t.receipt);
+    s = queue_ack(k, "late", t.receipt);
     assert_status(s.status, HF_E_STALE_RECEIPT);
-    assert_status(queue_ack(&k, "late", again.receipt).status, HF_OK);
+    assert_status(queue_ack(k, "late", again.receipt).status, HF_OK);
 
-    queue_text(&k, "late-strict", "O");
-    t = queue_take(&k, "late-strict", 1000, 200);
-    assert_true(queue_until(&k, "late-strict", 5000, queue_ready_is, 1));
-    assert_status(queue_ack(&k, "late-strict", t.receipt).status, HF_E_STALE_RECEIPT);
-    assert_true(queue_take(&k, "late-strict", 1000, 60000).any);
-    caller_done(&k);
+    queue_text(k, "late-strict", "O");
+    t = queue_take(k, "late-strict", 1000, 200);
+    assert_true(queue_until(k, "late-strict", 5000, queue_ready_is, 1));
+    assert_status(queue_ack(k, "late-strict", t.receipt).status, HF_E_STALE_RECEIPT);
+    assert_true(queue_take(k, "late-strict", 1000, 60000).any);
     cluster_agree(c);
 }
 
@@ -251,37 +243,35 @@ static void late_ack_is_told_and_strict_queues_refuse_it(void **state)
 static void l07_ack_and_expiry_have_one_winner(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "l07");
     uint64_t seed = probe_seed();
     int round, late = 0, refused = 0;
 
-    cluster_caller(c, &k, "l07");
-    assert_status(queue_create(&k, "l07", "strict_receipts=true"), HF_OK);
+    assert_status(queue_create(k, "l07", "strict_receipts=true"), HF_OK);
     for (round = 0; round < 40; round++) {
         struct taken t, more;
         struct settled s;
 
-        queue_text(&k, "l07", "M");
-        t = queue_take(&k, "l07", 1000, 50);
+        queue_text(k, "l07", "M");
+        t = queue_take(k, "l07", 1000, 50);
         assert_true(t.any);
         probe_pause(40 + (int)(probe_random(&seed) % 20));
-        s = queue_ack(&k, "l07", t.receipt);
+        s = queue_ack(k, "l07", t.receipt);
         late += s.late;
         if (s.status == HF_OK) {
-            assert_false(queue_take(&k, "l07", 60, 50).any);
+            assert_false(queue_take(k, "l07", 60, 50).any);
         } else {
             assert_status(s.status, HF_E_STALE_RECEIPT);
             refused++;
-            more = queue_take(&k, "l07", 2000, 60000);
+            more = queue_take(k, "l07", 2000, 60000);
             assert_true(more.any);
             assert_int_equal(more.deliveries, 2);
-            assert_status(queue_ack(&k, "l07", more.receipt).status, HF_OK);
-            assert_false(queue_take(&k, "l07", 0, 50).any);
+            assert_status(queue_ack(k, "l07", more.receipt).status, HF_OK);
+            assert_false(queue_take(k, "l07", 0, 50).any);
         }
     }
     print_message("l07: %d of 40 acks lost the race, %d late\n", refused, late);
-    assert_int_equal(queue_stats(&k, "l07", NULL).acked_total, 40);
-    caller_done(&k);
+    assert_int_equal(queue_stats(k, "l07", NULL).acked_total, 40);
     cluster_agree(c);
 }
 

@@ -74,7 +74,7 @@ static void f02_no_delivery_without_a_majority(void **state)
 static void f04_isolated_leader_stops_serving(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "f04");
     struct answer a = {0};
     struct wire *w;
     struct slice name = slice_text("f04");
@@ -83,10 +83,9 @@ static void f04_isolated_leader_stops_serving(void **state)
     uint64_t before;
     int tries = 0, slow = 0;
 
-    cluster_caller(c, &k, "f04");
-    assert_status(queue_create(&k, "f04", "lease=60000"), HF_OK);
-    assert_status(queue_text(&k, "f04", "seed").status, HF_OK);
-    before = queue_stats(&k, "f04", NULL).sent;
+    assert_status(queue_create(k, "f04", "lease=60000"), HF_OK);
+    assert_status(queue_text(k, "f04", "seed").status, HF_OK);
+    before = queue_stats(k, "f04", NULL).sent;
     w = wire_open(c->node[old].client_port, "f04");
     assert_non_null(w);
     node_isolate(c, old);
@@ -130,13 +129,12 @@ static void f04_isolated_leader_stops_serving(void **state)
     wire_close(w);
     cluster_agree(c);
     {
-        struct op_queue_info q = queue_stats(&k, "f04", NULL);
+        struct op_queue_info q = queue_stats(k, "f04", NULL);
 
         assert_true(q.sent >= before && q.sent <= before + (uint64_t)tries);
         assert_int_equal(q.ready + q.leased, q.sent);
     }
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -186,7 +184,7 @@ static void f10_one_way_loss_does_not_flap(void **state)
 static void reads_are_answered_though_peers_are_slow(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "slow");
     struct answer a = {0};
     struct slice name = slice_text("slow");
     struct op_request stats = {.op = OP_STATS, .stats = {.queue = name, .limit = 1}};
@@ -195,8 +193,7 @@ static void reads_are_answered_though_peers_are_slow(void **state)
     struct wire *w;
     int leader = cluster_leader(c, 10000);
 
-    cluster_caller(c, &k, "slow");
-    assert_status(queue_create(&k, "slow", ""), HF_OK);
+    assert_status(queue_create(k, "slow", ""), HF_OK);
     /* Little by little: all at once the leader hears nothing for 230 of the 300 ms after
      * which it gives up, and a busy machine adds the rest. */
     for (int delay_ms = 25; delay_ms <= 100; delay_ms += 25) {
@@ -218,7 +215,6 @@ static void reads_are_answered_though_peers_are_slow(void **state)
     link_heal_all(c);
     wire_close(w);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -189,7 +189,7 @@ static void malformed_frames_end_the_connection(void **state)
 static void w03_one_answer_per_request(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "w03");
     struct answer a = {0};
     struct op_send_entry fine = {.body = slice_text("fine")}, large = {0};
     struct op_request ok = {
@@ -205,8 +205,7 @@ static void w03_one_answer_per_request(void **state)
     uint64_t id[4];
 
     assert_non_null(body);
-    cluster_caller(c, &k, "w03");
-    assert_status(queue_create(&k, "w03", ""), HF_OK);
+    assert_status(queue_create(k, "w03", ""), HF_OK);
     large.body = slice_of(body, 300000);
     w = wire_open(c->node[cluster_leader(c, 10000)].client_port, "w03");
     assert_non_null(w);
@@ -230,11 +229,10 @@ static void w03_one_answer_per_request(void **state)
     assert_status(a.reply.error.status, HF_OK);
     /* Nothing more comes: no second answer to any of them. */
     assert_status(wire_take(w, 999999, OP_PING, 200, &a), HF_E_TIMEOUT);
-    assert_int_equal(queue_stats(&k, "w03", NULL).ready, 3);
+    assert_int_equal(queue_stats(k, "w03", NULL).ready, 3);
     free(body);
     wire_close(w);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -343,7 +341,7 @@ static void w07_rubbish_on_the_peer_port(void **state)
 {
     enum { IDLE = 1000 };
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "w07");
     struct watch w = watch_begin(c);
     uint64_t seed = probe_seed();
     struct rlimit files = {4096, 4096};
@@ -358,10 +356,9 @@ static void w07_rubbish_on_the_peer_port(void **state)
     for (i = 0; i < IDLE; i++) {
         idle[i] = probe_connect(c->node[i % 3 + 1].peer_port);
     }
-    cluster_caller(c, &k, "w07");
-    assert_status(queue_create(&k, "w07", ""), HF_OK);
+    assert_status(queue_create(k, "w07", ""), HF_OK);
     for (i = 0; i < 20; i++) {
-        assert_status(queue_text(&k, "w07", "M").status, HF_OK);
+        assert_status(queue_text(k, "w07", "M").status, HF_OK);
     }
     watch_end(c, &w);
     /* A real peer still gets in. */
@@ -375,7 +372,6 @@ static void w07_rubbish_on_the_peer_port(void **state)
         }
     }
     free(idle);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -385,7 +381,7 @@ static void x10_clients_that_never_read(void **state)
 {
     enum { CONNECTIONS = 60, BODY = 60000 };
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "x10");
     struct slice name = slice_text("x10");
     struct op_request peek = {
         .op = OP_PEEK, .peek = {.queue = name, .state = MESSAGE_READY, .limit = 10}};
@@ -397,10 +393,9 @@ static void x10_clients_that_never_read(void **state)
     int writable;
 
     assert_non_null(body);
-    cluster_caller(c, &k, "x10");
-    assert_status(queue_create(&k, "x10", ""), HF_OK);
+    assert_status(queue_create(k, "x10", ""), HF_OK);
     for (i = 0; i < 20; i++) {
-        assert_status(queue_send(&k, "x10", body, BODY, NULL).status, HF_OK);
+        assert_status(queue_send(k, "x10", body, BODY, NULL).status, HF_OK);
     }
     before = most = probe_memory(c->node[leader].pid).anonymous_bytes;
     for (i = 0; i < CONNECTIONS; i++) {
@@ -427,7 +422,7 @@ static void x10_clients_that_never_read(void **state)
             }
             writable += burst > 0;
         }
-        s = queue_text(&k, "x10", "served");
+        s = queue_text(k, "x10", "served");
         assert_status(s.status, HF_OK);
         slowest = s.took_ms > slowest ? s.took_ms : slowest;
         now = probe_memory(c->node[leader].pid).anonymous_bytes;
@@ -447,7 +442,6 @@ static void x10_clients_that_never_read(void **state)
         wire_close(w[i]);
     }
     free(body);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -63,14 +63,13 @@ static void pushed_in_order_while_credit_lasts(void **state)
 {
     struct cluster *c = *state;
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "push");
     struct wire *w;
     uint64_t id;
     uint32_t got = 0;
     uint32_t acked = 0;
 
-    cluster_caller(c, &k, "push");
-    assert_status(queue_create(&k, "push", ""), HF_OK);
+    assert_status(queue_create(k, "push", ""), HF_OK);
     w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "pushed");
     assert_non_null(w);
     subscribe(w, "push", NULL, 50, &id);
@@ -78,7 +77,7 @@ static void pushed_in_order_while_credit_lasts(void **state)
         char body[16];
 
         snprintf(body, sizeof body, "%u", i);
-        assert_status(queue_text(&k, "push", body).status, HF_OK);
+        assert_status(queue_text(k, "push", body).status, HF_OK);
     }
     while (got < BURST) {
         uint32_t count = next(w, id, &a);
@@ -92,15 +91,14 @@ static void pushed_in_order_while_credit_lasts(void **state)
             snprintf(body, sizeof body, "%u", got++);
             assert_string_equal(t.body, body);
             assert_int_equal(t.deliveries, 1);
-            acked += queue_ack(&k, "push", t.receipt).status == HF_OK;
+            acked += queue_ack(k, "push", t.receipt).status == HF_OK;
         }
         give_credit(w, id, count);
     }
     assert_int_equal(acked, BURST);
-    assert_true(queue_until(&k, "push", 5000, queue_empty, 0));
+    assert_true(queue_until(k, "push", 5000, queue_empty, 0));
     answer_done(&a);
     wire_close(w);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -109,29 +107,27 @@ static void p03_a_gone_subscriber_costs_at_most_its_leases(void **state)
 {
     struct cluster *c = *state;
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "p03");
     struct taken t;
     struct wire *w;
     uint64_t id;
 
-    cluster_caller(c, &k, "p03");
-    assert_status(queue_create(&k, "p03", ""), HF_OK);
+    assert_status(queue_create(k, "p03", ""), HF_OK);
     w = wire_open_releasing(c->ports[cluster_leader(c, 10000) - 1], "gone");
     assert_non_null(w);
     subscribe(w, "p03", NULL, 1, &id);
-    assert_status(queue_text(&k, "p03", "1").status, HF_OK);
+    assert_status(queue_text(k, "p03", "1").status, HF_OK);
     assert_int_equal(next(w, id, &a), 1);
     wire_reset(w);
-    t = queue_take(&k, "p03", 5000, 60000);
+    t = queue_take(k, "p03", 5000, 60000);
     assert_true(t.any);
     assert_string_equal(t.body, "1");
-    assert_status(queue_text(&k, "p03", "2").status, HF_OK);
-    t = queue_take(&k, "p03", 5000, 60000);
+    assert_status(queue_text(k, "p03", "2").status, HF_OK);
+    t = queue_take(k, "p03", 5000, 60000);
     assert_true(t.any);
     assert_string_equal(t.body, "2");
     assert_int_equal(t.deliveries, 1);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -144,17 +140,16 @@ static void p11_pushing_goes_on_after_all_timed_out(void **state)
     struct wire *w[SUBSCRIBERS];
     uint64_t id[SUBSCRIBERS];
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "p11-push");
     struct taken t;
 
-    cluster_caller(c, &k, "p11-push");
-    assert_status(queue_create(&k, "p11-push", "max_failures=0 retry_initial=0"),
+    assert_status(queue_create(k, "p11-push", "max_failures=0 retry_initial=0"),
                   HF_OK);
     for (int i = 0; i < SUBSCRIBERS; i++) {
         w[i] = wire_open(c->node[cluster_leader(c, 10000)].client_port, "p11-push");
         assert_non_null(w[i]);
         subscribe_for(w[i], "p11-push", NULL, 1, NULL, 100, &id[i]);
-        assert_status(queue_text(&k, "p11-push", "lapses").status, HF_OK);
+        assert_status(queue_text(k, "p11-push", "lapses").status, HF_OK);
     }
     for (uint32_t round = 1; round <= ROUNDS; round++) {
         for (int i = 0; i < SUBSCRIBERS; i++) {
@@ -164,17 +159,16 @@ static void p11_pushing_goes_on_after_all_timed_out(void **state)
             }
         }
     }
-    assert_true(queue_until(&k, "p11-push", 5000, queue_ready_is, SUBSCRIBERS));
-    assert_int_equal(queue_stats(&k, "p11-push", NULL).failed, ROUNDS * SUBSCRIBERS);
+    assert_true(queue_until(k, "p11-push", 5000, queue_ready_is, SUBSCRIBERS));
+    assert_int_equal(queue_stats(k, "p11-push", NULL).failed, ROUNDS * SUBSCRIBERS);
     for (int i = 0; i < SUBSCRIBERS; i++) {
         give_credit(w[i], id[i], 1);
         assert_int_equal(next(w[i], id[i], &a), 1);
         taken_from(&t, &a, 0);
-        assert_status(queue_ack(&k, "p11-push", t.receipt).status, HF_OK);
+        assert_status(queue_ack(k, "p11-push", t.receipt).status, HF_OK);
         wire_close(w[i]);
     }
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -184,25 +178,23 @@ static void a_filter_holds_for_what_is_pushed(void **state)
     struct op_send_entry red = {.tag = slice_text("red")};
     struct op_send_entry blue = {.tag = slice_text("blue")};
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "filter");
     struct taken t;
     struct wire *w;
     uint64_t id;
 
-    cluster_caller(c, &k, "filter");
-    assert_status(queue_create(&k, "filter", ""), HF_OK);
+    assert_status(queue_create(k, "filter", ""), HF_OK);
     w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "filtered");
     assert_non_null(w);
     subscribe(w, "filter", "red || green", 10, &id);
-    assert_status(queue_send(&k, "filter", "b", 1, &blue).status, HF_OK);
-    assert_status(queue_send(&k, "filter", "r", 1, &red).status, HF_OK);
+    assert_status(queue_send(k, "filter", "b", 1, &blue).status, HF_OK);
+    assert_status(queue_send(k, "filter", "r", 1, &red).status, HF_OK);
     assert_int_equal(next(w, id, &a), 1);
     taken_from(&t, &a, 0);
     assert_string_equal(t.body, "r");
-    assert_int_equal(queue_stats(&k, "filter", NULL).ready, 1);
+    assert_int_equal(queue_stats(k, "filter", NULL).ready, 1);
     answer_done(&a);
     wire_close(w);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -387,29 +379,27 @@ static void deleting_an_empty_queue_ends_its_subscriptions(void **state)
 {
     struct cluster *c = *state;
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "ended");
     struct taken t;
     struct wire *w;
     uint64_t ids[2];
 
-    cluster_caller(c, &k, "ended");
-    assert_status(queue_create(&k, "ended", ""), HF_OK);
+    assert_status(queue_create(k, "ended", ""), HF_OK);
     w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "pushed");
     assert_non_null(w);
     subscribe(w, "ended", NULL, 1, &ids[0]);
-    assert_status(queue_text(&k, "ended", "1").status, HF_OK);
+    assert_status(queue_text(k, "ended", "1").status, HF_OK);
     assert_int_equal(next(w, ids[0], &a), 1); /* its credit */
     taken_from(&t, &a, 0);
-    assert_status(queue_ack(&k, "ended", t.receipt).status, HF_OK);
+    assert_status(queue_ack(k, "ended", t.receipt).status, HF_OK);
     subscribe(w, "ended", NULL, 1, &ids[1]);
-    assert_status(queue_delete(&k, "ended", false), HF_OK);
+    assert_status(queue_delete(k, "ended", false), HF_OK);
     for (int i = 0; i < 2; i++) {
         assert_status(wire_take(w, ids[i], OP_SUBSCRIBE, 5000, &a), HF_OK);
         assert_status(a.reply.error.status, HF_E_QUEUE_NOT_FOUND);
     }
     answer_done(&a);
     wire_close(w);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -420,14 +410,13 @@ static void stepping_down_ends_it_at_once(void **state)
     struct op_request transfer = {.op = OP_TRANSFER};
     struct answer moved = {0};
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "down");
     struct wire *w;
     struct wire *admin;
     uint64_t id;
     int leader = cluster_leader(c, 10000);
 
-    cluster_caller(c, &k, "down");
-    assert_status(queue_create(&k, "down", ""), HF_OK);
+    assert_status(queue_create(k, "down", ""), HF_OK);
     leader = cluster_leader(c, 10000);
     w = wire_open(c->ports[leader - 1], "pushed");
     admin = wire_open(c->ports[leader - 1], "admin");
@@ -443,7 +432,6 @@ static void stepping_down_ends_it_at_once(void **state)
     answer_done(&moved);
     wire_close(w);
     wire_close(admin);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -453,7 +441,7 @@ static void a_follower_answers_stale_reads_when_asked(void **state)
     struct cluster *c = *state;
     struct op_request stats = {.op = OP_STATS};
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "stale");
     struct sent sent;
     struct wire *w;
     int leader;
@@ -461,9 +449,8 @@ static void a_follower_answers_stale_reads_when_asked(void **state)
     int64_t end = probe_mono_ms() + 10000;
     int status;
 
-    cluster_caller(c, &k, "stale");
-    assert_status(queue_create(&k, "stale", ""), HF_OK);
-    sent = queue_text(&k, "stale", "1");
+    assert_status(queue_create(k, "stale", ""), HF_OK);
+    sent = queue_text(k, "stale", "1");
     assert_status(sent.status, HF_OK);
     leader = cluster_leader(c, 10000);
     follower = leader == 1 ? 2 : 1;
@@ -487,7 +474,6 @@ static void a_follower_answers_stale_reads_when_asked(void **state)
     assert_true(a.reply.stamp.index > 0);
     wire_close(w);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -163,41 +163,39 @@ static void r15_redrive_starts_fresh(void **state)
 {
     struct cluster *c = *state;
     struct seen s = seen_new(200);
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "r15");
     struct taken t;
     uint64_t number;
 
-    cluster_caller(c, &k, "r15");
-    assert_status(caller_session(&k), HF_OK);
-    assert_status(queue_create(&k, "r15-dead", ""), HF_OK);
-    assert_status(queue_create(&k, "r15", "max_failures=1 dead_letter=r15-dead"),
+    assert_status(caller_session(k), HF_OK);
+    assert_status(queue_create(k, "r15-dead", ""), HF_OK);
+    assert_status(queue_create(k, "r15", "max_failures=1 dead_letter=r15-dead"),
                   HF_OK);
-    send_numbered(&k, "r15", 0, 100);
-    let_all_lapse(&k, "r15", 100, 0);
-    assert_true(queue_until(&k, "r15-dead", 5000, queue_ready_is, 100));
-    assert_status(queue_set(&k, "r15", "max_failures=2 retry_initial=0"), HF_OK);
+    send_numbered(k, "r15", 0, 100);
+    let_all_lapse(k, "r15", 100, 0);
+    assert_true(queue_until(k, "r15-dead", 5000, queue_ready_is, 100));
+    assert_status(queue_set(k, "r15", "max_failures=2 retry_initial=0"), HF_OK);
 
-    number = redrive_start(&k, "r15-dead", 100);
-    send_numbered(&k, "r15", 100, 150);
-    wait_moved(&k, number, 50);
+    number = redrive_start(k, "r15-dead", 100);
+    send_numbered(k, "r15", 100, 150);
+    wait_moved(k, number, 50);
     kill_leader(c);
-    send_numbered(&k, "r15", 150, 200);
-    wait_done(&k, number, 100);
-    no_messages(&k, "r15-dead");
-    assert_true(queue_until(&k, "r15", 5000, queue_ready_is, 200));
+    send_numbered(k, "r15", 150, 200);
+    wait_done(k, number, 100);
+    no_messages(k, "r15-dead");
+    assert_true(queue_until(k, "r15", 5000, queue_ready_is, 200));
     for (uint32_t n = 1; n <= 2; n++) {
-        t = queue_take(&k, "r15", 1000, 60000);
+        t = queue_take(k, "r15", 1000, 60000);
         assert_true(t.any);
         assert_int_equal(t.deliveries, n);
-        assert_status(queue_settle(&k, "r15", SETTLE_FAIL, t.receipt, 0).status, HF_OK);
+        assert_status(queue_settle(k, "r15", SETTLE_FAIL, t.receipt, 0).status, HF_OK);
     }
-    assert_true(queue_until(&k, "r15-dead", 1000, queue_ready_is, 1));
-    queue_drain(&k, "r15", 199, 5000, see, &s);
+    assert_true(queue_until(k, "r15-dead", 1000, queue_ready_is, 1));
+    queue_drain(k, "r15", 199, 5000, see, &s);
     assert_int_equal(s.total, 199);
     assert_int_equal(s.wrong, 0);
     assert_int_equal(s.counts, 0);
     free(s.times);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -224,7 +222,7 @@ static void leaders_die_on_the_way_there_and_back(void **state)
     int kills = cluster_long() ? 10 : 2;
     struct cluster *c = *state;
     struct seen s;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "back");
     uint64_t number;
     uint64_t term = cluster_term(c);
     int64_t there_ms = probe_mono_ms();
@@ -232,32 +230,31 @@ static void leaders_die_on_the_way_there_and_back(void **state)
 
     assert_in_range(count, 10, MOST);
     s = seen_new(count);
-    cluster_caller(c, &k, "back");
-    assert_status(caller_session(&k), HF_OK);
-    assert_status(queue_create(&k, "back-dead", ""), HF_OK);
-    assert_status(queue_create(&k, "back", "max_failures=1 dead_letter=back-dead"),
+    assert_status(caller_session(k), HF_OK);
+    assert_status(queue_create(k, "back-dead", ""), HF_OK);
+    assert_status(queue_create(k, "back", "max_failures=1 dead_letter=back-dead"),
                   HF_OK);
-    send_numbered(&k, "back", 0, count);
-    let_all_lapse(&k, "back", count, 1000 * kills);
+    send_numbered(k, "back", 0, count);
+    let_all_lapse(k, "back", count, 1000 * kills);
     for (int i = 1; i <= kills; i++) {
-        wait_part(&k, "back-dead", count, i, kills + 1);
+        wait_part(k, "back-dead", count, i, kills + 1);
         kill_leader(c);
     }
-    assert_true(queue_until(&k, "back-dead", 60000, queue_ready_is, count));
-    no_messages(&k, "back");
-    assert_int_equal(queue_stats(&k, "back", NULL).dead_lettered, count);
+    assert_true(queue_until(k, "back-dead", 60000, queue_ready_is, count));
+    no_messages(k, "back");
+    assert_int_equal(queue_stats(k, "back", NULL).dead_lettered, count);
     there_ms = probe_mono_ms() - there_ms;
 
     back_ms = probe_mono_ms();
-    number = redrive_start(&k, "back-dead", count / 2);
+    number = redrive_start(k, "back-dead", count / 2);
     for (int i = 1; i <= kills; i++) {
-        wait_moved(&k, number, (uint64_t)count * (unsigned)i / (unsigned)(kills + 1));
+        wait_moved(k, number, (uint64_t)count * (unsigned)i / (unsigned)(kills + 1));
         kill_leader(c);
     }
-    wait_done(&k, number, count);
+    wait_done(k, number, count);
     back_ms = probe_mono_ms() - back_ms;
-    no_messages(&k, "back-dead");
-    queue_drain(&k, "back", count, 5000, see, &s);
+    no_messages(k, "back-dead");
+    queue_drain(k, "back", count, 5000, see, &s);
     print_message("%u there in %lld ms and back in %lld ms, %d leaders killed each "
                   "way, %llu terms: %u delivered, %u wrong\n",
                   count, (long long)there_ms, (long long)back_ms, kills,
@@ -265,9 +262,8 @@ static void leaders_die_on_the_way_there_and_back(void **state)
     assert_int_equal(s.total, count);
     assert_int_equal(s.wrong, 0);
     assert_int_equal(s.counts, 0);
-    no_messages(&k, "back");
+    no_messages(k, "back");
     free(s.times);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -282,41 +278,39 @@ static void a_queue_moves_while_leaders_die(void **state)
     struct cluster *c = *state;
     struct seen s = seen_new(count);
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "move");
     uint64_t number;
 
-    cluster_caller(c, &k, "move");
-    assert_status(caller_session(&k), HF_OK);
-    assert_status(queue_create(&k, "old", ""), HF_OK);
-    assert_status(queue_create(&k, "new", ""), HF_OK);
-    send_numbered(&k, "old", 0, count / 2);
-    assert_status(queue_set(&k, "old", "delay=20000"), HF_OK);
-    send_numbered(&k, "old", count / 2, count);
+    assert_status(caller_session(k), HF_OK);
+    assert_status(queue_create(k, "old", ""), HF_OK);
+    assert_status(queue_create(k, "new", ""), HF_OK);
+    send_numbered(k, "old", 0, count / 2);
+    assert_status(queue_set(k, "old", "delay=20000"), HF_OK);
+    send_numbered(k, "old", count / 2, count);
     rule.recur_set.queue = slice_text("old");
     rule.recur_set.key = slice_text("yearly");
     rule.recur_set.template = &template;
     rule.recur_set.every_ms = 31536000000;
     rule.recur_set.catch_up = CATCH_UP_SKIP;
     rule.recur_set.overlap = OVERLAP_ALLOW;
-    assert_status(caller_call(&k, &rule, true, &a), HF_OK);
-    number = start(&k, "old", "new", 100);
+    assert_status(caller_call(k, &rule, true, &a), HF_OK);
+    number = start(k, "old", "new", 100);
     for (uint32_t i = 1; i <= 2; i++) {
-        wait_moved(&k, number, count * i / 3);
+        wait_moved(k, number, count * i / 3);
         kill_leader(c);
     }
-    wait_done(&k, number, count + 1);
-    no_messages(&k, "old");
+    wait_done(k, number, count + 1);
+    no_messages(k, "old");
     rules.recur_list.queue = slice_text("new");
     rules.recur_list.limit = 10;
-    assert_status(caller_call(&k, &rules, true, &a), HF_OK);
+    assert_status(caller_call(k, &rules, true, &a), HF_OK);
     assert_int_equal(a.reply.recur_list.count, 1);
-    assert_true(queue_until(&k, "new", 40000, queue_ready_is, count));
-    queue_drain(&k, "new", count, 5000, see, &s);
+    assert_true(queue_until(k, "new", 40000, queue_ready_is, count));
+    queue_drain(k, "new", count, 5000, see, &s);
     assert_int_equal(s.total, count);
     assert_int_equal(s.wrong, 0);
     answer_done(&a);
     free(s.times);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -166,12 +166,11 @@ static void s02_torn_tail_is_cut(void **state)
 {
     static const off_t cuts[] = {0, 1, 7, 8, 100, 4096};
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "s02");
     size_t i;
     uint64_t sent = 0;
 
-    cluster_caller(c, &k, "s02");
-    assert_status(queue_create(&k, "s02", ""), HF_OK);
+    assert_status(queue_create(k, "s02", ""), HF_OK);
     for (i = 0; i < sizeof cuts / sizeof *cuts; i++) {
         int follower = cluster_follower(c), n, fd;
         char *segment;
@@ -179,13 +178,13 @@ static void s02_torn_tail_is_cut(void **state)
 
         for (n = 0; n < 40; n++) {
             assert_status(
-                queue_text(&k, "s02", "a message that is somewhat longer").status,
+                queue_text(k, "s02", "a message that is somewhat longer").status,
                 HF_OK);
             sent++;
         }
         node_kill(c, follower);
         /* The others go on: what the follower loses here is confirmed by them. */
-        assert_status(queue_text(&k, "s02", "without it").status, HF_OK);
+        assert_status(queue_text(k, "s02", "without it").status, HF_OK);
         sent++;
         segment = newest_segment(c, follower);
         assert_non_null(segment);
@@ -212,8 +211,7 @@ static void s02_torn_tail_is_cut(void **state)
         node_start(c, follower);
         cluster_agree(c);
     }
-    assert_int_equal(queue_stats(&k, "s02", NULL).ready, sent);
-    caller_done(&k);
+    assert_int_equal(queue_stats(k, "s02", NULL).ready, sent);
     cluster_agree(c);
 }
 
@@ -222,16 +220,15 @@ static void s02_torn_tail_is_cut(void **state)
 static void damaged_log_is_refused(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "damage");
     int follower = cluster_follower(c), n, fd;
     char *segment;
     uint8_t byte;
     off_t at;
 
-    cluster_caller(c, &k, "damage");
-    assert_status(queue_create(&k, "damage", ""), HF_OK);
+    assert_status(queue_create(k, "damage", ""), HF_OK);
     for (n = 0; n < 40; n++) {
-        assert_status(queue_text(&k, "damage", "M").status, HF_OK);
+        assert_status(queue_text(k, "damage", "M").status, HF_OK);
     }
     cluster_agree(c);
     node_kill(c, follower);
@@ -251,8 +248,7 @@ static void damaged_log_is_refused(void **state)
     node_wipe(c, follower);
     node_start(c, follower);
     cluster_agree(c);
-    assert_int_equal(queue_stats(&k, "damage", NULL).ready, 40);
-    caller_done(&k);
+    assert_int_equal(queue_stats(k, "damage", NULL).ready, 40);
     cluster_agree(c);
 }
 
@@ -261,24 +257,23 @@ static void damaged_log_is_refused(void **state)
 static void s06_replay_keeps_deadlines(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "s06");
     struct taken held, t;
     struct sent later;
     int64_t span = cluster_long() ? 20000 : 7000;
     int follower = cluster_follower(c), n;
 
-    cluster_caller(c, &k, "s06");
-    assert_status(queue_create(&k, "s06", ""), HF_OK);
-    queue_text(&k, "s06", "held");
-    held = queue_take(&k, "s06", 1000, span);
-    later = queue_later(&k, "s06", "later", span);
+    assert_status(queue_create(k, "s06", ""), HF_OK);
+    queue_text(k, "s06", "held");
+    held = queue_take(k, "s06", 1000, span);
+    later = queue_later(k, "s06", "later", span);
     node_kill(c, follower);
     probe_pause((int)span / 3);
     node_start(c, follower);
     cluster_agree(c);
     cluster_transfer(c, follower);
     for (n = 0; n < 2; n++) {
-        t = queue_take(&k, "s06", 20000, 60000);
+        t = queue_take(k, "s06", 20000, 60000);
         assert_true(t.any);
         if (t.id.low == held.id.low) {
             assert_int_equal(t.deliveries, 2);
@@ -287,9 +282,8 @@ static void s06_replay_keeps_deadlines(void **state)
         } else {
             assert_from(t.cluster_ms, later.due_ms);
         }
-        assert_status(queue_ack(&k, "s06", t.receipt).status, HF_OK);
+        assert_status(queue_ack(k, "s06", t.receipt).status, HF_OK);
     }
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -298,15 +292,14 @@ static void s06_replay_keeps_deadlines(void **state)
 static void s08_sigterm_at_any_moment(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "s08");
     struct load *l;
     struct load_options o = {
         .queue = "s08", .senders = 2, .consumers = 1, .batch = 5, .body_bytes = 200};
     uint64_t seed = probe_seed();
     int rounds = cluster_long() ? 100 : 10, i;
 
-    cluster_caller(c, &k, "s08");
-    assert_status(queue_create(&k, "s08", "lease=30000"), HF_OK);
+    assert_status(queue_create(k, "s08", "lease=30000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < rounds; i++) {
         int node = (int)(probe_random(&seed) % 3) + 1;
@@ -319,7 +312,6 @@ static void s08_sigterm_at_any_moment(void **state)
     assert_true(load_wait_confirmed(l, load_confirmed(l) + 10, 15000));
     load_stop(l);
     load_check(l);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -345,28 +337,26 @@ static size_t attributes_of(struct caller *k, const char *queue, uint8_t *out,
 static void s12_queue_settings_come_back(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "s12");
     uint8_t before[4096], after[4096];
     size_t len;
 
-    cluster_caller(c, &k, "s12");
     assert_status(
-        queue_create(&k, "s12",
+        queue_create(k, "s12",
                      "lease=12000 delay=1500 max_message_bytes=5000 retention=86400000 "
                      "max_failures=7 retry_initial=2500 retry_multiplier=3 "
                      "retry_max=90000 retry_jitter=7 strict_receipts=true"),
         HF_OK);
-    assert_status(queue_set(&k, "s12", "lease=13000 retry_max=91000"), HF_OK);
-    len = attributes_of(&k, "s12", before, sizeof before);
+    assert_status(queue_set(k, "s12", "lease=13000 retry_max=91000"), HF_OK);
+    len = attributes_of(k, "s12", before, sizeof before);
     all_term(c);
     all_start(c);
-    assert_int_equal(attributes_of(&k, "s12", after, sizeof after), len);
+    assert_int_equal(attributes_of(k, "s12", after, sizeof after), len);
     assert_memory_equal(before, after, len);
     all_kill(c);
     all_start(c);
-    assert_int_equal(attributes_of(&k, "s12", after, sizeof after), len);
+    assert_int_equal(attributes_of(k, "s12", after, sizeof after), len);
     assert_memory_equal(before, after, len);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -377,12 +367,11 @@ static void s14_cold_start_in_any_order(void **state)
     static const int orders[6][3] = {{1, 2, 3}, {1, 3, 2}, {2, 1, 3},
                                      {2, 3, 1}, {3, 1, 2}, {3, 2, 1}};
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "s14");
     size_t i;
 
-    cluster_caller(c, &k, "s14");
-    assert_status(queue_create(&k, "s14", ""), HF_OK);
-    assert_status(queue_text(&k, "s14", "M").status, HF_OK);
+    assert_status(queue_create(k, "s14", ""), HF_OK);
+    assert_status(queue_text(k, "s14", "M").status, HF_OK);
     for (i = 0; i < 6; i++) {
         int64_t start;
 
@@ -398,11 +387,10 @@ static void s14_cold_start_in_any_order(void **state)
         cluster_leader(c, 5000);
         print_message("s14: order %d %d: serving after %lld ms\n", orders[i][0],
                       orders[i][1], (long long)(probe_mono_ms() - start));
-        assert_int_equal(queue_stats(&k, "s14", NULL).ready, 1);
+        assert_int_equal(queue_stats(k, "s14", NULL).ready, 1);
         node_start(c, orders[i][2]);
         cluster_agree(c);
     }
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -439,14 +427,13 @@ static void d08_delay_survives_full_restart(void **state)
 static void all_killed_under_load(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "all");
     struct load *l;
     struct load_options o = {
         .queue = "all", .senders = 3, .consumers = 2, .batch = 10, .body_bytes = 150};
     int i;
 
-    cluster_caller(c, &k, "all");
-    assert_status(queue_create(&k, "all", "lease=4000"), HF_OK);
+    assert_status(queue_create(k, "all", "lease=4000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < 3; i++) {
         assert_true(load_wait_confirmed(l, load_confirmed(l) + 2000, 20000));
@@ -456,7 +443,6 @@ static void all_killed_under_load(void **state)
     assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, 20000));
     load_stop(l);
     load_check(l);
-    caller_done(&k);
     cluster_agree(c);
 }
 

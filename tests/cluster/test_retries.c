@@ -43,13 +43,12 @@ static void r01_max_failures_means_that_many_deliveries(void **state)
 static void r03_consumer_dies_on_every_message(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "r03");
     int deaths = 0;
 
-    cluster_caller(c, &k, "r03");
-    assert_status(queue_create(&k, "r03", "lease=1000 max_failures=5"), HF_OK);
-    assert_status(queue_text(&k, "r03", "poison").status, HF_OK);
-    while (!queue_until(&k, "r03", 20, queue_parked_is, 1)) {
+    assert_status(queue_create(k, "r03", "lease=1000 max_failures=5"), HF_OK);
+    assert_status(queue_text(k, "r03", "poison").status, HF_OK);
+    while (!queue_until(k, "r03", 20, queue_parked_is, 1)) {
         char addresses[256];
         const char *argv[] = {cluster_program("holdfast"),
                               "--cluster",
@@ -76,7 +75,7 @@ static void r03_consumer_dies_on_every_message(void **state)
         assert_true(deaths <= 5);
         /* Its lease has to end before the next one can take the message. */
         for (int i = 0; i < 300; i++) {
-            struct op_queue_info q = queue_stats(&k, "r03", NULL);
+            struct op_queue_info q = queue_stats(k, "r03", NULL);
 
             if (q.leased == 0) {
                 break;
@@ -85,7 +84,6 @@ static void r03_consumer_dies_on_every_message(void **state)
         }
     }
     assert_int_equal(deaths, 5);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -94,18 +92,17 @@ static void r03_consumer_dies_on_every_message(void **state)
 static void r13_retry_delay_survives_failover(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "r13");
     struct taken t;
     struct settled s;
     int64_t delay = cluster_long() ? 20000 : 6000;
     int i;
 
-    cluster_caller(c, &k, "r13");
-    assert_status(queue_create(&k, "r13", ""), HF_OK);
-    assert_status(queue_text(&k, "r13", "M").status, HF_OK);
-    t = queue_take(&k, "r13", 1000, NO_LEASE);
+    assert_status(queue_create(k, "r13", ""), HF_OK);
+    assert_status(queue_text(k, "r13", "M").status, HF_OK);
+    t = queue_take(k, "r13", 1000, NO_LEASE);
     assert_true(t.any);
-    s = queue_settle(&k, "r13", SETTLE_FAIL, t.receipt, delay);
+    s = queue_settle(k, "r13", SETTLE_FAIL, t.receipt, delay);
     assert_status(s.status, HF_OK);
     assert_int_equal(s.state, MESSAGE_SCHEDULED);
     for (i = 0; i < 2; i++) {
@@ -118,7 +115,7 @@ static void r13_retry_delay_survives_failover(void **state)
         node_start(c, leader);
     }
     for (i = 0; i < 6; i++) {
-        t = queue_take(&k, "r13", 10000, NO_LEASE); /* some of the delay may be left */
+        t = queue_take(k, "r13", 10000, NO_LEASE); /* some of the delay may be left */
         if (t.any) {
             break;
         }
@@ -127,7 +124,6 @@ static void r13_retry_delay_survives_failover(void **state)
     assert_int_equal(t.failures, 1);
     assert_int_equal(t.deliveries, 2);
     assert_from(t.cluster_ms, s.next_visible_at);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -136,35 +132,33 @@ static void r13_retry_delay_survives_failover(void **state)
 static void release_is_free_and_fail_is_counted(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "give-back");
     struct taken t;
     struct settled s;
 
-    cluster_caller(c, &k, "give-back");
-    assert_status(queue_create(&k, "give-back",
+    assert_status(queue_create(k, "give-back",
                                "max_failures=2 retry_initial=1000 retry_jitter=0"),
                   HF_OK);
-    queue_text(&k, "give-back", "M");
-    t = queue_take(&k, "give-back", 1000, 60000);
-    s = queue_settle(&k, "give-back", SETTLE_RELEASE, t.receipt, NO_DELAY);
+    queue_text(k, "give-back", "M");
+    t = queue_take(k, "give-back", 1000, 60000);
+    s = queue_settle(k, "give-back", SETTLE_RELEASE, t.receipt, NO_DELAY);
     assert_status(s.status, HF_OK);
     assert_int_equal(s.state, MESSAGE_READY);
-    t = queue_take(&k, "give-back", 1000, 60000);
+    t = queue_take(k, "give-back", 1000, 60000);
     assert_int_equal(t.deliveries, 2);
     assert_int_equal(t.failures, 0);
 
-    s = queue_settle(&k, "give-back", SETTLE_FAIL, t.receipt, NO_DELAY);
+    s = queue_settle(k, "give-back", SETTLE_FAIL, t.receipt, NO_DELAY);
     assert_status(s.status, HF_OK);
     assert_from(s.next_visible_at, s.cluster_ms + 1000 - 50);
-    t = queue_take(&k, "give-back", 5000, 60000);
+    t = queue_take(k, "give-back", 5000, 60000);
     assert_int_equal(t.failures, 1);
     assert_from(t.cluster_ms, s.next_visible_at);
 
-    s = queue_settle(&k, "give-back", SETTLE_FAIL, t.receipt, NO_DELAY);
+    s = queue_settle(k, "give-back", SETTLE_FAIL, t.receipt, NO_DELAY);
     assert_status(s.status, HF_OK);
     assert_int_equal(s.state, MESSAGE_PARKED);
-    assert_int_equal(queue_stats(&k, "give-back", NULL).parked, 1);
-    caller_done(&k);
+    assert_int_equal(queue_stats(k, "give-back", NULL).parked, 1);
     cluster_agree(c);
 }
 

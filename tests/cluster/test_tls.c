@@ -171,25 +171,23 @@ static void large_messages_pass(void **state)
 {
     struct cluster *c = *state;
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "tls");
     uint8_t *body = malloc(LIMIT_MESSAGE_BYTES);
     uint64_t seed = probe_seed();
 
     for (size_t i = 0; i < LIMIT_MESSAGE_BYTES; i++) {
         body[i] = (uint8_t)probe_random(&seed);
     }
-    cluster_caller(c, &k, "tls");
-    assert_status(queue_create(&k, "large", "max_message_bytes=4194304"), HF_OK);
-    assert_status(queue_send(&k, "large", body, LIMIT_MESSAGE_BYTES, NULL).status,
+    assert_status(queue_create(k, "large", "max_message_bytes=4194304"), HF_OK);
+    assert_status(queue_send(k, "large", body, LIMIT_MESSAGE_BYTES, NULL).status,
                   HF_OK);
-    assert_status(queue_receive(&k, "large", 1, 5000, NO_LEASE, &a), HF_OK);
+    assert_status(queue_receive(k, "large", 1, 5000, NO_LEASE, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 1);
     assert_int_equal(a.reply.receive.messages[0].body.len, LIMIT_MESSAGE_BYTES);
     assert_memory_equal(a.reply.receive.messages[0].body.data, body,
                         LIMIT_MESSAGE_BYTES);
-    assert_status(queue_ack_all(&k, "large", &a), HF_OK);
+    assert_status(queue_ack_all(k, "large", &a), HF_OK);
     answer_done(&a);
-    caller_done(&k);
     free(body);
     cluster_agree(c);
 }

@@ -55,32 +55,31 @@ static void topics_are_managed_by_commands(void **state)
 static void redrives_are_managed_by_commands(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "tool");
 
     tool(c, 0, "", "queue create tool-dead");
     tool(c, 0, "",
          "queue create tool-q --set max_failures=1 --set dead_letter=tool-dead");
-    cluster_caller(c, &k, "tool");
     for (int i = 0; i < 3; i++) {
-        assert_status(queue_text(&k, "tool-q", "x").status, HF_OK);
-        struct taken t = queue_take(&k, "tool-q", 1000, 60000);
+        assert_status(queue_text(k, "tool-q", "x").status, HF_OK);
+        struct taken t = queue_take(k, "tool-q", 1000, 60000);
         assert_status(
-            queue_settle(&k, "tool-q", SETTLE_FAIL, t.receipt, NO_DELAY).status, HF_OK);
+            queue_settle(k, "tool-q", SETTLE_FAIL, t.receipt, NO_DELAY).status, HF_OK);
     }
     tool(c, 0, "dead-lettered at", "peek tool-dead");
     tool(c, 0, "1 failures\n    last held by tool", "peek tool-dead");
     tool(c, 0, "\"reason\":\"max_failures\"", "--json peek tool-dead");
     tool(c, 0, "matched 3, moved 0", "redrive start tool-dead --dry-run");
-    assert_true(queue_until(&k, "tool-dead", 5000, queue_ready_is, 3));
+    assert_true(queue_until(k, "tool-dead", 5000, queue_ready_is, 3));
     tool(c, 0, "running", "redrive start tool-dead --rate 1 --limit 2");
     tool(c, 0, "paused", "redrive pause 2");
     tool(c, 0, "\"state\":\"paused\"", "--json redrive status 2");
     tool(c, 0, "running", "redrive resume 2");
-    assert_true(queue_until(&k, "tool-q", 5000, queue_ready_is, 2));
+    assert_true(queue_until(k, "tool-q", 5000, queue_ready_is, 2));
     tool(c, 0, "2  done", "redrive list tool-dead");
     tool(c, 1, "already done", "redrive cancel 2");
     tool(c, 0, "running", "redrive start tool-dead --to tool-q --filter none");
-    assert_true(queue_until(&k, "tool-dead", 5000, queue_ready_is, 1));
+    assert_true(queue_until(k, "tool-dead", 5000, queue_ready_is, 1));
     tool(c, 0, "matched 3, moved 0, failed 0", "redrive status 1");
     tool(c, 1, "no redrive 99", "redrive status 99");
     tool(c, 1, "already", "redrive start tool-dead --to tool-dead");
@@ -89,7 +88,6 @@ static void redrives_are_managed_by_commands(void **state)
          "redrive start tool-dead --filter direct --wait 50s");
     tool(c, 2, "is not a redrive ID", "redrive cancel x");
     tool(c, 2, "", "redrive start tool-dead --rate 0");
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -166,20 +164,19 @@ static void published_once_to_all_while_leaders_die(void **state)
 {
     int kills = cluster_long() ? 5 : 2;
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "fan");
 
-    cluster_caller(c, &k, "fan");
-    assert_status(caller_session(&k), HF_OK);
-    make_topic(&k, "fan");
+    assert_status(caller_session(k), HF_OK);
+    make_topic(k, "fan");
     for (unsigned n = 0; n < MESSAGES; n++) {
         if (n % (MESSAGES / (unsigned)(kills + 1)) == MESSAGES / 20) {
             int leader = cluster_leader(c, 10000);
 
             node_kill(c, leader);
-            publish_numbered(&k, "fan", n);
+            publish_numbered(k, "fan", n);
             node_start(c, leader);
         } else {
-            publish_numbered(&k, "fan", n);
+            publish_numbered(k, "fan", n);
         }
     }
     for (int i = 0; i < QUEUES; i++) {
@@ -189,12 +186,11 @@ static void published_once_to_all_while_leaders_die(void **state)
 
         memset(&s, 0, sizeof s);
         snprintf(queue, sizeof queue, "fan-%d", i);
-        assert_true(queue_until(&k, queue, 5000, queue_ready_is, want));
-        queue_drain(&k, queue, want, 5000, see, &s);
+        assert_true(queue_until(k, queue, 5000, queue_ready_is, want));
+        queue_drain(k, queue, want, 5000, see, &s);
         assert_int_equal(s.total, want);
         assert_int_equal(s.wrong, 0);
     }
-    caller_done(&k);
     cluster_agree(c);
 }
 

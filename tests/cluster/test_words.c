@@ -144,7 +144,7 @@ static bool acked_at_least(const struct op_queue_info *q, uint64_t n)
 static void words_sent_and_worked_on(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "words");
     char script[4096], out[2][4096], done_path[4096];
     size_t len, wanted_count, done_count = 0, i, missing = 0;
     char *text = file_read(WORDS, &len), *copy, **wanted, **done;
@@ -161,9 +161,8 @@ static void words_sent_and_worked_on(void **state)
         print_message("skipped: no " WORDS " (package wamerican)\n");
         skip();
     }
-    cluster_caller(c, &k, "words");
-    k.timeout_ms = 30000;
-    assert_status(queue_create(&k, "words", "lease=10000"), HF_OK);
+    k->timeout_ms = 30000;
+    assert_status(queue_create(k, "words", "lease=10000"), HF_OK);
     copy = strdup(text);
     wanted = lines_of(copy, &wanted_count);
 
@@ -190,7 +189,7 @@ static void words_sent_and_worked_on(void **state)
     print_message(
         "words: %zu lines sent in %lld ms, the leader killed twice meanwhile\n",
         wanted_count, (long long)(probe_mono_ms() - start));
-    assert_int_equal(queue_stats(&k, "words", NULL).sent,
+    assert_int_equal(queue_stats(k, "words", NULL).sent,
                      wanted_count); /* none stored twice */
     cluster_agree(c);
 
@@ -216,17 +215,17 @@ static void words_sent_and_worked_on(void **state)
         worked = wanted_count;
     }
     for (i = 1; i <= 2; i++) {
-        assert_true(queue_until(&k, "words", 120000, acked_at_least, worked * i / 3));
+        assert_true(queue_until(k, "words", 120000, acked_at_least, worked * i / 3));
         kill_leader(c);
     }
-    assert_true(queue_until(&k, "words", 600000, acked_at_least, worked));
+    assert_true(queue_until(k, "words", 600000, acked_at_least, worked));
     for (i = 0; i < 2; i++) {
         kill(workers[i], SIGTERM);
         status = probe_wait(workers[i], 30000);
         assert_true(status != -1 && WIFEXITED(status));
         assert_int_equal(WEXITSTATUS(status), 0);
     }
-    worked = (size_t)queue_stats(&k, "words", NULL).acked_total;
+    worked = (size_t)queue_stats(k, "words", NULL).acked_total;
     print_message("words: %zu lines worked on by two workers in %lld ms, the leader "
                   "killed twice meanwhile\n",
                   worked, (long long)(probe_mono_ms() - start));
@@ -239,11 +238,11 @@ static void words_sent_and_worked_on(void **state)
         int64_t end = probe_mono_ms() + 60000;
 
         assert_non_null(f);
-        while (!queue_until(&k, "words", 1, queue_empty, 0)) {
+        while (!queue_until(k, "words", 1, queue_empty, 0)) {
             uint32_t n;
 
             assert_true(probe_mono_ms() < end);
-            if (queue_receive(&k, "words", LIMIT_BATCH, 200, 60000, &a) != HF_OK) {
+            if (queue_receive(k, "words", LIMIT_BATCH, 200, 60000, &a) != HF_OK) {
                 continue;
             }
             for (n = 0; n < a.reply.receive.count; n++) {
@@ -251,7 +250,7 @@ static void words_sent_and_worked_on(void **state)
                         (const char *)a.reply.receive.messages[n].body.data);
             }
             if (a.reply.receive.count > 0) {
-                assert_status(queue_ack_all(&k, "words", &a), HF_OK);
+                assert_status(queue_ack_all(k, "words", &a), HF_OK);
             }
         }
         fclose(f);
@@ -290,13 +289,12 @@ static void words_sent_and_worked_on(void **state)
         assert_int_equal(strange, 0);
     }
     assert_int_equal(missing, 0);
-    assert_int_equal(queue_stats(&k, "words", NULL).sent, wanted_count);
+    assert_int_equal(queue_stats(k, "words", NULL).sent, wanted_count);
     free(wanted);
     free(done);
     free(all);
     free(copy);
     free(text);
-    caller_done(&k);
     cluster_agree(c);
 }
 

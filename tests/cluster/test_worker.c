@@ -148,7 +148,7 @@ static char *read_file(const struct cluster *c, const char *name)
 static void exit_codes_decide(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "codes");
     struct answer a = {0};
     char script[4096];
     pid_t worker;
@@ -165,18 +165,17 @@ static void exit_codes_decide(void **state)
                  "quiet) exit 9 ;;\n"
                  "dead) echo busy >&2; kill -9 $$ ;;\n"
                  "esac");
-    cluster_caller(c, &k, "codes");
-    assert_status(queue_create(&k, "codes", "max_failures=1"), HF_OK);
-    put(&k, "codes", "good\n");
-    put(&k, "codes", "later\n");
-    put(&k, "codes", "never\n");
-    put(&k, "codes", "bad\n");
-    put(&k, "codes", "quiet\n");
-    put(&k, "codes", "dead\n");
+    assert_status(queue_create(k, "codes", "max_failures=1"), HF_OK);
+    put(k, "codes", "good\n");
+    put(k, "codes", "later\n");
+    put(k, "codes", "never\n");
+    put(k, "codes", "bad\n");
+    put(k, "codes", "quiet\n");
+    put(k, "codes", "dead\n");
     worker = start_worker(c, "codes", "2", NULL, script);
-    until(&k, "codes", 2, 4);
+    until(k, "codes", 2, 4);
     stop_worker(worker);
-    assert_status(queue_peek(&k, "codes", MESSAGE_PARKED, 100, &a), HF_OK);
+    assert_status(queue_peek(k, "codes", MESSAGE_PARKED, 100, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 4);
     for (uint32_t i = 0; i < 4; i++) {
         const struct op_message *m = &a.reply.receive.messages[i];
@@ -195,7 +194,6 @@ static void exit_codes_decide(void **state)
     }
     assert_int_equal(seen, 15);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -204,7 +202,7 @@ static void message_reaches_the_command(void **state)
 {
     struct cluster *c = *state;
     struct op_send_entry entry = {.tag = slice_text("blue"), .priority = 2};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "told");
     char script[4096];
     size_t size = 200000;
     char *body = malloc(size);
@@ -219,17 +217,15 @@ static void message_reaches_the_command(void **state)
         "echo $HOLDFAST_QUEUE $HOLDFAST_TAG $HOLDFAST_PRIORITY "
         "$HOLDFAST_DELIVERIES ${#HOLDFAST_ID} ${#HOLDFAST_RECEIPT} >>$1/told.new\n"
         "mv $1/told.new $1/told.out");
-    cluster_caller(c, &k, "told");
-    assert_status(queue_create(&k, "told", "lease=30000"), HF_OK);
-    assert_status(queue_send(&k, "told", body, (uint32_t)size, &entry).status, HF_OK);
+    assert_status(queue_create(k, "told", "lease=30000"), HF_OK);
+    assert_status(queue_send(k, "told", body, (uint32_t)size, &entry).status, HF_OK);
     worker = start_worker(c, "told", "1", NULL, script);
-    until(&k, "told", 1, 0);
+    until(k, "told", 1, 0);
     stop_worker(worker);
     said = read_file(c, "told.out");
     assert_string_equal(said, "200000\ntold blue 2 1 32 62\n");
     free(said);
     free(body);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -237,24 +233,22 @@ static void message_reaches_the_command(void **state)
 static void lease_is_kept_while_the_command_runs(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "long");
     struct answer a = {0};
     char script[4096];
     pid_t worker;
 
     write_script(script, sizeof script, c, "long", "touch $1/long.began; sleep 4");
-    cluster_caller(c, &k, "long");
-    assert_status(queue_create(&k, "long", "lease=30000"), HF_OK);
-    put(&k, "long", "x");
+    assert_status(queue_create(k, "long", "lease=30000"), HF_OK);
+    put(k, "long", "x");
     worker = start_worker(c, "long", "1", "1s", script);
     until_file(c, "long.began");
-    assert_status(queue_receive(&k, "long", 1, 3000, NO_LEASE, &a), HF_OK);
+    assert_status(queue_receive(k, "long", 1, 3000, NO_LEASE, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 0);
-    until(&k, "long", 1, 0);
-    assert_int_equal(queue_stats(&k, "long", NULL).received, 1);
+    until(k, "long", 1, 0);
+    assert_int_equal(queue_stats(k, "long", NULL).received, 1);
     stop_worker(worker);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -263,22 +257,21 @@ static void lease_is_kept_while_the_command_runs(void **state)
 static void sigterm_finishes_what_runs(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "stop");
     struct op_queue_info q;
     char script[4096];
     pid_t worker;
 
     write_script(script, sizeof script, c, "stop",
                  "touch $1/stop.began; while [ ! -e $1/stop.go ]; do sleep 0.05; done");
-    cluster_caller(c, &k, "stop");
-    assert_status(queue_create(&k, "stop", "lease=30000"), HF_OK);
-    put(&k, "stop", "1");
-    put(&k, "stop", "2");
-    put(&k, "stop", "3");
+    assert_status(queue_create(k, "stop", "lease=30000"), HF_OK);
+    put(k, "stop", "1");
+    put(k, "stop", "2");
+    put(k, "stop", "3");
     worker = start_worker(c, "stop", "1", NULL, script);
     until_file(c, "stop.began");
     assert_int_equal(kill(worker, SIGTERM), 0);
-    put(&k, "stop", "4");
+    put(k, "stop", "4");
     {
         char path[4096];
         int fd;
@@ -294,12 +287,11 @@ static void sigterm_finishes_what_runs(void **state)
         assert_true(status != -1 && WIFEXITED(status));
         assert_int_equal(WEXITSTATUS(status), 0);
     }
-    q = queue_stats(&k, "stop", NULL);
+    q = queue_stats(k, "stop", NULL);
     assert_int_equal(q.acked_total, 1);
     assert_int_equal(q.ready, 3);
     assert_int_equal(q.leased, 0);
     assert_int_equal(q.failed, 0);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -309,25 +301,23 @@ static void a_signal_to_the_group_spares_the_commands(void **state)
 {
     struct cluster *c = *state;
     struct op_queue_info q;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "group");
     char script[4096];
     char go[4096];
     pid_t worker;
 
     write_script(script, sizeof script, c, "group",
                  "touch $1/group.began; until [ -e $1/group.go ]; do sleep 0.05; done");
-    cluster_caller(c, &k, "group");
-    assert_status(queue_create(&k, "group", "max_failures=1"), HF_OK);
-    put(&k, "group", "x");
+    assert_status(queue_create(k, "group", "max_failures=1"), HF_OK);
+    put(k, "group", "x");
     worker = start_leader(c, "group", NULL, script);
     until_file(c, "group.began");
     assert_int_equal(kill(-worker, SIGINT), 0);
     write_script(go, sizeof go, c, "group.go", "");
     wait_for_worker(worker);
-    q = queue_stats(&k, "group", NULL);
+    q = queue_stats(k, "group", NULL);
     assert_int_equal(q.acked_total, 1);
     assert_int_equal(q.failed, 0);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -355,7 +345,7 @@ static void deploys_cost_a_job_no_try(void **state)
 {
     struct cluster *c = *state;
     struct op_queue_info q;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "deploy");
     char script[4096];
     pid_t worker;
     pid_t job;
@@ -364,9 +354,8 @@ static void deploys_cost_a_job_no_try(void **state)
                  "[ $HOLDFAST_DELIVERIES = 5 ] && exit 0\n"
                  "echo $$ >$1/deploy.new; mv $1/deploy.new $1/deploy.pid\n"
                  "exec sleep 600");
-    cluster_caller(c, &k, "deploy");
-    assert_status(queue_create(&k, "deploy", "max_failures=1"), HF_OK);
-    put(&k, "deploy", "x");
+    assert_status(queue_create(k, "deploy", "max_failures=1"), HF_OK);
+    put(k, "deploy", "x");
     for (int i = 0; i < 4; i++) {
         worker = start_leader(c, "deploy", i < 2 ? NULL : "0", script);
         job = take_pid(c, "deploy.pid");
@@ -379,14 +368,13 @@ static void deploys_cost_a_job_no_try(void **state)
         assert_int_equal(kill(worker, SIGCONT), 0);
         wait_for_worker(worker);
         assert_int_equal(kill(job, 0), -1);
-        q = queue_stats(&k, "deploy", NULL);
+        q = queue_stats(k, "deploy", NULL);
         assert_int_equal(q.ready, 1);
         assert_int_equal(q.failed, 0);
     }
     worker = start_leader(c, "deploy", NULL, script);
-    until(&k, "deploy", 1, 0);
+    until(k, "deploy", 1, 0);
     stop_worker(worker);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -395,24 +383,22 @@ static void a_command_that_is_stopped_alone_has_failed(void **state)
 {
     struct cluster *c = *state;
     struct answer a = {0};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "alone");
     char script[4096];
     pid_t worker;
 
     write_script(script, sizeof script, c, "alone",
                  "echo $$ >$1/alone.new; mv $1/alone.new $1/alone.pid; exec sleep 600");
-    cluster_caller(c, &k, "alone");
-    assert_status(queue_create(&k, "alone", "max_failures=1"), HF_OK);
-    put(&k, "alone", "x");
+    assert_status(queue_create(k, "alone", "max_failures=1"), HF_OK);
+    put(k, "alone", "x");
     worker = start_leader(c, "alone", NULL, script);
     assert_int_equal(kill(take_pid(c, "alone.pid"), SIGTERM), 0);
-    until(&k, "alone", 0, 1);
-    assert_status(queue_peek(&k, "alone", MESSAGE_PARKED, 1, &a), HF_OK);
+    until(k, "alone", 0, 1);
+    assert_status(queue_peek(k, "alone", MESSAGE_PARKED, 1, &a), HF_OK);
     assert_true(slice_equal(a.reply.receive.messages[0].last_error,
                             slice_text("the command was killed by signal 15 (SIGTERM)")));
     stop_worker(worker);
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -423,7 +409,7 @@ static void a_command_may_settle_its_message_itself(void **state)
     static const char *const lines[] = {"fail 0", "release 0", "release 1", "release 75"};
     struct cluster *c = *state;
     struct op_queue_info q;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "itself");
     char script[4096];
     char body[8192];
     pid_t worker;
@@ -434,19 +420,17 @@ static void a_command_may_settle_its_message_itself(void **state)
              "exit $code",
              cluster_program("holdfast"), cluster_addresses(c));
     write_script(script, sizeof script, c, "itself", body);
-    cluster_caller(c, &k, "itself");
-    assert_status(queue_create(&k, "itself", "max_failures=2"), HF_OK);
+    assert_status(queue_create(k, "itself", "max_failures=2"), HF_OK);
     for (int i = 0; i < 4; i++) {
-        put(&k, "itself", lines[i]);
+        put(k, "itself", lines[i]);
     }
     worker = start_leader(c, "itself", NULL, script);
-    assert_true(queue_until(&k, "itself", 30000, all_scheduled, 4));
+    assert_true(queue_until(k, "itself", 30000, all_scheduled, 4));
     stop_worker(worker);
-    q = queue_stats(&k, "itself", NULL);
+    q = queue_stats(k, "itself", NULL);
     assert_int_equal(q.scheduled, 4);
     assert_int_equal(q.acked_total, 0);
     assert_int_equal(q.failed, 1);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -463,7 +447,7 @@ static void a_worker_may_end_when_its_queues_are_empty(void **state)
     const char *const argv[] = {program, "--cluster",     addresses, "worker",
                                 "first", "--until-empty", "--also",  "second",
                                 "--",    script,          NULL};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "until");
 
     snprintf(program, sizeof program, "%s", cluster_program("holdfast"));
     snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
@@ -471,20 +455,18 @@ static void a_worker_may_end_when_its_queues_are_empty(void **state)
              "read -r n; [ \"$n\" != more ] || exec %s --cluster %s send second x", program,
              addresses);
     write_script(script, sizeof script, c, "until", body);
-    cluster_caller(c, &k, "until");
-    assert_status(queue_create(&k, "first", ""), HF_OK);
-    assert_status(queue_create(&k, "second", ""), HF_OK);
+    assert_status(queue_create(k, "first", ""), HF_OK);
+    assert_status(queue_create(k, "second", ""), HF_OK);
     wait_for_worker(probe_spawn(argv, -1, -1, -1));
     for (int i = 0; i < 20; i++) {
-        put(&k, "first", i == 19 ? "more" : "x");
+        put(k, "first", i == 19 ? "more" : "x");
     }
-    put(&k, "second", "x");
-    assert_status(queue_send(&k, "second", "x", 1, &later).status, HF_OK);
+    put(k, "second", "x");
+    assert_status(queue_send(k, "second", "x", 1, &later).status, HF_OK);
     wait_for_worker(probe_spawn(argv, -1, -1, -1));
-    assert_int_equal(queue_stats(&k, "first", NULL).acked_total, 20);
-    assert_int_equal(queue_stats(&k, "second", NULL).acked_total, 2);
-    assert_int_equal(queue_stats(&k, "second", NULL).scheduled, 1);
-    caller_done(&k);
+    assert_int_equal(queue_stats(k, "first", NULL).acked_total, 20);
+    assert_int_equal(queue_stats(k, "second", NULL).acked_total, 2);
+    assert_int_equal(queue_stats(k, "second", NULL).scheduled, 1);
     cluster_agree(c);
 }
 
@@ -499,24 +481,22 @@ static void a_hung_command_fails_and_is_killed(void **state)
     char script[4096];
     const char *const argv[] = {program,     "--cluster", addresses, "worker", "hung",
                                 "--give-up", "500ms",     "--",      script,   NULL};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "hung");
     pid_t worker;
 
     snprintf(program, sizeof program, "%s", cluster_program("holdfast"));
     snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
     write_script(script, sizeof script, c, "hung", "trap '' TERM; sleep 100");
-    cluster_caller(c, &k, "hung");
-    assert_status(queue_create(&k, "hung", "max_failures=1"), HF_OK);
-    put(&k, "hung", "first");
-    put(&k, "hung", "second");
+    assert_status(queue_create(k, "hung", "max_failures=1"), HF_OK);
+    put(k, "hung", "first");
+    put(k, "hung", "second");
     worker = probe_spawn(argv, -1, -1, -1);
-    until(&k, "hung", 0, 2);
+    until(k, "hung", 0, 2);
     stop_worker(worker);
-    assert_status(queue_peek(&k, "hung", MESSAGE_PARKED, 1, &a), HF_OK);
+    assert_status(queue_peek(k, "hung", MESSAGE_PARKED, 1, &a), HF_OK);
     assert_true(slice_equal(a.reply.receive.messages[0].last_error,
                             slice_text("the handler exceeded give_up_after (500ms)")));
     answer_done(&a);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -525,7 +505,7 @@ static void a_hung_command_fails_and_is_killed(void **state)
 static void work_survives_the_leader(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "survive");
     char script[4096];
     pid_t worker;
     char *done;
@@ -534,27 +514,25 @@ static void work_survives_the_leader(void **state)
 
     write_script(script, sizeof script, c, "survive",
                  "touch $1/survive.began; sleep 0.3; echo x >>$1/survive.out");
-    cluster_caller(c, &k, "survive");
-    k.timeout_ms = 30000;
-    assert_status(queue_create(&k, "survive", "lease=10000"), HF_OK);
+    k->timeout_ms = 30000;
+    assert_status(queue_create(k, "survive", "lease=10000"), HF_OK);
     for (int i = 0; i < 40; i++) {
-        put(&k, "survive", "x");
+        put(k, "survive", "x");
     }
     worker = start_worker(c, "survive", "4", NULL, script);
     until_file(c, "survive.began");
     leader = cluster_leader(c, 10000);
     node_kill(c, leader);
-    until(&k, "survive", 40, 0);
+    until(k, "survive", 40, 0);
     stop_worker(worker);
     node_start(c, leader);
-    assert_int_equal(queue_stats(&k, "survive", NULL).received, 40);
+    assert_int_equal(queue_stats(k, "survive", NULL).received, 40);
     done = read_file(c, "survive.out");
     for (const char *at = done; *at != '\0'; at++) {
         lines += *at == '\n';
     }
     assert_int_equal(lines, 40);
     free(done);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -570,7 +548,7 @@ static void an_end_waits_for_a_leader(void **state)
     const char *const argv[] = {program, "--cluster", addresses, "--timeout",
                                 "300ms", "worker",    "wait",    "--",
                                 script,  c->dir,      NULL};
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "wait");
     struct stat said;
     int64_t end = probe_mono_ms() + 30000;
     pid_t worker;
@@ -580,9 +558,8 @@ static void an_end_waits_for_a_leader(void **state)
     snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
     write_script(script, sizeof script, c, "wait",
                  "touch $1/wait.began; until [ -e $1/wait.go ]; do sleep 0.05; done");
-    cluster_caller(c, &k, "wait");
-    assert_status(queue_create(&k, "wait", "lease=60000"), HF_OK);
-    put(&k, "wait", "x");
+    assert_status(queue_create(k, "wait", "lease=60000"), HF_OK);
+    put(k, "wait", "x");
     snprintf(path, sizeof path, "%s/wait.err", c->dir);
     err = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0600);
     assert_true(err >= 0);
@@ -601,10 +578,9 @@ static void an_end_waits_for_a_leader(void **state)
     for (int node = 1; node <= c->count; node++) {
         node_start(c, node);
     }
-    until(&k, "wait", 1, 0);
-    assert_int_equal(queue_stats(&k, "wait", NULL).received, 1);
+    until(k, "wait", 1, 0);
+    assert_int_equal(queue_stats(k, "wait", NULL).received, 1);
     stop_worker(worker);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -625,20 +601,18 @@ static void missing_queue_ends_the_worker(void **state)
 static void a_deleted_queue_ends_the_worker(void **state)
 {
     struct cluster *c = *state;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "ended");
     pid_t worker;
     int status;
 
-    cluster_caller(c, &k, "ended");
-    assert_status(queue_create(&k, "ended", ""), HF_OK);
-    put(&k, "ended", "x");
+    assert_status(queue_create(k, "ended", ""), HF_OK);
+    put(k, "ended", "x");
     worker = start_worker(c, "ended", "1", NULL, "/bin/true");
-    until(&k, "ended", 1, 0);
-    assert_status(queue_delete(&k, "ended", true), HF_OK);
+    until(k, "ended", 1, 0);
+    assert_status(queue_delete(k, "ended", true), HF_OK);
     status = probe_wait(worker, 10000);
     assert_true(status != -1 && WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 1);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -648,7 +622,7 @@ static void x02_a_command_that_never_can_is_run_ever_more_seldom(void **state)
 {
     struct cluster *c = *state;
     struct op_queue_info q;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "never");
     char script[4096];
     char *said;
     char *line;
@@ -660,9 +634,8 @@ static void x02_a_command_that_never_can_is_run_ever_more_seldom(void **state)
                  "echo $(date +%s.%N) $HOLDFAST_FAILURES >>$1/never.out\n"
                  "[ $HOLDFAST_DELIVERIES = 6 ] && touch $1/never.six\n"
                  "exit 75");
-    cluster_caller(c, &k, "never");
-    assert_status(queue_create(&k, "never", "lease=30000 max_failures=1"), HF_OK);
-    put(&k, "never", "x");
+    assert_status(queue_create(k, "never", "lease=30000 max_failures=1"), HF_OK);
+    put(k, "never", "x");
     for (int i = 0; i < 2; i++) {
         workers[i] = start_worker(c, "never", "2", NULL, script);
     }
@@ -680,10 +653,9 @@ static void x02_a_command_that_never_can_is_run_ever_more_seldom(void **state)
         assert_true(i == 0 || began[i] - began[i - 1] >= 0.05 * (1 << (i - 1)));
     }
     free(said);
-    q = queue_stats(&k, "never", NULL);
+    q = queue_stats(k, "never", NULL);
     assert_int_equal(q.scheduled + q.ready, 1);
     assert_int_equal(q.failed, 0);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -708,7 +680,7 @@ static void groups_keep_their_order(void **state)
 {
     struct cluster *c = *state;
     struct op_queue_info q;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "order");
     char script[4096];
     char seen[256];
     char *said;
@@ -726,18 +698,17 @@ static void groups_keep_their_order(void **state)
         "c21) echo \"$g $n!\" >>$out; exit 65 ;;\n"
         "esac\n"
         "echo \"$g $n>\" >>$out");
-    cluster_caller(c, &k, "order");
-    assert_status(queue_create(&k, "order", "retry=fixed retry_initial=100"), HF_OK);
+    assert_status(queue_create(k, "order", "retry=fixed retry_initial=100"), HF_OK);
     for (const char *group = "abcd"; *group != '\0'; group++) {
         for (int i = 1; i <= 5; i++) {
             struct op_send_entry entry = {.group = slice_of(group, 1)};
             char body[2] = {(char)('0' + i), '\n'};
 
-            assert_status(queue_send(&k, "order", body, 2, &entry).status, HF_OK);
+            assert_status(queue_send(k, "order", body, 2, &entry).status, HF_OK);
         }
     }
     worker = start_worker(c, "order", "4", NULL, script);
-    until(&k, "order", 19, 1);
+    until(k, "order", 19, 1);
     stop_worker(worker);
     said = read_file(c, "order.out");
     story(said, "a", seen);
@@ -749,9 +720,8 @@ static void groups_keep_their_order(void **state)
     story(said, "d", seen);
     assert_string_equal(seen, "1<1>2<2>3<3>4<4>5<5>");
     free(said);
-    q = queue_stats(&k, "order", NULL);
+    q = queue_stats(k, "order", NULL);
     assert_int_equal(q.failed, 1);
-    caller_done(&k);
     cluster_agree(c);
 }
 
@@ -767,31 +737,29 @@ static void sigterm_gives_back_the_rest_of_a_run(void **state)
 {
     struct cluster *c = *state;
     struct op_queue_info q;
-    struct caller k;
+    struct caller *k = cluster_test_caller(c, "rest");
     char script[4096];
     pid_t worker;
 
     write_script(script, sizeof script, c, "rest",
                  "touch $1/rest.began; until [ -e $1/rest.go ]; do sleep 0.05; done");
-    cluster_caller(c, &k, "rest");
-    assert_status(queue_create(&k, "rest", "lease=30000"), HF_OK);
+    assert_status(queue_create(k, "rest", "lease=30000"), HF_OK);
     for (int i = 0; i < 4; i++) {
         struct op_send_entry entry = {.group = slice_text("g")};
 
-        assert_status(queue_send(&k, "rest", "x", 1, &entry).status, HF_OK);
+        assert_status(queue_send(k, "rest", "x", 1, &entry).status, HF_OK);
     }
     worker = start_worker(c, "rest", "4", NULL, script);
     until_file(c, "rest.began");
-    assert_int_equal(queue_stats(&k, "rest", NULL).leased, 4);
+    assert_int_equal(queue_stats(k, "rest", NULL).leased, 4);
     assert_int_equal(kill(worker, SIGTERM), 0);
-    assert_true(queue_until(&k, "rest", 20000, one_leased, 0));
+    assert_true(queue_until(k, "rest", 20000, one_leased, 0));
     write_script(script, sizeof script, c, "rest.go", "");
     assert_int_equal(probe_wait(worker, 30000), 0);
-    q = queue_stats(&k, "rest", NULL);
+    q = queue_stats(k, "rest", NULL);
     assert_int_equal(q.acked_total, 1);
     assert_int_equal(q.ready, 3);
     assert_int_equal(q.failed, 0);
-    caller_done(&k);
     cluster_agree(c);
 }
 

@@ -385,6 +385,7 @@ int cluster_test_teardown(void **state)
     if (c == NULL) {
         return 0;
     }
+    caller_done(&c->caller);
     if (!c->agreed) {
         cluster_show_logs(c);
     }
@@ -691,6 +692,12 @@ void cluster_agree(struct cluster *c)
 }
 
 /* ---- for callers ---- */
+
+struct caller *cluster_test_caller(struct cluster *c, const char *actor)
+{
+    cluster_caller(c, &c->caller, actor);
+    return &c->caller;
+}
 
 void cluster_caller(struct cluster *c, struct caller *k, const char *actor)
 {

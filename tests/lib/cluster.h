@@ -54,6 +54,7 @@ struct cluster {
     const char *const *flags;
     const char *const *node_flags[CLUSTER_NODES + 1];
     bool agreed; /* the running test has ended with cluster_agree */
+    struct caller caller; /* of cluster_test_caller */
 };
 
 /* Nodes normally get an election timeout of 1 s here. Tests share one disk, and with the
@@ -129,6 +130,8 @@ void cluster_agree(struct cluster *c);
 void cluster_agree_running(struct cluster *c, int timeout_ms);
 
 void cluster_caller(struct cluster *c, struct caller *k, const char *actor);
+/* The running test's caller, which cluster_test_teardown closes, also after a failure. */
+struct caller *cluster_test_caller(struct cluster *c, const char *actor);
 /* "127.0.0.1:a,127.0.0.1:b,127.0.0.1:c"; valid until the next call. */
 const char *cluster_addresses(struct cluster *c);
 /* Path of a program in the build folder; valid until the next call. */

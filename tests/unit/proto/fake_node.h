@@ -545,4 +545,10 @@ static void bed_close(struct bed *bed)
     fake_free(bed->b);
 }
 
+static int bed_teardown(void **state)
+{
+    bed_close(*state);
+    return 0;
+}
+
 #endif

@@ -69,89 +69,77 @@ static int send_one(struct bed *bed, struct hf_send_result *result)
 /* The address list may name a follower only. */
 static void leader_is_found_through_a_follower(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    hf_client_close(bed.client);
-    open_client(&bed, bed.b->address, 5000);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
+    hf_client_close(bed->client);
+    open_client(bed, bed->b->address, 5000);
+    assert_int_equal(send_one(bed, &result), HF_OK);
     assert_int_equal(result.id.low, 1);
-    assert_int_equal(fake_seen(bed.b), 0);
-    assert_int_equal(fake_seen(bed.a), 2); /* the session and the send */
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->b), 0);
+    assert_int_equal(fake_seen(bed->a), 2); /* the session and the send */
 }
 
 /* A refusal that names the leader is followed at once, without backing off. */
 static void not_leader_is_followed_at_once(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
     int64_t began;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
-    fake_lead(bed.b, bed.b, 2);
-    fake_lead(bed.a, bed.b, 2);
-    fake_script(bed.a, answer_not_leader);
+    assert_int_equal(send_one(bed, &result), HF_OK);
+    fake_lead(bed->b, bed->b, 2);
+    fake_lead(bed->a, bed->b, 2);
+    fake_script(bed->a, answer_not_leader);
     began = now_ms();
-    assert_int_equal(send_one(&bed, &result), HF_OK);
+    assert_int_equal(send_one(bed, &result), HF_OK);
     assert_true(now_ms() - began < 300);
-    assert_int_equal(fake_seen(bed.b), 1);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->b), 1);
 }
 
 /* A node that was named may be lost for ever: the members of the cluster were learned
  * meanwhile. */
 static void members_are_learned(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    hf_client_close(bed.client);
-    bed.a->members[0] =
-        (struct op_member){.node = 1, .client_address = slice_text(bed.a->address)};
-    bed.a->members[1] =
-        (struct op_member){.node = 2, .client_address = slice_text(bed.b->address)};
-    bed.a->member_count = 2;
-    open_client(&bed, bed.a->address, 5000);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
-    assert_int_equal(hf_ping(bed.client, &bed.error), HF_OK);
-    fake_kill(bed.a);
-    fake_lead(bed.b, bed.b, 2);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
-    assert_int_equal(fake_seen(bed.b), 1);
-    bed_close(&bed);
+    hf_client_close(bed->client);
+    bed->a->members[0] =
+        (struct op_member){.node = 1, .client_address = slice_text(bed->a->address)};
+    bed->a->members[1] =
+        (struct op_member){.node = 2, .client_address = slice_text(bed->b->address)};
+    bed->a->member_count = 2;
+    open_client(bed, bed->a->address, 5000);
+    assert_int_equal(send_one(bed, &result), HF_OK);
+    assert_int_equal(hf_ping(bed->client, &bed->error), HF_OK);
+    fake_kill(bed->a);
+    fake_lead(bed->b, bed->b, 2);
+    assert_int_equal(send_one(bed, &result), HF_OK);
+    assert_int_equal(fake_seen(bed->b), 1);
 }
 
 /* A cut-off node that still thinks it leads is not believed after a higher term was
  * heard of. */
 static void lower_term_is_no_leader(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
     unsigned refused;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_lead(bed.b, bed.b, 9);
-    fake_script(bed.a, answer_not_leader);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
-    refused = fake_seen(bed.a);
+    fake_lead(bed->b, bed->b, 9);
+    fake_script(bed->a, answer_not_leader);
+    assert_int_equal(send_one(bed, &result), HF_OK);
+    refused = fake_seen(bed->a);
     assert_true(refused < 10); /* asked at a steady pace, not in a circle */
-    pthread_mutex_lock(&bed.b->lock);
-    bed.b->on_request = answer_not_leader; /* for a moment nobody leads */
-    snprintf(bed.b->leader, sizeof bed.b->leader, "%s", bed.a->address);
-    bed.b->leader_id = 1;
-    pthread_mutex_unlock(&bed.b->lock);
-    hf_client_set_timeout(bed.client, 400);
-    assert_int_not_equal(send_one(&bed, &result), HF_OK);
-    assert_int_equal(fake_seen(bed.a), refused);
-    bed_close(&bed);
+    pthread_mutex_lock(&bed->b->lock);
+    bed->b->on_request = answer_not_leader; /* for a moment nobody leads */
+    snprintf(bed->b->leader, sizeof bed->b->leader, "%s", bed->a->address);
+    bed->b->leader_id = 1;
+    pthread_mutex_unlock(&bed->b->lock);
+    hf_client_set_timeout(bed->client, 400);
+    assert_int_not_equal(send_one(bed, &result), HF_OK);
+    assert_int_equal(fake_seen(bed->a), refused);
 }
 
 /* Nobody there: the call ends at its limit and says that no leader could be reached. */
@@ -218,26 +206,23 @@ static void stale_reads_need_no_leader(void **state)
  * leader. */
 static void lost_answer_is_asked_again_with_the_same_number(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
     const struct seen *first;
     const struct seen *second;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, take_and_close);
-    fake_script(bed.b, answer_duplicate);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
+    fake_script(bed->a, take_and_close);
+    fake_script(bed->b, answer_duplicate);
+    assert_int_equal(send_one(bed, &result), HF_OK);
     assert_true(result.duplicate);
-    assert_int_equal(fake_seen(bed.a), 2);
-    assert_int_equal(fake_seen(bed.b), 1);
-    first = &bed.a->seen[1];
-    second = &bed.b->seen[0];
+    assert_int_equal(fake_seen(bed->a), 2);
+    assert_int_equal(fake_seen(bed->b), 1);
+    first = &bed->a->seen[1];
+    second = &bed->b->seen[0];
     assert_int_equal(first->sequence, 1);
     assert_int_equal(second->sequence, 1);
     assert_int_equal(second->epoch, 7);
     assert_memory_equal(first->session, second->session, 16);
-    bed_close(&bed);
 }
 
 static enum act answer_tx(struct fake *f, const struct op_request *request,
@@ -275,25 +260,22 @@ static void lost_tx_is_asked_again_with_the_same_number(void **state)
         {.queue = "c", .kind = HF_TX_CANCEL, .key = {"key", 3}},
     };
     struct hf_tx_result results[3];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, take_and_close);
-    fake_script(bed.b, answer_tx);
-    assert_int_equal(hf_tx(bed.client, items, 3, results, &bed.error), HF_OK);
+    fake_script(bed->a, take_and_close);
+    fake_script(bed->b, answer_tx);
+    assert_int_equal(hf_tx(bed->client, items, 3, results, &bed->error), HF_OK);
     assert_int_equal(results[0].state, HF_MESSAGE_DELETED);
     assert_int_equal(results[1].id.low, 4);
     assert_true(results[1].duplicate);
     assert_int_equal(results[2].state_before, HF_MESSAGE_SCHEDULED);
     assert_int_equal(results[2].count, 3);
-    assert_int_equal(bed.a->seen[1].op, OP_TX);
-    assert_int_equal(bed.a->seen[1].sequence, 1);
-    assert_int_equal(bed.b->seen[0].sequence, 1);
-    assert_memory_equal(bed.a->seen[1].session, bed.b->seen[0].session, 16);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    assert_int_equal(bed.b->seen[1].sequence, 2);
-    bed_close(&bed);
+    assert_int_equal(bed->a->seen[1].op, OP_TX);
+    assert_int_equal(bed->a->seen[1].sequence, 1);
+    assert_int_equal(bed->b->seen[0].sequence, 1);
+    assert_memory_equal(bed->a->seen[1].session, bed->b->seen[0].session, 16);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    assert_int_equal(bed->b->seen[1].sequence, 2);
 }
 
 static void refused_tx_names_its_item(void **state)
@@ -301,27 +283,24 @@ static void refused_tx_names_its_item(void **state)
     struct hf_tx_item items[2] = {{.queue = "b", .kind = HF_TX_SEND},
                                   {.queue = "c", .kind = HF_TX_CANCEL}};
     struct hf_tx_result results[2];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, answer_tx);
-    assert_int_equal(hf_tx(bed.client, items, 1, results, &bed.error),
+    fake_script(bed->a, answer_tx);
+    assert_int_equal(hf_tx(bed->client, items, 1, results, &bed->error),
                      HF_E_QUEUE_NOT_FOUND);
-    assert_true(bed.error.has_item);
-    assert_int_equal(bed.error.item, 0);
-    assert_string_equal(bed.error.element, "items[0].queue");
+    assert_true(bed->error.has_item);
+    assert_int_equal(bed->error.item, 0);
+    assert_string_equal(bed->error.element, "items[0].queue");
     /* A cancel without id and key does not leave the house. */
-    assert_int_equal(hf_tx(bed.client, items, 2, results, &bed.error),
+    assert_int_equal(hf_tx(bed->client, items, 2, results, &bed->error),
                      HF_E_INVALID_ARGUMENT);
-    assert_int_equal(bed.error.item, 1);
+    assert_int_equal(bed->error.item, 1);
     items[1].kind = 9;
-    assert_int_equal(hf_tx(bed.client, items, 2, results, &bed.error),
+    assert_int_equal(hf_tx(bed->client, items, 2, results, &bed->error),
                      HF_E_INVALID_ARGUMENT);
-    assert_int_equal(hf_tx(bed.client, items, 0, results, &bed.error),
+    assert_int_equal(hf_tx(bed->client, items, 0, results, &bed->error),
                      HF_E_INVALID_ARGUMENT);
-    assert_int_equal(fake_seen(bed.a), 2);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->a), 2);
 }
 
 static enum act answer_beat(struct fake *f, const struct op_request *request,
@@ -347,14 +326,12 @@ static void lost_heartbeat_is_the_same_attempt(void **state)
     static const char *const queues[] = {"q", "p"};
     const unsigned char session[HF_SESSION_BYTES] = "consumer session";
     struct hf_heartbeat *heartbeat;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, take_and_close);
-    fake_script(bed.b, answer_beat);
-    assert_int_equal(hf_heartbeat(bed.client, session, queues, 2, 1, 7000, &heartbeat,
-                                  &bed.error),
+    fake_script(bed->a, take_and_close);
+    fake_script(bed->b, answer_beat);
+    assert_int_equal(hf_heartbeat(bed->client, session, queues, 2, 1, 7000, &heartbeat,
+                                  &bed->error),
                      HF_OK);
     assert_int_equal(heartbeat->extended, 2);
     assert_int_equal(heartbeat->next_visible_at, 7000);
@@ -363,28 +340,24 @@ static void lost_heartbeat_is_the_same_attempt(void **state)
     assert_int_equal(heartbeat->lost[0].receipt.len, 7);
     assert_true(heartbeat->more);
     hf_heartbeat_free(heartbeat);
-    assert_memory_equal(bed.a->seen[0].attempt, bed.b->seen[0].attempt, 16);
-    assert_memory_equal(bed.b->seen[0].session, session, 16);
+    assert_memory_equal(bed->a->seen[0].attempt, bed->b->seen[0].attempt, 16);
+    assert_memory_equal(bed->b->seen[0].session, session, 16);
     assert_int_equal(
-        hf_heartbeat(bed.client, NULL, NULL, 0, 0, 0, &heartbeat, &bed.error),
+        hf_heartbeat(bed->client, NULL, NULL, 0, 0, 0, &heartbeat, &bed->error),
         HF_E_INVALID_ARGUMENT);
-    bed_close(&bed);
 }
 
 /* What is not safe to repeat is not repeated. */
 static void unsafe_call_ends_as_unknown(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     uint64_t count = 99;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, take_and_close);
-    assert_int_equal(hf_kick(bed.client, "q", NULL, 10, &count, &bed.error),
+    fake_script(bed->a, take_and_close);
+    assert_int_equal(hf_kick(bed->client, "q", NULL, 10, &count, &bed->error),
                      HF_E_UNKNOWN_OUTCOME);
     assert_int_equal(count, 99);
-    assert_int_equal(fake_seen(bed.b), 0);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->b), 0);
 }
 
 /* Two pages of a key: 256 and then 3; a fire is refused. */
@@ -421,25 +394,22 @@ static void change_by_key_goes_through_all_pages(void **state)
                                .has_deliver_at = 1,
                                .deliver_at_ms = 5000};
     struct hf_changed changed;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, answer_changes);
-    assert_int_equal(hf_change(bed.client, "q", &change, &changed, &bed.error), HF_OK);
+    fake_script(bed->a, answer_changes);
+    assert_int_equal(hf_change(bed->client, "q", &change, &changed, &bed->error), HF_OK);
     assert_int_equal(changed.count, 259);
     assert_int_equal(changed.id.low, 1);
     assert_int_equal(changed.due_ms, 5000);
-    assert_int_equal(fake_seen(bed.a), 2);
+    assert_int_equal(fake_seen(bed->a), 2);
     change.kind = HF_CHANGE_FIRE_NOW;
     change.has_deliver_at = 0;
-    assert_int_equal(hf_change(bed.client, "q", &change, &changed, &bed.error),
+    assert_int_equal(hf_change(bed->client, "q", &change, &changed, &bed->error),
                      HF_E_IN_FLIGHT);
     change.kind = 9;
-    assert_int_equal(hf_change(bed.client, "q", &change, &changed, &bed.error),
+    assert_int_equal(hf_change(bed->client, "q", &change, &changed, &bed->error),
                      HF_E_INVALID_ARGUMENT);
-    assert_int_equal(fake_seen(bed.a), 3);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->a), 3);
 }
 
 /* A refusal of the second try does not say what the first one did. */
@@ -472,53 +442,45 @@ static void refused_repeat_of_a_change_is_unknown(void **state)
 /* A cancel says where the message was. */
 static void cancel_tells_where_it_was(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_id id = {1, 2};
     int before = 99;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, answer_ok);
-    assert_int_equal(hf_cancel(bed.client, "q", id, NULL, &before, &bed.error), HF_OK);
+    fake_script(bed->a, answer_ok);
+    assert_int_equal(hf_cancel(bed->client, "q", id, NULL, &before, &bed->error), HF_OK);
     assert_int_equal(before, HF_MESSAGE_SCHEDULED);
     /* Somebody else's cancel is no success of this one. */
-    fake_script(bed.a, answer_cancelled);
+    fake_script(bed->a, answer_cancelled);
     before = 99;
-    assert_int_equal(hf_cancel(bed.client, "q", id, NULL, &before, &bed.error),
+    assert_int_equal(hf_cancel(bed->client, "q", id, NULL, &before, &bed->error),
                      HF_E_MESSAGE_NOT_FOUND);
-    assert_int_equal(bed.error.gone, HF_GONE_CANCELLED);
+    assert_int_equal(bed->error.gone, HF_GONE_CANCELLED);
     assert_int_equal(before, 99);
-    bed_close(&bed);
 }
 
 /* A cancel whose answer was lost is repeated; found cancelled, it is done. */
 static void lost_cancel_is_repeated(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_id id = {1, 2};
     int before = 99;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, take_and_close);
-    fake_script(bed.b, answer_cancelled);
-    assert_int_equal(hf_cancel(bed.client, "q", id, NULL, &before, &bed.error), HF_OK);
+    fake_script(bed->a, take_and_close);
+    fake_script(bed->b, answer_cancelled);
+    assert_int_equal(hf_cancel(bed->client, "q", id, NULL, &before, &bed->error), HF_OK);
     assert_int_equal(before, HF_MESSAGE_DELETED);
-    assert_int_equal(fake_seen(bed.b), 1);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->b), 1);
 }
 
 static void schedule_is_counted(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_due due = {.has_from = 1, .from_ms = 1000};
     struct hf_schedule *schedule = NULL;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, answer_ok);
+    fake_script(bed->a, answer_ok);
     assert_int_equal(
-        hf_schedule_count(bed.client, "q", &due, 4000, &schedule, &bed.error), HF_OK);
+        hf_schedule_count(bed->client, "q", &due, 4000, &schedule, &bed->error), HF_OK);
     assert_int_equal(schedule->total, 7);
     assert_int_equal(schedule->bucket_ms, 4000);
     assert_int_equal(schedule->bucket_count, 2);
@@ -526,63 +488,53 @@ static void schedule_is_counted(void **state)
     assert_int_equal(schedule->buckets[1].count, 4);
     assert_true(schedule->more);
     hf_schedule_free(schedule);
-    bed_close(&bed);
 }
 
 /* An unnumbered send is not safe either. */
 static void unnumbered_send_ends_as_unknown(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_options options;
     char cluster[80];
 
-    (void)state;
-    bed_open(&bed, 5000);
-    hf_client_close(bed.client);
+    hf_client_close(bed->client);
     hf_options_init(&options);
     options.unnumbered = 1;
-    snprintf(cluster, sizeof cluster, "%s,%s", bed.a->address, bed.b->address);
-    assert_int_equal(hf_client_open(cluster, &options, &bed.client, &bed.error), HF_OK);
-    fake_script(bed.a, take_and_close);
-    assert_int_equal(send_one(&bed, NULL), HF_E_UNKNOWN_OUTCOME);
-    assert_int_equal(fake_seen(bed.a), 1);
-    assert_int_equal(fake_seen(bed.b), 0);
-    bed_close(&bed);
+    snprintf(cluster, sizeof cluster, "%s,%s", bed->a->address, bed->b->address);
+    assert_int_equal(hf_client_open(cluster, &options, &bed->client, &bed->error), HF_OK);
+    fake_script(bed->a, take_and_close);
+    assert_int_equal(send_one(bed, NULL), HF_E_UNKNOWN_OUTCOME);
+    assert_int_equal(fake_seen(bed->a), 1);
+    assert_int_equal(fake_seen(bed->b), 0);
 }
 
 /* Written and never answered: the outcome is not known, and is not reported as "no
  * leader". */
 static void silence_after_writing_is_unknown(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    fake_script(bed.a, answer_nothing);
-    hf_client_set_timeout(bed.client, 300);
-    assert_int_equal(send_one(&bed, NULL), HF_E_UNKNOWN_OUTCOME);
-    bed_close(&bed);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    fake_script(bed->a, answer_nothing);
+    hf_client_set_timeout(bed->client, 300);
+    assert_int_equal(send_one(bed, NULL), HF_E_UNKNOWN_OUTCOME);
 }
 
 /* A stopped leader costs no longer than a dead one: another that leads in a higher term
  * takes over. */
 static void silent_leader_is_left(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
     int64_t began;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
-    fake_freeze(bed.a);
-    fake_lead(bed.b, bed.b, 2);
+    assert_int_equal(send_one(bed, &result), HF_OK);
+    fake_freeze(bed->a);
+    fake_lead(bed->b, bed->b, 2);
     began = now_ms();
-    assert_int_equal(send_one(&bed, &result), HF_OK);
+    assert_int_equal(send_one(bed, &result), HF_OK);
     assert_true(now_ms() - began < 1000);
-    assert_int_equal(fake_seen(bed.b), 1);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->b), 1);
 }
 
 /* A leader that is slow but answers PING is not left. */
@@ -597,17 +549,14 @@ static enum act answer_late(struct fake *f, const struct op_request *request,
 
 static void slow_leader_is_kept(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, answer_late);
-    hf_client_set_timeout(bed.client, 800);
-    assert_int_equal(send_one(&bed, NULL), HF_E_UNKNOWN_OUTCOME);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    assert_int_equal(fake_seen(bed.b), 0);
-    assert_int_equal(bed.a->accepted, 1);
-    bed_close(&bed);
+    fake_script(bed->a, answer_late);
+    hf_client_set_timeout(bed->client, 800);
+    assert_int_equal(send_one(bed, NULL), HF_E_UNKNOWN_OUTCOME);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    assert_int_equal(fake_seen(bed->b), 0);
+    assert_int_equal(bed->a->accepted, 1);
 }
 
 /* Bytes that are no answer cost the connection, not the call. */
@@ -622,16 +571,13 @@ static enum act garbage_once(struct fake *f, const struct op_request *request,
 
 static void malformed_answer_costs_the_connection_only(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct hf_send_result result;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, garbage_once);
-    assert_int_equal(send_one(&bed, &result), HF_OK);
-    assert_int_equal(bed.a->seen[1].sequence, 1);
-    assert_int_equal(bed.a->seen[2].sequence, 1);
-    bed_close(&bed);
+    fake_script(bed->a, garbage_once);
+    assert_int_equal(send_one(bed, &result), HF_OK);
+    assert_int_equal(bed->a->seen[1].sequence, 1);
+    assert_int_equal(bed->a->seen[2].sequence, 1);
 }
 
 /* ---- refusals ---- */
@@ -649,15 +595,12 @@ static enum act refuse_once(struct fake *f, const struct op_request *request,
 /* A refusal that may pass is tried again, under the same number. */
 static void passing_refusal_is_tried_again(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, refuse_once);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    assert_int_equal(fake_seen(bed.a), 3);
-    assert_int_equal(bed.a->seen[1].sequence, bed.a->seen[2].sequence);
-    bed_close(&bed);
+    fake_script(bed->a, refuse_once);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    assert_int_equal(fake_seen(bed->a), 3);
+    assert_int_equal(bed->a->seen[1].sequence, bed->a->seen[2].sequence);
 }
 
 /* As a node refuses a numbered send: its message alone, in the list of results. */
@@ -674,15 +617,12 @@ static enum act refuse_message_once(struct fake *f, const struct op_request *req
 
 static void refused_message_is_tried_again(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, refuse_message_once);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    assert_int_equal(fake_seen(bed.a), 3);
-    assert_int_equal(bed.a->seen[1].sequence, bed.a->seen[2].sequence);
-    bed_close(&bed);
+    fake_script(bed->a, refuse_message_once);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    assert_int_equal(fake_seen(bed->a), 3);
+    assert_int_equal(bed->a->seen[1].sequence, bed->a->seen[2].sequence);
 }
 
 /* The queue is full for the second and third of three messages, and for the latter once
@@ -881,20 +821,17 @@ static enum act refuse_bounds(struct fake *f, const struct op_request *request,
 /* Any other refusal ends the call, with the element and its bounds. */
 static void refusal_of_the_argument_ends_the_call(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, refuse_bounds);
-    assert_int_equal(hf_queue_create(bed.client, "q", NULL, 0, NULL, &bed.error),
+    fake_script(bed->a, refuse_bounds);
+    assert_int_equal(hf_queue_create(bed->client, "q", NULL, 0, NULL, &bed->error),
                      HF_E_INVALID_ARGUMENT);
-    assert_string_equal(bed.error.element, "lease");
-    assert_true(bed.error.has_bounds);
-    assert_int_equal(bed.error.low, 1000);
-    assert_int_equal(bed.error.high, 43200000);
-    assert_true(bed.error.sentence[0] != '\0');
-    assert_int_equal(fake_seen(bed.a), 1);
-    bed_close(&bed);
+    assert_string_equal(bed->error.element, "lease");
+    assert_true(bed->error.has_bounds);
+    assert_int_equal(bed->error.low, 1000);
+    assert_int_equal(bed->error.high, 43200000);
+    assert_true(bed->error.sentence[0] != '\0');
+    assert_int_equal(fake_seen(bed->a), 1);
 }
 
 /* The second answer to a deletion whose first answer was lost is success. */
@@ -960,15 +897,12 @@ static void purge_goes_on_where_it_was(void **state)
 
 static void repeated_delete_that_finds_nothing_is_done(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, delete_lost);
-    assert_int_equal(hf_queue_delete(bed.client, "q", 1, NULL, &bed.error), HF_OK);
-    assert_int_equal(hf_queue_delete(bed.client, "q", 1, NULL, &bed.error),
+    fake_script(bed->a, delete_lost);
+    assert_int_equal(hf_queue_delete(bed->client, "q", 1, NULL, &bed->error), HF_OK);
+    assert_int_equal(hf_queue_delete(bed->client, "q", 1, NULL, &bed->error),
                      HF_E_QUEUE_NOT_FOUND);
-    bed_close(&bed);
 }
 
 /* ---- sessions ---- */
@@ -987,33 +921,27 @@ static enum act forget_once(struct fake *f, const struct op_request *request,
  * coming that would wake the client for it. */
 static void session_is_opened_without_delay(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(hf_ping(bed.client, &bed.error), HF_OK);
-    assert_int_equal(hf_ping(bed.client, &bed.error),
+    assert_int_equal(hf_ping(bed->client, &bed->error), HF_OK);
+    assert_int_equal(hf_ping(bed->client, &bed->error),
                      HF_OK); /* the members are known */
-    hf_client_set_timeout(bed.client, 1000);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    bed_close(&bed);
+    hf_client_set_timeout(bed->client, 1000);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
 }
 
 /* A forgotten session: a send that certainly was not stored takes a number of a new
  * one. */
 static void fresh_send_survives_a_forgotten_session(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, forget_once);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    assert_int_equal(fake_seen(bed.a), 4); /* open, refused, open, stored */
-    assert_int_equal(bed.a->seen[2].op, OP_SESSION_OPEN);
-    assert_int_equal(bed.a->seen[3].sequence, 1);
-    assert_memory_not_equal(bed.a->seen[1].session, bed.a->seen[3].session, 16);
-    bed_close(&bed);
+    fake_script(bed->a, forget_once);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    assert_int_equal(fake_seen(bed->a), 4); /* open, refused, open, stored */
+    assert_int_equal(bed->a->seen[2].op, OP_SESSION_OPEN);
+    assert_int_equal(bed->a->seen[3].sequence, 1);
+    assert_memory_not_equal(bed->a->seen[1].session, bed->a->seen[3].session, 16);
 }
 
 /* A session that the caller names is opened under that name, again when it was
@@ -1022,22 +950,19 @@ static void named_session_is_opened_by_name(void **state)
 {
     static const unsigned char name[] = "a session by name";
     struct hf_options options;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    hf_client_close(bed.client);
+    hf_client_close(bed->client);
     hf_options_init(&options);
     options.session = name;
-    assert_int_equal(hf_client_open(bed.a->address, &options, &bed.client, NULL),
+    assert_int_equal(hf_client_open(bed->a->address, &options, &bed->client, NULL),
                      HF_OK);
-    fake_script(bed.a, forget_once);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    assert_int_equal(fake_seen(bed.a), 4);
-    assert_memory_equal(bed.a->seen[1].session, name, 16);
-    assert_memory_equal(bed.a->seen[3].session, name, 16);
-    assert_int_equal(bed.a->seen[3].sequence, 1);
-    bed_close(&bed);
+    fake_script(bed->a, forget_once);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    assert_int_equal(fake_seen(bed->a), 4);
+    assert_memory_equal(bed->a->seen[1].session, name, 16);
+    assert_memory_equal(bed->a->seen[3].session, name, 16);
+    assert_int_equal(bed->a->seen[3].sequence, 1);
 }
 
 static enum act lose_then_fence(struct fake *f, const struct op_request *request,
@@ -1058,14 +983,11 @@ static enum act lose_then_fence(struct fake *f, const struct op_request *request
  * an unknown outcome for one that may have been stored. */
 static void fenced_send_is_told_apart(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, lose_then_fence);
-    assert_int_equal(send_one(&bed, NULL), HF_E_UNKNOWN_OUTCOME);
-    assert_int_equal(send_one(&bed, NULL), HF_E_INVALID_ARGUMENT);
-    bed_close(&bed);
+    fake_script(bed->a, lose_then_fence);
+    assert_int_equal(send_one(bed, NULL), HF_E_UNKNOWN_OUTCOME);
+    assert_int_equal(send_one(bed, NULL), HF_E_INVALID_ARGUMENT);
 }
 
 static enum act lose_then_forget(struct fake *f, const struct op_request *request,
@@ -1085,13 +1007,10 @@ static enum act lose_then_forget(struct fake *f, const struct op_request *reques
  * second time. */
 static void resend_meeting_a_forgotten_session_is_unknown(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, lose_then_forget);
-    assert_int_equal(send_one(&bed, NULL), HF_E_UNKNOWN_OUTCOME);
-    bed_close(&bed);
+    fake_script(bed->a, lose_then_forget);
+    assert_int_equal(send_one(bed, NULL), HF_E_UNKNOWN_OUTCOME);
 }
 
 /* ---- many at once ---- */
@@ -1181,21 +1100,18 @@ static void who_leads_next_is_asked_once(void **state)
 /* Answers may come in any order; each goes to its own call. */
 static void answers_in_any_order_find_their_calls(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct tally t = {0};
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, hold_three);
+    fake_script(bed->a, hold_three);
     for (int i = 0; i < 3; i++) {
-        begin_send(&bed, &t);
+        begin_send(bed, &t);
     }
-    wait_all(&bed);
+    wait_all(bed);
     assert_int_equal(t.ok, 3);
     assert_int_equal(t.order[0], 3);
     assert_int_equal(t.order[1], 2);
     assert_int_equal(t.order[2], 1);
-    bed_close(&bed);
 }
 
 static enum act close_after_fifty(struct fake *f, const struct op_request *request,
@@ -1213,22 +1129,19 @@ static enum act close_after_fifty(struct fake *f, const struct op_request *reque
  * left out. */
 static void numbered_sends_keep_their_order(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct tally t = {0};
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, close_after_fifty);
+    fake_script(bed->a, close_after_fifty);
     for (int i = 0; i < 700; i++) {
-        begin_send(&bed, &t);
+        begin_send(bed, &t);
     }
-    wait_all(&bed);
+    wait_all(bed);
     assert_int_equal(t.ok, 700);
-    assert_int_equal(fake_seen(bed.b), 700);
+    assert_int_equal(fake_seen(bed->b), 700);
     for (unsigned i = 0; i < 700; i++) {
-        assert_int_equal(bed.b->seen[i].sequence, i + 1);
+        assert_int_equal(bed->b->seen[i].sequence, i + 1);
     }
-    bed_close(&bed);
 }
 
 static enum act answer_all_but_first(struct fake *f, const struct op_request *request,
@@ -1345,47 +1258,41 @@ static void on_sent_blocking(void *ctx, const struct hf_error *error,
 /* A callback that blocks would never end: it is refused. */
 static void callback_must_not_block(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct tally t = {0};
     struct hf_send_entry entry = {.body = hf_text("x")};
 
-    (void)state;
-    bed_open(&bed, 5000);
-    t.client = bed.client;
+    t.client = bed->client;
     assert_int_equal(
-        hf_send_begin(bed.client, "q", &entry, 1, on_sent_blocking, &t, NULL), HF_OK);
-    wait_all(&bed);
+        hf_send_begin(bed->client, "q", &entry, 1, on_sent_blocking, &t, NULL), HF_OK);
+    wait_all(bed);
     assert_int_equal(t.ok, 1);
     assert_int_equal(t.nested_status, HF_E_INVALID_ARGUMENT);
-    bed_close(&bed);
 }
 
 /* Closing ends every call exactly once, and says of each whether it may have
  * happened. */
 static void close_ends_every_call(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     struct tally t = {0};
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    begin_send(&bed, &t);
-    hf_client_close(bed.client);
-    bed.client = NULL;
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    begin_send(bed, &t);
+    hf_client_close(bed->client);
+    bed->client = NULL;
     assert_int_equal(t.failed, 1);
     assert_int_equal(t.last_status, HF_E_CLOSED); /* it was never written */
 
-    open_client(&bed, bed.a->address, 5000);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    fake_script(bed.a, answer_nothing);
-    begin_send(&bed, &t);
-    assert_int_equal(hf_poll(bed.client, NULL, 0, 10), HF_OK);
-    hf_client_close(bed.client);
-    bed.client = NULL;
+    open_client(bed, bed->a->address, 5000);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
+    fake_script(bed->a, answer_nothing);
+    begin_send(bed, &t);
+    assert_int_equal(hf_poll(bed->client, NULL, 0, 10), HF_OK);
+    hf_client_close(bed->client);
+    bed->client = NULL;
     assert_int_equal(t.failed, 2);
     assert_int_equal(t.last_status, HF_E_UNKNOWN_OUTCOME);
-    bed_close(&bed);
 }
 
 /* ---- receive ---- */
@@ -1432,14 +1339,12 @@ static void long_poll_survives_the_leader(void **state)
     static const char *const queue[] = {"q"};
     struct hf_receive receive = receive_from(queue, 20000);
     struct hf_messages *messages = NULL;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(hf_ping(bed.client, &bed.error), HF_OK);
-    fake_script(bed.a, take_and_close);
-    fake_script(bed.b, take_receive);
-    assert_int_equal(hf_receive(bed.client, &receive, &messages, &bed.error), HF_OK);
+    assert_int_equal(hf_ping(bed->client, &bed->error), HF_OK);
+    fake_script(bed->a, take_and_close);
+    fake_script(bed->b, take_receive);
+    assert_int_equal(hf_receive(bed->client, &receive, &messages, &bed->error), HF_OK);
     assert_int_equal(messages->count, 1);
     assert_int_equal(messages->items[0].id.low, 6);
     assert_int_equal(messages->items[0].deliveries, 2);
@@ -1449,11 +1354,10 @@ static void long_poll_survives_the_leader(void **state)
     assert_int_equal(messages->items[0].attributes[0].integer, 7);
     assert_int_equal(messages->items[0].attributes[1].type, HF_TEXT);
     hf_messages_free(messages);
-    assert_memory_equal(bed.a->seen[0].attempt, bed.b->seen[0].attempt, 16);
-    assert_int_equal(bed.a->seen[0].wait_ms <= 20000, 1);
-    assert_true(bed.b->seen[0].wait_ms <= bed.a->seen[0].wait_ms);
-    assert_true(bed.b->seen[0].wait_ms > 15000);
-    bed_close(&bed);
+    assert_memory_equal(bed->a->seen[0].attempt, bed->b->seen[0].attempt, 16);
+    assert_int_equal(bed->a->seen[0].wait_ms <= 20000, 1);
+    assert_true(bed->b->seen[0].wait_ms <= bed->a->seen[0].wait_ms);
+    assert_true(bed->b->seen[0].wait_ms > 15000);
 }
 
 /* Long polls are silent by nature; a stopped leader is left all the same, and the poll
@@ -1464,21 +1368,18 @@ static void silent_leader_is_left_by_a_long_poll(void **state)
     struct hf_receive receive = {
         .queues = queue, .queue_count = 1, .max = 1, .wait_ms = 20000};
     struct hf_messages *messages;
-    struct bed bed;
+    struct bed *bed = *state;
     int64_t began;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    assert_int_equal(hf_ping(bed.client, &bed.error), HF_OK);
-    fake_freeze(bed.a);
-    fake_script(bed.b, take_receive);
-    fake_lead(bed.b, bed.b, 2);
+    assert_int_equal(hf_ping(bed->client, &bed->error), HF_OK);
+    fake_freeze(bed->a);
+    fake_script(bed->b, take_receive);
+    fake_lead(bed->b, bed->b, 2);
     began = now_ms();
-    assert_int_equal(hf_receive(bed.client, &receive, &messages, &bed.error), HF_OK);
+    assert_int_equal(hf_receive(bed->client, &receive, &messages, &bed->error), HF_OK);
     hf_messages_free(messages);
     assert_true(now_ms() - began < 2500);
-    assert_int_equal(fake_seen(bed.b), 1);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->b), 1);
 }
 
 static enum act empty_then_message(struct fake *f, const struct op_request *request,
@@ -1497,18 +1398,15 @@ static void long_wait_is_several_requests(void **state)
     static const char *const queue[] = {"q"};
     struct hf_receive receive = receive_from(queue, 600000);
     struct hf_messages *messages = NULL;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, empty_then_message);
-    assert_int_equal(hf_receive(bed.client, &receive, &messages, &bed.error), HF_OK);
+    fake_script(bed->a, empty_then_message);
+    assert_int_equal(hf_receive(bed->client, &receive, &messages, &bed->error), HF_OK);
     assert_int_equal(messages->count, 1);
     hf_messages_free(messages);
-    assert_int_equal(fake_seen(bed.a), 2);
-    assert_int_equal(bed.a->seen[0].wait_ms, LIMIT_WAIT_MS);
-    assert_memory_not_equal(bed.a->seen[0].attempt, bed.a->seen[1].attempt, 16);
-    bed_close(&bed);
+    assert_int_equal(fake_seen(bed->a), 2);
+    assert_int_equal(bed->a->seen[0].wait_ms, LIMIT_WAIT_MS);
+    assert_memory_not_equal(bed->a->seen[0].attempt, bed->a->seen[1].attempt, 16);
 }
 
 /* ---- memory ---- */
@@ -1570,24 +1468,21 @@ static void live(const char *cluster)
  * rest goes on. */
 static void every_failed_allocation_is_survived(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     unsigned failed;
 
-    (void)state;
-    bed_open(&bed, 5000);
-    fake_script(bed.a, take_receive);
+    fake_script(bed->a, take_receive);
     for (failed = 1;; failed++) {
         fail_at = failed;
         allocations = 0;
-        live(bed.a->address);
+        live(bed->a->address);
         fail_at = 0;
         if (allocations < failed) {
             break; /* there were no more to fail */
         }
     }
     assert_true(failed > 20);
-    assert_int_equal(send_one(&bed, NULL), HF_OK);
-    bed_close(&bed);
+    assert_int_equal(send_one(bed, NULL), HF_OK);
 }
 
 /* ---- cluster status ---- */
@@ -1685,56 +1580,67 @@ static void arguments_are_checked_before_anything_is_sent(void **state)
     bed_close(&bed);
 }
 
+static int setup(void **state)
+{
+    static struct bed bed;
+
+    bed_open(&bed, 5000);
+    *state = &bed;
+    return 0;
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, bed_teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(leader_is_found_through_a_follower),
-        cmocka_unit_test(not_leader_is_followed_at_once),
-        cmocka_unit_test(members_are_learned),
-        cmocka_unit_test(lower_term_is_no_leader),
+        T(leader_is_found_through_a_follower),
+        T(not_leader_is_followed_at_once),
+        T(members_are_learned),
+        T(lower_term_is_no_leader),
         cmocka_unit_test(no_leader_ends_at_the_limit),
         cmocka_unit_test(stale_reads_need_no_leader),
-        cmocka_unit_test(lost_answer_is_asked_again_with_the_same_number),
-        cmocka_unit_test(lost_tx_is_asked_again_with_the_same_number),
-        cmocka_unit_test(refused_tx_names_its_item),
-        cmocka_unit_test(lost_heartbeat_is_the_same_attempt),
-        cmocka_unit_test(unsafe_call_ends_as_unknown),
-        cmocka_unit_test(unnumbered_send_ends_as_unknown),
-        cmocka_unit_test(change_by_key_goes_through_all_pages),
+        T(lost_answer_is_asked_again_with_the_same_number),
+        T(lost_tx_is_asked_again_with_the_same_number),
+        T(refused_tx_names_its_item),
+        T(lost_heartbeat_is_the_same_attempt),
+        T(unsafe_call_ends_as_unknown),
+        T(unnumbered_send_ends_as_unknown),
+        T(change_by_key_goes_through_all_pages),
         cmocka_unit_test(refused_repeat_of_a_change_is_unknown),
-        cmocka_unit_test(cancel_tells_where_it_was),
-        cmocka_unit_test(lost_cancel_is_repeated),
-        cmocka_unit_test(schedule_is_counted),
-        cmocka_unit_test(silence_after_writing_is_unknown),
-        cmocka_unit_test(silent_leader_is_left),
-        cmocka_unit_test(slow_leader_is_kept),
-        cmocka_unit_test(silent_leader_is_left_by_a_long_poll),
-        cmocka_unit_test(malformed_answer_costs_the_connection_only),
-        cmocka_unit_test(passing_refusal_is_tried_again),
-        cmocka_unit_test(refused_message_is_tried_again),
+        T(cancel_tells_where_it_was),
+        T(lost_cancel_is_repeated),
+        T(schedule_is_counted),
+        T(silence_after_writing_is_unknown),
+        T(silent_leader_is_left),
+        T(slow_leader_is_kept),
+        T(silent_leader_is_left_by_a_long_poll),
+        T(malformed_answer_costs_the_connection_only),
+        T(passing_refusal_is_tried_again),
+        T(refused_message_is_tried_again),
         cmocka_unit_test(rest_of_a_batch_is_tried_again),
         cmocka_unit_test(rest_of_a_batch_ends_at_the_limit),
         cmocka_unit_test(no_retry_begins_just_before_the_limit),
         cmocka_unit_test(refusal_beyond_the_limit_ends_the_call),
         cmocka_unit_test(refusal_before_the_log_leaves_a_doubt),
-        cmocka_unit_test(refusal_of_the_argument_ends_the_call),
+        T(refusal_of_the_argument_ends_the_call),
         cmocka_unit_test(purge_goes_on_where_it_was),
-        cmocka_unit_test(repeated_delete_that_finds_nothing_is_done),
-        cmocka_unit_test(session_is_opened_without_delay),
-        cmocka_unit_test(named_session_is_opened_by_name),
-        cmocka_unit_test(fenced_send_is_told_apart),
-        cmocka_unit_test(fresh_send_survives_a_forgotten_session),
-        cmocka_unit_test(resend_meeting_a_forgotten_session_is_unknown),
+        T(repeated_delete_that_finds_nothing_is_done),
+        T(session_is_opened_without_delay),
+        T(named_session_is_opened_by_name),
+        T(fenced_send_is_told_apart),
+        T(fresh_send_survives_a_forgotten_session),
+        T(resend_meeting_a_forgotten_session_is_unknown),
         cmocka_unit_test(who_leads_next_is_asked_once),
-        cmocka_unit_test(answers_in_any_order_find_their_calls),
-        cmocka_unit_test(numbered_sends_keep_their_order),
+        T(answers_in_any_order_find_their_calls),
+        T(numbered_sends_keep_their_order),
         cmocka_unit_test(sends_do_not_outrun_the_window),
         cmocka_unit_test(a_full_queue_does_not_hold_up_other_sends),
-        cmocka_unit_test(callback_must_not_block),
-        cmocka_unit_test(close_ends_every_call),
-        cmocka_unit_test(long_poll_survives_the_leader),
-        cmocka_unit_test(long_wait_is_several_requests),
-        cmocka_unit_test(every_failed_allocation_is_survived),
+        T(callback_must_not_block),
+        T(close_ends_every_call),
+        T(long_poll_survives_the_leader),
+        T(long_wait_is_several_requests),
+        T(every_failed_allocation_is_survived),
         cmocka_unit_test(status_names_the_dead),
         cmocka_unit_test(addresses_are_checked),
         cmocka_unit_test(arguments_are_checked_before_anything_is_sent),

@@ -238,25 +238,22 @@ static void credit_follows_the_work(void **state)
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer *consumer;
     uint8_t bytes[RECEIPT_BYTES];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 3;
-    consumer = open_consumer(&bed, &o, 3);
-    POLL_UNTIL(bed.client, o.begun == 3);
-    assert_int_equal(copy_of(bed.a, OP_SUBSCRIBE, 0).credit, 3);
-    assert_int_equal(count_of(bed.a, OP_CREDIT), 0);
+    consumer = open_consumer(bed, &o, 3);
+    POLL_UNTIL(bed->client, o.begun == 3);
+    assert_int_equal(copy_of(bed->a, OP_SUBSCRIBE, 0).credit, 3);
+    assert_int_equal(count_of(bed->a, OP_CREDIT), 0);
     for (uint8_t i = 1; i <= 2; i++) {
         assert_int_equal(
             hf_consumer_settle(consumer, receipt_of(bytes, i), HF_OUTCOME_ACK, NULL),
             HF_OK);
     }
     assert_int_equal(hf_consumer_held(consumer), 1);
-    POLL_UNTIL(bed.client, o.ended == 2);
-    assert_int_equal(count_of(bed.a, OP_CREDIT), 1);
-    assert_int_equal(copy_of(bed.a, OP_CREDIT, 0).credit, 2);
-    bed_close(&bed);
+    POLL_UNTIL(bed->client, o.ended == 2);
+    assert_int_equal(count_of(bed->a, OP_CREDIT), 1);
+    assert_int_equal(copy_of(bed->a, OP_CREDIT, 0).credit, 2);
 }
 
 /* A node that sends more than it has credit for is not listened to any longer. */
@@ -264,17 +261,14 @@ static void more_than_the_credit_costs_the_connection(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer *consumer;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 3;
-    consumer = open_consumer(&bed, &o, 2);
-    POLL_UNTIL(bed.client, o.begun == 2);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_OFF);
+    consumer = open_consumer(bed, &o, 2);
+    POLL_UNTIL(bed->client, o.begun == 2);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_OFF);
     assert_int_equal(o.begun, 2);
     assert_int_equal(hf_consumer_held(consumer), 2);
-    bed_close(&bed);
 }
 
 static void fake_thaw(struct fake *f)
@@ -302,35 +296,32 @@ static void what_is_fetched_ahead_waits_for_room(void **state)
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer *consumer;
     uint8_t bytes[RECEIPT_BYTES];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 1;
-    consumer = open_consumer(&bed, &o, 1);
+    consumer = open_consumer(bed, &o, 1);
     hf_consumer_ahead(consumer, 3);
-    POLL_UNTIL(bed.client, o.begun == 1 && count_of(bed.a, OP_CREDIT) == 1);
-    assert_int_equal(copy_of(bed.a, OP_SUBSCRIBE, 0).credit, 1); /* It may have a rate. */
-    assert_int_equal(copy_of(bed.a, OP_CREDIT, 0).credit, 3);
-    pthread_mutex_lock(&bed.a->lock);
+    POLL_UNTIL(bed->client, o.begun == 1 && count_of(bed->a, OP_CREDIT) == 1);
+    assert_int_equal(copy_of(bed->a, OP_SUBSCRIBE, 0).credit, 1); /* It may have a rate. */
+    assert_int_equal(copy_of(bed->a, OP_CREDIT, 0).credit, 3);
+    pthread_mutex_lock(&bed->a->lock);
     push_next(3);
-    pthread_mutex_unlock(&bed.a->lock);
-    POLL_UNTIL(bed.client, hf_consumer_waiting(consumer) == 3);
+    pthread_mutex_unlock(&bed->a->lock);
+    POLL_UNTIL(bed->client, hf_consumer_waiting(consumer) == 3);
     assert_int_equal(hf_consumer_held(consumer), 1);
-    fake_freeze(bed.a);
+    fake_freeze(bed->a);
     assert_int_equal(
         hf_consumer_settle(consumer, receipt_of(bytes, 1), HF_OUTCOME_ACK, NULL),
         HF_OK);
-    assert_int_equal(hf_poll(bed.client, NULL, 0, 0), HF_OK);
+    assert_int_equal(hf_poll(bed->client, NULL, 0, 0), HF_OK);
     assert_int_equal(o.begun, 2);
     assert_int_equal(o.receipts[1], 2);
-    fake_thaw(bed.a);
-    POLL_UNTIL(bed.client, o.ended == 3);
-    assert_int_equal(released(bed.a), 2);
+    fake_thaw(bed->a);
+    POLL_UNTIL(bed->client, o.ended == 3);
+    assert_int_equal(released(bed->a), 2);
     assert_int_equal(o.begun, 2);
     assert_int_equal(hf_consumer_held(consumer), 1);
-    assert_int_equal(count_of(bed.a, OP_CREDIT), 1);
-    bed_close(&bed);
+    assert_int_equal(count_of(bed->a, OP_CREDIT), 1);
 }
 
 /* ---- what is held ---- */
@@ -342,21 +333,19 @@ static void a_message_held_twice_is_two_deliveries(void **state)
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer *consumer;
     uint8_t bytes[RECEIPT_BYTES];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
-    consumer = open_consumer(&bed, &o, 2);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
-    pthread_mutex_lock(&bed.a->lock);
+    consumer = open_consumer(bed, &o, 2);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
+    pthread_mutex_lock(&bed->a->lock);
     push(77, 1, LEASE_MS);
     push(77, 2, LEASE_MS);
-    pthread_mutex_unlock(&bed.a->lock);
-    POLL_UNTIL(bed.client, o.begun == 2);
+    pthread_mutex_unlock(&bed->a->lock);
+    POLL_UNTIL(bed->client, o.begun == 2);
     assert_int_equal(
         hf_consumer_settle(consumer, receipt_of(bytes, 1), HF_OUTCOME_FAIL, NULL),
         HF_OK);
-    POLL_UNTIL(bed.client, o.ended == 1);
+    POLL_UNTIL(bed->client, o.ended == 1);
     assert_int_equal(o.last_end, 1);
     assert_int_equal(
         hf_consumer_settle(consumer, receipt_of(bytes, 1), HF_OUTCOME_ACK, NULL),
@@ -364,13 +353,12 @@ static void a_message_held_twice_is_two_deliveries(void **state)
     assert_int_equal(
         hf_consumer_settle(consumer, receipt_of(bytes, 2), HF_OUTCOME_ACK, NULL),
         HF_OK);
-    POLL_UNTIL(bed.client, o.ended == 2);
+    POLL_UNTIL(bed->client, o.ended == 2);
     assert_int_equal(o.last_end, 2);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 0).receipt, 1);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 0).kind, SETTLE_FAIL);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 1).receipt, 2);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 1).kind, SETTLE_ACK);
-    bed_close(&bed);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).receipt, 1);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).kind, SETTLE_FAIL);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 1).receipt, 2);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 1).kind, SETTLE_ACK);
 }
 
 /* Given back for later: the cluster is told when. */
@@ -380,23 +368,20 @@ static void a_settling_may_have_a_delay(void **state)
     struct hf_settle_entry entry = {.has_delay = 1, .delay_ms = 1234};
     struct hf_consumer *consumer;
     uint8_t bytes[RECEIPT_BYTES];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 1;
-    consumer = open_consumer(&bed, &o, 1);
-    POLL_UNTIL(bed.client, o.begun == 1);
+    consumer = open_consumer(bed, &o, 1);
+    POLL_UNTIL(bed->client, o.begun == 1);
     entry.receipt = receipt_of(bytes, 1);
     assert_int_equal(hf_consumer_settle_entry(consumer, HF_OUTCOME_RELEASE, &entry),
                      HF_OK);
-    POLL_UNTIL(bed.client, o.ended == 1);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 0).kind, SETTLE_RELEASE);
-    assert_true(copy_of(bed.a, OP_SETTLE, 0).delay.set);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 0).delay.value, 1234);
+    POLL_UNTIL(bed->client, o.ended == 1);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).kind, SETTLE_RELEASE);
+    assert_true(copy_of(bed->a, OP_SETTLE, 0).delay.set);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).delay.value, 1234);
     assert_int_equal(hf_consumer_settle_entry(consumer, HF_OUTCOME_RELEASE, &entry),
                      HF_E_MESSAGE_NOT_FOUND);
-    bed_close(&bed);
 }
 
 /* While the program did something else, a lease went on: what came meanwhile has less
@@ -413,21 +398,18 @@ static void what_lay_about_too_long_is_released(void **state)
                                           .on_end = on_end,
                                           .ctx = &o};
     struct hf_consumer *consumer;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
-    assert_int_equal(hf_consumer_open(bed.client, "q", &options, &consumer, &bed.error),
+    assert_int_equal(hf_consumer_open(bed->client, "q", &options, &consumer, &bed->error),
                      HF_OK);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
-    pthread_mutex_lock(&bed.a->lock);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
+    pthread_mutex_lock(&bed->a->lock);
     push(1, 1, 400);
-    pthread_mutex_unlock(&bed.a->lock);
+    pthread_mutex_unlock(&bed->a->lock);
     usleep(350000); /* the program is busy: what is tested */
-    POLL_UNTIL(bed.client, o.ended == 1);
+    POLL_UNTIL(bed->client, o.ended == 1);
     assert_int_equal(o.begun, 0);
-    assert_int_equal(copy_of(bed.a, OP_SETTLE, 0).kind, SETTLE_RELEASE);
-    bed_close(&bed);
+    assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).kind, SETTLE_RELEASE);
 }
 
 /* ---- leases that end ---- */
@@ -505,21 +487,18 @@ static void overdue_work_ends_when_its_owner_settles_it(void **state)
                                                 .on_end = on_end,
                                                 .ctx = &o};
     uint8_t bytes[RECEIPT_BYTES];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 1;
-    assert_int_equal(hf_consumer_open(bed.client, "q", &options, &o.consumer, NULL),
+    assert_int_equal(hf_consumer_open(bed->client, "q", &options, &o.consumer, NULL),
                      HF_OK);
-    POLL_UNTIL(bed.client, o.lost == 1 && hf_pending(bed.client) == 0);
+    POLL_UNTIL(bed->client, o.lost == 1 && hf_pending(bed->client) == 0);
     assert_int_equal(o.ended, 0);
     assert_int_equal(
         hf_consumer_settle(o.consumer, receipt_of(bytes, 1), HF_OUTCOME_ACK, NULL), HF_OK);
-    POLL_UNTIL(bed.client, o.ended == 1);
+    POLL_UNTIL(bed->client, o.ended == 1);
     assert_int_equal(hf_consumer_held(o.consumer), 0);
-    assert_int_equal(count_of(bed.a, OP_SETTLE), 1);
-    bed_close(&bed);
+    assert_int_equal(count_of(bed->a, OP_SETTLE), 1);
 }
 
 /* ---- leaders ---- */
@@ -542,19 +521,17 @@ static void the_next_leader_goes_on_where_the_last_one_ended(void **state)
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct seen first;
     struct seen second;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 2;
-    (void)open_consumer(&bed, &o, 5);
-    POLL_UNTIL(bed.client, o.begun == 2);
-    fake_script(bed.a, die);
+    (void)open_consumer(bed, &o, 5);
+    POLL_UNTIL(bed->client, o.begun == 2);
+    fake_script(bed->a, die);
     plan.first = 3;
-    (void)hf_noop(bed.client, NULL, 0, &bed.error);
-    POLL_UNTIL(bed.client, o.begun == 5);
-    first = copy_of(bed.a, OP_SUBSCRIBE, 0);
-    second = copy_of(bed.b, OP_SUBSCRIBE, 0);
+    (void)hf_noop(bed->client, NULL, 0, &bed->error);
+    POLL_UNTIL(bed->client, o.begun == 5);
+    first = copy_of(bed->a, OP_SUBSCRIBE, 0);
+    second = copy_of(bed->b, OP_SUBSCRIBE, 0);
     assert_int_equal(first.credit, 5);
     assert_int_equal(second.credit, 3);
     assert_memory_equal(first.attempt, second.attempt, 8);
@@ -564,7 +541,6 @@ static void the_next_leader_goes_on_where_the_last_one_ended(void **state)
         carry >>= 8;
     }
     assert_int_equal(o.errors, 0);
-    bed_close(&bed);
 }
 
 /* A leader that is stopped, with nothing but a subscription out: it is left for the one
@@ -572,16 +548,13 @@ static void the_next_leader_goes_on_where_the_last_one_ended(void **state)
 static void a_silent_leader_is_left_by_a_subscription(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_ACK};
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
-    (void)open_consumer(&bed, &o, 5);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
-    fake_freeze(bed.a);
-    fake_lead(bed.b, bed.b, 2);
-    POLL_UNTIL(bed.client, count_of(bed.b, OP_SUBSCRIBE) == 1);
-    bed_close(&bed);
+    (void)open_consumer(bed, &o, 5);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
+    fake_freeze(bed->a);
+    fake_lead(bed->b, bed->b, 2);
+    POLL_UNTIL(bed->client, count_of(bed->b, OP_SUBSCRIBE) == 1);
 }
 
 /* The leader steps down and names the next one: no pause, no error. */
@@ -589,27 +562,24 @@ static void a_leader_that_steps_down_is_followed(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_ACK};
     struct op_reply reply = {.op = OP_SUBSCRIBE};
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
-    (void)open_consumer(&bed, &o, 5);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
-    fake_lead(bed.b, bed.b, 2);
-    pthread_mutex_lock(&bed.a->lock);
-    set_leader(bed.a, bed.b, 2);
-    bed.a->on_request = answer_not_leader;
+    (void)open_consumer(bed, &o, 5);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
+    fake_lead(bed->b, bed->b, 2);
+    pthread_mutex_lock(&bed->a->lock);
+    set_leader(bed->a, bed->b, 2);
+    bed->a->on_request = answer_not_leader;
     reply.id = plan.subscription;
     reply.error.status = HF_E_NOT_LEADER;
-    reply.error.leader = slice_text(bed.b->address);
+    reply.error.leader = slice_text(bed->b->address);
     reply.error.leader_id = 2;
     put_reply(plan.fd, &reply);
-    pthread_mutex_unlock(&bed.a->lock);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON &&
-                               count_of(bed.b, OP_SUBSCRIBE) == 1);
-    assert_int_equal(bed.client->subscriptions->tries, 0);
+    pthread_mutex_unlock(&bed->a->lock);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON &&
+                               count_of(bed->b, OP_SUBSCRIBE) == 1);
+    assert_int_equal(bed->client->subscriptions->tries, 0);
     assert_int_equal(o.errors, 0);
-    bed_close(&bed);
 }
 
 static void a_missing_leader_is_told(void **state)
@@ -650,19 +620,16 @@ static enum act hang_up(struct fake *f, const struct op_request *request,
 static void a_refused_login_is_told(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_ACK};
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
-    (void)open_consumer(&bed, &o, 5);
-    POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
-    fake_want_login(bed.a);
-    fake_want_login(bed.b);
-    fake_script(bed.a, hang_up);
-    assert_int_equal(hf_noop(bed.client, NULL, 0, &bed.error), HF_E_AUTH_FAILED);
-    POLL_UNTIL(bed.client, o.errors > 0);
+    (void)open_consumer(bed, &o, 5);
+    POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
+    fake_want_login(bed->a);
+    fake_want_login(bed->b);
+    fake_script(bed->a, hang_up);
+    assert_int_equal(hf_noop(bed->client, NULL, 0, &bed->error), HF_E_AUTH_FAILED);
+    POLL_UNTIL(bed->client, o.errors > 0);
     assert_int_equal(o.last_error.status, HF_E_AUTH_FAILED);
-    bed_close(&bed);
 }
 
 /* ---- refusals ---- */
@@ -673,29 +640,26 @@ static void refusals_are_followed_by_growing_pauses(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_ACK};
     const struct client_subscription *s;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.refusal = HF_E_TOO_MANY_WAITERS;
     plan.retry_after_ms = 100;
-    (void)open_consumer(&bed, &o, 5);
-    s = bed.client->subscriptions;
+    (void)open_consumer(bed, &o, 5);
+    s = bed->client->subscriptions;
     for (unsigned n = 1; n <= 3; n++) {
         int64_t before_ms = now_ms();
 
-        POLL_UNTIL(bed.client, o.errors == n);
+        POLL_UNTIL(bed->client, o.errors == n);
         assert_int_equal(s->tries, n);
         assert_true(s->retry_ms >= before_ms + 100);
         assert_true(s->retry_ms <= now_ms() + (1000 << (n - 1)));
     }
     assert_int_equal(o.last_error.status, HF_E_TOO_MANY_WAITERS);
-    pthread_mutex_lock(&bed.a->lock);
+    pthread_mutex_lock(&bed->a->lock);
     plan.refusal = HF_OK;
-    pthread_mutex_unlock(&bed.a->lock);
-    POLL_UNTIL(bed.client, s->state == SUBSCRIPTION_ON);
+    pthread_mutex_unlock(&bed->a->lock);
+    POLL_UNTIL(bed->client, s->state == SUBSCRIPTION_ON);
     assert_int_equal(s->tries, 0);
-    bed_close(&bed);
 }
 
 static void options_are_needed(void **state)
@@ -827,25 +791,22 @@ static void what_comes_while_closing_is_released(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_ACK};
     struct hf_consumer *consumer;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 1;
     plan.last = 2;
-    consumer = open_consumer(&bed, &o, 5);
-    POLL_UNTIL(bed.client, o.ended == 1);
+    consumer = open_consumer(bed, &o, 5);
+    POLL_UNTIL(bed->client, o.ended == 1);
     assert_int_equal(hf_consumer_close(consumer, 10000), HF_OK);
     assert_int_equal(o.begun, 1);
     assert_int_equal(o.ended, 3);
     assert_int_equal(plan.ended, 1);
-    assert_int_equal(count_of(bed.a, OP_SETTLE), 3);
+    assert_int_equal(count_of(bed->a, OP_SETTLE), 3);
     for (unsigned i = 1; i < 3; i++) {
-        assert_int_equal(copy_of(bed.a, OP_SETTLE, i).kind, SETTLE_RELEASE);
-        assert_int_equal(copy_of(bed.a, OP_SETTLE, i).receipt, i + 1);
+        assert_int_equal(copy_of(bed->a, OP_SETTLE, i).kind, SETTLE_RELEASE);
+        assert_int_equal(copy_of(bed->a, OP_SETTLE, i).receipt, i + 1);
     }
-    assert_null(bed.client->subscriptions);
-    bed_close(&bed);
+    assert_null(bed->client->subscriptions);
 }
 
 /* Nothing new begins, what waits goes back, and what was begun may take its time. */
@@ -854,19 +815,17 @@ static void what_was_begun_goes_on_after_a_stop(void **state)
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer *consumer;
     uint8_t bytes[RECEIPT_BYTES];
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 2;
     plan.last = 1;
-    consumer = open_consumer(&bed, &o, 1);
+    consumer = open_consumer(bed, &o, 1);
     hf_consumer_ahead(consumer, 2);
-    POLL_UNTIL(bed.client, o.begun == 1);
+    POLL_UNTIL(bed->client, o.begun == 1);
     assert_int_equal(hf_consumer_stop(consumer), HF_OK);
     assert_int_equal(hf_consumer_stop(consumer), HF_OK);
-    POLL_UNTIL(bed.client, o.ended == 2);
-    assert_int_equal(released(bed.a), 2);
+    POLL_UNTIL(bed->client, o.ended == 2);
+    assert_int_equal(released(bed->a), 2);
     assert_int_equal(hf_consumer_held(consumer), 1);
     assert_int_equal(
         hf_consumer_settle(consumer, receipt_of(bytes, 1), HF_OUTCOME_ACK, NULL),
@@ -875,7 +834,6 @@ static void what_was_begun_goes_on_after_a_stop(void **state)
     assert_int_equal(o.begun, 1);
     assert_int_equal(o.ended, 3);
     assert_int_equal(plan.ended, 1);
-    bed_close(&bed);
 }
 
 /* The node never answers: the time given is the time taken, and the program goes on. */
@@ -883,16 +841,13 @@ static void closing_ends_at_its_time(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer *consumer;
-    struct bed bed;
+    struct bed *bed = *state;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 1;
-    consumer = open_consumer(&bed, &o, 5);
-    POLL_UNTIL(bed.client, o.begun == 1);
+    consumer = open_consumer(bed, &o, 5);
+    POLL_UNTIL(bed->client, o.begun == 1);
     assert_int_equal(hf_consumer_close(consumer, 50), HF_E_TIMEOUT);
-    assert_int_equal(hf_noop(bed.client, NULL, 0, &bed.error), HF_OK);
-    bed_close(&bed);
+    assert_int_equal(hf_noop(bed->client, NULL, 0, &bed->error), HF_OK);
 }
 
 /* ---- memory ---- */
@@ -927,50 +882,58 @@ static void live(struct bed *bed)
 
 static void every_failed_allocation_is_survived(void **state)
 {
-    struct bed bed;
+    struct bed *bed = *state;
     unsigned failed;
 
-    (void)state;
-    consumer_bed(&bed, 5000);
     plan.first = 2;
     for (failed = 1;; failed++) {
         fail_at = failed;
         allocations = 0;
-        live(&bed);
+        live(bed);
         fail_at = 0;
         if (allocations < failed) {
             break; /* there were no more to fail */
         }
     }
     assert_true(failed > 10);
-    bed_close(&bed);
 }
+
+static int setup(void **state)
+{
+    static struct bed bed;
+
+    consumer_bed(&bed, 5000);
+    *state = &bed;
+    return 0;
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, bed_teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(credit_follows_the_work),
-        cmocka_unit_test(more_than_the_credit_costs_the_connection),
-        cmocka_unit_test(what_is_fetched_ahead_waits_for_room),
-        cmocka_unit_test(a_message_held_twice_is_two_deliveries),
-        cmocka_unit_test(a_settling_may_have_a_delay),
-        cmocka_unit_test(what_lay_about_too_long_is_released),
+        T(credit_follows_the_work),
+        T(more_than_the_credit_costs_the_connection),
+        T(what_is_fetched_ahead_waits_for_room),
+        T(a_message_held_twice_is_two_deliveries),
+        T(a_settling_may_have_a_delay),
+        T(what_lay_about_too_long_is_released),
         cmocka_unit_test(a_capped_lease_is_lost_when_it_ends),
         cmocka_unit_test(work_past_its_time_limit_is_reported),
-        cmocka_unit_test(overdue_work_ends_when_its_owner_settles_it),
-        cmocka_unit_test(the_next_leader_goes_on_where_the_last_one_ended),
-        cmocka_unit_test(a_silent_leader_is_left_by_a_subscription),
-        cmocka_unit_test(a_leader_that_steps_down_is_followed),
+        T(overdue_work_ends_when_its_owner_settles_it),
+        T(the_next_leader_goes_on_where_the_last_one_ended),
+        T(a_silent_leader_is_left_by_a_subscription),
+        T(a_leader_that_steps_down_is_followed),
         cmocka_unit_test(a_missing_leader_is_told),
-        cmocka_unit_test(a_refused_login_is_told),
-        cmocka_unit_test(refusals_are_followed_by_growing_pauses),
+        T(a_refused_login_is_told),
+        T(refusals_are_followed_by_growing_pauses),
         cmocka_unit_test(options_are_needed),
         cmocka_unit_test(the_keepers_times_have_defaults),
         cmocka_unit_test(no_callback_may_block),
-        cmocka_unit_test(what_comes_while_closing_is_released),
-        cmocka_unit_test(what_was_begun_goes_on_after_a_stop),
-        cmocka_unit_test(closing_ends_at_its_time),
-        cmocka_unit_test(every_failed_allocation_is_survived),
+        T(what_comes_while_closing_is_released),
+        T(what_was_begun_goes_on_after_a_stop),
+        T(closing_ends_at_its_time),
+        T(every_failed_allocation_is_survived),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
