@@ -1,6 +1,5 @@
 /* test_age.c: the oldest message is found among any number of ranks. */
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 /* More than one FIRE can index. */
 #define RANKS (2 * LIMIT_FIRE)
@@ -9,14 +8,8 @@ static uint64_t send_ranked(struct rig *r, uint32_t rank)
 {
     struct op_send_entry entry = {
         .body = slice_text("x"), .has_rank = true, .rank = rank};
-    struct op_request request = {
-        .op = OP_SEND,
-        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
-    const struct op_reply *reply = rig_apply(r, &request);
 
-    assert_int_equal(reply->error.status, HF_OK);
-    assert_int_equal(reply->send.results[0].error.status, HF_OK);
-    return reply->send.results[0].id.low;
+    return send_one(r, "q", entry);
 }
 
 /* The least urgent message is a minute older than the others. Returns its id. */
@@ -136,11 +129,8 @@ static void messages_from_before_level_4_are_indexed(void **state)
     {
         struct op_send_entry large = {.body =
                                           slice_text("thirty bytes, so thirty leave.")};
-        struct op_request send = {
-            .op = OP_SEND,
-            .send = {.queue = slice_text("q"), .entries = &large, .count = 1}};
 
-        assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+        (void)send_one(r, "q", large);
         assert_int_equal(rig_stats(r, "q")->ready, RANKS + 2 - 30);
     }
     (void)rig_fire_due(r);

@@ -1,32 +1,10 @@
 /* test_consumer.c: consumer sessions: a heartbeat extends what the session holds and
  * tells what it lost. */
 #include "raftlog/machine/lease/consumer.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 #define A 'a'
 #define B 'b'
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    if (rig_create(&rig, "q") != HF_OK || rig_create(&rig, "p") != HF_OK) {
-        return -1;
-    }
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct rig *r = *state;
-
-    rig_verify(r);
-    rig_done(r);
-    return 0;
-}
 
 static struct slice session_of(struct rig *r, char name)
 {
@@ -471,7 +449,7 @@ static void zero_session_is_refused(void **state)
     assert_int_equal(take(r, A, "q", 1)->count, 1);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q_and_p, rig_teardown_sound)
 
 int main(void)
 {

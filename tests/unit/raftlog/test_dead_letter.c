@@ -2,8 +2,7 @@
  * place for everybody who asks. */
 #include "proto/pack.h"
 #include "raftlog/machine/lease/dead_letter.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 /* Queue `q` that gives up after `max` failures, to `d`. */
 static void make_pair(struct rig *r, long long max)
@@ -11,25 +10,6 @@ static void make_pair(struct rig *r, long long max)
     assert_int_equal(rig_create(r, "d"), HF_OK);
     assert_int_equal(rig_create_with(r, "q", "max_failures", max, NULL), HF_OK);
     assert_int_equal(rig_set_text(r, "q", "dead_letter", "d"), HF_OK);
-}
-
-static struct slice take(struct rig *r, const char *queue, int64_t lease_ms)
-{
-    struct op_receive_reply *got = rig_receive_for(r, queue, 1, lease_ms);
-
-    assert_int_equal(got->count, 1);
-    return got->messages[0].receipt;
-}
-
-static void expect_state(struct rig *r, const char *queue, uint64_t ready,
-                         uint64_t leased, uint64_t scheduled, uint64_t parked)
-{
-    struct op_queue_info *info = rig_stats(r, queue);
-
-    assert_int_equal(info->ready, ready);
-    assert_int_equal(info->leased, leased);
-    assert_int_equal(info->scheduled, scheduled);
-    assert_int_equal(info->parked, parked);
 }
 
 /* The nth expiry itself moves the message, without another receive; counts, bytes and
@@ -88,11 +68,11 @@ static void r03_giving_back_counts_as_a_delivery_only(void **state)
     make_pair(r, 2);
     (void)rig_send(r, "q", "x");
     for (int n = 0; n < 5; n++) {
-        done = rig_settle(r, "q", SETTLE_RELEASE, take(r, "q", 1000), 0);
+        done = rig_settle(r, "q", SETTLE_RELEASE, take_for(r, "q", 1000), 0);
         assert_int_equal(done->state, MESSAGE_READY);
     }
     assert_int_equal(rig_set_text(r, "q", "max_failures_by", "deliveries"), HF_OK);
-    done = rig_settle(r, "q", SETTLE_RELEASE, take(r, "q", 1000), 0);
+    done = rig_settle(r, "q", SETTLE_RELEASE, take_for(r, "q", 1000), 0);
     assert_int_equal(done->error.status, HF_OK);
     assert_int_equal(done->state, MESSAGE_DELETED);
     expect_state(r, "q", 0, 0, 0, 0);
@@ -233,11 +213,11 @@ static void r09_arrival_is_not_delayed(void **state)
     make_pair(r, 2);
     assert_int_equal(rig_set(r, "q", "retry_initial", 20000), HF_OK);
     (void)rig_send(r, "q", "x");
-    done = rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), 20000);
+    done = rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), 20000);
     assert_int_equal(done->state, MESSAGE_SCHEDULED);
     r->now_ms += 20000;
     assert_int_equal(rig_fire_due(r), 1);
-    done = rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), 20000);
+    done = rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), 20000);
     assert_int_equal(done->error.status, HF_OK);
     assert_int_equal(done->state, MESSAGE_DELETED);
     assert_int_equal(done->next_visible_at, 0);
@@ -257,13 +237,13 @@ static void without_a_place_to_go_it_is_parked(void **state)
     for (int i = 0; i < 3; i++) {
         (void)rig_send(r, "q", "x");
     }
-    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), 0)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), 0)->state,
                      MESSAGE_DELETED);
-    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), 0)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), 0)->state,
                      MESSAGE_PARKED);
     assert_int_equal(rig_set(r, "d", "max_messages", 0), HF_OK);
     assert_int_equal(rig_set(r, "d", "max_bytes", 1), HF_OK);
-    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, take(r, "q", 1000), -1)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, take_for(r, "q", 1000), -1)->state,
                      MESSAGE_PARKED);
     assert_int_equal(rig_stats(r, "q")->dead_lettered, 3);
     delete.queue_delete.queue = slice_text("d");
@@ -272,11 +252,11 @@ static void without_a_place_to_go_it_is_parked(void **state)
     kick.kick.queue = slice_text("q");
     kick.kick.count = 10;
     assert_int_equal(rig_apply(r, &kick)->count.count, 2);
-    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), 0)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), 0)->state,
                      MESSAGE_PARKED);
     /* A queue of that name is the target again, at once. */
     assert_int_equal(rig_create(r, "d"), HF_OK);
-    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), 0)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), 0)->state,
                      MESSAGE_DELETED);
     expect_state(r, "q", 0, 0, 0, 1);
     expect_state(r, "d", 1, 0, 0, 0);
@@ -289,15 +269,13 @@ static void given_up_goes_before_expired(void **state)
 {
     struct rig *r = *state;
     struct op_send_entry e = {.body = slice_text("x"), .ttl = {true, 2000}};
-    struct op_request send = {.op = OP_SEND};
     struct dead_letter letters[LIMIT_DEAD_LETTERS];
     struct slice receipt;
     uint64_t id;
 
     make_pair(r, 1);
-    send.send = (struct op_send){.queue = slice_text("q"), .entries = &e, .count = 1};
-    id = rig_apply(r, &send)->send.results[0].id.low;
-    receipt = take(r, "q", 5000);
+    id = offer(r, "q", e)->id.low;
+    receipt = take_for(r, "q", 5000);
     r->now_ms += 3000;
     assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, receipt, -1)->state,
                      MESSAGE_DELETED);
@@ -305,16 +283,16 @@ static void given_up_goes_before_expired(void **state)
     assert_int_equal(dead_letter_list(r->machine, id, letters), 1);
     assert_string_equal(dead_reason_name(letters[0].reason), "rejected");
 
-    (void)rig_apply(r, &send);
-    (void)take(r, "q", 5000);
+    (void)offer(r, "q", e);
+    (void)take_for(r, "q", 5000);
     r->now_ms += 5000;
     assert_int_equal(rig_fire_due(r), 1);
     expect_state(r, "d", 2, 0, 0, 0);
     assert_int_equal(rig_stats(r, "q")->expired, 0);
 
     assert_int_equal(rig_set(r, "d", "max_messages", 2), HF_OK);
-    (void)rig_apply(r, &send);
-    receipt = take(r, "q", 5000);
+    (void)offer(r, "q", e);
+    receipt = take_for(r, "q", 5000);
     r->now_ms += 3000;
     assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, receipt, -1)->state,
                      MESSAGE_PARKED);
@@ -335,7 +313,7 @@ static void old_receipts_are_told_where(void **state)
 
     make_pair(r, 1);
     (void)rig_send(r, "q", "x");
-    old = take(r, "q", 1000);
+    old = take_for(r, "q", 1000);
     r->now_ms += 1000;
     assert_int_equal(rig_fire_due(r), 1);
     for (int kind = SETTLE_ACK; kind <= SETTLE_PARK; kind++) {
@@ -348,7 +326,7 @@ static void old_receipts_are_told_where(void **state)
     r->now_ms += 3600000;
     done = rig_settle(r, "q", SETTLE_ACK, old, -1);
     assert_int_equal(done->error.gone, GONE_DEAD_LETTERED);
-    receipt = take(r, "d", 1000);
+    receipt = take_for(r, "d", 1000);
     assert_int_equal(rig_settle(r, "d", SETTLE_EXTEND, receipt, 5000)->error.status,
                      HF_OK);
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, old, -1)->error.gone,
@@ -375,19 +353,19 @@ static void purges_go_by_arrival(void **state)
     (void)rig_send_delayed(r, "d", "purged", 5000);
     purge.queue_purge.queue = slice_text("d");
     assert_int_equal(rig_apply(r, &purge)->count.count, 2);
-    old = take(r, "q", 1000);
+    old = take_for(r, "q", 1000);
     assert_int_equal(rig_settle(r, "q", SETTLE_FAIL, old, 0)->state, MESSAGE_DELETED);
     rig_verify(r);
     assert_int_equal(rig_peek(r, "d", MESSAGE_READY, 10)->count, 1);
     r->now_ms += 5000;
     (void)rig_fire_due(r);
     expect_state(r, "d", 1, 0, 0, 0);
-    receipt = take(r, "d", 1000);
+    receipt = take_for(r, "d", 1000);
     assert_int_equal(rig_settle(r, "d", SETTLE_FAIL, receipt, 3000)->state,
                      MESSAGE_SCHEDULED);
     r->now_ms += 3000;
     (void)rig_fire_due(r);
-    receipt = take(r, "d", 1000);
+    receipt = take_for(r, "d", 1000);
     assert_int_equal(rig_apply(r, &purge)->count.count, 1);
     expect_state(r, "d", 0, 0, 0, 0);
     assert_int_equal(rig_settle(r, "d", SETTLE_ACK, receipt, -1)->error.gone,
@@ -415,7 +393,7 @@ static void time_begins_anew(void **state)
     send.send.count = 1;
     assert_int_equal(rig_apply(r, &send)->error.status, HF_OK);
     r->now_ms += 4000;
-    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, take(r, "q", 1000), -1)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, take_for(r, "q", 1000), -1)->state,
                      MESSAGE_DELETED);
     r->now_ms += 59999;
     (void)rig_fire_due(r);
@@ -452,7 +430,7 @@ static void moves_are_remembered(void **state)
         (void)snprintf(name, sizeof name, "n%02d", i);
         assert_int_equal(rig_set(r, name, "max_failures", 1), HF_OK);
         assert_int_equal(rig_settle(r, name, i % 2 == 0 ? SETTLE_FAIL : SETTLE_REJECT,
-                                    take(r, name, 1000), -1)
+                                    take_for(r, name, 1000), -1)
                              ->state,
                          MESSAGE_DELETED);
         r->now_ms += 10;
@@ -472,7 +450,7 @@ static void moves_are_remembered(void **state)
         assert_true(slice_equal(letters[i].consumer, slice_text("worker-7")));
     }
     assert_int_equal(
-        rig_settle(r, "n11", SETTLE_ACK, take(r, "n11", 1000), -1)->error.status,
+        rig_settle(r, "n11", SETTLE_ACK, take_for(r, "n11", 1000), -1)->error.status,
         HF_OK);
     assert_int_equal(dead_letter_list(r->machine, id, letters), 0);
 }
@@ -489,7 +467,7 @@ static void the_target_is_touched(void **state)
 
     make_pair(r, 1);
     (void)rig_send(r, "q", "x");
-    (void)take(r, "q", 1000);
+    (void)take_for(r, "q", 1000);
     assert_int_equal(machine_find_queue(r->machine, slice_text("d"), &d), HF_OK);
     while (machine_take_touched(r->machine, touched, 16) > 0) {
     }
@@ -516,7 +494,7 @@ static void give_up(struct rig *r, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         (void)rig_send(r, "q", "body");
-        (void)take(r, "q", 300);
+        (void)take_for(r, "q", 300);
     }
     r->now_ms += 300;
     (void)rig_fire_due(r);
@@ -532,7 +510,7 @@ static void stranded_letters_move_when_the_target_is_back(void **state)
     make_pair(r, 1);
     delete_target(r);
     (void)rig_send(r, "q", "parked on purpose");
-    (void)rig_settle(r, "q", SETTLE_PARK, take(r, "q", 300), -1);
+    (void)rig_settle(r, "q", SETTLE_PARK, take_for(r, "q", 300), -1);
     give_up(r, LIMIT_FIRE);
     assert_int_equal(rig_create(r, "d"), HF_OK);
     (void)rig_fire_due(r);
@@ -541,7 +519,7 @@ static void stranded_letters_move_when_the_target_is_back(void **state)
     rig_level(r, 4);
     delete_target(r);
     (void)rig_send(r, "q", "rejected");
-    (void)rig_settle(r, "q", SETTLE_REJECT, take(r, "q", 300), -1);
+    (void)rig_settle(r, "q", SETTLE_REJECT, take_for(r, "q", 300), -1);
     assert_int_equal(rig_create(r, "d"), HF_OK);
     (void)rig_fire(r, 2); /* q: one step */
     assert_true(rig_stats(r, "q")->parked > 1);

@@ -1,8 +1,7 @@
 /* test_failed.c: dead letters across a raise of the level and a restart. What the commands do
  * is checked against the model, and in tests/doors/troubleshooting. */
 #include "proto/limits.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 static void create_queues(struct rig *r)
 {
@@ -77,9 +76,6 @@ static void the_largest_message_can_be_retried(void **state)
     struct rig *r = *state;
     struct op_send_entry entry = {.body = slice_of(body, sizeof body),
                                   .counted_bytes = sizeof body};
-    const struct op_request send = {
-        .op = OP_SEND,
-        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
     const struct op_request retry = {
         .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
 
@@ -87,7 +83,7 @@ static void the_largest_message_can_be_retried(void **state)
     create_queues(r);
     entry.attributes = rig_attribute_text(r, "a", "uncounted");
     assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES), HF_OK);
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+    (void)send_one(r, "q", entry);
     reject(r, slice_text("too large to handle"));
     assert_int_equal(rig_peek(r, "dead", MESSAGE_READY, 1)->messages[0].body.len,
                      sizeof body);

@@ -137,7 +137,7 @@ static void waiting_makes_a_group_rise(void **state)
 
 int main(void)
 {
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(fair_takes_turns),
         T(fair_is_fair_over_many_receives),

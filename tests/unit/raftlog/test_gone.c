@@ -1,35 +1,5 @@
 /* test_gone.c: what is remembered of messages that are no more. */
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    if (rig_create(&rig, "q") != HF_OK) {
-        return -1;
-    }
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct rig *r = *state;
-
-    rig_verify(r);
-    rig_done(r);
-    return 0;
-}
-
-static struct slice take(struct rig *r, int64_t lease_ms)
-{
-    struct op_receive_reply *got = rig_receive_for(r, "q", 1, lease_ms);
-
-    assert_int_equal(got->count, 1);
-    return got->messages[0].receipt;
-}
+#include "tests/unit/raftlog/queue_rig.h"
 
 /* For five minutes a repeated ack is answered "already"; then the message is just
  * gone. */
@@ -40,7 +10,7 @@ static void repeated_ack_is_already(void **state)
     struct op_settle_result *done;
 
     (void)rig_send(r, "q", "x");
-    receipt = take(r, 1000);
+    receipt = take_for(r, "q", 1000);
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, receipt, -1)->error.status, HF_OK);
     for (int i = 0; i < 3; i++) {
         done = rig_settle(r, "q", SETTLE_ACK, receipt, -1);
@@ -68,10 +38,10 @@ static void other_receipts_are_not_already(void **state)
     struct op_settle_result *done;
 
     (void)rig_send(r, "q", "x");
-    first = take(r, 1000);
+    first = take_for(r, "q", 1000);
     r->now_ms += 1000;
     (void)rig_fire_due(r);
-    second = take(r, 1000);
+    second = take_for(r, "q", 1000);
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, second, -1)->error.status, HF_OK);
     assert_true(rig_settle(r, "q", SETTLE_ACK, second, -1)->already);
     done = rig_settle(r, "q", SETTLE_ACK, first, -1);
@@ -134,7 +104,7 @@ static void the_reason_is_told(void **state)
     struct op_settle_result *done;
 
     (void)rig_send(r, "q", "x");
-    receipt = take(r, 60000);
+    receipt = take_for(r, "q", 60000);
     purge.queue_purge.queue = slice_text("q");
     assert_int_equal(rig_apply(r, &purge)->count.count, 1);
     done = rig_settle(r, "q", SETTLE_ACK, receipt, -1);
@@ -144,7 +114,7 @@ static void the_reason_is_told(void **state)
                      GONE_PURGED);
 
     (void)rig_send(r, "q", "y");
-    receipt = take(r, 60000);
+    receipt = take_for(r, "q", 60000);
     del.queue_delete.queue = slice_text("q");
     del.queue_delete.force = true;
     assert_int_equal(rig_apply(r, &del)->count.count, 1);
@@ -169,9 +139,9 @@ static void tombstones_are_swept(void **state)
 
         rig_fresh(r);
         (void)rig_send(r, "q", "x");
-        receipt = take(r, 1000);
+        receipt = take_for(r, "q", 1000);
         (void)rig_settle(r, "q", SETTLE_RELEASE, receipt, -1);
-        (void)rig_settle(r, "q", SETTLE_ACK, take(r, 1000), -1);
+        (void)rig_settle(r, "q", SETTLE_ACK, take_for(r, "q", 1000), -1);
     }
     r->now_ms += LIMIT_ACK_MEMORY_MS + 60000;
     for (;;) {
@@ -186,7 +156,7 @@ static void tombstones_are_swept(void **state)
     assert_int_equal(swept, 1500);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
 
 int main(void)
 {

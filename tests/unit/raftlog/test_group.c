@@ -533,7 +533,7 @@ static void a_redrive_takes_what_comes_back_before_the_groups(void **state)
 
 int main(void)
 {
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(one_of_a_group_at_a_time),
         T(messages_without_a_group_pass_by),

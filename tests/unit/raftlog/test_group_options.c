@@ -4,7 +4,7 @@
 
 static int setup_level_4(void **state)
 {
-    int rc = setup(state);
+    int rc = setup_q(state);
 
     rig_level(*state, 4);
     return rc;
@@ -13,7 +13,6 @@ static int setup_level_4(void **state)
 static const char *take_independent(struct rig *r, uint32_t max,
                                     struct op_receive_reply **got)
 {
-    static char text[LIMIT_BATCH + 1];
     struct slice queue = slice_text("q");
     struct op_request request = {
         .op = OP_RECEIVE,
@@ -22,15 +21,10 @@ static const char *take_independent(struct rig *r, uint32_t max,
     struct op_reply *reply = rig_apply(r, &request);
 
     assert_int_equal(reply->error.status, HF_OK);
-    for (uint32_t i = 0; i < reply->receive.count; i++) {
-        text[i] = (char)reply->receive.messages[i].body.data[0];
-    }
-    text[reply->receive.count] = '\0';
     if (got != NULL) {
         *got = &reply->receive;
     }
-    rig_verify(r);
-    return text;
+    return initials(r, &reply->receive);
 }
 
 static void fill(struct rig *r, const char *group, const char *bodies)
@@ -315,7 +309,8 @@ static void the_options_begin_at_level_4(void **state)
     op_buffer_done(&log);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, setup_level_4, teardown)
+#define CASE(name)                                                                     \
+    cmocka_unit_test_setup_teardown(name, setup_level_4, rig_teardown_sound)
 
 int main(void)
 {

@@ -1,24 +1,6 @@
 /* test_keep.c: pauses, expiry to the dead-letter queue, purging a part, and messages that
  * are kept after their ack. */
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    assert_int_equal(rig_create(&rig, "q"), HF_OK);
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    rig_verify(*state);
-    rig_done(*state);
-    return 0;
-}
+#include "tests/unit/raftlog/queue_rig.h"
 
 static int pause(struct rig *r, enum pause_mode mode, int64_t until_ms)
 {
@@ -33,16 +15,9 @@ static int pause(struct rig *r, enum pause_mode mode, int64_t until_ms)
 
 static struct op_send_result *try_send(struct rig *r, const char *group)
 {
-    struct op_send_entry entry = {.body = slice_text("x")};
-    struct op_request request = {.op = OP_SEND};
+    struct op_send_entry entry = {.body = slice_text("x"), .group = optional_text(group)};
 
-    if (group != NULL) {
-        entry.group = slice_text(group);
-    }
-    request.send.queue = slice_text("q");
-    request.send.entries = &entry;
-    request.send.count = 1;
-    return &rig_apply(r, &request)->send.results[0];
+    return offer(r, "q", entry);
 }
 
 static uint64_t purge(struct rig *r, uint32_t states, int64_t before_ms)
@@ -74,12 +49,8 @@ static struct op_reply *replay(struct rig *r, uint64_t id, int64_t from_ms)
 
 static void ack_next(struct rig *r)
 {
-    struct op_receive_reply *got = rig_receive(r, "q", 1);
-
-    assert_int_equal(got->count, 1);
-    assert_int_equal(
-        rig_settle(r, "q", SETTLE_ACK, got->messages[0].receipt, -1)->error.status,
-        HF_OK);
+    assert_int_equal(rig_settle(r, "q", SETTLE_ACK, take_next(r, "q"), -1)->error.status,
+                     HF_OK);
 }
 
 /* ---- pause ---- */
@@ -146,19 +117,15 @@ static void duplicates_are_answered_in_a_pause(void **state)
 {
     struct rig *r = *state;
     struct op_send_entry entry = {.body = slice_text("x"), .dedup_id = slice_text("d")};
-    struct op_request request = {.op = OP_SEND};
     struct op_send_result *sent;
 
-    request.send.queue = slice_text("q");
-    request.send.entries = &entry;
-    request.send.count = 1;
-    (void)rig_apply(r, &request);
+    (void)offer(r, "q", entry);
     assert_int_equal(pause(r, PAUSE_SEND, 0), HF_OK);
-    sent = &rig_apply(r, &request)->send.results[0];
+    sent = offer(r, "q", entry);
     assert_int_equal(sent->error.status, HF_OK);
     assert_true(sent->duplicate);
     entry.dedup_id = slice_text("e");
-    sent = &rig_apply(r, &request)->send.results[0];
+    sent = offer(r, "q", entry);
     assert_int_equal(sent->error.status, HF_E_PAUSED);
 }
 
@@ -763,7 +730,7 @@ static void only_queues_that_allow_it_lose_acked_messages_early(void **state)
 
 int main(void)
 {
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(a_paused_queue_hands_out_nothing),
         T(a_paused_queue_takes_nothing_in),

@@ -1,28 +1,7 @@
 /* test_lease.c: receipts, acks, extends, and how an attempt ends. */
 #include "proto/pack.h"
 #include "raftlog/rules/retry.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
-
-/* The first message of a queue, held for lease_ms. */
-static struct slice take(struct rig *r, const char *queue, int64_t lease_ms)
-{
-    struct op_receive_reply *got = rig_receive_for(r, queue, 1, lease_ms);
-
-    assert_int_equal(got->count, 1);
-    return got->messages[0].receipt;
-}
-
-static void expect_state(struct rig *r, const char *queue, uint64_t ready,
-                         uint64_t leased, uint64_t scheduled, uint64_t parked)
-{
-    struct op_queue_info *info = rig_stats(r, queue);
-
-    assert_int_equal(info->ready, ready);
-    assert_int_equal(info->leased, leased);
-    assert_int_equal(info->scheduled, scheduled);
-    assert_int_equal(info->parked, parked);
-}
+#include "tests/unit/raftlog/queue_rig.h"
 
 /* A new lease counts from the call, not from the receive (L-01), and may be shorter. */
 static void extend_counts_from_the_call(void **state)
@@ -33,7 +12,7 @@ static void extend_counts_from_the_call(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "x");
-    receipt = take(r, "q", 2000);
+    receipt = take_for(r, "q", 2000);
     r->now_ms += 1000;
     done = rig_settle(r, "q", SETTLE_EXTEND, receipt, 3000);
     assert_int_equal(done->error.status, HF_OK);
@@ -55,7 +34,7 @@ static void ack_after_extend_is_in_time(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "x");
-    receipt = take(r, "q", 1000);
+    receipt = take_for(r, "q", 1000);
     r->now_ms += 600;
     for (int i = 0; i < 5; i++) {
         assert_int_equal(rig_settle(r, "q", SETTLE_EXTEND, receipt, 3000)->error.status,
@@ -78,7 +57,7 @@ static void late_ack_is_taken_unless_strict(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     for (int fired = 0; fired < 2; fired++) {
         (void)rig_send(r, "q", "x");
-        receipt = take(r, "q", 1000);
+        receipt = take_for(r, "q", 1000);
         r->now_ms += 1000;
         if (fired) {
             assert_int_equal(rig_fire_due(r), 1);
@@ -91,7 +70,7 @@ static void late_ack_is_taken_unless_strict(void **state)
     set.queue_set.attributes = rig_attribute_bool(r, "strict_receipts", true);
     assert_int_equal(rig_apply(r, &set)->error.status, HF_OK);
     (void)rig_send(r, "q", "x");
-    receipt = take(r, "q", 1000);
+    receipt = take_for(r, "q", 1000);
     r->now_ms += 999;
     assert_int_equal(rig_settle(r, "q", SETTLE_EXTEND, receipt, 1000)->error.status,
                      HF_OK);
@@ -115,10 +94,10 @@ static void former_receipts_are_stale(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "x");
-    first = take(r, "q", 1000);
+    first = take_for(r, "q", 1000);
     r->now_ms += 1000;
     assert_int_equal(rig_fire_due(r), 1);
-    second = take(r, "q", 60000);
+    second = take_for(r, "q", 60000);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         struct op_settle_result *done =
             rig_settle(r, "q", kinds[i], first, kinds[i] == SETTLE_EXTEND ? 1000 : -1);
@@ -160,7 +139,7 @@ static void third_failure_parks_at_once(void **state)
     assert_int_equal(rig_create_with(r, "q", "max_failures", 3ll, NULL), HF_OK);
     (void)rig_send(r, "q", "x");
     for (int n = 0; n < 3; n++) {
-        struct slice receipt = take(r, "q", 1000);
+        struct slice receipt = take_for(r, "q", 1000);
 
         expect_state(r, "q", 0, 1, 0, 0);
         if (n == 1) {
@@ -192,7 +171,7 @@ static void deliveries_may_be_what_is_counted(void **state)
     assert_int_equal(rig_apply(r, &create)->error.status, HF_OK);
     assert_int_equal(rig_set(r, "q", "max_failures", 2), HF_OK);
     (void)rig_send(r, "q", "x");
-    e.receipt = take(r, "q", 1000);
+    e.receipt = take_for(r, "q", 1000);
     undo.settle.queue = slice_text("q");
     undo.settle.kind = SETTLE_RELEASE;
     undo.settle.entries = &e;
@@ -202,9 +181,9 @@ static void deliveries_may_be_what_is_counted(void **state)
     assert_int_equal(rig_stats(r, "q")->received, 0);
     assert_int_equal(rig_peek(r, "q", MESSAGE_READY, 1)->messages[0].first_received_at,
                      0);
-    assert_int_equal(rig_settle(r, "q", SETTLE_RELEASE, take(r, "q", 1000), -1)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_RELEASE, take_for(r, "q", 1000), -1)->state,
                      MESSAGE_READY);
-    assert_int_equal(rig_settle(r, "q", SETTLE_RELEASE, take(r, "q", 1000), -1)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_RELEASE, take_for(r, "q", 1000), -1)->state,
                      MESSAGE_PARKED);
 }
 
@@ -219,7 +198,7 @@ static void release_counts_nothing_and_keeps_the_place(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "first");
     (void)rig_send(r, "q", "second");
-    done = rig_settle(r, "q", SETTLE_RELEASE, take(r, "q", 1000), 5000);
+    done = rig_settle(r, "q", SETTLE_RELEASE, take_for(r, "q", 1000), 5000);
     assert_int_equal(done->state, MESSAGE_SCHEDULED);
     assert_int_equal(done->next_visible_at, r->now_ms + 5000);
     assert_true(rig_peek(r, "q", MESSAGE_SCHEDULED, 1)->messages[0].retry);
@@ -242,7 +221,7 @@ static void failures_wait_by_policy(void **state)
     (void)rig_send(r, "q", "x");
     for (size_t i = 0; i < sizeof waits / sizeof waits[0]; i++) {
         struct op_settle_result *done =
-            rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), -1);
+            rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), -1);
         int64_t wait = done->next_visible_at - r->now_ms;
 
         assert_int_equal(done->state, MESSAGE_SCHEDULED);
@@ -260,7 +239,6 @@ static void message_may_bring_its_own_policy(void **state)
     struct rig *r = *state;
     struct op_buffer b = {0};
     struct op_send_entry e = {.body = slice_text("x")};
-    struct op_request send = {.op = OP_SEND};
     struct op_settle_result *done;
 
     assert_int_equal(rig_create_with(r, "q", "retry_jitter", 0ll, NULL), HF_OK);
@@ -270,12 +248,9 @@ static void message_may_bring_its_own_policy(void **state)
     pack_text(&b, slice_text("policy"));
     pack_text(&b, slice_text("linear"));
     e.retry = slice_of(b.data, b.len);
-    send.send.queue = slice_text("q");
-    send.send.entries = &e;
-    send.send.count = 1;
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+    (void)send_one(r, "q", e);
     for (int n = 1; n <= 3; n++) {
-        done = rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), -1);
+        done = rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), -1);
         assert_int_equal(done->next_visible_at, r->now_ms + 7000 * n);
         r->now_ms = done->next_visible_at;
         (void)rig_fire_due(r);
@@ -285,7 +260,7 @@ static void message_may_bring_its_own_policy(void **state)
     pack_text(&b, slice_text("initial"));
     pack_int(&b, -1);
     e.retry = slice_of(b.data, b.len);
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status,
+    assert_int_equal(offer(r, "q", e)->error.status,
                      HF_E_INVALID_ARGUMENT);
     op_buffer_done(&b);
 }
@@ -294,7 +269,7 @@ static void message_may_bring_its_own_policy(void **state)
 static void fail_and_wait(struct rig *r, int64_t wait_ms)
 {
     struct op_settle_result *done =
-        rig_settle(r, "q", SETTLE_FAIL, take(r, "q", 1000), -1);
+        rig_settle(r, "q", SETTLE_FAIL, take_for(r, "q", 1000), -1);
 
     assert_int_equal(done->error.status, HF_OK);
     assert_int_equal(done->next_visible_at, wait_ms != 0 ? r->now_ms + wait_ms : 0);
@@ -373,12 +348,8 @@ static void message_may_bring_its_own_steps(void **state)
     struct rig *r = *state;
     struct op_buffer b = {0};
     struct op_send_entry e = {.body = slice_text("x")};
-    struct op_request send = {.op = OP_SEND};
 
     assert_int_equal(rig_create_with(r, "q", "retry_jitter", 0ll, NULL), HF_OK);
-    send.send.queue = slice_text("q");
-    send.send.entries = &e;
-    send.send.count = 1;
     for (int text = 0; text < 2; text++) {
         b.len = 0;
         pack_map(&b, 2);
@@ -393,11 +364,11 @@ static void message_may_bring_its_own_steps(void **state)
         pack_text(&b, slice_text("policy"));
         pack_text(&b, slice_text("steps"));
         e.retry = slice_of(b.data, b.len);
-        assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+        (void)send_one(r, "q", e);
         fail_and_wait(r, 10);
         fail_and_wait(r, 20000);
         fail_and_wait(r, 20000);
-        (void)rig_settle(r, "q", SETTLE_ACK, take(r, "q", 1000), -1);
+        (void)rig_settle(r, "q", SETTLE_ACK, take_for(r, "q", 1000), -1);
     }
     /* Without a list, here or there. */
     b.len = 0;
@@ -405,11 +376,11 @@ static void message_may_bring_its_own_steps(void **state)
     pack_text(&b, slice_text("policy"));
     pack_text(&b, slice_text("steps"));
     e.retry = slice_of(b.data, b.len);
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status,
+    assert_int_equal(offer(r, "q", e)->error.status,
                      HF_E_INVALID_ARGUMENT);
     /* With the queue's; when that is taken away, the queue's policy counts. */
     assert_int_equal(rig_set_text(r, "q", "retry_steps", "5s"), HF_OK);
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+    (void)send_one(r, "q", e);
     fail_and_wait(r, 5000);
     assert_int_equal(rig_set_text(r, "q", "retry_steps", ""), HF_OK);
     fail_and_wait(r, 2000);
@@ -427,7 +398,7 @@ static void lease_total_is_capped(void **state)
     assert_int_equal(rig_create_with(r, "q", "max_lease_total", 10000ll, NULL), HF_OK);
     (void)rig_send(r, "q", "x");
     start = r->now_ms;
-    receipt = take(r, "q", 4000);
+    receipt = take_for(r, "q", 4000);
     r->now_ms += 3000;
     assert_false(rig_settle(r, "q", SETTLE_EXTEND, receipt, 6000)->capped);
     done = rig_settle(r, "q", SETTLE_EXTEND, receipt, 9000);
@@ -447,7 +418,7 @@ static void lease_of_zero_is_over_at_once(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "x");
-    (void)take(r, "q", 0);
+    (void)take_for(r, "q", 0);
     assert_int_equal(rig_fire_due(r), 1);
     got = rig_receive(r, "q", 1);
     assert_int_equal(got->messages[0].deliveries, 2);
@@ -462,7 +433,7 @@ static void only_the_lease_of_a_queue_has_a_lower_bound(void **state)
     assert_int_equal(rig_set(r, "q", "lease", 999), HF_E_INVALID_ARGUMENT);
     assert_int_equal(rig_set(r, "q", "lease", 1000), HF_OK);
     (void)rig_send(r, "q", "x");
-    (void)take(r, "q", 250);
+    (void)take_for(r, "q", 250);
     r->now_ms += 249;
     assert_int_equal(rig_fire_due(r), 0);
     r->now_ms += 1;
@@ -481,7 +452,7 @@ static void absurd_leases_are_refused(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "x");
     (void)rig_send(r, "q", "y");
-    receipt = take(r, "q", 1000);
+    receipt = take_for(r, "q", 1000);
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         struct op_request q = {.op = OP_RECEIVE};
         struct op_settle_entry e = {.receipt = receipt, .delay = {true, values[i]}};
@@ -517,7 +488,7 @@ static void altered_receipts_change_nothing(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_create(r, "other"), HF_OK);
     (void)rig_send(r, "q", "x");
-    receipt = take(r, "q", 60000);
+    receipt = take_for(r, "q", 60000);
     for (size_t i = 0; i < RECEIPT_BYTES; i++) {
         for (int bit = 0; bit < 8; bit++) {
             struct op_settle_result *done;
@@ -545,9 +516,9 @@ static void kick_starts_afresh(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     id = rig_send(r, "q", "x");
     (void)rig_send(r, "q", "y");
-    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, take(r, "q", 1000), -1)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_REJECT, take_for(r, "q", 1000), -1)->state,
                      MESSAGE_PARKED);
-    assert_int_equal(rig_settle(r, "q", SETTLE_PARK, take(r, "q", 1000), -1)->state,
+    assert_int_equal(rig_settle(r, "q", SETTLE_PARK, take_for(r, "q", 1000), -1)->state,
                      MESSAGE_PARKED);
     assert_int_equal(rig_stats(r, "q")->dead_lettered, 1);
     kick.kick.queue = slice_text("q");
@@ -595,16 +566,12 @@ static void ttl_waits_for_the_lease(void **state)
 {
     struct rig *r = *state;
     struct op_send_entry e = {.body = slice_text("x"), .ttl = {true, 2000}};
-    struct op_request send = {.op = OP_SEND};
     struct slice receipt;
     struct op_settle_result *done;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
-    send.send.queue = slice_text("q");
-    send.send.entries = &e;
-    send.send.count = 1;
-    (void)rig_apply(r, &send);
-    receipt = take(r, "q", 1000);
+    (void)offer(r, "q", e);
+    receipt = take_for(r, "q", 1000);
     assert_int_equal(rig_settle(r, "q", SETTLE_EXTEND, receipt, 10000)->error.status,
                      HF_OK);
     r->now_ms += 5000;
@@ -617,7 +584,7 @@ static void ttl_waits_for_the_lease(void **state)
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, receipt, -1)->error.gone,
                      GONE_EXPIRED);
 
-    (void)rig_apply(r, &send);
+    (void)offer(r, "q", e);
     r->now_ms += 1999;
     assert_int_equal(rig_fire_due(r), 0);
     r->now_ms += 1;
@@ -660,7 +627,7 @@ static void repeated_attempt_outlives_its_first_connection(void **state)
     assert_int_equal(rig_stats(r, "q")->received, 1);
     undo.settle.closed = false;
     assert_int_equal(rig_apply(r, &undo)->settle.results[0].state, MESSAGE_READY);
-    e.receipt = take(r, "q", 1000);
+    e.receipt = take_for(r, "q", 1000);
     undo.settle.closed = true;
     assert_int_equal(rig_apply(r, &undo)->settle.results[0].state, MESSAGE_READY);
 }
@@ -713,7 +680,7 @@ static void holder_and_last_error_are_shown(void **state)
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "x");
     r->actor = "worker-7";
-    receipt = take(r, "q", 5000);
+    receipt = take_for(r, "q", 5000);
     m = &rig_peek(r, "q", MESSAGE_LEASED, 1)->messages[0];
     assert_true(slice_equal(m->consumer, slice_text("worker-7")));
     assert_int_equal(m->leased_since, r->now_ms);

@@ -1,7 +1,6 @@
 /* test_machine.c: a message's life in the state machine, and what apply promises. */
 #include "proto/pack.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 #include <unistd.h>
 
@@ -517,7 +516,6 @@ static void looking_changes_nothing(void **state)
 static void send_large(struct rig *r, const char *key, size_t bytes, bool as_attribute)
 {
     struct op_send_entry e = {.body = slice_text("")};
-    struct op_request q = {.op = OP_SEND};
     struct op_buffer attributes = {0};
     struct op_buffer keys = {0};
     char *filler = malloc(bytes);
@@ -535,10 +533,7 @@ static void send_large(struct rig *r, const char *key, size_t bytes, bool as_att
     pack_array(&keys, 1);
     pack_text(&keys, slice_text(key));
     e.keys = slice_of(keys.data, keys.len);
-    q.send.queue = slice_text("q");
-    q.send.entries = &e;
-    q.send.count = 1;
-    assert_int_equal(rig_apply(r, &q)->send.results[0].error.status, HF_OK);
+    (void)send_one(r, "q", e);
     op_buffer_done(&attributes);
     op_buffer_done(&keys);
     free(filler);

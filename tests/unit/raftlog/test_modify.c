@@ -1,8 +1,7 @@
 /* test_modify.c: what is planned is changed: by id and by key, wherever the message
  * stands. Cancelling by id is in test_schedule.c. */
 #include "proto/pack.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 static struct slice keys_of(struct rig *r, const char *a, const char *b)
 {
@@ -19,18 +18,6 @@ static struct slice keys_of(struct rig *r, const char *a, const char *b)
     return keys;
 }
 
-static uint64_t send_entry(struct rig *r, const char *queue, struct op_send_entry *e)
-{
-    struct op_request q = {.op = OP_SEND};
-    struct op_reply *reply;
-
-    q.send = (struct op_send){.queue = slice_text(queue), .entries = e, .count = 1};
-    reply = rig_apply(r, &q);
-    assert_int_equal(reply->error.status, HF_OK);
-    assert_int_equal(reply->send.results[0].error.status, HF_OK);
-    return reply->send.results[0].id.low;
-}
-
 /* delay_ms 0: ready at once. */
 static uint64_t send_keyed(struct rig *r, const char *key, const char *other,
                            int64_t delay_ms)
@@ -39,7 +26,7 @@ static uint64_t send_keyed(struct rig *r, const char *key, const char *other,
                               .keys = keys_of(r, key, other),
                               .delay = {true, delay_ms}};
 
-    return send_entry(r, "q", &e);
+    return send_one(r, "q", e);
 }
 
 static struct op_modify by_id(enum modify_kind kind, uint64_t id)
@@ -210,7 +197,7 @@ static void ttl_moves_with_the_due_time(void **state)
     uint64_t id;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
-    id = send_entry(r, "q", &e);
+    id = send_one(r, "q", e);
     expect_changed(modify(r, at(by_id(MODIFY_RESCHEDULE, id), base + 8000)), id, 1);
     r->now_ms = base + 8499;
     (void)rig_fire_due(r);
@@ -336,7 +323,7 @@ static uint64_t send_ranked(struct rig *r, uint32_t rank)
 {
     struct op_send_entry e = {.body = slice_text("x"), .has_rank = true, .rank = rank};
 
-    return send_entry(r, "q", &e);
+    return send_one(r, "q", e);
 }
 
 static void ranks_order_messages_from_level_2_on(void **state)
@@ -536,7 +523,7 @@ static void keys_go_with_the_message(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     brief.keys = keys_of(r, "k", "y");
-    (void)send_entry(r, "q", &brief);
+    (void)send_one(r, "q", brief);
     r->now_ms += 10;
     (void)rig_fire_due(r);
     assert_int_equal(found(r, "q", "k"), 0);
@@ -581,7 +568,7 @@ static void large_messages_have_keys(void **state)
     e.body = slice_of(body, 200000);
     e.attributes = rig_attribute_text(r, "a", text);
     e.keys = keys_of(r, "k", "z");
-    (void)send_entry(r, "q", &e);
+    (void)send_one(r, "q", e);
     assert_int_equal(found(r, "q", "k"), 1);
     expect_changed(modify(r, by_key(MODIFY_CANCEL, "z")), 1, 1);
     assert_int_equal(found(r, "q", "k"), 0);
@@ -689,7 +676,7 @@ static uint64_t send_grouped(struct rig *r, int64_t delay_ms)
                               .keys = keys_of(r, "k", NULL),
                               .delay = {true, delay_ms}};
 
-    return send_entry(r, "q", &e);
+    return send_one(r, "q", e);
 }
 
 static void expect_next(struct rig *r, uint64_t id)
@@ -751,14 +738,6 @@ static void o06_groups_go_on_after_a_change(void **state)
 
 /* ---- dead-letter queues ---- */
 
-static struct slice take(struct rig *r, const char *queue)
-{
-    struct op_receive_reply *got = rig_receive(r, queue, 1);
-
-    assert_int_equal(got->count, 1);
-    return got->messages[0].receipt;
-}
-
 /* A message is looked up, changed and cancelled in the queue where it stands; the one
  * it came from says where it went. */
 static void dead_letters_are_found_where_they_stand(void **state)
@@ -778,7 +757,7 @@ static void dead_letters_are_found_where_they_stand(void **state)
     op = by_id(MODIFY_SET_PRIORITY, id);
     op.priority = 3;
     expect_changed(modify(r, op), id, 1);
-    (void)rig_settle(r, "q", SETTLE_FAIL, take(r, "q"), -1);
+    (void)rig_settle(r, "q", SETTLE_FAIL, take_next(r, "q"), -1);
     assert_int_equal(found(r, "q", "k"), 1);
     assert_int_equal(found(r, "d", "k"), 1);
 
@@ -786,7 +765,7 @@ static void dead_letters_are_found_where_they_stand(void **state)
     purge.queue_purge.queue = slice_text("d");
     assert_int_equal(rig_apply(r, &purge)->count.count, 1);
     assert_int_equal(found(r, "d", "k"), 0);
-    (void)rig_settle(r, "q", SETTLE_FAIL, take(r, "q"), -1);
+    (void)rig_settle(r, "q", SETTLE_FAIL, take_next(r, "q"), -1);
     assert_int_equal(found(r, "q", "k"), 0);
     assert_int_equal(found(r, "d", "k"), 1);
     reply = get_in(r, "d", NULL, old, 1, (struct slice){NULL, 0});
@@ -802,7 +781,7 @@ static void dead_letters_are_found_where_they_stand(void **state)
     op.queue = slice_text("d");
     op.priority = 5;
     expect_changed(modify(r, op), old, 1);
-    (void)rig_settle(r, "d", SETTLE_FAIL, take(r, "d"), 7000);
+    (void)rig_settle(r, "d", SETTLE_FAIL, take_next(r, "d"), 7000);
     op = at(by_id(MODIFY_RESCHEDULE, old), r->now_ms + 3000);
     op.queue = slice_text("d");
     expect_changed(modify(r, op), old, 1);

@@ -1,18 +1,12 @@
 /* test_oldest.c: the age of the oldest message of a queue, and the warning before the
  * first one is deleted for it. */
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 static void send_grouped(struct rig *r, const char *body, const char *group)
 {
     struct op_send_entry entry = {.body = slice_text(body), .group = slice_text(group)};
-    struct op_request request = {
-        .op = OP_SEND,
-        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
-    const struct op_reply *reply = rig_apply(r, &request);
 
-    assert_int_equal(reply->error.status, HF_OK);
-    assert_int_equal(reply->send.results[0].error.status, HF_OK);
+    (void)send_one(r, "q", entry);
 }
 
 /* It was 0 in a queue that uses groups, so its alarm never rang. */

@@ -1,29 +1,7 @@
 /* test_once.c: dedup ids: what is a duplicate, for how long, and what frees the id. */
 #include "proto/bytes.h"
 #include "raftlog/machine/once.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    if (rig_create(&rig, "q") != HF_OK) {
-        return -1;
-    }
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct rig *r = *state;
-
-    rig_verify(r);
-    rig_done(r);
-    return 0;
-}
+#include "tests/unit/raftlog/queue_rig.h"
 
 static void set_mode(struct rig *r, const char *mode)
 {
@@ -51,24 +29,11 @@ static struct op_send_result *send_batch(struct rig *r, const char *const *ids,
     return reply->send.results;
 }
 
-static struct op_send_result *send_entry(struct rig *r, struct op_send_entry *e)
-{
-    struct op_request q = {.op = OP_SEND};
-    struct op_reply *reply;
-
-    q.send.queue = slice_text("q");
-    q.send.entries = e;
-    q.send.count = 1;
-    reply = rig_apply(r, &q);
-    assert_int_equal(reply->error.status, HF_OK);
-    return reply->send.results;
-}
-
 static struct op_send_result *send_once(struct rig *r, const char *id, const char *body)
 {
     struct op_send_entry e = {.body = slice_text(body), .dedup_id = slice_text(id)};
 
-    return send_entry(r, &e);
+    return offer(r, "q", e);
 }
 
 static struct op_send_result *send_later(struct rig *r, const char *id,
@@ -78,15 +43,12 @@ static struct op_send_result *send_later(struct rig *r, const char *id,
                               .dedup_id = slice_text(id),
                               .delay = {true, delay_ms}};
 
-    return send_entry(r, &e);
+    return offer(r, "q", e);
 }
 
 static struct op_message *take(struct rig *r)
 {
-    struct op_receive_reply *got = rig_receive(r, "q", 1);
-
-    assert_int_equal(got->count, 1);
-    return &got->messages[0];
+    return only_message(rig_receive(r, "q", 1));
 }
 
 static void expect_count(struct rig *r, uint64_t ready, uint64_t scheduled)
@@ -217,15 +179,15 @@ static void equal_hashes_are_no_duplicates(void **state)
     assert_int_equal(once_hash(q, none, slice_of(a, 16)),
                      once_hash(q, none, slice_of(b, 16)));
     e.dedup_id = slice_of(a, 16);
-    assert_false(send_entry(r, &e)->duplicate);
+    assert_false(offer(r, "q", e)->duplicate);
     e.dedup_id = slice_of(b, 16);
-    assert_false(send_entry(r, &e)->duplicate);
-    assert_true(send_entry(r, &e)->duplicate);
+    assert_false(offer(r, "q", e)->duplicate);
+    assert_true(offer(r, "q", e)->duplicate);
     e.dedup_id = slice_of(a, 16);
-    assert_true(send_entry(r, &e)->duplicate);
+    assert_true(offer(r, "q", e)->duplicate);
     /* The first is forgotten before the second: the second is still found. */
     r->now_ms += 299999;
-    assert_true(send_entry(r, &e)->duplicate);
+    assert_true(offer(r, "q", e)->duplicate);
     expect_count(r, 2, 0);
 }
 
@@ -239,14 +201,14 @@ static void scope_is_the_queue_or_the_group(void **state)
     struct op_send_entry b = {
         .body = slice_text("x"), .dedup_id = slice_text("d"), .group = slice_text("b")};
 
-    assert_false(send_entry(r, &a)->duplicate);
-    assert_true(send_entry(r, &b)->duplicate);
+    assert_false(offer(r, "q", a)->duplicate);
+    assert_true(offer(r, "q", b)->duplicate);
     assert_true(send_once(r, "d", "x")->duplicate);
     assert_int_equal(rig_set_text(r, "q", "dedup_scope", "group"), HF_OK);
-    assert_false(send_entry(r, &a)->duplicate);
-    assert_false(send_entry(r, &b)->duplicate);
-    assert_true(send_entry(r, &a)->duplicate);
-    assert_true(send_entry(r, &b)->duplicate);
+    assert_false(offer(r, "q", a)->duplicate);
+    assert_false(offer(r, "q", b)->duplicate);
+    assert_true(offer(r, "q", a)->duplicate);
+    assert_true(offer(r, "q", b)->duplicate);
     assert_true(send_once(r, "d", "x")->duplicate); /* that of the whole queue */
 }
 
@@ -259,9 +221,9 @@ static void replacement_moves_between_groups(void **state)
     struct op_message *m;
 
     set_mode(r, "replace");
-    (void)send_entry(r, &a);
+    (void)offer(r, "q", a);
     a.group = slice_text("b");
-    assert_true(send_entry(r, &a)->replaced);
+    assert_true(offer(r, "q", a)->replaced);
     rig_verify(r);
     m = take(r);
     assert_true(slice_equal(m->group, slice_text("b")));
@@ -365,7 +327,7 @@ static void until_done_is_freed_by_every_way_out(void **state)
     cancel(r, send_once(r, "a", "x")->id.low);
     assert_false(send_once(r, "a", "x")->duplicate);
     purge(r);
-    assert_false(send_entry(r, &e)->duplicate);
+    assert_false(offer(r, "q", e)->duplicate);
     r->now_ms += 1000;
     assert_false(send_once(r, "a", "x")->duplicate); /* expired and not yet removed */
     (void)rig_fire_due(r);
@@ -429,7 +391,7 @@ static void replace_takes_the_new_content(void **state)
         struct op_send_entry e = {
             .body = slice_text("three"), .dedup_id = slice_text("a"), .priority = 2};
 
-        assert_true(send_entry(r, &e)->replaced); /* READY */
+        assert_true(offer(r, "q", e)->replaced); /* READY */
     }
     m = take(r);
     assert_int_equal(m->body.len, 5);
@@ -457,10 +419,10 @@ static void replace_works_for_long_bodies(void **state)
     (void)send_once(r, "a", "short");
     (void)rig_send(r, "q", "younger");
     e.body = slice_of(body, sizeof body);
-    assert_true(send_entry(r, &e)->replaced);
+    assert_true(offer(r, "q", e)->replaced);
     assert_int_equal(rig_stats(r, "q")->bytes, sizeof body + 7);
     e.body = slice_of(body, sizeof body - 1);
-    assert_true(send_entry(r, &e)->replaced);
+    assert_true(offer(r, "q", e)->replaced);
     assert_true(send_once(r, "a", "short")->replaced);
     assert_int_equal(rig_stats(r, "q")->bytes, 12);
 }
@@ -599,7 +561,7 @@ static void plain_messages_pay_nothing(void **state)
     assert_int_equal(machine_store_writes(r->machine) - before, 2);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
 
 int main(void)
 {

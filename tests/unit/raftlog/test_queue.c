@@ -3,8 +3,7 @@
 #include "proto/pack.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/queue.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 static int parse(struct rig *r, struct slice attributes, struct queue_config *c,
                  struct op_error *error)
@@ -216,18 +215,15 @@ static void what_never_fits_is_too_large(void **state)
 {
     struct rig *r = *state;
     struct op_send_entry entry = {.body = slice_text("0123456789a")};
-    struct op_request send = {.op = OP_SEND};
     struct op_send_result *result;
 
     assert_int_equal(rig_create_with(r, "q", "max_bytes", 10ll, NULL), HF_OK);
-    send.send =
-        (struct op_send){.queue = slice_text("q"), .entries = &entry, .count = 1};
-    result = &rig_apply(r, &send)->send.results[0];
+    result = offer(r, "q", entry);
     assert_int_equal(result->error.status, HF_E_TOO_LARGE);
     assert_int_equal(result->error.high, 10);
     entry.body.len--;
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status,
+    (void)send_one(r, "q", entry);
+    assert_int_equal(offer(r, "q", entry)->error.status,
                      HF_E_QUEUE_FULL);
 }
 

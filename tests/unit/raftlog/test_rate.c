@@ -5,7 +5,7 @@
 
 static int setup_level_4(void **state)
 {
-    (void)setup(state);
+    (void)setup_q(state);
     rig_level(*state, 4);
     assert_int_equal(rig_set(*state, "q", "lease", DAY_MS / 2), HF_OK);
     assert_int_equal(rig_set(*state, "q", "retention", 0), HF_OK);
@@ -71,7 +71,7 @@ static const char *const limits[] = {"rate", "group_rate"};
 static void each_limit(void **state, void (*check)(struct rig *r, const char *limit))
 {
     check(*state, limits[0]);
-    (void)teardown(state);
+    (void)rig_teardown_sound(state);
     (void)setup_level_4(state);
     check(*state, limits[1]);
 }
@@ -458,7 +458,7 @@ static void a_slow_worker_can_still_extend_or_ack(void **state)
     assert_int_equal(after(r, 0), 1);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup_level_4, teardown)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup_level_4, rig_teardown_sound)
 
 int main(void)
 {
@@ -476,7 +476,8 @@ int main(void)
         TEST(a_late_extend_is_no_delivery),
         TEST(a_policy_sets_the_limit),
         TEST(statistics_tell_until_when_and_for_how_long),
-        cmocka_unit_test_setup_teardown(limits_need_level_4, setup, teardown),
+        cmocka_unit_test_setup_teardown(limits_need_level_4, setup_q,
+                                        rig_teardown_sound),
         TEST(a_waiting_group_holds_up_no_other),
         TEST(a_bucket_outlives_its_messages_until_it_is_full),
         TEST(a_change_reaches_all_groups_in_steps),

@@ -1,7 +1,6 @@
 /* test_redrive.c: dead letters that are brought back: each once, in steps, with a rate,
  * and what becomes of those that cannot be. */
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 /* A queue that gives up at the first failure, to d. */
 static void make(struct rig *r, const char *queue)
@@ -30,19 +29,9 @@ static void kill_all(struct rig *r, const char *queue)
 static uint64_t send_tagged(struct rig *r, const char *queue, const char *body,
                             const char *tag)
 {
-    struct op_send_entry entry = {.body = slice_text(body)};
-    struct op_request request = {.op = OP_SEND};
-    struct op_reply *reply;
+    struct op_send_entry entry = {.body = slice_text(body), .tag = optional_text(tag)};
 
-    if (tag != NULL) {
-        entry.tag = slice_text(tag);
-    }
-    request.send.queue = slice_text(queue);
-    request.send.entries = &entry;
-    request.send.count = 1;
-    reply = rig_apply(r, &request);
-    assert_int_equal(reply->send.results[0].error.status, HF_OK);
-    return reply->send.results[0].id.low;
+    return send_one(r, queue, entry);
 }
 
 struct wish {
@@ -772,12 +761,10 @@ static void a_moved_message_keeps_its_ttl(void **state)
 {
     struct rig *r = *state;
     struct op_send_entry entry = {.body = slice_text("x"), .ttl = {true, 5000}};
-    struct op_request send = {
-        .op = OP_SEND, .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
     struct op_request purge = {.op = OP_QUEUE_PURGE};
 
     make_two(r);
-    (void)rig_apply(r, &send);
+    (void)offer(r, "q", entry);
     (void)rig_send(r, "t", "purged");
     purge.queue_purge.queue = slice_text("t");
     (void)rig_apply(r, &purge);

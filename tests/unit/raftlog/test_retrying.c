@@ -6,7 +6,7 @@
 
 static int setup_level_4(void **state)
 {
-    (void)setup(state);
+    (void)setup_q(state);
     rig_level(*state, 4);
     assert_int_equal(rig_set(*state, "q", "retention", 0), HF_OK);
     return 0;
@@ -185,7 +185,7 @@ static void at_level_4_it_does(void **state)
 int main(void)
 {
 #define TEST(name, level)                                                              \
-    cmocka_unit_test_setup_teardown(name, setup_level_##level, teardown)
+    cmocka_unit_test_setup_teardown(name, setup_level_##level, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(retries_are_listed_apart_from_delayed_messages, 5),
         TEST(a_purge_forgets_them, 5),

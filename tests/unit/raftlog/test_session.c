@@ -1,30 +1,8 @@
 /* test_session.c: numbered sends: stored once, whatever is repeated. */
 #include "raftlog/machine/session.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 static const uint8_t session_id[16] = "producer session";
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    if (rig_create(&rig, "q") != HF_OK) {
-        return -1;
-    }
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct rig *r = *state;
-
-    rig_verify(r);
-    rig_done(r);
-    return 0;
-}
 
 static struct op_reply *open_session(struct rig *r, const uint8_t id[16])
 {
@@ -321,7 +299,7 @@ static void zero_session_is_refused(void **state)
     assert_int_equal(close_session(r, zero, 1), HF_E_INVALID_ARGUMENT);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
 
 int main(void)
 {

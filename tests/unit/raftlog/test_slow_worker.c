@@ -1,22 +1,13 @@
 /* test_slow_worker.c: settling with `any_delivery`, after the message has moved on. */
 #include "raftlog/machine/lookup.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 #define LEASE_MS 1000
-
-static struct slice take(struct rig *r, const char *queue)
-{
-    struct op_receive_reply *got = rig_receive_for(r, queue, 1, LEASE_MS);
-
-    assert_int_equal(got->count, 1);
-    return got->messages[0].receipt;
-}
 
 /* The receipt of a delivery whose lease has run out. */
 static struct slice overrun(struct rig *r, const char *queue)
 {
-    struct slice receipt = take(r, queue);
+    struct slice receipt = take_for(r, queue, LEASE_MS);
 
     r->now_ms += LEASE_MS;
     (void)rig_fire_due(r);
@@ -70,7 +61,7 @@ static void an_earlier_receipt_acks_from_level_4_on(void **state)
 
     rig_level(r, 3);
     first = overrun(r, "q");
-    second = take(r, "q");
+    second = take_for(r, "q", LEASE_MS);
     assert_int_equal(settle_any(r, first, -1), HF_E_UNSUPPORTED);
     rig_level(r, 4);
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, first, -1)->error.status,
@@ -170,19 +161,15 @@ static void a_strict_queue_stays_strict(void **state)
     rig_level(r, 4);
     assert_int_equal(rig_apply(r, &strict)->error.status, HF_OK);
     first = overrun(r, "q");
-    (void)take(r, "q");
+    (void)take_for(r, "q", LEASE_MS);
     assert_int_equal(settle_any(r, first, -1), HF_E_STALE_RECEIPT);
 }
 
 static void replace(struct rig *r, const char *body)
 {
-    struct op_send_entry entry = {.body = slice_text(body),
-                                  .dedup_id = slice_text("id")};
-    struct op_request send = {
-        .op = OP_SEND,
-        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
-
-    assert_int_equal(rig_apply(r, &send)->send.results[0].error.status, HF_OK);
+    (void)send_one(
+        r, "q",
+        (struct op_send_entry){.body = slice_text(body), .dedup_id = slice_text("id")});
 }
 
 /* The holder of the old receipt has never seen the new content. */
@@ -192,7 +179,7 @@ static void a_replaced_message_is_a_new_job(void **state)
     struct slice old, current;
 
     rig_level(r, 4);
-    assert_int_equal(settle_any(r, take(r, "q"), -1), HF_OK);
+    assert_int_equal(settle_any(r, take_for(r, "q", LEASE_MS), -1), HF_OK);
     assert_int_equal(rig_set(r, "q", "max_failures", 3), HF_OK);
     assert_int_equal(rig_set_text(r, "q", "dedup_mode", "replace"), HF_OK);
     replace(r, "old");
@@ -210,7 +197,7 @@ static void a_replaced_message_is_a_new_job(void **state)
     replace(r, "old");
     replace(r, "new");
     old = overrun(r, "q");
-    (void)take(r, "q");
+    (void)take_for(r, "q", LEASE_MS);
     assert_int_equal(settle_any(r, old, -1), HF_OK);
 }
 

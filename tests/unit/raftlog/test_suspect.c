@@ -5,7 +5,7 @@
 
 static int setup_at(void **state, uint32_t level)
 {
-    (void)setup(state);
+    (void)setup_q(state);
     rig_level(*state, level);
     assert_int_equal(rig_set(*state, "q", "lease", LEASE_MS), HF_OK);
     return 0;
@@ -185,7 +185,8 @@ static void max_run_leaves_room_for_other_groups(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_level_5, teardown)
+#define TEST(name)                                                                     \
+    cmocka_unit_test_setup_teardown(name, setup_level_5, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(a_waiting_suspect_collects_no_failure),
         TEST(a_suspect_that_ran_alone_collects_one),
@@ -195,7 +196,7 @@ int main(void)
         TEST(only_a_consumer_that_ran_it_clears_a_suspect),
         TEST(max_run_leaves_room_for_other_groups),
         cmocka_unit_test_setup_teardown(an_expiry_below_level_5_makes_no_suspect,
-                                        setup_level_4, teardown),
+                                        setup_level_4, rig_teardown_sound),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

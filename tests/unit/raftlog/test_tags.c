@@ -1,40 +1,15 @@
 /* test_tags.c: receives with a tag filter. */
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    assert_int_equal(rig_create(&rig, "q"), HF_OK);
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    rig_verify(*state);
-    rig_done(*state);
-    return 0;
-}
+#include "tests/unit/raftlog/queue_rig.h"
 
 static void put(struct rig *r, const char *tag, const char *group, const char *body,
                 uint32_t priority)
 {
-    struct op_send_entry entry = {.body = slice_text(body), .priority = priority};
-    struct op_request request = {.op = OP_SEND};
+    struct op_send_entry entry = {.body = slice_text(body),
+                                  .tag = optional_text(tag),
+                                  .group = optional_text(group),
+                                  .priority = priority};
 
-    if (tag != NULL) {
-        entry.tag = slice_text(tag);
-    }
-    if (group != NULL) {
-        entry.group = slice_text(group);
-    }
-    request.send.queue = slice_text("q");
-    request.send.entries = &entry;
-    request.send.count = 1;
-    assert_int_equal(rig_apply(r, &request)->send.results[0].error.status, HF_OK);
+    (void)send_one(r, "q", entry);
 }
 
 static struct op_reply *ask(struct rig *r, const char *filter, uint32_t max)
@@ -51,16 +26,10 @@ static struct op_reply *ask(struct rig *r, const char *filter, uint32_t max)
 
 static const char *take(struct rig *r, const char *filter, uint32_t max)
 {
-    static char text[LIMIT_BATCH + 1];
     struct op_reply *reply = ask(r, filter, max);
 
     assert_int_equal(reply->error.status, HF_OK);
-    for (uint32_t i = 0; i < reply->receive.count; i++) {
-        text[i] = (char)reply->receive.messages[i].body.data[0];
-    }
-    text[reply->receive.count] = '\0';
-    rig_verify(r);
-    return text;
+    return initials(r, &reply->receive);
 }
 
 static void only_what_passes_is_handed_out(void **state)
@@ -282,7 +251,7 @@ static void groups_may_come_whole(void **state)
 
 int main(void)
 {
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(only_what_passes_is_handed_out),
         T(order_is_kept),

@@ -1,8 +1,7 @@
 /* test_tx.c: transactions: all or none, each step seeing the ones before it. */
 #include "raftlog/machine/state.h"
 #include "raftlog/store/undo.h"
-#include "tests/lib/rig.h"
-#include "tests/lib/test.h"
+#include "tests/unit/raftlog/queue_rig.h"
 
 #define ITEMS 8u
 
@@ -17,27 +16,6 @@ struct tx {
     uint32_t count;
     uint64_t sequence; /* 0: it is not numbered */
 };
-
-static int setup(void **state)
-{
-    static struct rig rig;
-
-    rig_open(&rig);
-    if (rig_create(&rig, "q") != HF_OK || rig_create(&rig, "p") != HF_OK) {
-        return -1;
-    }
-    *state = &rig;
-    return 0;
-}
-
-static int teardown(void **state)
-{
-    struct rig *r = *state;
-
-    rig_verify(r);
-    rig_done(r);
-    return 0;
-}
 
 static struct op_send_entry *add_send(struct tx *t, const char *queue, const char *body)
 {
@@ -141,25 +119,6 @@ static struct op_error *refused(struct rig *r, struct tx *t, int status, int64_t
     return &reply->error;
 }
 
-static struct slice take(struct rig *r, const char *queue)
-{
-    struct op_receive_reply *got = rig_receive(r, queue, 1);
-
-    assert_int_equal(got->count, 1);
-    return got->messages[0].receipt;
-}
-
-static void expect_state(struct rig *r, const char *queue, uint64_t ready,
-                         uint64_t leased, uint64_t scheduled, uint64_t parked)
-{
-    struct op_queue_info *info = rig_stats(r, queue);
-
-    assert_int_equal(info->ready, ready);
-    assert_int_equal(info->leased, leased);
-    assert_int_equal(info->scheduled, scheduled);
-    assert_int_equal(info->parked, parked);
-}
-
 /* One of each kind, over two queues, in one step. */
 static void every_kind_in_one_step(void **state)
 {
@@ -173,7 +132,7 @@ static void every_kind_in_one_step(void **state)
         (void)rig_send(r, "q", "x");
     }
     for (int i = 0; i < 6; i++) {
-        receipt[i] = take(r, "q");
+        receipt[i] = take_next(r, "q");
     }
     cancelled = rig_send_delayed(r, "p", "later", 1000);
     (void)add_settle(&t, "q", TX_ACK, receipt[0]);
@@ -218,7 +177,7 @@ static void refusal_takes_everything_back(void **state)
         (void)rig_send(r, "q", "x");
     }
     for (int i = 0; i < 3; i++) {
-        receipt[i] = take(r, "q");
+        receipt[i] = take_next(r, "q");
     }
     delayed = rig_send_delayed(r, "p", "later", 1000);
     (void)add_settle(&t, "q", TX_ACK, receipt[0]);
@@ -246,7 +205,7 @@ static void refusal_takes_everything_back(void **state)
     }
     t.count--;
     (void)rig_send(r, "q", "x");
-    t.settle[0].receipt = take(r, "q");
+    t.settle[0].receipt = take_next(r, "q");
     t.item[1] = t.item[3];
     t.item[2] = t.item[4];
     t.item[3] = t.item[5];
@@ -265,13 +224,13 @@ static void steps_see_the_ones_before(void **state)
     assert_int_equal(rig_set(r, "q", "max_messages", 1), HF_OK);
     (void)rig_send(r, "q", "x");
     /* A full queue takes the follow-up of what is acked ... */
-    (void)add_settle(&t, "q", TX_ACK, take(r, "q"));
+    (void)add_settle(&t, "q", TX_ACK, take_next(r, "q"));
     (void)add_send(&t, "q", "next");
     assert_int_equal(apply(r, &t)->error.status, HF_OK);
     expect_state(r, "q", 1, 0, 0, 0);
     /* ... but not before it is acked. */
     (void)add_send(&u, "q", "next");
-    (void)add_settle(&u, "q", TX_ACK, take(r, "q"));
+    (void)add_settle(&u, "q", TX_ACK, take_next(r, "q"));
     (void)refused(r, &u, HF_E_QUEUE_FULL, 0);
     assert_int_equal(rig_set(r, "q", "max_messages", 2), HF_OK);
     u.count = 1;
@@ -301,7 +260,7 @@ static void twice_about_one_message_is_refused(void **state)
     struct slice receipt;
 
     (void)rig_send(r, "q", "x");
-    receipt = take(r, "q");
+    receipt = take_next(r, "q");
     (void)add_settle(&t, "q", TX_ACK, receipt);
     (void)add_send(&t, "q", "between");
     (void)add_settle(&t, "q", TX_ACK, receipt);
@@ -349,7 +308,7 @@ static void numbered_is_done_once(void **state)
 
     open_session(r);
     (void)rig_send(r, "q", "x");
-    receipt = take(r, "q");
+    receipt = take_next(r, "q");
     (void)add_settle(&t, "q", TX_ACK, receipt);
     add_send(&t, "p", "new")->delay = (struct optional_ms){true, 700};
     (void)add_send(&t, "gone", "new");
@@ -451,7 +410,7 @@ static void keys_are_bounded(void **state)
     (void)refused(r, &t, HF_E_TOO_LARGE, 1);
     expect_state(r, "p", LIMIT_BATCH + 1, 0, 0, 0);
     expect_state(r, "q", 0, 0, 0, 0);
-    (void)rig_settle(r, "p", SETTLE_ACK, take(r, "p"), -1);
+    (void)rig_settle(r, "p", SETTLE_ACK, take_next(r, "p"), -1);
     assert_int_equal(apply(r, &t)->tx.results[1].count, LIMIT_BATCH);
     expect_state(r, "p", 0, 0, 0, 0);
     t.count = 0;
@@ -478,7 +437,7 @@ static void size_is_bounded(void **state)
     q.send.count = 1;
     for (int i = 0; i < 8; i++) {
         assert_int_equal(rig_apply(r, &q)->error.status, HF_OK);
-        (void)add_settle(&t, "q", TX_ACK, take(r, "q"));
+        (void)add_settle(&t, "q", TX_ACK, take_next(r, "q"));
     }
     (void)refused(r, &t, HF_E_TOO_LARGE, 7);
     t.count = 7;
@@ -540,7 +499,7 @@ static void undo_writes_back_what_was_there(void **state)
     }
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f) cmocka_unit_test_setup_teardown(f, setup_q_and_p, rig_teardown_sound)
 
 int main(void)
 {
