@@ -553,12 +553,6 @@ static json_t *json_of_hex(struct slice bytes)
     return json;
 }
 
-/* A name, a reason or the like. json_write replaces any bytes that are not UTF-8. */
-static json_t *json_of_text(struct slice text)
-{
-    return json_stringn_nocheck(text.len > 0 ? (const char *)text.data : "", text.len);
-}
-
 static json_t *json_of_scalar(const struct pack_scalar *s)
 {
     switch (s->type) {
@@ -621,7 +615,7 @@ static json_t *json_of_list(struct pack_reader *r, const struct field *f)
         if (f->kind == KIND_RECORDS) {
             (void)json_array_append_new(list, json_of_record(r, f->record));
         } else if (pack_read_bytes(r, &text) == HF_OK) {
-            (void)json_array_append_new(list, json_of_text(text));
+            (void)json_array_append_new(list, view_json_text(text));
         }
     }
     pack_leave(r);
@@ -666,7 +660,7 @@ static void add_value(json_t *object, struct pack_reader *r, const struct field 
             (void)view_json_add_bytes(object, name, bytes);
             return;
         }
-        json = f->kind == KIND_TEXT ? json_of_text(bytes) : json_of_hex(bytes);
+        json = f->kind == KIND_TEXT ? view_json_text(bytes) : json_of_hex(bytes);
         break;
     case KIND_MAP:
         json = json_of_map(r);

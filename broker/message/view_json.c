@@ -11,7 +11,7 @@
 /* Ample for the largest message in base64, with its names once more in the marker. */
 #define ARENA_BYTES (16 * (size_t)LIMIT_MESSAGE_BYTES)
 
-static json_t *json_of_text(struct slice text)
+json_t *view_json_text(struct slice text)
 {
     return json_stringn_nocheck(text.len > 0 ? (const char *)text.data : "", text.len);
 }
@@ -28,7 +28,7 @@ static json_t *json_of_value(const struct view_attribute *a)
                    ? json_real(a->value.real)
                    : json_integer((json_int_t)a->value.number.value);
     default:
-        return json_of_text(a->text);
+        return view_json_text(a->text);
     }
 }
 
@@ -53,7 +53,7 @@ static json_t *json_of_keys(const struct message_view *view)
     json_t *list = json_array();
 
     for (uint32_t i = 0; i < view->key_count; i++) {
-        if (json_array_append_new(list, json_of_text(view->keys[i])) != 0) {
+        if (json_array_append_new(list, view_json_text(view->keys[i])) != 0) {
             json_decref(list);
             return NULL;
         }
@@ -98,13 +98,13 @@ bool view_json_add_bytes(json_t *object, const char *name, struct slice bytes)
     json_t *json;
 
     if (text_fits(TEXT_UTF8, bytes)) {
-        return json_object_set_new_nocheck(object, name, json_of_text(bytes)) == 0;
+        return json_object_set_new_nocheck(object, name, view_json_text(bytes)) == 0;
     }
     text = malloc(BASE64_BYTES(bytes.len));
     if (text == NULL) {
         return false;
     }
-    json = json_of_text(slice_of(text, encoding_to_base64(bytes, text)));
+    json = view_json_text(slice_of(text, encoding_to_base64(bytes, text)));
     free(text);
     (void)snprintf(with_suffix, sizeof with_suffix, "%s" VIEW_BASE64_SUFFIX, name);
     return json_object_set_new_nocheck(object, with_suffix, json) == 0;

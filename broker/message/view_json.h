@@ -9,6 +9,9 @@
 /* The member that holds the marker (view.h). */
 #define VIEW_JSON_MARKER "encoded"
 
+/* Gives a string, or NULL. The text is not checked: json_write replaces what is not UTF-8. */
+json_t *view_json_text(struct slice text);
+
 /* Set the members "attributes" and "keys" from their stored forms, each only if its slice
  * has data, and the marker if there is one. False: out of memory. */
 bool view_json_add(json_t *message, struct slice attributes, struct slice keys);

@@ -352,6 +352,9 @@ struct client_answer *client_convert(struct client_answer *answer,
 void client_error_from_op(struct hf_error *error, const struct op_error *from);
 /* A queue has a name; the node checks the rest of it. HF_E_INVALID_ARGUMENT. */
 int client_check_name(const char *queue, struct hf_error *error);
+/* Check the name of a queue, topic or user, and give a new call about it. */
+int client_call_about(enum op_code op, const char *name, struct client_call **out,
+                      struct hf_error *error);
 int client_check_batch(const char *queue, size_t count, struct hf_error *error);
 
 struct hf_bytes client_bytes(struct slice s);

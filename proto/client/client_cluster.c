@@ -1,6 +1,7 @@
 /* client_cluster.c: the calls of holdfast.h about the cluster: ping, node status,
  * members, transfer. */
 #include "proto/client/client.h"
+#include "proto/slice_ops.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,23 +29,12 @@ int hf_ping(struct hf_client *c, struct hf_error *error)
 
 #define LARGE_STATE_BYTES (16u << 20)
 
-static void copy_text(char *to, size_t size, struct slice from)
-{
-    size_t len = from.data == NULL ? 0 : from.len;
-
-    len = len < size ? len : size - 1;
-    if (len > 0) {
-        memcpy(to, from.data, len);
-    }
-    to[len] = '\0';
-}
-
 static void convert_member(const struct op_member *from, struct hf_member *to)
 {
     to->node = from->node;
     to->role = (int)from->role;
-    copy_text(to->peer_address, sizeof to->peer_address, from->peer_address);
-    copy_text(to->client_address, sizeof to->client_address, from->client_address);
+    slice_copy_text(to->peer_address, sizeof to->peer_address, from->peer_address);
+    slice_copy_text(to->client_address, sizeof to->client_address, from->client_address);
     to->match = from->match;
     to->reachable = from->reachable;
 }
@@ -63,17 +53,17 @@ static unsigned char refill_percent(const struct op_node_status_reply *from)
 static void convert_status(const struct op_node_status_reply *from, struct hf_node *to)
 {
     to->node = from->node;
-    copy_text(to->cluster, sizeof to->cluster, from->cluster);
+    slice_copy_text(to->cluster, sizeof to->cluster, from->cluster);
     to->level = (unsigned char)from->level;
     to->level_highest = (unsigned char)from->level_highest;
     to->refill_percent = refill_percent(from);
     to->large_state = from->state_bytes > LARGE_STATE_BYTES;
     to->cluster_id = from->cluster_id;
-    copy_text(to->version, sizeof to->version, from->version);
-    copy_text(to->state, sizeof to->state, from->state);
+    slice_copy_text(to->version, sizeof to->version, from->version);
+    slice_copy_text(to->state, sizeof to->state, from->state);
     to->term = from->term;
     to->leader_id = from->leader_id;
-    copy_text(to->leader, sizeof to->leader, from->leader);
+    slice_copy_text(to->leader, sizeof to->leader, from->leader);
     to->applied = from->applied;
     to->commit = from->commit;
     to->last_index = from->last_index;
@@ -82,7 +72,7 @@ static void convert_status(const struct op_node_status_reply *from, struct hf_no
     to->digest = from->digest;
     to->cluster_ms = from->cluster_ms;
     to->disk_free = from->disk_free;
-    copy_text(to->disk_low, sizeof to->disk_low, from->disk_low);
+    slice_copy_text(to->disk_low, sizeof to->disk_low, from->disk_low);
     to->member_count =
         from->member_count < HF_MEMBERS_MAX ? from->member_count : HF_MEMBERS_MAX;
     for (size_t i = 0; i < to->member_count; i++) {
@@ -189,7 +179,7 @@ static void add_refused(const struct hf_client *c, struct hf_node *nodes, size_t
                 strcmp(n->address, nodes[i].address) == 0) {
                 nodes[i].node = n->node;
                 nodes[i].leader_id = n->leads ? n->node : 0;
-                copy_text(nodes[i].state, sizeof nodes[i].state,
+                slice_copy_text(nodes[i].state, sizeof nodes[i].state,
                           slice_text("login refused"));
             }
         }

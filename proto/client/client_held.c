@@ -3,18 +3,6 @@
 
 #include <stdlib.h>
 
-static int begin(enum op_code op, const char *topic, struct client_call **out,
-                 struct hf_error *error)
-{
-    int rc = client_check_name(topic, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    *out = client_call_new(op);
-    return *out != NULL ? HF_OK : client_out_of_memory(error);
-}
-
 int hf_topic_prepare(struct hf_client *c, const char *topic,
                      const struct hf_send_entry *entry, int64_t check_after_ms,
                      struct hf_id *id, int *duplicate, struct hf_error *error)
@@ -25,7 +13,7 @@ int hf_topic_prepare(struct hf_client *c, const char *topic,
     int rc = client_check_entries(entry, 1, error);
 
     if (rc == HF_OK) {
-        rc = begin(OP_TOPIC_PREPARE, topic, &call, error);
+        rc = client_call_about(OP_TOPIC_PREPARE, topic, &call, error);
     }
     if (rc != HF_OK) {
         return rc;
@@ -59,7 +47,7 @@ static int decide(struct hf_client *c, const char *topic, struct hf_id id,
 {
     struct client_call *call;
     struct op_reply reply;
-    int rc = begin(OP_TOPIC_DECIDE, topic, &call, error);
+    int rc = client_call_about(OP_TOPIC_DECIDE, topic, &call, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -110,7 +98,7 @@ int hf_topic_check_filter(struct hf_client *c, const char *topic, const char *fi
     }
     rc = filters ? client_require_level(c, 5, error) : HF_OK;
     if (rc == HF_OK) {
-        rc = begin(OP_TOPIC_CHECK, topic, &call, error);
+        rc = client_call_about(OP_TOPIC_CHECK, topic, &call, error);
     }
     if (rc != HF_OK) {
         return rc;
@@ -129,7 +117,7 @@ int hf_topic_peek(struct hf_client *c, const char *topic,
 {
     struct client_call *call;
     struct op_topic_peek *op;
-    int rc = begin(OP_TOPIC_PEEK, topic, &call, error);
+    int rc = client_call_about(OP_TOPIC_PEEK, topic, &call, error);
 
     if (rc != HF_OK) {
         return rc;

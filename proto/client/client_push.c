@@ -6,25 +6,13 @@ _Static_assert(HF_PUSH_SECRET_BYTES == PUSH_SECRET_TEXT_BYTES, "one size");
 _Static_assert((int)HF_PUSH_UNREACHABLE == (int)PUSH_UNREACHABLE,
                "the states are those of the wire");
 
-static int new_call(enum op_code op, const char *queue, struct client_call **call,
-                    struct hf_error *error)
-{
-    int rc = client_check_name(queue, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    *call = client_call_new(op);
-    return *call != NULL ? HF_OK : client_out_of_memory(error);
-}
-
 static int change(struct hf_client *c, const char *queue,
                   const struct hf_attribute *settings, size_t count, bool rotate,
                   int *changed, struct hf_error *error)
 {
     struct client_call *call = NULL;
     struct client_answer *answer;
-    int rc = new_call(OP_PUSH_SET, queue, &call, error);
+    int rc = client_call_about(OP_PUSH_SET, queue, &call, error);
 
     if (call == NULL) {
         return rc;
@@ -64,7 +52,7 @@ static int control(struct hf_client *c, const char *queue, enum push_control kin
 {
     struct client_call *call = NULL;
     struct client_answer *answer;
-    int rc = new_call(OP_PUSH_CONTROL, queue, &call, error);
+    int rc = client_call_about(OP_PUSH_CONTROL, queue, &call, error);
 
     if (call == NULL) {
         return rc;

@@ -50,14 +50,10 @@ static int with_attributes(struct hf_client *c, enum op_code op, bool ensure,
     struct client_call *call;
     struct slice packed;
     struct slice labels;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(op, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(op);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     /* Slices into the buffer must not move. */
     (void)op_buffer_reserve(&call->bytes,
@@ -293,14 +289,10 @@ int hf_queue_pause(struct hf_client *c, const char *queue, int mode,
                    const struct hf_pause *pause, struct hf_error *error)
 {
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_PAUSE, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_PAUSE);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.pause.queue = slice_text(queue);
     call->request.pause.mode = (enum pause_mode)mode;
@@ -431,14 +423,10 @@ int hf_queue_show(struct hf_client *c, const char *queue, struct hf_queues **out
                   struct hf_error *error)
 {
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_QUEUE_SHOW, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_QUEUE_SHOW);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.queue_show.queue = slice_text(queue);
     return listing(c, call, out, error);

@@ -293,14 +293,10 @@ int hf_get(struct hf_client *c, const char *queue, struct hf_id id,
            struct hf_messages **out, struct hf_error *error)
 {
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_GET, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_GET);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.get.queue = slice_text(queue);
     call->request.get.has_id = true;
@@ -315,14 +311,10 @@ int hf_get_keyed(struct hf_client *c, const char *queue, const char *key,
                  struct hf_error *error)
 {
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_GET, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_GET);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.get.queue = slice_text(queue);
     call->request.get.key = slice_text(key);

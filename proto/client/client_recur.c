@@ -112,14 +112,10 @@ int hf_recur_list(struct hf_client *c, const char *queue, const char *after,
 {
     struct client_answer *answer;
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_RECUR_LIST, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_RECUR_LIST);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.recur_list.queue = slice_text(queue);
     call->request.recur_list.after = text_or_none(after);

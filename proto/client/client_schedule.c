@@ -33,14 +33,10 @@ int hf_schedule_count(struct hf_client *c, const char *queue, const struct hf_du
 {
     struct client_answer *answer;
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_SCHEDULE_COUNT, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_SCHEDULE_COUNT);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.schedule_count.queue = slice_text(queue);
     call->request.schedule_count.bucket_ms = bucket_ms;

@@ -238,14 +238,10 @@ int hf_kick(struct hf_client *c, const char *queue, const struct hf_id *id,
 {
     struct op_reply reply;
     struct client_call *call;
-    int rc = client_check_name(queue, error);
+    int rc = client_call_about(OP_KICK, queue, &call, error);
 
     if (rc != HF_OK) {
         return rc;
-    }
-    call = client_call_new(OP_KICK);
-    if (call == NULL) {
-        return client_out_of_memory(error);
     }
     call->request.kick.queue = slice_text(queue);
     call->request.kick.has_id = id != NULL;

@@ -53,19 +53,6 @@ static int run(struct hf_client *c, struct client_call *call, int *existed,
     return rc;
 }
 
-/* A call about one topic; NULL and the status when there is none to be made. */
-static int begin(enum op_code op, const char *topic, struct client_call **out,
-                 struct hf_error *error)
-{
-    int rc = client_check_name(topic, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    *out = client_call_new(op);
-    return *out != NULL ? HF_OK : client_out_of_memory(error);
-}
-
 static int subscribe(struct hf_client *c, const char *topic, const char *queue,
                      const char *filter, const char *where, bool fallback, int *existed,
                      struct hf_error *error)
@@ -77,7 +64,7 @@ static int subscribe(struct hf_client *c, const char *topic, const char *queue,
         rc = client_require_level(c, 4, error);
     }
     if (rc == HF_OK) {
-        rc = begin(OP_TOPIC_SUBSCRIBE, topic, &call, error);
+        rc = client_call_about(OP_TOPIC_SUBSCRIBE, topic, &call, error);
     }
     if (rc != HF_OK) {
         return rc;
@@ -121,7 +108,7 @@ int hf_topic_label(struct hf_client *c, const char *topic, const char *queue,
     int rc = queue != NULL ? client_check_name(queue, error) : HF_OK;
 
     if (rc == HF_OK) {
-        rc = begin(OP_TOPIC_LABEL, topic, &call, error);
+        rc = client_call_about(OP_TOPIC_LABEL, topic, &call, error);
     }
     if (rc != HF_OK) {
         return rc;
@@ -203,7 +190,7 @@ int hf_topic_show(struct hf_client *c, const char *topic, struct hf_topics **out
                   struct hf_error *error)
 {
     struct client_call *call;
-    int rc = begin(OP_TOPIC_SHOW, topic, &call, error);
+    int rc = client_call_about(OP_TOPIC_SHOW, topic, &call, error);
 
     if (rc != HF_OK) {
         return rc;

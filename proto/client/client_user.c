@@ -86,18 +86,6 @@ static int list(struct hf_client *c, struct client_call *call,
     return client_ask(c, call, convert, answer, error);
 }
 
-static int begin(enum op_code op, const char *user, struct client_call **out,
-                 struct hf_error *error)
-{
-    int rc = client_check_name(user, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    *out = client_call_new(op);
-    return *out != NULL ? HF_OK : client_out_of_memory(error);
-}
-
 static struct slice text_or_none(const char *text)
 {
     return text != NULL && text[0] != '\0' ? slice_text(text)
@@ -112,7 +100,7 @@ int hf_user_set(struct hf_client *c, const char *user, const char *password,
     struct scram_keys keys;
     struct client_call *call;
     struct op_reply reply;
-    int rc = begin(OP_USER_SET, user, &call, error);
+    int rc = client_call_about(OP_USER_SET, user, &call, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -197,7 +185,7 @@ int client_token_store(struct hf_client *c, const char *user, const char *name,
     int rc = client_check_name(name, error);
 
     if (rc == HF_OK) {
-        rc = begin(OP_TOKEN_CREATE, user, &call, error);
+        rc = client_call_about(OP_TOKEN_CREATE, user, &call, error);
     }
     if (rc != HF_OK) {
         return rc;
@@ -228,7 +216,7 @@ int hf_token_list(struct hf_client *c, const char *user, const char *after,
 {
     struct client_call *call;
     struct client_answer *answer;
-    int rc = begin(OP_TOKEN_LIST, user, &call, error);
+    int rc = client_call_about(OP_TOKEN_LIST, user, &call, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -254,7 +242,7 @@ int hf_grant_set(struct hf_client *c, const char *user, const char *scope,
                  unsigned rights, struct hf_error *error)
 {
     struct client_call *call;
-    int rc = begin(OP_GRANT_SET, user, &call, error);
+    int rc = client_call_about(OP_GRANT_SET, user, &call, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -270,7 +258,7 @@ int hf_grant_list(struct hf_client *c, const char *user, const char *after,
 {
     struct client_call *call;
     struct client_answer *answer;
-    int rc = begin(OP_GRANT_LIST, user, &call, error);
+    int rc = client_call_about(OP_GRANT_LIST, user, &call, error);
 
     if (rc != HF_OK) {
         return rc;

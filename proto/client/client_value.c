@@ -5,6 +5,7 @@
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "proto/planted.h"
+#include "proto/slice_ops.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -60,6 +61,18 @@ int client_check_name(const char *queue, struct hf_error *error)
     return HF_OK;
 }
 
+int client_call_about(enum op_code op, const char *name, struct client_call **out,
+                      struct hf_error *error)
+{
+    int rc = client_check_name(name, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    *out = client_call_new(op);
+    return *out != NULL ? HF_OK : client_out_of_memory(error);
+}
+
 int client_check_batch(const char *queue, size_t count, struct hf_error *error)
 {
     if (count < 1 || count > LIMIT_BATCH) {
@@ -67,17 +80,6 @@ int client_check_batch(const char *queue, size_t count, struct hf_error *error)
                             LIMIT_BATCH);
     }
     return client_check_name(queue, error);
-}
-
-static void copy_text(char *to, size_t size, struct slice from)
-{
-    size_t len = from.data == NULL ? 0 : from.len;
-
-    len = len < size ? len : size - 1;
-    if (len > 0) {
-        memcpy(to, from.data, len);
-    }
-    to[len] = '\0';
 }
 
 void client_error_from_op(struct hf_error *error, const struct op_error *from)
@@ -92,8 +94,8 @@ void client_error_from_op(struct hf_error *error, const struct op_error *from)
     error->low = from->low;
     error->high = from->high;
     error->retry_after_ms = from->retry_after_ms;
-    copy_text(error->element, sizeof error->element, from->element);
-    copy_text(error->sentence, sizeof error->sentence, from->message);
+    slice_copy_text(error->element, sizeof error->element, from->element);
+    slice_copy_text(error->sentence, sizeof error->sentence, from->message);
     if (from->status != HF_OK && error->sentence[0] == '\0') {
         snprintf(error->sentence, sizeof error->sentence, "%s",
                  status_text(from->status));

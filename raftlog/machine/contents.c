@@ -3,6 +3,7 @@
  * No counter is kept for this, so a message costs nothing more. A request reads at most
  * LIMIT_CONTENTS index entries and no body. The cursor is the key of the next entry. */
 #include "proto/bytes.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
@@ -15,11 +16,6 @@ struct counting {
     struct op_priority_count *priorities; /* LIMIT_PRIORITY of them */
 };
 
-static bool begins_with(struct slice key, struct slice prefix)
-{
-    return key.len >= prefix.len && memcmp(key.data, prefix.data, prefix.len) == 0;
-}
-
 /* Returns the key at which the bound stopped it, borrowed; absent at the end. */
 static struct slice count_range(struct counting *c, struct slice prefix,
                                 struct slice from)
@@ -29,7 +25,7 @@ static struct slice count_range(struct counting *c, struct slice prefix,
     struct slot slot;
     bool more = store_seek(c->m->store, c->tree, from, &key, &value);
 
-    while (more && begins_with(key, prefix) && place_slot(c->m, value, &slot)) {
+    while (more && slice_starts_with(key, prefix) && place_slot(c->m, value, &slot)) {
         struct op_priority_count *of = &c->priorities[rank_priority(slot.priority) - 1];
 
         if (c->left == 0) {
@@ -60,14 +56,14 @@ static bool count_state(struct counting *c, const struct op_queue_contents *op,
     bytes_put_u32(keys[0], c->q->number);
     keys[0][4] = op->state == MESSAGE_LEASED ? LANE_LEASE : LANE_SCHEDULED;
     bytes_put_u32(keys[1], c->q->number | GROUPED_BIT);
-    if (begins_with(from, plain)) {
+    if (slice_starts_with(from, plain)) {
         *next = count_range(c, plain, from);
         if (next->data != NULL || op->state != MESSAGE_READY) {
             return true;
         }
         from = grouped;
     }
-    if (op->state != MESSAGE_READY || !begins_with(from, grouped)) {
+    if (op->state != MESSAGE_READY || !slice_starts_with(from, grouped)) {
         return false;
     }
     *next = count_range(c, grouped, from);

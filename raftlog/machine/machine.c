@@ -36,7 +36,6 @@
 #define ARENA_BYTES     (64u << 20)
 #define DIRTY_QUEUES    32768u /* whose records may wait for the next commit */
 #define FLUSH_QUEUES    2048u  /* whose records one step of the loop writes back */
-#define FIRE_QUEUES_MAX      65535u
 
 static const uint8_t meta_tag = 'm';
 

@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "proto/pack.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/rules/pattern.h"
 #include "raftlog/rules/policy_order.h"
@@ -20,11 +21,6 @@ struct policies {
     struct op_policy_info items[LIMIT_POLICIES];
     uint32_t count;
 };
-
-static bool begins_with(struct slice name, struct slice prefix)
-{
-    return name.len >= prefix.len && memcmp(name.data, prefix.data, prefix.len) == 0;
-}
 
 bool policy_is_sound(struct slice key, struct slice value)
 {
@@ -101,7 +97,7 @@ static bool is_full(struct machine *m, const struct op_policy_info *p)
     bool more = p->queues_max > 0 && p->queues_max <= m->queues.count &&
                 seek_name(m, stem, &name);
 
-    while (more && begins_with(name, stem)) {
+    while (more && slice_starts_with(name, stem)) {
         if (pattern_fits(p->pattern, name) && ++count == p->queues_max) {
             return true;
         }
@@ -255,7 +251,7 @@ static struct queue *next_queue(struct machine *m, struct slice stem,
     if (more && slice_equal(name, after)) {
         more = store_next(m->store, TREE_QNAME, &name, &value);
     }
-    return more && begins_with(name, stem) ? queue_find(&m->queues, name) : NULL;
+    return more && slice_starts_with(name, stem) ? queue_find(&m->queues, name) : NULL;
 }
 
 static void change_queues(struct machine *m, const struct op_policy_set *op,

@@ -4,6 +4,7 @@
 
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/schedule/due.h"
@@ -307,10 +308,7 @@ void machine_queue_show(struct machine *m, const struct op_queue_show *op,
 
 static bool comes_before(struct slice a, struct slice b)
 {
-    uint32_t shorter = a.len < b.len ? a.len : b.len;
-    int order = shorter != 0 ? memcmp(a.data, b.data, shorter) : 0;
-
-    return order != 0 ? order < 0 : a.len < b.len;
+    return slice_compare(a, b) < 0;
 }
 
 /* A page of names that begin with `prefix`, after `after`. */

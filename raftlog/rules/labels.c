@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/limits.h"
 #include "proto/pack.h"
+#include "proto/slice_ops.h"
 #include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>
@@ -15,11 +16,8 @@ struct label {
 
 static int by_name(const void *a, const void *b)
 {
-    const struct slice *x = &((const struct label *)a)->name;
-    const struct slice *y = &((const struct label *)b)->name;
-    int order = memcmp(x->data, y->data, x->len < y->len ? x->len : y->len);
-
-    return order != 0 ? order : (x->len > y->len) - (x->len < y->len);
+    return slice_compare(((const struct label *)a)->name,
+                         ((const struct label *)b)->name);
 }
 
 /* Put the pairs of a map over those that are there. False: it is no such map. */

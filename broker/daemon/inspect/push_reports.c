@@ -4,6 +4,7 @@
  * and nothing is written to the log. A new leader learns them again from the gateways. They are
  * only shown to operators: no delivery depends on them. */
 #include "broker/daemon/request/dispatch_inside.h"
+#include "proto/slice_ops.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -143,16 +144,6 @@ static bool may_receive(struct dispatch *d, struct dispatch_session *s,
             RIGHT_RECEIVE) != 0;
 }
 
-static void copy_text(char *to, size_t size, struct slice text)
-{
-    size_t len = text.len < size ? text.len : size - 1;
-
-    if (len > 0) {
-        memcpy(to, text.data, len);
-    }
-    to[len] = '\0';
-}
-
 /* There is room for one more verdict. */
 static void take_entry(struct dispatch *d, struct push_reporter *r,
                        const struct op_push_report_entry *entry)
@@ -179,7 +170,7 @@ static void take_entry(struct dispatch *d, struct push_reporter *r,
     *v = (struct verdict){target.queue, entry->reason.len == 0, entry->unreachable,
                           target.version, text.len > 0 ? malloc(text.len + 1) : NULL};
     if (v->text != NULL) {
-        copy_text(v->text, text.len + 1, text);
+        slice_copy_text(v->text, text.len + 1, text);
         d->inspect.push_report_bytes += strlen(v->text) + 1;
     }
 }
@@ -200,8 +191,8 @@ static int take_report(struct dispatch *d, struct dispatch_session *s,
     }
     r->reported_ns = now_ns;
     r->term = term;
-    copy_text(r->name, sizeof r->name, op->gateway);
-    copy_text(r->reason, sizeof r->reason, op->reason);
+    slice_copy_text(r->name, sizeof r->name, op->gateway);
+    slice_copy_text(r->reason, sizeof r->reason, op->reason);
     if (op->count > 0 &&
         (d->inspect.push_report_bytes > ALL_BYTES_MAX || !make_room(d, r, op->count))) {
         return HF_E_MEMORY_LOW;

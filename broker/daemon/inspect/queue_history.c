@@ -11,6 +11,7 @@
 
 #include "proto/check.h"
 #include "proto/limits.h"
+#include "proto/slice_ops.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -194,14 +195,6 @@ static void record(struct queue_history *h, struct track *t, const uint64_t *fig
     memcpy(t->figures, figures, sizeof t->figures);
 }
 
-static int compare(struct slice a, struct slice b)
-{
-    uint32_t shorter = a.len < b.len ? a.len : b.len;
-    int order = shorter > 0 ? memcmp(a.data, b.data, shorter) : 0;
-
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 /* False also for a queue that was deleted and made again under its name. */
 static bool is_of(const struct track *t, const struct op_queue_info *queue)
 {
@@ -225,7 +218,7 @@ static struct track *advance(struct queue_history *h, const struct op_queue_info
     struct track *t;
 
     while (*h->place != NULL && !is_of(*h->place, queue) &&
-           compare((*h->place)->name, queue->name) <= 0) {
+           slice_compare((*h->place)->name, queue->name) <= 0) {
         drop(h, h->place);
     }
     t = *h->place;
@@ -434,7 +427,8 @@ static bool matches(struct slice name, const struct op_queue_search *search)
     struct slice part = search->contains;
 
     return name.len >= search->prefix.len &&
-           compare(slice_of(name.data, search->prefix.len), search->prefix) == 0 &&
+           slice_compare(slice_of(name.data, search->prefix.len), search->prefix) ==
+               0 &&
            (part.len == 0 || memmem(name.data, name.len, part.data, part.len) != NULL);
 }
 
@@ -444,7 +438,7 @@ static int rank(const void *left, const void *right)
     const struct queue_history_hit *b = right;
 
     return a->score != b->score ? (a->score < b->score) - (a->score > b->score)
-                                : compare(a->name, b->name);
+                                : slice_compare(a->name, b->name);
 }
 
 /* When the room is full, its better half stays. So no order of scores makes it slow. */

@@ -1,5 +1,6 @@
 /* list.c: PUSH_LIST, and what the daemon reads about push targets. */
 #include "raftlog/machine/access/user.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/push/breaker.h"
 #include "raftlog/rules/refuse.h"
 
@@ -62,12 +63,6 @@ static bool may_receive(struct machine *m, struct slice viewer, struct slice que
             RIGHT_RECEIVE) != 0;
 }
 
-static bool has_prefix(struct slice name, struct slice prefix)
-{
-    return prefix.len == 0 ||
-           (name.len >= prefix.len && memcmp(name.data, prefix.data, prefix.len) == 0);
-}
-
 /* The queue of the first target after `after` that has the prefix; NULL if there is none. */
 static const struct queue *next_queue(struct machine *m, struct slice prefix,
                                       struct slice after)
@@ -87,7 +82,7 @@ static const struct queue *next_queue(struct machine *m, struct slice prefix,
     }
     return store_seek(m->store, TREE_PUSH, slice_of(from, start.len + !at_prefix), &key,
                       &value) &&
-                   has_prefix(key, prefix)
+                   slice_starts_with(key, prefix)
                ? queue_find(&m->queues, key)
                : NULL;
 }

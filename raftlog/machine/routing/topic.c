@@ -2,6 +2,7 @@
 #include "raftlog/machine/routing/topic.h"
 
 #include "proto/bytes.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/holding.h"
@@ -584,11 +585,8 @@ static int by_queue_name(const void *a, const void *b)
 {
     const struct op_subscription *x = a;
     const struct op_subscription *y = b;
-    uint32_t len = x->queue.len < y->queue.len ? x->queue.len : y->queue.len;
-    int order = memcmp(x->queue.data, y->queue.data, len);
 
-    return order != 0 ? order
-                      : (x->queue.len > y->queue.len) - (x->queue.len < y->queue.len);
+    return slice_compare(x->queue, y->queue);
 }
 
 /* False: the arena is full. */

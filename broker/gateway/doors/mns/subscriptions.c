@@ -20,6 +20,7 @@
 #include "broker/gateway/doors/mns/operations.h"
 #include "broker/gateway/codec/pairs.h"
 #include "proto/encoding.h"
+#include "proto/slice_ops.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -510,19 +511,9 @@ static int by_name(const void *a, const void *b)
 {
     const struct op_subscription *x = a;
     const struct op_subscription *y = b;
-    struct slice s = label_of(x, NOTICE_NAME, x->queue);
-    struct slice t = label_of(y, NOTICE_NAME, y->queue);
-    int order = memcmp(s.data, t.data, s.len < t.len ? s.len : t.len);
 
-    return order != 0 ? order : (s.len > t.len) - (s.len < t.len);
-}
-
-static bool is_behind(struct slice name, struct slice after)
-{
-    uint32_t len = name.len < after.len ? name.len : after.len;
-    int order = len > 0 ? memcmp(name.data, after.data, len) : 0;
-
-    return order > 0 || (order == 0 && name.len > after.len);
+    return slice_compare(label_of(x, NOTICE_NAME, x->queue),
+                         label_of(y, NOTICE_NAME, y->queue));
 }
 
 static void all_shown(void *ctx, const struct op_reply *reply)
@@ -543,9 +534,7 @@ static void all_shown(void *ctx, const struct op_reply *reply)
         const struct op_subscription *s = &topic->subscriptions[i];
         struct slice name = label_of(s, NOTICE_NAME, s->queue);
 
-        if (!is_behind(name, l->after) || name.len < l->prefix.len ||
-            (l->prefix.len > 0 &&
-             memcmp(name.data, l->prefix.data, l->prefix.len) != 0)) {
+        if (slice_compare(name, l->after) <= 0 || !slice_starts_with(name, l->prefix)) {
             continue;
         }
         if (count++ == l->limit) {

@@ -5,7 +5,9 @@
 #include "broker/gateway/codec/xml.h"
 #include "broker/message/text.h"
 #include "broker/message/view.h"
+#include "broker/message/view_json.h"
 #include "proto/limits.h"
+#include "proto/slice_ops.h"
 
 #include <ctype.h>
 #include <locale.h>
@@ -30,11 +32,8 @@ struct item {
 
 static int by_name(const void *a, const void *b)
 {
-    const struct slice *x = &((const struct item *)a)->name;
-    const struct slice *y = &((const struct item *)b)->name;
-    int order = memcmp(x->data, y->data, x->len < y->len ? x->len : y->len);
-
-    return order != 0 ? order : (x->len > y->len) - (x->len < y->len);
+    return slice_compare(((const struct item *)a)->name,
+                         ((const struct item *)b)->name);
 }
 
 static void add_counted(struct op_buffer *b, struct slice s)
@@ -312,22 +311,16 @@ static struct item item_of(const struct view_attribute *a)
                          .binary = binary};
 }
 
-/* A view has only valid text. */
-static json_t *json_of(struct slice text)
-{
-    return json_stringn_nocheck(text.len > 0 ? (const char *)text.data : "", text.len);
-}
-
 static json_t *show_items(const struct item *items, uint32_t count)
 {
     json_t *shown = json_object();
 
     for (uint32_t i = 0; i < count; i++) {
         const struct item *item = &items[i];
-        json_t *value = sqs_with(json_object(), "DataType", json_of(item->type));
+        json_t *value = sqs_with(json_object(), "DataType", view_json_text(item->type));
 
         value = sqs_with(value, item->binary ? "BinaryValue" : "StringValue",
-                         json_of(item->text));
+                         view_json_text(item->text));
         if (json_object_setn_new_nocheck(shown, (const char *)item->name.data,
                                          item->name.len, value) != 0) {
             json_decref(shown);
@@ -368,7 +361,7 @@ json_t *sqs_contents_show(const struct sqs_call *c, json_t *shown,
     *group = view.group;
     md5_write(view.body, digest);
     shown = sqs_with_ascii(shown, "MD5OfBody", digest);
-    shown = sqs_with(shown, "Body", json_of(view.body));
+    shown = sqs_with(shown, "Body", view_json_text(view.body));
     if (view.count == 0) {
         return shown;
     }
