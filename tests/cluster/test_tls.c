@@ -88,22 +88,6 @@ static int group_teardown(void **state)
     return 0;
 }
 
-/* "holdfast --cluster ADDRESSES LINE" ends with this code and says this. */
-static void expect(const char *addresses, int code, const char *says, const char *line)
-{
-    char whole[3072];
-    struct run r;
-
-    snprintf(whole, sizeof whole, "--cluster %s %s", addresses, line);
-    run_words(cluster_program("holdfast"), whole, "", 0, 60000, &r);
-    if (r.exit_code != code ||
-        (strstr(r.out, says) == NULL && strstr(r.err, says) == NULL)) {
-        fail_msg("holdfast %s: exit code %d, not %d with '%s': %s%s", line, r.exit_code,
-                 code, says, r.out, r.err);
-    }
-    run_done(&r);
-}
-
 static const char *address_of(uint16_t port)
 {
     static char text[32];
@@ -199,9 +183,9 @@ static void hints_are_followed_over_tls(void **state)
     char only[32];
 
     snprintf(only, sizeof only, "127.0.0.1:%u", c->ports[cluster_follower(c) - 1]);
-    expect(only, 0, "hints", "queue create hints");
-    expect(only, 0, "ready", "send hints hello");
-    expect(only, 0, "hello", "receive hints");
+    cluster_cli_expect(only, 0, "hints", "queue create hints");
+    cluster_cli_expect(only, 0, "ready", "send hints hello");
+    cluster_cli_expect(only, 0, "hello", "receive hints");
     cluster_agree(c);
 }
 
@@ -217,11 +201,11 @@ static void a_node_that_does_not_fit_is_named(void **state)
 
     snprintf(line, sizeof line, "stats --timeout 1m --tls-ca %s",
              authority_file(pki.strangers));
-    expect(cluster_addresses(c), 1,
+    cluster_cli_expect(cluster_addresses(c), 1,
            "the peer's certificate (CN=port) was issued by an untrusted CA "
            "(CN=clients)",
            line);
-    expect(cluster_addresses(c), 1,
+    cluster_cli_expect(cluster_addresses(c), 1,
            "the peer's certificate (CN=port) is not valid for other.example, only for localhost, "
            "127.0.0.1",
            "stats --timeout 1m --tls-server-name other.example");
@@ -288,9 +272,9 @@ static void an_expired_node_is_named(void **state)
     struct lone l = lone_start(flags);
 
     (void)state;
-    expect(address_of(l.port), 1, "the peer's certificate (CN=old) expired on 20",
+    cluster_cli_expect(address_of(l.port), 1, "the peer's certificate (CN=old) expired on 20",
            "stats --timeout 1m");
-    expect(address_of(l.port), 0, "", "stats --tls-insecure");
+    cluster_cli_expect(address_of(l.port), 0, "", "stats --tls-insecure");
     lone_stop(&l);
 }
 
@@ -301,17 +285,17 @@ static void tls_and_plain_text_tell_each_other(void **state)
     struct cluster *c = *state;
     struct lone l = lone_start(none);
 
-    expect(address_of(l.port), 1, "the peer does not use TLS on this port",
+    cluster_cli_expect(address_of(l.port), 1, "the peer does not use TLS on this port",
            "stats --timeout 1m");
     unsetenv("HOLDFAST_TLS_CA");
-    expect(cluster_addresses(c), 1, "ProtocolError, 127.0.0.1:", "stats --timeout 1m");
-    expect(cluster_addresses(c), 1, "plain text on a TLS port",
+    cluster_cli_expect(cluster_addresses(c), 1, "ProtocolError, 127.0.0.1:", "stats --timeout 1m");
+    cluster_cli_expect(cluster_addresses(c), 1, "plain text on a TLS port",
            "stats --timeout 1m");
-    expect(address_of(l.port), 0, "", "stats");
+    cluster_cli_expect(address_of(l.port), 0, "", "stats");
     setenv("HOLDFAST_TLS", " False ", 1);
-    expect(address_of(l.port), 0, "", "stats");
+    cluster_cli_expect(address_of(l.port), 0, "", "stats");
     setenv("HOLDFAST_TLS", "true", 1);
-    expect(address_of(l.port), 1, "the peer does not use TLS", "stats --timeout 1m");
+    cluster_cli_expect(address_of(l.port), 1, "the peer does not use TLS", "stats --timeout 1m");
     unsetenv("HOLDFAST_TLS");
     setenv("HOLDFAST_TLS_CA", authority_file(pki.clients), 1);
     lone_stop(&l);
@@ -335,15 +319,15 @@ static void clients_show_certificates(void **state)
     char line[2048];
 
     (void)state;
-    expect(address_of(l.port), 1, "the peer requires a certificate",
+    cluster_cli_expect(address_of(l.port), 1, "the peer requires a certificate",
            "stats --timeout 1m");
     snprintf(line, sizeof line, "stats --timeout 1m --tls-cert %s --tls-key %s",
              odd.cert, odd.key);
-    expect(address_of(l.port), 1,
+    cluster_cli_expect(address_of(l.port), 1,
            "the peer does not trust the CA of our certificate", line);
     snprintf(line, sizeof line, "queue create q --tls-cert %s --tls-key %s",
              pki.client.cert, pki.client.key);
-    expect(address_of(l.port), 0, "q created", line);
+    cluster_cli_expect(address_of(l.port), 0, "q created", line);
     lone_stop(&l);
 }
 
@@ -512,7 +496,7 @@ static void certificates_are_renewed_under_load(void **state)
     cluster_caller(c, &k, "tls");
     assert_status(queue_create(&k, "renewal", ""), HF_OK);
     caller_done(&k);
-    expect(cluster_addresses(c), 1, "is not valid for new.example", fresh_name);
+    cluster_cli_expect(cluster_addresses(c), 1, "is not valid for new.example", fresh_name);
     w = wire_open(c->ports[leader - 1], "open before");
     assert_non_null(w);
     l = load_start(c, &o);
@@ -521,7 +505,7 @@ static void certificates_are_renewed_under_load(void **state)
     (void)authority_issue(pki.clients, "port", &fresh);
     (void)authority_issue(pki.nodes, "peer", &fresh);
     reload_all(c, "certificates reloaded");
-    expect(cluster_addresses(c), 0, "renewal", fresh_name);
+    cluster_cli_expect(cluster_addresses(c), 0, "renewal", fresh_name);
     assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 20000));
     assert_status(wire_call(w, &stats, 5000, &a), HF_OK);
 
@@ -538,7 +522,7 @@ static void certificates_are_renewed_under_load(void **state)
     (void)authority_issue(pki.clients, "port", &old);
     kill(c->node[leader].pid, SIGHUP);
     wait_log(c, leader, "a new certificate has already expired");
-    expect(address_of(c->ports[leader - 1]), 0, "renewal", fresh_name);
+    cluster_cli_expect(address_of(c->ports[leader - 1]), 0, "renewal", fresh_name);
 
     (void)authority_issue(pki.clients, "port", NULL);
     load_stop(l);

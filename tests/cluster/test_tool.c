@@ -12,21 +12,12 @@
 static void tool_input(struct cluster *c, struct run *r, const char *input, size_t len,
                        const char *line)
 {
-    char whole[2048];
-
-    snprintf(whole, sizeof whole, "--cluster %s %s", cluster_addresses(c), line);
-    run_words(cluster_program("holdfast"), whole, input, len, 60000, r);
+    cluster_cli(cluster_addresses(c), line, input, len, r);
 }
 
 static void tool(struct cluster *c, int code, const char *line)
 {
-    struct run r;
-
-    tool_input(c, &r, "", 0, line);
-    if (r.exit_code != code) {
-        fail_msg("holdfast %s: exit code %d: %s%s", line, r.exit_code, r.out, r.err);
-    }
-    run_done(&r);
+    cluster_cli_expect(cluster_addresses(c), code, "", line);
 }
 
 /* The n-th line (from 0) of what it printed, as JSON; the caller lets it go. */

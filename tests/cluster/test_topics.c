@@ -10,16 +10,7 @@
 /* Run "holdfast --cluster ... WORDS"; it ends with this code and prints the part. */
 static void tool(struct cluster *c, int code, const char *part, const char *line)
 {
-    char whole[1024];
-    struct run r;
-
-    snprintf(whole, sizeof whole, "--cluster %s %s", cluster_addresses(c), line);
-    run_words(cluster_program("holdfast"), whole, "", 0, 60000, &r);
-    if (r.exit_code != code ||
-        (strstr(r.out, part) == NULL && strstr(r.err, part) == NULL)) {
-        fail_msg("holdfast %s: exit code %d: %s%s", line, r.exit_code, r.out, r.err);
-    }
-    run_done(&r);
+    cluster_cli_expect(cluster_addresses(c), code, part, line);
 }
 
 static void topics_are_managed_by_commands(void **state)

@@ -45,10 +45,7 @@ static int group_teardown(void **state)
 /* "holdfast --cluster ... WORDS" with the login that the environment gives. */
 static void tool(struct cluster *c, struct run *r, const char *line)
 {
-    char whole[2048];
-
-    snprintf(whole, sizeof whole, "--cluster %s %s", cluster_addresses(c), line);
-    run_words(cluster_program("holdfast"), whole, "", 0, 60000, r);
+    cluster_cli(cluster_addresses(c), line, "", 0, r);
 }
 
 static void as_root(void)
@@ -75,15 +72,7 @@ static void as_nobody(void)
 /* It ends with this code, and says this (on either stream). */
 static void expect(struct cluster *c, int code, const char *says, const char *line)
 {
-    struct run r;
-
-    tool(c, &r, line);
-    if (r.exit_code != code ||
-        (strstr(r.out, says) == NULL && strstr(r.err, says) == NULL)) {
-        fail_msg("holdfast %s: exit code %d, not %d with '%s': %s%s", line, r.exit_code,
-                 code, says, r.out, r.err);
-    }
-    run_done(&r);
+    cluster_cli_expect(cluster_addresses(c), code, says, line);
 }
 
 static void make_user(struct cluster *c, const char *user)

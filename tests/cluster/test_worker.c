@@ -21,49 +21,40 @@ static void write_script(char *path, size_t size, const struct cluster *c,
     assert_int_equal(chmod(path, 0755), 0);
 }
 
-/* holdfast worker QUEUE [--lease LEASE] --concurrency N -- SCRIPT DIR */
+/* holdfast worker QUEUE FLAG... -- SCRIPT DIR. `flags` are pairs of a name and a value, which
+ * are left out if the value is NULL. */
+static pid_t spawn_worker(struct cluster *c, bool setsid, const char *queue,
+                          const char *const flags[4], const char *script)
+{
+    const char *argv[14] = {"/usr/bin/setsid", cluster_program("holdfast"), "--cluster",
+                            cluster_addresses(c), "worker", queue};
+    size_t argc = 6;
+
+    for (size_t i = 0; i < 4; i += 2) {
+        if (flags[i + 1] != NULL) {
+            argv[argc++] = flags[i];
+            argv[argc++] = flags[i + 1];
+        }
+    }
+    argv[argc++] = "--";
+    argv[argc++] = script;
+    argv[argc++] = c->dir;
+    return probe_spawn(setsid ? argv : argv + 1, -1, -1, -1);
+}
+
 static pid_t start_worker(struct cluster *c, const char *queue, const char *concurrency,
                           const char *lease, const char *script)
 {
-    char program[4096];
-    char addresses[256];
-    const char *argv[14] = {program, "--cluster",     addresses,  "worker",
-                            queue,   "--concurrency", concurrency};
-    size_t argc = 7;
+    const char *const flags[4] = {"--concurrency", concurrency, "--lease", lease};
 
-    snprintf(program, sizeof program, "%s", cluster_program("holdfast"));
-    snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
-    if (lease != NULL) {
-        argv[argc++] = "--lease";
-        argv[argc++] = lease;
-    }
-    argv[argc++] = "--";
-    argv[argc++] = script;
-    argv[argc++] = c->dir;
-    return probe_spawn(argv, -1, -1, -1);
+    return spawn_worker(c, false, queue, flags, script);
 }
 
-/* setsid holdfast worker QUEUE [--grace GRACE] -- SCRIPT DIR: it leads a process group, as
- * a program does that was started in a terminal. */
+/* It leads a process group, as a program does that was started in a terminal. */
 static pid_t start_leader(struct cluster *c, const char *queue, const char *grace,
                           const char *script)
 {
-    char program[4096];
-    char addresses[256];
-    const char *argv[13] = {"/usr/bin/setsid", program,  "--cluster",
-                            addresses,         "worker", queue};
-    size_t argc = 6;
-
-    snprintf(program, sizeof program, "%s", cluster_program("holdfast"));
-    snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
-    if (grace != NULL) {
-        argv[argc++] = "--grace";
-        argv[argc++] = grace;
-    }
-    argv[argc++] = "--";
-    argv[argc++] = script;
-    argv[argc++] = c->dir;
-    return probe_spawn(argv, -1, -1, -1);
+    return spawn_worker(c, true, queue, (const char *[4]){"--grace", grace}, script);
 }
 
 static void wait_for_worker(pid_t pid)

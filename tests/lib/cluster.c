@@ -74,6 +74,27 @@ bool cluster_long(void)
     return getenv("HOLDFAST_LONG") != NULL;
 }
 
+void cluster_cli(const char *addresses, const char *line, const char *input, size_t input_len,
+                 struct run *r)
+{
+    char whole[4096];
+
+    (void)snprintf(whole, sizeof whole, "--cluster %s %s", addresses, line);
+    run_words(cluster_program("holdfast"), whole, input, input_len, 60000, r);
+}
+
+void cluster_cli_expect(const char *addresses, int code, const char *part, const char *line)
+{
+    struct run r;
+
+    cluster_cli(addresses, line, "", 0, &r);
+    if (r.exit_code != code || (strstr(r.out, part) == NULL && strstr(r.err, part) == NULL)) {
+        fail_msg("holdfast %s: exit code %d, not %d with '%s': %s%s", line, r.exit_code, code,
+                 part, r.out, r.err);
+    }
+    run_done(&r);
+}
+
 const char *cluster_program(const char *name)
 {
     static char path[4096];

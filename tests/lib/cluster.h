@@ -16,6 +16,7 @@
 #define CLUSTER_NODES 6
 
 struct relay;
+struct run;
 
 struct cluster_options {
     int nodes;                           /* 0 = 3 */
@@ -134,6 +135,11 @@ void cluster_caller(struct cluster *c, struct caller *k, const char *actor);
 struct caller *cluster_test_caller(struct cluster *c, const char *actor);
 /* "127.0.0.1:a,127.0.0.1:b,127.0.0.1:c"; valid until the next call. */
 const char *cluster_addresses(struct cluster *c);
+/* Run "holdfast --cluster ADDRESSES LINE"; blanks separate the words of the line. */
+void cluster_cli(const char *addresses, const char *line, const char *input, size_t input_len,
+                 struct run *r);
+/* The same without input. It must end with this code, and print `part` on either stream. */
+void cluster_cli_expect(const char *addresses, int code, const char *part, const char *line);
 /* Path of a program in the build folder; valid until the next call. */
 const char *cluster_program(const char *name);
 void cluster_show_logs(struct cluster *c);

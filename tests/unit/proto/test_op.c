@@ -189,11 +189,9 @@ static void fields_have_the_listed_types(void **state)
 static void every_request_survives(void **state)
 {
     struct dice r;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
     dice_seed(&r, "every_request_survives", 11);
-    arena_init(&arena, ARENA_BYTES);
     for (uint32_t i = 0; i < op_all_count; i++) {
         for (int round = 0; round < 300; round++) {
             enum op_fill fill = round < 100   ? OP_FILL_ALL
@@ -201,24 +199,21 @@ static void every_request_survives(void **state)
                                               : OP_FILL_RANDOM;
             struct op_request request;
 
-            arena_reset(&arena);
-            op_random_request(&r, op_all[i], fill, &arena, &request);
-            assert_request_survives(&request, &arena);
-            assert_fields_survive(&request, &arena);
+            arena_reset(arena);
+            op_random_request(&r, op_all[i], fill, arena, &request);
+            assert_request_survives(&request, arena);
+            assert_fields_survive(&request, arena);
         }
     }
-    arena_done(&arena);
 }
 
 /* The same for every reply, successful or not. */
 static void every_reply_survives(void **state)
 {
     struct dice r;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
     dice_seed(&r, "every_reply_survives", 12);
-    arena_init(&arena, ARENA_BYTES);
     for (uint32_t i = 0; i < op_all_count; i++) {
         for (int round = 0; round < 300; round++) {
             enum op_fill fill = round < 100   ? OP_FILL_ALL
@@ -226,12 +221,11 @@ static void every_reply_survives(void **state)
                                               : OP_FILL_RANDOM;
             struct op_reply reply;
 
-            arena_reset(&arena);
-            op_random_reply(&r, op_all[i], fill, round % 3 == 0, &arena, &reply);
-            assert_reply_survives(&reply, &arena);
+            arena_reset(arena);
+            op_random_reply(&r, op_all[i], fill, round % 3 == 0, arena, &reply);
+            assert_reply_survives(&reply, arena);
         }
     }
-    arena_done(&arena);
 }
 
 /* A send with everything set, member by member: the tables and this test do not know
@@ -245,11 +239,10 @@ static void a_send_arrives_member_by_member(void **state)
     struct op_request request = {.id = 77, .op = OP_SEND};
     struct op_request back;
     struct op_error error;
-    struct arena arena;
+    struct arena *arena = *state;
     struct slice fields;
     const struct op_send_entry *e;
 
-    (void)state;
     pack_map(&attributes, 1);
     pack_text(&attributes, slice_text("colour"));
     pack_text(&attributes, slice_text("red"));
@@ -278,10 +271,9 @@ static void a_send_arrives_member_by_member(void **state)
         .entries = entries,
         .count = 2,
     };
-    arena_init(&arena, ARENA_BYTES);
     assert_int_equal(op_encode_request(&request, &b), HF_OK);
     assert_int_equal(
-        op_decode_request(slice_of(b.data, b.len), &arena, &back, &fields, &error),
+        op_decode_request(slice_of(b.data, b.len), arena, &back, &fields, &error),
         HF_OK);
     assert_int_equal(back.id, 77);
     assert_int_equal(back.op, OP_SEND);
@@ -310,7 +302,6 @@ static void a_send_arrives_member_by_member(void **state)
     assert_false(e->delay.set);
     assert_true(e->deliver_at.set && e->deliver_at.value == 1700000000000);
     assert_false(e->ttl.set);
-    arena_done(&arena);
     op_buffer_done(&attributes);
     op_buffer_done(&keys);
     op_buffer_done(&b);
@@ -331,13 +322,11 @@ static void a_tx_arrives_member_by_member(void **state)
     struct op_request back;
     struct op_buffer b = {0};
     struct op_error error;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
     request.tx = (struct op_tx){.items = items, .count = 3};
-    arena_init(&arena, ARENA_BYTES);
     assert_int_equal(op_encode_request(&request, &b), HF_OK);
-    assert_int_equal(decode_request(b.data, b.len, &arena, &back, &error), HF_OK);
+    assert_int_equal(decode_request(b.data, b.len, arena, &back, &error), HF_OK);
     assert_int_equal(back.tx.count, 3);
     assert_null(back.tx.session.data);
     assert_int_equal(back.tx.items[0].kind, TX_ACK);
@@ -354,7 +343,6 @@ static void a_tx_arrives_member_by_member(void **state)
     assert_true(slice_equal(back.tx.items[2].cancel->key, slice_text("k")));
     assert_true(back.tx.items[2].cancel->revoke);
     assert_false(back.tx.items[2].cancel->has_id);
-    arena_done(&arena);
     op_buffer_done(&b);
 }
 
@@ -371,13 +359,11 @@ static void absent_fields_have_their_defaults(void **state)
     };
     struct op_request requests[5];
     struct op_error error;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
     for (size_t i = 0; i < 5; i++) {
         assert_int_equal(op_decode_fields(slice_text(least[i].field_map), least[i].op,
-                                          &arena, &requests[i], &error),
+                                          arena, &requests[i], &error),
                          HF_OK);
     }
     assert_int_equal(requests[0].receive.max, 1);
@@ -390,24 +376,21 @@ static void absent_fields_have_their_defaults(void **state)
     assert_null(requests[3].stats.queue.data);
     assert_int_equal(requests[4].kick.count, 1);
     assert_false(requests[4].kick.has_id);
-    arena_done(&arena);
 }
 
 /* Every truncation of every request is refused, and nothing behind the cut is read. */
 static void every_truncated_request_is_refused(void **state)
 {
     struct dice r;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
     dice_seed(&r, "every_truncated_request_is_refused", 13);
-    arena_init(&arena, ARENA_BYTES);
     for (uint32_t i = 0; i < op_all_count; i++) {
         struct op_buffer b = {0};
         struct op_request request;
 
-        arena_reset(&arena);
-        op_random_request(&r, op_all[i], OP_FILL_ALL, &arena, &request);
+        arena_reset(arena);
+        op_random_request(&r, op_all[i], OP_FILL_ALL, arena, &request);
         if (request.op == OP_SETTLE) {
             request.settle.undelivered = false;
             request.settle.closed = false;
@@ -426,25 +409,22 @@ static void every_truncated_request_is_refused(void **state)
         }
         op_buffer_done(&b);
     }
-    arena_done(&arena);
 }
 
 /* The same for replies. */
 static void every_truncated_reply_is_refused(void **state)
 {
     struct dice r;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
     dice_seed(&r, "every_truncated_reply_is_refused", 14);
-    arena_init(&arena, ARENA_BYTES);
     for (uint32_t i = 0; i < 2 * op_all_count; i++) {
         struct op_buffer b = {0};
         struct op_reply reply;
         unsigned op = op_all[i / 2];
 
-        arena_reset(&arena);
-        op_random_reply(&r, op, OP_FILL_ALL, i % 2 == 0, &arena, &reply);
+        arena_reset(arena);
+        op_random_reply(&r, op, OP_FILL_ALL, i % 2 == 0, arena, &reply);
         assert_int_equal(op_encode_reply(&reply, &b), HF_OK);
         for (size_t len = 0; len < b.len; len++) {
             uint8_t *cut = exact(b.data, len);
@@ -459,7 +439,6 @@ static void every_truncated_reply_is_refused(void **state)
         }
         op_buffer_done(&b);
     }
-    arena_done(&arena);
 }
 
 /* A byte behind the end of a message is refused. */
@@ -469,28 +448,25 @@ static void bytes_behind_the_end_are_refused(void **state)
     struct op_reply reply = {.id = 5, .op = OP_PING};
     struct op_buffer b = {0};
     struct op_error error;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
     assert_int_equal(op_encode_request(&request, &b), HF_OK);
     pack_nil(&b);
-    assert_int_equal(decode_request(b.data, b.len, &arena, &request, &error),
+    assert_int_equal(decode_request(b.data, b.len, arena, &request, &error),
                      HF_E_PROTOCOL);
     assert_int_equal(request.id, 5);
     b.len = 0;
     assert_int_equal(op_encode_reply(&reply, &b), HF_OK);
     pack_nil(&b);
-    assert_int_equal(op_decode_reply(slice_of(b.data, b.len), OP_PING, &arena, &reply),
+    assert_int_equal(op_decode_reply(slice_of(b.data, b.len), OP_PING, arena, &reply),
                      HF_E_PROTOCOL);
     b.len = 0;
     assert_int_equal(op_encode_fields(&request, &b), HF_OK);
     pack_nil(&b);
     assert_int_equal(
-        op_decode_fields(slice_of(b.data, b.len), OP_PING, &arena, &request, &error),
+        op_decode_fields(slice_of(b.data, b.len), OP_PING, arena, &request, &error),
         HF_E_PROTOCOL);
     op_buffer_done(&b);
-    arena_done(&arena);
 }
 
 /* The five bytes that announce four billion elements are refused wherever a value may
@@ -575,10 +551,8 @@ static void unknown_fields_are_skipped(void **state)
     struct op_buffer b = {0};
     struct op_request request;
     struct op_error error;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
     pack_array(&b, 3);
     pack_uint(&b, 9);
     pack_uint(&b, OP_QUEUE_SHOW);
@@ -593,10 +567,9 @@ static void unknown_fields_are_skipped(void **state)
     pack_text(&b, slice_text("q"));
     pack_uint(&b, FIELD_BODY); /* known, but not of this operation */
     pack_bytes(&b, slice_text("body"));
-    assert_int_equal(decode_request(b.data, b.len, &arena, &request, &error), HF_OK);
+    assert_int_equal(decode_request(b.data, b.len, arena, &request, &error), HF_OK);
     assert_true(slice_equal(request.queue_show.queue, slice_text("q")));
     op_buffer_done(&b);
-    arena_done(&arena);
 }
 
 /* A request as libraries of JavaScript write it: field numbers as text, a time of day as
@@ -608,11 +581,9 @@ static void numbers_of_javascript_are_numbers(void **state)
     struct op_buffer own = {0};
     struct op_request request;
     struct op_error error;
-    struct arena arena;
+    struct arena *arena = *state;
     const uint32_t fields_at = 3; /* behind the array, the id and the operation */
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
     for (int odd = 0; odd < 2; odd++) {
         char queue[8];
         char until[8];
@@ -631,25 +602,24 @@ static void numbers_of_javascript_are_numbers(void **state)
         pack_text(&b, slice_text(until));
         pack_double(&b, odd ? 1924992000000.5 : 1924992000000.0);
         if (odd) {
-            assert_int_equal(decode_request(b.data, b.len, &arena, &request, &error),
+            assert_int_equal(decode_request(b.data, b.len, arena, &request, &error),
                              HF_E_INVALID_ARGUMENT);
             continue;
         }
-        assert_int_equal(decode_request(b.data, b.len, &arena, &request, &error), HF_OK);
+        assert_int_equal(decode_request(b.data, b.len, arena, &request, &error), HF_OK);
         assert_true(request.skipped);
         assert_int_equal(request.pause.until.value, 1924992000000);
         assert_int_equal(op_encode_fields(&request, &own), HF_OK);
-        assert_int_equal(op_decode_fields(slice_of(own.data, own.len), OP_PAUSE, &arena,
+        assert_int_equal(op_decode_fields(slice_of(own.data, own.len), OP_PAUSE, arena,
                                           &request, &error),
                          HF_OK);
         assert_int_equal(request.pause.until.value, 1924992000000);
         assert_int_equal(op_decode_fields(slice_of(b.data + fields_at, b.len - fields_at),
-                                          OP_PAUSE, &arena, &request, &error),
+                                          OP_PAUSE, arena, &request, &error),
                          HF_E_INVALID_ARGUMENT);
     }
     op_buffer_done(&own);
     op_buffer_done(&b);
-    arena_done(&arena);
 }
 
 /* An unknown field that is too deep or too wide is refused. */
@@ -782,15 +752,13 @@ static void fields_of_another_shape_are_refused_with_the_id(void **state)
 static void a_full_arena_is_memory_low(void **state)
 {
     struct dice r = {15};
-    struct arena arena;
+    struct arena *arena = *state;
     struct op_request request;
     struct op_buffer b = {0};
     size_t bytes = 0;
     int rc;
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
-    op_random_request(&r, OP_SEND, OP_FILL_ALL, &arena, &request);
+    op_random_request(&r, OP_SEND, OP_FILL_ALL, arena, &request);
     assert_int_equal(op_encode_request(&request, &b), HF_OK);
     do {
         struct arena small;
@@ -806,7 +774,6 @@ static void a_full_arena_is_memory_low(void **state)
     } while (rc != HF_OK);
     assert_true(bytes > 16);
     op_buffer_done(&b);
-    arena_done(&arena);
 }
 
 /* A refusal without memory for its sentence is still the right refusal. */
@@ -880,17 +847,14 @@ static void a_refusal_without_operation_can_be_written(void **state)
         .error = {.status = HF_E_PROTOCOL, .message = slice_text("why")}};
     struct op_reply back;
     struct op_buffer b = {0};
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
     assert_int_equal(op_encode_reply(&reply, &b), HF_OK);
-    assert_int_equal(op_decode_reply(slice_of(b.data, b.len), OP_SEND, &arena, &back),
+    assert_int_equal(op_decode_reply(slice_of(b.data, b.len), OP_SEND, arena, &back),
                      HF_OK);
     assert_int_equal(back.error.status, HF_E_PROTOCOL);
     assert_true(slice_equal(back.error.message, slice_text("why")));
     op_buffer_done(&b);
-    arena_done(&arena);
 }
 
 /* A status of the future is an internal error whose sentence is kept. */
@@ -898,10 +862,8 @@ static void an_unknown_status_keeps_its_message(void **state)
 {
     struct op_buffer b = {0};
     struct op_reply reply;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
-    arena_init(&arena, ARENA_BYTES);
     pack_array(&b, 4);
     pack_uint(&b, 3);
     pack_uint(&b, 4000000000u);
@@ -912,13 +874,12 @@ static void an_unknown_status_keeps_its_message(void **state)
     pack_map(&b, 1);
     pack_uint(&b, FIELD_MESSAGE);
     pack_text(&b, slice_text("new trouble"));
-    assert_int_equal(op_decode_reply(slice_of(b.data, b.len), OP_SEND, &arena, &reply),
+    assert_int_equal(op_decode_reply(slice_of(b.data, b.len), OP_SEND, arena, &reply),
                      HF_OK);
     assert_int_equal(reply.error.status, HF_E_INTERNAL);
     assert_true(slice_equal(reply.error.message, slice_text("new trouble")));
     assert_int_equal(reply.stamp.cluster_ms, -3);
     op_buffer_done(&b);
-    arena_done(&arena);
 }
 
 /* A time of a reply that no signed number can hold is refused, not wrapped into the
@@ -1039,13 +1000,11 @@ static void every_operation_has_its_seeds(void **state)
 static void w05_mutated_requests_are_refused_or_sound(void **state)
 {
     struct dice r;
-    struct arena arena;
+    struct arena *arena = *state;
     size_t decoded = 0;
     size_t refused = 0;
 
-    (void)state;
     dice_seed(&r, "w05_mutated_requests_are_refused_or_sound", 16);
-    arena_init(&arena, ARENA_BYTES);
     for (int round = 0; round < 40000; round++) {
         unsigned op = op_all[dice_below(&r, op_all_count)];
         struct op_buffer b = {0};
@@ -1055,8 +1014,8 @@ static void w05_mutated_requests_are_refused_or_sound(void **state)
         size_t at;
         int rc;
 
-        arena_reset(&arena);
-        op_random_request(&r, op, OP_FILL_RANDOM, &arena, &request);
+        arena_reset(arena);
+        op_random_request(&r, op, OP_FILL_RANDOM, arena, &request);
         assert_int_equal(op_encode_request(&request, &b), HF_OK);
         at = dice_below(&r, b.len);
         if (dice_below(&r, 2) == 0) {
@@ -1065,9 +1024,9 @@ static void w05_mutated_requests_are_refused_or_sound(void **state)
             b.data[at] ^= (uint8_t)(1u << dice_below(&r, 8));
         }
         mutated = exact(b.data, b.len);
-        rc = decode_request(mutated, b.len, &arena, &request, &error);
+        rc = decode_request(mutated, b.len, arena, &request, &error);
         if (rc == HF_OK) {
-            assert_request_survives(&request, &arena);
+            assert_request_survives(&request, arena);
             decoded++;
         } else {
             assert_true(rc == HF_E_PROTOCOL || rc == HF_E_INVALID_ARGUMENT ||
@@ -1079,18 +1038,15 @@ static void w05_mutated_requests_are_refused_or_sound(void **state)
         op_buffer_done(&b);
     }
     assert_true(decoded > 1000 && refused > 1000); /* the test has seen both */
-    arena_done(&arena);
 }
 
 /* Random bytes are refused or sound, as requests and as replies to every operation. */
 static void w05_random_bytes_are_refused_or_sound(void **state)
 {
     struct dice r;
-    struct arena arena;
+    struct arena *arena = *state;
 
-    (void)state;
     dice_seed(&r, "w05_random_bytes_are_refused_or_sound", 17);
-    arena_init(&arena, ARENA_BYTES);
     for (int round = 0; round < 200000; round++) {
         size_t len = dice_below(&r, 40);
         unsigned op = op_all[dice_below(&r, op_all_count)];
@@ -1110,17 +1066,16 @@ static void w05_random_bytes_are_refused_or_sound(void **state)
             memcpy(bytes, "\x94\x01\x00\x93\x01\x01\x01", 7);
         }
         message = exact(bytes, len);
-        arena_reset(&arena);
-        if (decode_request(message, len, &arena, &request, &error) == HF_OK) {
-            assert_request_survives(&request, &arena);
+        arena_reset(arena);
+        if (decode_request(message, len, arena, &request, &error) == HF_OK) {
+            assert_request_survives(&request, arena);
         }
-        if (op_decode_reply(slice_of(message, len), (enum op_code)op, &arena, &reply) ==
+        if (op_decode_reply(slice_of(message, len), (enum op_code)op, arena, &reply) ==
             HF_OK) {
-            assert_reply_survives(&reply, &arena);
+            assert_reply_survives(&reply, arena);
         }
         free(message);
     }
-    arena_done(&arena);
 }
 
 /* The buffer gets the size of a full batch at once; doubling would end at twice as much. */
@@ -1142,40 +1097,57 @@ static void a_reply_of_large_bodies_is_sized_ahead(void **state)
     op_buffer_done(&out);
 }
 
+static int setup(void **state)
+{
+    static struct arena arena;
+
+    arena_init(&arena, ARENA_BYTES);
+    *state = &arena;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    arena_done(*state);
+    return 0;
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_operation_has_sound_records),
         cmocka_unit_test(other_numbers_are_no_operation),
         cmocka_unit_test(fields_have_the_listed_types),
-        cmocka_unit_test(every_request_survives),
-        cmocka_unit_test(every_reply_survives),
-        cmocka_unit_test(a_send_arrives_member_by_member),
-        cmocka_unit_test(a_tx_arrives_member_by_member),
-        cmocka_unit_test(absent_fields_have_their_defaults),
-        cmocka_unit_test(every_truncated_request_is_refused),
-        cmocka_unit_test(every_truncated_reply_is_refused),
-        cmocka_unit_test(bytes_behind_the_end_are_refused),
+        T(every_request_survives),
+        T(every_reply_survives),
+        T(a_send_arrives_member_by_member),
+        T(a_tx_arrives_member_by_member),
+        T(absent_fields_have_their_defaults),
+        T(every_truncated_request_is_refused),
+        T(every_truncated_reply_is_refused),
+        T(bytes_behind_the_end_are_refused),
         cmocka_unit_test(four_billion_elements_are_refused),
         cmocka_unit_test(deep_nesting_is_refused),
-        cmocka_unit_test(unknown_fields_are_skipped),
-        cmocka_unit_test(numbers_of_javascript_are_numbers),
+        T(unknown_fields_are_skipped),
+        T(numbers_of_javascript_are_numbers),
         cmocka_unit_test(unknown_fields_are_bounded),
         cmocka_unit_test(unknown_operations_are_refused_with_the_id),
         cmocka_unit_test(other_shapes_are_protocol_errors),
         cmocka_unit_test(fields_of_another_shape_are_refused_with_the_id),
-        cmocka_unit_test(a_full_arena_is_memory_low),
+        T(a_full_arena_is_memory_low),
         cmocka_unit_test(a_refusal_needs_no_memory),
         cmocka_unit_test(an_oversized_message_is_taken_back),
         cmocka_unit_test(a_failed_buffer_is_memory_low),
         cmocka_unit_test(a_reply_of_large_bodies_is_sized_ahead),
-        cmocka_unit_test(a_refusal_without_operation_can_be_written),
-        cmocka_unit_test(an_unknown_status_keeps_its_message),
+        T(a_refusal_without_operation_can_be_written),
+        T(an_unknown_status_keeps_its_message),
         cmocka_unit_test(a_reply_time_above_63_bits_is_refused),
         cmocka_unit_test(the_log_has_the_same_depth),
         cmocka_unit_test(every_operation_has_its_seeds),
-        cmocka_unit_test(w05_mutated_requests_are_refused_or_sound),
-        cmocka_unit_test(w05_random_bytes_are_refused_or_sound),
+        T(w05_mutated_requests_are_refused_or_sound),
+        T(w05_random_bytes_are_refused_or_sound),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

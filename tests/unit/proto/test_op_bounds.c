@@ -786,6 +786,14 @@ static void receipts_of_odd_lengths_reach_their_judge(void **state)
     drop(bytes);
 }
 
+static int through_the_log(struct fixture *x, const struct op_request *request)
+{
+    x->buffer.len = 0;
+    assert_int_equal(op_encode_fields(request, &x->buffer), HF_OK);
+    return op_decode_fields(slice_of(x->buffer.data, x->buffer.len), request->op,
+                            &x->arena, &x->back, &x->error);
+}
+
 /* The same for "closed". */
 static void closed_is_for_the_log_only(void **state)
 {
@@ -795,17 +803,10 @@ static void closed_is_for_the_log_only(void **state)
 
     request.settle.closed = true;
     refuses(x, request, HF_E_INVALID_ARGUMENT, "closed");
-    assert_int_equal(op_encode_fields(&request, &x->buffer), HF_OK);
-    assert_int_equal(op_decode_fields(slice_of(x->buffer.data, x->buffer.len),
-                                      OP_SETTLE, &x->arena, &x->back, &x->error),
-                     HF_OK);
+    assert_int_equal(through_the_log(x, &request), HF_OK);
     assert_true(x->back.settle.closed);
     request.settle.kind = SETTLE_ACK;
-    x->buffer.len = 0;
-    assert_int_equal(op_encode_fields(&request, &x->buffer), HF_OK);
-    assert_int_equal(op_decode_fields(slice_of(x->buffer.data, x->buffer.len),
-                                      OP_SETTLE, &x->arena, &x->back, &x->error),
-                     HF_E_INVALID_ARGUMENT);
+    assert_int_equal(through_the_log(x, &request), HF_E_INVALID_ARGUMENT);
 }
 
 /* "undelivered" takes a delivery back: no client may say it, the leader's log may, and
@@ -818,17 +819,10 @@ static void undelivered_is_for_the_log_only(void **state)
 
     request.settle.undelivered = true;
     refuses(x, request, HF_E_INVALID_ARGUMENT, "undelivered");
-    assert_int_equal(op_encode_fields(&request, &x->buffer), HF_OK);
-    assert_int_equal(op_decode_fields(slice_of(x->buffer.data, x->buffer.len),
-                                      OP_SETTLE, &x->arena, &x->back, &x->error),
-                     HF_OK);
+    assert_int_equal(through_the_log(x, &request), HF_OK);
     assert_true(x->back.settle.undelivered);
     request.settle.kind = SETTLE_ACK;
-    x->buffer.len = 0;
-    assert_int_equal(op_encode_fields(&request, &x->buffer), HF_OK);
-    assert_int_equal(op_decode_fields(slice_of(x->buffer.data, x->buffer.len),
-                                      OP_SETTLE, &x->arena, &x->back, &x->error),
-                     HF_E_INVALID_ARGUMENT);
+    assert_int_equal(through_the_log(x, &request), HF_E_INVALID_ARGUMENT);
     x->buffer.len = 0;
 }
 

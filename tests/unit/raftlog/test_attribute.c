@@ -17,6 +17,15 @@ static int parse(struct rig *r, struct slice attributes, struct queue_config *c,
     return queue_config_parse(attributes, &unset, &r->arena, c, error);
 }
 
+static struct op_error rejection(struct rig *r, struct slice attributes)
+{
+    struct queue_config c;
+    struct op_error error;
+
+    assert_int_equal(parse(r, attributes, &c, &error), HF_E_INVALID_ARGUMENT);
+    return error;
+}
+
 /* Each number at its lowest and highest is taken, one beyond is refused with the
  * bounds. */
 static void every_attribute_is_bounded(void **state)
@@ -41,21 +50,15 @@ static void every_attribute_is_bounded(void **state)
         assert_int_equal(parse(r, rig_attribute(r, info->name, info->high), &c, &error),
                          HF_OK);
         assert_int_equal(c.value[a], info->high);
-        assert_int_equal(
-            parse(r, rig_attribute(r, info->name, info->low - 1), &c, &error),
-            HF_E_INVALID_ARGUMENT);
+        error = rejection(r, rig_attribute(r, info->name, info->low - 1));
         assert_true(error.has_bounds);
         assert_int_equal(error.low, info->low);
         assert_true(slice_equal(error.element, slice_text(info->name)));
         if (info->high < INT64_MAX) {
-            assert_int_equal(
-                parse(r, rig_attribute(r, info->name, info->high + 1), &c, &error),
-                HF_E_INVALID_ARGUMENT);
+            (void)rejection(r, rig_attribute(r, info->name, info->high + 1));
         }
-        assert_int_equal(parse(r, rig_attribute_text(r, info->name, "5"), &c, &error),
-                         HF_E_INVALID_ARGUMENT);
-        assert_int_equal(parse(r, rig_attribute_bool(r, info->name, true), &c, &error),
-                         HF_E_INVALID_ARGUMENT);
+        (void)rejection(r, rig_attribute_text(r, info->name, "5"));
+        (void)rejection(r, rig_attribute_bool(r, info->name, true));
     }
 }
 
@@ -85,50 +88,37 @@ static void choices_and_switches_are_words(void **state)
         parse(r, rig_attribute_text(r, "on_delay_overflow", "clamp"), &c, &error),
         HF_OK);
     assert_int_equal(c.value[QUEUE_on_delay_overflow], OVERFLOW_CLAMP);
-    assert_int_equal(
-        parse(r, rig_attribute_text(r, "on_delay_overflow", "clam"), &c, &error),
-        HF_E_INVALID_ARGUMENT);
-    assert_int_equal(parse(r, rig_attribute(r, "on_delay_overflow", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
+    (void)rejection(r, rig_attribute_text(r, "on_delay_overflow", "clam"));
+    (void)rejection(r, rig_attribute(r, "on_delay_overflow", 1));
     assert_int_equal(
         parse(r, rig_attribute_bool(r, "strict_receipts", true), &c, &error), HF_OK);
     assert_int_equal(c.value[QUEUE_strict_receipts], 1);
-    assert_int_equal(parse(r, rig_attribute(r, "strict_receipts", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
+    (void)rejection(r, rig_attribute(r, "strict_receipts", 1));
 }
 
 /* A name that is nearly right is answered with the right one. */
 static void unknown_attribute_lists_near_names(void **state)
 {
+    static const struct {
+        const char *name;
+        long long value;
+        const char *advice;
+    } rows[] = {
+        {"retentoin", 1, "did you mean retention?"},
+        {"inflight", 1, "max_inflight"},
+        {"on_expiry", 1, "did you mean on_expire?"},
+        {"visibility_timeout", 1, "in Holdfast it is called lease"},
+        {"maxReceiveCount", 1, "in Holdfast it is called max_failures"},
+        {"lease", 30, "from 1s to 12h, an integer from 1000 to 43200000 ms"},
+        {"retention", 59999,
+         "from 1m to 365d, an integer from 60000 to 31536000000 ms, or 0 = no limit"}};
     struct rig *r = *state;
-    struct queue_config c;
-    struct op_error error;
 
-    assert_int_equal(parse(r, rig_attribute(r, "retentoin", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "did you mean retention?"));
-    assert_int_equal(parse(r, rig_attribute(r, "inflight", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "max_inflight"));
-    assert_int_equal(parse(r, rig_attribute(r, "zzzzzzzzzzzz", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_false(says(error.message, "did you mean"));
-    assert_int_equal(parse(r, rig_attribute(r, "on_expiry", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "did you mean on_expire?"));
-    assert_int_equal(parse(r, rig_attribute(r, "visibility_timeout", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "in Holdfast it is called lease"));
-    assert_int_equal(parse(r, rig_attribute(r, "maxReceiveCount", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "in Holdfast it is called max_failures"));
-    assert_int_equal(parse(r, rig_attribute(r, "lease", 30), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "from 1s to 12h, an integer from 1000 to 43200000 ms"));
-    assert_int_equal(parse(r, rig_attribute(r, "retention", 59999), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
-    assert_true(says(error.message, "from 1m to 365d, an integer from 60000 to 31536000000 "
-                                    "ms, or 0 = no limit"));
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        assert_true(says(rejection(r, rig_attribute(r, rows[i].name, rows[i].value)).message,
+                         rows[i].advice));
+    }
+    assert_false(says(rejection(r, rig_attribute(r, "zzzzzzzzzzzz", 1)).message, "did you mean"));
 }
 
 /* A list that is not a map, or a value that holds others, is refused as a whole. */
@@ -206,12 +196,9 @@ static void texts_are_bounded_and_compared(void **state)
     assert_true(
         slice_equal(queue_config_text(&c, QUEUE_dead_letter), slice_text(longest)));
     longest[LIMIT_QUEUE_NAME] = 'x';
-    assert_int_equal(
-        parse(r, rig_attribute_text(r, "dead_letter", longest), &c, &error),
-        HF_E_INVALID_ARGUMENT);
+    error = rejection(r, rig_attribute_text(r, "dead_letter", longest));
     assert_int_equal(error.high, LIMIT_QUEUE_NAME);
-    assert_int_equal(parse(r, rig_attribute(r, "dead_letter", 1), &c, &error),
-                     HF_E_INVALID_ARGUMENT);
+    (void)rejection(r, rig_attribute(r, "dead_letter", 1));
     assert_int_equal(parse(r, rig_attribute_text(r, "dead_letter", "d1"), &c, &error),
                      HF_OK);
     assert_int_equal(

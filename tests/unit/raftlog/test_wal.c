@@ -161,31 +161,27 @@ static void reopen(struct rig *r)
  */
 static void every_length_survives_a_restart(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
     uint32_t lens[80];
     uint32_t count = 0;
 
-    (void)state;
     for (uint32_t len = 0; len <= 64; len++) {
         lens[count++] = len;
     }
     lens[count++] = 157;
     lens[count++] = 161;
     lens[count++] = 1001;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
     for (uint32_t i = 0; i < count; i++) {
-        append(&r, i + 1, 3, lens[i]);
-        sync_all(&r);
+        append(r, i + 1, 3, lens[i]);
+        sync_all(r);
     }
-    reopen(&r);
-    assert_int_equal(wal_first(r.wal), 1);
-    assert_int_equal(wal_last(r.wal), count);
-    assert_int_equal(wal_stored(r.wal), count);
+    reopen(r);
+    assert_int_equal(wal_first(r->wal), 1);
+    assert_int_equal(wal_last(r->wal), count);
+    assert_int_equal(wal_stored(r->wal), count);
     for (uint32_t i = 0; i < count; i++) {
-        assert_entry(&r, i + 1, 3, lens[i]);
+        assert_entry(r, i + 1, 3, lens[i]);
     }
-    rig_done(&r);
 }
 
 /* What arrives during a write goes into the next one, in one piece. */
@@ -248,72 +244,60 @@ static void a_write_is_bounded(void **state)
 /* A record is never split over two segments. */
 static void a_record_that_does_not_fit_begins_a_segment(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
     for (uint64_t i = 1; i <= 40; i++) {
-        append(&r, i, 1, 500);
+        append(r, i, 1, 500);
     }
-    sync_all(&r);
-    assert_true(simdisk_newest(&r.disk) > 4);
-    for (uint32_t s = 1; s <= simdisk_newest(&r.disk); s++) {
-        assert_true(simdisk_file(&r.disk, s)->len <= 4096);
+    sync_all(r);
+    assert_true(simdisk_newest(&r->disk) > 4);
+    for (uint32_t s = 1; s <= simdisk_newest(&r->disk); s++) {
+        assert_true(simdisk_file(&r->disk, s)->len <= 4096);
     }
-    reopen(&r);
+    reopen(r);
     for (uint64_t i = 1; i <= 40; i++) {
-        assert_entry(&r, i, 1, 500);
+        assert_entry(r, i, 1, 500);
     }
-    append(&r, 41, 2, 500);
-    sync_all(&r);
-    reopen(&r);
-    assert_entry(&r, 41, 2, 500);
-    rig_done(&r);
+    append(r, 41, 2, 500);
+    sync_all(r);
+    reopen(r);
+    assert_entry(r, 41, 2, 500);
 }
 
 /* An entry at an index that is taken replaces it and all behind it, also after a
  * restart. */
 static void a_later_record_replaces_the_tail(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
     for (uint64_t i = 1; i <= 10; i++) {
-        append(&r, i, 1, 20);
+        append(r, i, 1, 20);
     }
-    sync_all(&r);
-    append(&r, 6, 2, 30);
-    assert_int_equal(wal_last(r.wal), 6);
-    assert_int_equal(wal_stored(r.wal), 5);
-    sync_all(&r);
-    assert_int_equal(wal_stored(r.wal), 6);
-    reopen(&r);
-    assert_int_equal(wal_last(r.wal), 6);
-    assert_entry(&r, 5, 1, 20);
-    assert_entry(&r, 6, 2, 30);
-    rig_done(&r);
+    sync_all(r);
+    append(r, 6, 2, 30);
+    assert_int_equal(wal_last(r->wal), 6);
+    assert_int_equal(wal_stored(r->wal), 5);
+    sync_all(r);
+    assert_int_equal(wal_stored(r->wal), 6);
+    reopen(r);
+    assert_int_equal(wal_last(r->wal), 6);
+    assert_entry(r, 5, 1, 20);
+    assert_entry(r, 6, 2, 30);
 }
 
 /* When a replaced entry's write ends, its successor is not stored by it. */
 static void a_replaced_entry_is_not_stored(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
-    append(&r, 1, 1, 8);
-    append(&r, 2, 1, 8);
-    wal_flush(r.wal);
-    append(&r, 2, 2, 8);
-    simdisk_finish_write(&r.disk, HF_OK);
-    assert_int_equal(wal_stored(r.wal), 1);
-    sync_all(&r);
-    assert_int_equal(wal_stored(r.wal), 2);
-    rig_done(&r);
+    append(r, 1, 1, 8);
+    append(r, 2, 1, 8);
+    wal_flush(r->wal);
+    append(r, 2, 2, 8);
+    simdisk_finish_write(&r->disk, HF_OK);
+    assert_int_equal(wal_stored(r->wal), 1);
+    sync_all(r);
+    assert_int_equal(wal_stored(r->wal), 2);
 }
 
 /* Payloads are kept within the bound, the newest first, but never less than what is not
@@ -425,22 +409,18 @@ static void a_damaged_read_is_fatal(void **state)
 /* A failed write is final: told once, never tried again. */
 static void a_failed_write_is_final(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
-    append(&r, 1, 1, 40);
-    wal_flush(r.wal);
-    append(&r, 2, 1, 40);
-    simdisk_finish_write(&r.disk, HF_E_NO_SPACE);
-    assert_int_equal(r.fatal_calls, 1);
-    assert_int_equal(r.stored_calls, 0);
-    assert_int_equal(wal_stored(r.wal), 0);
-    wal_flush(r.wal);
-    assert_null(r.disk.write);
-    assert_int_equal(r.fatal_calls, 1);
-    rig_done(&r);
+    append(r, 1, 1, 40);
+    wal_flush(r->wal);
+    append(r, 2, 1, 40);
+    simdisk_finish_write(&r->disk, HF_E_NO_SPACE);
+    assert_int_equal(r->fatal_calls, 1);
+    assert_int_equal(r->stored_calls, 0);
+    assert_int_equal(wal_stored(r->wal), 0);
+    wal_flush(r->wal);
+    assert_null(r->disk.write);
+    assert_int_equal(r->fatal_calls, 1);
 }
 
 /* ---- crashes ---- */
@@ -655,31 +635,28 @@ static void what_was_read_is_synced(void **state)
  * log is refused; in it the tail is cut. Padding is not looked at. */
 static void a_flipped_bit_is_refused_or_cut(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
     size_t third;
     size_t end;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
-    append(&r, 1, 1, 50);
-    append(&r, 2, 1, 64);
-    sync_all(&r);
-    append(&r, 3, 1, 72);
-    sync_all(&r);
-    third = simdisk_file(&r.disk, 1)->len;
-    append(&r, 4, 1, 80);
-    append(&r, 5, 1, 88);
-    sync_all(&r);
-    end = simdisk_file(&r.disk, 1)->len;
+    append(r, 1, 1, 50);
+    append(r, 2, 1, 64);
+    sync_all(r);
+    append(r, 3, 1, 72);
+    sync_all(r);
+    third = simdisk_file(&r->disk, 1)->len;
+    append(r, 4, 1, 80);
+    append(r, 5, 1, 88);
+    sync_all(r);
+    end = simdisk_file(&r->disk, 1)->len;
     for (size_t at = 0; at < end; at++) {
-        struct rig damaged = r;
+        struct rig damaged = *r;
         bool padding = at >= RECORD_SEGMENT_BYTES + RECORD_HEADER_BYTES + 50 &&
                        at < RECORD_SEGMENT_BYTES + record_bytes(50);
         int rc;
 
         damaged.wal = NULL;
-        simdisk_copy(&damaged.disk, &r.disk);
+        simdisk_copy(&damaged.disk, &r->disk);
         simdisk_file(&damaged.disk, 1)->data[at] ^= (uint8_t)(1u << at % 8);
         rc = rig_open(&damaged);
         if (padding) {
@@ -700,34 +677,29 @@ static void a_flipped_bit_is_refused_or_cut(void **state)
             simdisk_done(&damaged.disk);
         }
     }
-    rig_done(&r);
 }
 
 /* Bytes inside an entry that look like a record, with any durable position, are only
  * bytes: a client cannot make a torn tail look like damage. */
 static void a_record_inside_an_entry_is_no_record(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
     uint8_t *payload = calloc(1, 512);
     struct record fake = {
         .type = RECORD_COMMAND, .index = 77, .term = 9, .payload = payload, .len = 8};
     uint64_t position;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
-    append(&r, 1, 1, 50);
-    sync_all(&r);
+    append(r, 1, 1, 50);
+    sync_all(r);
     /* The client does not know the log's id; everything else it may guess. */
-    position = record_position(1, simdisk_file(&r.disk, 1)->len + RECORD_HEADER_BYTES);
+    position = record_position(1, simdisk_file(&r->disk, 1)->len + RECORD_HEADER_BYTES);
     fake.durable = position;
     record_encode(&fake, 0, position, payload);
-    assert_int_equal(wal_append(r.wal, 2, 1, RECORD_COMMAND, payload, 512), HF_OK);
-    sync_all(&r);
-    simdisk_resize(&r.disk, 1, simdisk_file(&r.disk, 1)->len - 8); /* torn */
-    reopen(&r);
-    assert_int_equal(wal_last(r.wal), 1);
-    rig_done(&r);
+    assert_int_equal(wal_append(r->wal, 2, 1, RECORD_COMMAND, payload, 512), HF_OK);
+    sync_all(r);
+    simdisk_resize(&r->disk, 1, simdisk_file(&r->disk, 1)->len - 8); /* torn */
+    reopen(r);
+    assert_int_equal(wal_last(r->wal), 1);
 }
 
 /* Behind the end of a segment that is used again there may be what a client sent: as
@@ -912,88 +884,98 @@ static void a_cut_drops_whole_segments(void **state)
 /* A reset forgets everything, also what waits and what is being written. */
 static void a_reset_begins_anew(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
     uint32_t segment;
 
-    (void)state;
-    rig_init(&r, 1);
-    assert_int_equal(rig_open(&r), HF_OK);
-    append(&r, 1, 1, 100);
-    sync_all(&r);
-    append(&r, 2, 1, 100);
-    wal_flush(r.wal);
-    append(&r, 3, 1, 100);
-    segment = wal_segment_next(r.wal);
-    assert_int_equal(wal_reset(r.wal, segment, 500), HF_OK);
-    assert_int_equal(wal_first(r.wal), 501);
-    assert_int_equal(wal_last(r.wal), 500);
-    assert_int_equal(wal_stored(r.wal), 500);
-    append(&r, 501, 7, 100);
-    wal_flush(r.wal);
-    simdisk_finish_write(&r.disk, HF_OK); /* the old one */
-    assert_int_equal(wal_stored(r.wal), 500);
-    sync_all(&r);
-    assert_int_equal(wal_stored(r.wal), 501);
-    rig_close(&r);
-    r.segment = segment;
-    r.base_index = 500;
-    assert_int_equal(rig_open(&r), HF_OK);
-    assert_int_equal(wal_first(r.wal), 501);
-    assert_entry(&r, 501, 7, 100);
-    rig_done(&r);
+    append(r, 1, 1, 100);
+    sync_all(r);
+    append(r, 2, 1, 100);
+    wal_flush(r->wal);
+    append(r, 3, 1, 100);
+    segment = wal_segment_next(r->wal);
+    assert_int_equal(wal_reset(r->wal, segment, 500), HF_OK);
+    assert_int_equal(wal_first(r->wal), 501);
+    assert_int_equal(wal_last(r->wal), 500);
+    assert_int_equal(wal_stored(r->wal), 500);
+    append(r, 501, 7, 100);
+    wal_flush(r->wal);
+    simdisk_finish_write(&r->disk, HF_OK); /* the old one */
+    assert_int_equal(wal_stored(r->wal), 500);
+    sync_all(r);
+    assert_int_equal(wal_stored(r->wal), 501);
+    rig_close(r);
+    r->segment = segment;
+    r->base_index = 500;
+    assert_int_equal(rig_open(r), HF_OK);
+    assert_int_equal(wal_first(r->wal), 501);
+    assert_entry(r, 501, 7, 100);
 }
 
 /* The bytes behind an index, which tell the owner when to checkpoint. */
 static void bytes_above_an_index(void **state)
 {
-    struct rig r;
+    struct rig *r = *state;
 
-    (void)state;
+    assert_int_equal(wal_bytes_above(r->wal, 0), 0);
+    append(r, 1, 1, 100);
+    append(r, 2, 1, 0);
+    append(r, 3, 1, 8);
+    assert_int_equal(wal_bytes_above(r->wal, 0), record_bytes(100) + 40 + 48);
+    assert_int_equal(wal_bytes_above(r->wal, 2), 48);
+    assert_int_equal(wal_bytes_above(r->wal, 3), 0);
+    append(r, 2, 2, 16);
+    assert_int_equal(wal_bytes_above(r->wal, 1), 56);
+    sync_all(r);
+    wal_cut(r->wal, 1);
+    assert_int_equal(wal_bytes_above(r->wal, 1), 56);
+    assert_int_equal(wal_bytes_above(r->wal, 0), 56);
+}
+
+static int setup(void **state)
+{
+    static struct rig r;
+
     rig_init(&r, 1);
     assert_int_equal(rig_open(&r), HF_OK);
-    assert_int_equal(wal_bytes_above(r.wal, 0), 0);
-    append(&r, 1, 1, 100);
-    append(&r, 2, 1, 0);
-    append(&r, 3, 1, 8);
-    assert_int_equal(wal_bytes_above(r.wal, 0), record_bytes(100) + 40 + 48);
-    assert_int_equal(wal_bytes_above(r.wal, 2), 48);
-    assert_int_equal(wal_bytes_above(r.wal, 3), 0);
-    append(&r, 2, 2, 16);
-    assert_int_equal(wal_bytes_above(r.wal, 1), 56);
-    sync_all(&r);
-    wal_cut(r.wal, 1);
-    assert_int_equal(wal_bytes_above(r.wal, 1), 56);
-    assert_int_equal(wal_bytes_above(r.wal, 0), 56);
-    rig_done(&r);
+    *state = &r;
+    return 0;
 }
+
+static int teardown(void **state)
+{
+    rig_done(*state);
+    return 0;
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_length_survives_a_restart),
+        T(every_length_survives_a_restart),
         cmocka_unit_test(one_write_for_all_that_waits),
         cmocka_unit_test(a_write_is_bounded),
-        cmocka_unit_test(a_record_that_does_not_fit_begins_a_segment),
-        cmocka_unit_test(a_later_record_replaces_the_tail),
-        cmocka_unit_test(a_replaced_entry_is_not_stored),
+        T(a_record_that_does_not_fit_begins_a_segment),
+        T(a_later_record_replaces_the_tail),
+        T(a_replaced_entry_is_not_stored),
         cmocka_unit_test(the_cache_is_bounded_in_bytes),
         cmocka_unit_test(a_read_takes_neighbours_along),
         cmocka_unit_test(a_read_that_was_overtaken_gives_nothing),
         cmocka_unit_test(a_damaged_read_is_fatal),
-        cmocka_unit_test(a_failed_write_is_final),
+        T(a_failed_write_is_final),
         cmocka_unit_test(any_torn_write_is_survived),
         cmocka_unit_test(every_tear_of_one_write_is_survived),
         cmocka_unit_test(what_was_read_is_synced),
-        cmocka_unit_test(a_flipped_bit_is_refused_or_cut),
-        cmocka_unit_test(a_record_inside_an_entry_is_no_record),
+        T(a_flipped_bit_is_refused_or_cut),
+        T(a_record_inside_an_entry_is_no_record),
         cmocka_unit_test(what_looks_like_records_does_not_hold_up_a_start),
         cmocka_unit_test(s11_a_missing_segment_is_named),
         cmocka_unit_test(the_newest_file_may_be_short_or_padded),
         cmocka_unit_test(a_closed_segment_that_ends_early_is_refused),
         cmocka_unit_test(another_logs_segment_is_refused),
         cmocka_unit_test(a_cut_drops_whole_segments),
-        cmocka_unit_test(a_reset_begins_anew),
-        cmocka_unit_test(bytes_above_an_index),
+        T(a_reset_begins_anew),
+        T(bytes_above_an_index),
     };
 
     return cmocka_run_group_tests_name("wal", tests, NULL, NULL);
