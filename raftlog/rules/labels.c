@@ -132,8 +132,11 @@ bool labels_match(struct slice labels, struct slice changes)
     for (uint32_t i = 0; i < count && match; i++) {
         const struct slice value = labels_get(labels, list[i].name);
 
-        match = (value.data == NULL) == (list[i].value.data == NULL) &&
-                slice_equal(value, list[i].value);
+        if (value.data != NULL && list[i].value.data != NULL) {
+            match = slice_equal(value, list[i].value);
+        } else {
+            match = value.data == list[i].value.data;
+        }
     }
     return match;
 }

@@ -262,8 +262,8 @@ static void a_waiting_queue_writes_nothing_and_says_so(void **state)
     struct op_stamp before, now;
 
     gateway_start(&g, c, NULL);
-    assert_status(
-        queue_create(k, "daily", "lease=3600000 rate=1 rate_period=86400000"), HF_OK);
+    assert_status(queue_create(k, "daily", "lease=3600000 rate=1 rate_period=86400000"),
+                  HF_OK);
     fill(k, "daily", 100);
     t = next(k, "daily");
     do { /* an election writes entries of its own */

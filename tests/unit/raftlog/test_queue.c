@@ -310,6 +310,31 @@ static void labels_have_bounds(void **state)
     free(long_text);
 }
 
+static int set_if(struct rig *r, const char *labels, const char *if_labels)
+{
+    const struct op_request request = {.op = OP_QUEUE_SET,
+                                       .queue_set = {.queue = slice_text("q"),
+                                                     .attributes = slice_text("\x80"),
+                                                     .labels = slice_text(labels),
+                                                     .if_labels = slice_text(if_labels)}};
+
+    return rig_apply(r, &request)->error.status;
+}
+
+static void labels_can_be_set_on_a_condition(void **state)
+{
+    static const char none[] = "\x81\xa1k\xc0", empty[] = "\x81\xa1k\xa0", x[] = "\x81\xa1k\xa1x";
+    struct rig *r = *state;
+
+    rig_level(r, 5);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(set_if(r, x, empty), HF_E_VERSION_MISMATCH);
+    assert_int_equal(set_if(r, x, none), HF_OK);
+    assert_int_equal(set_if(r, x, none), HF_OK); /* a retry */
+    assert_int_equal(set_if(r, empty, none), HF_E_VERSION_MISMATCH);
+    assert_int_equal(set_if(r, none, x), HF_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -319,6 +344,7 @@ int main(void)
         T(all_attributes_come_back),      T(creating_again_compares),
         T(set_changes_what_it_names),     T(listing_pages_are_complete),
         T(what_never_fits_is_too_large),
+        T(labels_can_be_set_on_a_condition),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
