@@ -15,6 +15,7 @@ import sys
 import tomllib
 import unittest
 from collections.abc import Callable
+from http.client import HTTPConnection
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -168,14 +169,20 @@ class ClosedPolls(unittest.TestCase):
 class LargePolls(unittest.TestCase):
     def test_the_parsed_body_of_a_poll_counts_against_the_budget(self) -> None:
         """Bodies may take 256 MiB in all."""
-        rig.call("queue-create", queue="large")
-        filler, headers = "x" * (4 << 20), {"X-Amz-Target": "AmazonSQS.ReceiveMessage"}
-        body = {"QueueUrl": "large", "WaitTimeSeconds": 20, "filler": filler}
+        rig.call("queue-create", queue="large", attributes={"wait": "60s"})
+        body = "Action=ReceiveMessage&QueueUrl=large&Filler=" + "x" * (4 << 20)
+
+        def poll(gateway: support.Gateway) -> HTTPConnection:
+            connection = HTTPConnection(gateway.address, timeout=support.PATIENCE)
+            self.addCleanup(connection.close)
+            connection.request("POST", "/", body, {"Content-Type": "application/x-www-form-urlencoded"})
+            return connection
+
         with support.Gateway() as gateway:
-            for number in range(1, 64):
-                self.addCleanup(gateway.begin("POST", "/", body, headers).close)
-                until(lambda n=number: gateway.metric("receives_waiting") == n)
-            self.assertIn("too much data buffered", gateway.request("POST", "/", body, headers).text)
+            for _ in range(63):
+                poll(gateway)
+            until(lambda: gateway.metric("receives_waiting") == 63)
+            self.assertIn("too much data buffered", support.finish(poll(gateway)).text)
 
 
 if __name__ == "__main__":
