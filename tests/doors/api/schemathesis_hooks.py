@@ -21,7 +21,7 @@ UNSTATED_RULES = [
     r"^(filter|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on)$",
     # Relations between values, and between query parameters.
     r"must be later than from|grant it with the scope \*",
-    r"delete_unused_after must be at least|retention must be from",
+    r"delete_unused_after must be at least|retention must be from|unique_label must name",
     # What the cluster or the queue allows at the moment.
     r"^node \d+ |no member can take over|^(dead_letter|on_expire|on_full|target|redrive|epoch|sequence)$",
     r"max_delay|deliver_at must be from 0|ReceiptMalformed|retain_acked|another token has this hash",
