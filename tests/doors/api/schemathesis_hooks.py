@@ -18,7 +18,7 @@ UNSTATED_RULES = [
     r"has a (name|string) of \d+ bytes",
     r"NUL byte in object key",
     # Strings with a syntax of their own.
-    r"^(filter|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on)$",
+    r"^(filter|where|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on)$",
     # Relations between values, and between query parameters.
     r"must be later than from|grant it with the scope \*",
     r"delete_unused_after must be at least|retention must be from|unique_label must name",
