@@ -13,11 +13,11 @@
 
 bool read_ahead_wants_place(struct read_ahead *r, size_t bytes)
 {
-    r->deleted_bytes += bytes;
     if (r->deleted_bytes < STEP_BYTES) {
+        r->deleted_bytes += bytes;
         return false;
     }
-    r->deleted_bytes = 0;
+    r->deleted_bytes = bytes;
     return true;
 }
 

@@ -6,6 +6,9 @@
  * tells where in the map it is deleting; while these places follow each other closely, what
  * lies behind them is asked for.
  *
+ * This covers the deletes that no preload does (preload.h), such as the end of `retain_acked` and
+ * the replay of a log without a node.
+ *
  * One for each tree. A zeroed struct has seen nothing. */
 #ifndef HF_RAFTLOG_READ_AHEAD_H
 #define HF_RAFTLOG_READ_AHEAD_H
@@ -20,6 +23,13 @@ struct read_ahead {
     uint32_t steps;     /* short ones forward, in a row */
     uintptr_t asked_to; /* in this row */
 };
+
+/* The cursor has left its neighbourhood. Finding a place may cost a read, so scattered deletes do
+ * not count. */
+static inline void read_ahead_jumped(struct read_ahead *r)
+{
+    r->deleted_bytes = 0;
+}
 
 /* A record of this size is deleted. True: tell its place. */
 bool read_ahead_wants_place(struct read_ahead *r, size_t bytes);

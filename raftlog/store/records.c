@@ -81,6 +81,7 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     /* A longer key than any record has sorts like its beginning. */
     from.len = from.len < sizeof a->from.data ? from.len : sizeof a->from.data;
     key_keep(&a->from, from);
+    read_ahead_jumped(&s->trees[tree].ahead);
     take_answer(s, a, filed_seek(s, tree, from, &a->key, &a->value));
     return a->found && key_order(from, a->key) == 0;
 }

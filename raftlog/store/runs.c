@@ -194,7 +194,7 @@ struct view_merge {
     struct store_view *view;
     enum store_tree tree;
     struct run_heads heads;
-    struct MDB_cursor *cursors[RUNS_MAX];
+    struct view_cursor *cursors[RUNS_MAX];
     int (*each)(void *ctx, struct slice key, struct slice value);
     void *ctx;
 };

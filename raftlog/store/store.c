@@ -14,6 +14,7 @@
 #include "raftlog/store/key_order.h"
 #include "raftlog/store/store_inside.h"
 #include "raftlog/store/page_cache.h"
+#include "raftlog/store/walk_ahead.h"
 #include "raftlog/store/writeout.h"
 
 #include <errno.h>
@@ -32,6 +33,7 @@
  * when they say so still comes. A smaller map is a bound for them alone. */
 #define MAP_BYTES_LEAST   (128ull << 20)
 #define STRANGE_TREES     64u /* of later versions: room to look at them */
+#define MAIN_DBI          1u  /* LMDB's list of the named tables */
 #define SMALL_FILE_BYTES  (4ull << 20)
 #define ENV_FLAGS         (MDB_NOSYNC | MDB_NOTLS | MDB_NORDAHEAD)
 
@@ -39,6 +41,11 @@ struct store_view {
     struct store *store;
     MDB_txn *txn;
     MDB_dbi dbi[STORE_TABLES]; /* 0: a run that did not exist yet */
+};
+
+struct view_cursor {
+    MDB_cursor *cursor;
+    struct walk_ahead ahead;
 };
 
 struct store_pin {
@@ -514,6 +521,7 @@ void store_close(struct store *s)
     if (s == NULL) {
         return;
     }
+    preloads_detach(s);
     if (s->txn != NULL) {
         mdb_txn_abort(s->txn);
     }
@@ -909,7 +917,7 @@ uint64_t store_room_bytes(const struct store *s)
 
 /* ---- views ---- */
 
-int store_view_open(struct store *s, struct store_view **out)
+int filed_page_view_open(struct store *s, struct store_view **out)
 {
     struct store_view *v = calloc(1, sizeof *v);
     int rc;
@@ -923,11 +931,30 @@ int store_view_open(struct store *s, struct store_view **out)
         free(v);
         return status_from_lmdb(rc);
     }
-    for (unsigned table = 0; table < STORE_TABLES; table++) {
-        v->dbi[table] = is_committed(s, v->txn, table) ? s->dbi[table] : 0;
-    }
     *out = v;
     return HF_OK;
+}
+
+int store_view_open(struct store *s, struct store_view **out)
+{
+    int rc = filed_page_view_open(s, out);
+
+    for (unsigned table = 0; rc == HF_OK && table < STORE_TABLES; table++) {
+        (*out)->dbi[table] = is_committed(s, (*out)->txn, table) ? s->dbi[table] : 0;
+    }
+    return rc;
+}
+
+bool filed_page_tree(struct store_view *v, unsigned table, struct page_tree *out)
+{
+    char room[TABLE_NAME_BYTES];
+    MDB_val name = val_of(slice_text(table_name(table, room)));
+    MDB_val record;
+    mdb_filehandle_t fd;
+
+    return MDB_VERSION_MAJOR == 0 && mdb_env_get_fd(mdb_txn_env(v->txn), &fd) == 0 &&
+           mdb_get(v->txn, MAIN_DBI, &name, &record) == 0 &&
+           page_tree_open(out, fd, slice_of_val(&record));
 }
 
 void store_view_close(struct store_view *v)
@@ -969,7 +996,30 @@ bool store_view_has(struct store_view *v, enum store_tree tree)
     return rc != 0 || st.ms_entries > 1 || (int)tree < STORE_TREES_FIRST;
 }
 
-int filed_view_next(struct store_view *v, unsigned table, MDB_cursor **cursor,
+static int view_cursor_step(struct view_cursor *c, MDB_val *key, MDB_val *value)
+{
+    walk_ahead_step(&c->ahead);
+    return mdb_cursor_get(c->cursor, key, value, MDB_NEXT);
+}
+
+/* On the sentinel. *out must be closed after a failure too. */
+static int view_cursor_open(struct store_view *v, unsigned table, struct view_cursor **out)
+{
+    struct view_cursor *c = *out = calloc(1, sizeof *c);
+    struct page_tree pages;
+    MDB_val key;
+    MDB_val value;
+    int rc = c != NULL ? mdb_cursor_open(v->txn, v->dbi[table], &c->cursor) : ENOMEM;
+
+    if (rc == 0 && filed_page_tree(v, table, &pages)) {
+        /* All runs of a tree are read side by side. */
+        walk_ahead_begin(&c->ahead, &pages,
+                         table < STORE_TREES ? WALK_PIECE_PAGES : WALK_PIECE_PAGES / 16);
+    }
+    return rc == 0 ? view_cursor_step(c, &key, &value) : rc;
+}
+
+int filed_view_next(struct store_view *v, unsigned table, struct view_cursor **cursor,
                     struct slice *key, struct slice *value)
 {
     MDB_val k;
@@ -977,13 +1027,10 @@ int filed_view_next(struct store_view *v, unsigned table, MDB_cursor **cursor,
     int rc = v->dbi[table] != 0 ? 0 : MDB_NOTFOUND;
 
     if (rc == 0 && *cursor == NULL) {
-        rc = mdb_cursor_open(v->txn, v->dbi[table], cursor);
-        if (rc == 0) {
-            rc = mdb_cursor_get(*cursor, &k, &found, MDB_FIRST); /* the sentinel */
-        }
+        rc = view_cursor_open(v, table, cursor);
     }
     if (rc == 0) {
-        rc = mdb_cursor_get(*cursor, &k, &found, MDB_NEXT);
+        rc = view_cursor_step(*cursor, &k, &found);
     }
     if (rc == 0) {
         *key = slice_of_val(&k);
@@ -992,10 +1039,12 @@ int filed_view_next(struct store_view *v, unsigned table, MDB_cursor **cursor,
     return rc == MDB_NOTFOUND ? HF_E_MESSAGE_NOT_FOUND : status_from_lmdb(rc);
 }
 
-void filed_view_cursor_close(MDB_cursor *cursor)
+void filed_view_cursor_close(struct view_cursor *cursor)
 {
     if (cursor != NULL) {
-        mdb_cursor_close(cursor);
+        walk_ahead_end(&cursor->ahead);
+        mdb_cursor_close(cursor->cursor); /* accepts NULL */
+        free(cursor);
     }
 }
 
@@ -1003,7 +1052,7 @@ int filed_view_each(struct store_view *v, unsigned table,
                     int (*each)(void *ctx, struct slice key, struct slice value),
                     void *ctx)
 {
-    MDB_cursor *cursor = NULL;
+    struct view_cursor *cursor = NULL;
     struct slice key;
     struct slice value;
     int status = HF_OK;
@@ -1068,6 +1117,7 @@ int filed_exchange(struct store *s, struct store *copy)
     if (rc != HF_OK) {
         return rc;
     }
+    preloads_detach(s);
     /* The former file is not written any more, so its checkpoint needs no pin. */
     store_pin_drop(s->pin);
     s->pin = NULL;

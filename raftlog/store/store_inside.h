@@ -5,6 +5,7 @@
 #include "raftlog/store/gaps.h"
 #include "raftlog/store/key_copy.h"
 #include "raftlog/store/key_order.h"
+#include "raftlog/store/page_tree.h"
 #include "raftlog/store/prefixes.h"
 #include "raftlog/store/read_ahead.h"
 #include "raftlog/store/roots.h"
@@ -75,6 +76,7 @@ struct store {
     uint64_t usable_pages;        /* those no reader holds back */
     struct store_pin *pin;        /* of the newest durable checkpoint */
     struct changed_keys *changed; /* NULL unless a compaction runs */
+    struct preload *preloads;     /* those that may still use the store */
     struct write_buffer buffer;
     struct undo undo;
     struct tree_records trees[STORE_TREES];
@@ -114,11 +116,16 @@ int filed_view_get(struct store_view *v, unsigned table, struct slice key,
 int filed_view_each(struct store_view *v, unsigned table,
                     int (*each)(void *ctx, struct slice key, struct slice value),
                     void *ctx);
+struct view_cursor;
 /* The next record of a table, or the first if *cursor is NULL. HF_E_MESSAGE_NOT_FOUND at the end.
  * Records are borrowed until the view closes. */
-int filed_view_next(struct store_view *v, unsigned table, struct MDB_cursor **cursor,
+int filed_view_next(struct store_view *v, unsigned table, struct view_cursor **cursor,
                     struct slice *key, struct slice *value);
-void filed_view_cursor_close(struct MDB_cursor *cursor); /* accepts NULL */
+void filed_view_cursor_close(struct view_cursor *cursor); /* accepts NULL */
+/* Any thread: a view that serves only filed_page_tree. */
+int filed_page_view_open(struct store *s, struct store_view **out);
+/* False if the table or its pages cannot be found. */
+bool filed_page_tree(struct store_view *v, unsigned table, struct page_tree *out);
 /* Exchange the files of two stores that have committed the same filed records. `s` is without a
  * checkpoint afterwards. HF_E_CORRUPT: a tree has other counts in them; nothing has changed. */
 int filed_exchange(struct store *s, struct store *copy);
@@ -133,6 +140,9 @@ void records_note_change(struct store *s, unsigned table, struct slice key,
                          size_t value_bytes);
 /* records.c: move a few hundred young records of a tree to LMDB. */
 void records_file_batch(struct store *s, enum store_tree tree);
+
+/* preload.c: wait for the preloads that are running. None uses the store afterwards. */
+void preloads_detach(struct store *s);
 
 /* False: one command has written so much that its further records go straight to LMDB. */
 static inline bool write_buffer_has_room(const struct store *s)

@@ -1,0 +1,208 @@
+/* preload.c: see preload.h. */
+#include "raftlog/store/preload.h"
+
+#include "proto/bytes.h"
+#include "proto/check.h"
+#include "raftlog/store/page_set.h"
+#include "raftlog/store/store_inside.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#define RANGES_BYTES_MAX (512U << 10)
+#define VALUE_PAGES_MAX  16384U
+/* An index leaf that is half full holds at least this many records. */
+#define RECORDS_PER_LEAF 24U
+
+struct preload {
+    pthread_mutex_t lock; /* The worker holds it while it uses the store. */
+    struct store *store;  /* NULL after preloads_detach. */
+    struct preload *next;
+    struct op_buffer ranges; /* Each is a struct preload_range, followed by its keys. */
+};
+
+/* What the worker uses while it runs. */
+struct reader {
+    struct store_view *view;
+    struct page_tree trees[STORE_TABLES];
+    bool is_open[STORE_TABLES];
+    struct page_file file;
+    struct page_set pages;
+};
+
+static bool may_be_in_runs(const struct preload_range *range)
+{
+    return run_tree_index(range->tree) < RUN_TREES &&
+           runs_may_hold(range->tree, range->from);
+}
+
+bool preload_is_useful(struct store *s, const struct preload_range *range)
+{
+    struct tree_records *t = &s->trees[range->tree];
+    bool young = false;
+
+    if (range->records == 1 && range->prefix_bytes == range->from.len) {
+        (void)young_seek(&t->young, range->from, &young);
+    }
+    return !young &&
+           (range->prefix_bytes < STORE_PREFIX_BYTES ||
+            (may_be_in_runs(range) && store_runs(s, range->tree)->used != 0) ||
+            prefixes_get(&t->prefixes, bytes_get_u32(range->from.data)) !=
+                PREFIX_VACANT);
+}
+
+struct preload *preload_new(struct store *s)
+{
+    struct preload *p = calloc(1, sizeof *p);
+
+    if (p != NULL) {
+        CHECK(pthread_mutex_init(&p->lock, NULL) == 0);
+        p->store = s;
+        p->next = s->preloads;
+        s->preloads = p;
+    }
+    return p;
+}
+
+bool preload_add(struct preload *p, const struct preload_range *range)
+{
+    const size_t before = p->ranges.len;
+
+    CHECK(range->prefix_bytes <= range->from.len);
+    if (before >= RANGES_BYTES_MAX) {
+        return false;
+    }
+    op_buffer_append(&p->ranges, range, sizeof *range);
+    op_buffer_append(&p->ranges, range->from.data, range->from.len);
+    if (range->until.len > 0) {
+        op_buffer_append(&p->ranges, range->until.data, range->until.len);
+    }
+    if (p->ranges.failed) {
+        p->ranges.len = before;
+    }
+    return !p->ranges.failed;
+}
+
+static bool is_within(const struct preload_range *range, struct slice key)
+{
+    return key.len >= range->prefix_bytes &&
+           memcmp(key.data, range->from.data, range->prefix_bytes) == 0 &&
+           (range->until.len == 0 || key_order(key, range->until) <= 0);
+}
+
+static void add_values(struct reader *r, const struct preload_range *range,
+                       const struct leaf_cursor *c)
+{
+    struct leaf_record record;
+
+    for (uint32_t n = leaf_find(c->tree, c->leaf, range->from);
+         r->pages.pages < VALUE_PAGES_MAX &&
+         leaf_record(c->tree, c->leaf, n, &record) && is_within(range, record.key);
+         n++) {
+        if (record.value_pages > 0) {
+            page_set_add(&r->pages, &r->file, record.value_page,
+                         range->depth == PRELOAD_VALUES ? record.value_pages : 1);
+        }
+    }
+}
+
+static bool open_table(struct reader *r, unsigned table)
+{
+    if (!r->is_open[table] && filed_page_tree(r->view, table, &r->trees[table])) {
+        r->is_open[table] = true;
+        r->file = r->trees[table].file;
+    }
+    return r->is_open[table];
+}
+
+/* Collect the leaves that one table has of a range, or the values in them. */
+static void collect_table(struct reader *r, unsigned table,
+                          const struct preload_range *range, bool values)
+{
+    uint32_t leaves = range->records == 1 ? 1 : 2 + range->records / RECORDS_PER_LEAF;
+    struct leaf_cursor c;
+
+    if (!leaf_seek(&c, &r->trees[table], range->from)) {
+        return;
+    }
+    if (range->depth == PRELOAD_KEYS && range->records > 1 && leaf_neighbour(&c) != 0) {
+        page_set_add(&r->pages, &r->file, leaf_neighbour(&c), 1);
+    }
+    do {
+        if (values) {
+            add_values(r, range, &c);
+        } else {
+            page_set_add(&r->pages, &r->file, c.leaf, 1);
+        }
+    } while (--leaves > 0 && leaf_next(&c) && is_within(range, c.low));
+}
+
+static void collect(struct reader *r, const struct preload_range *range, bool values)
+{
+    if ((values && range->depth == PRELOAD_KEYS) || !open_table(r, range->tree)) {
+        return;
+    }
+    collect_table(r, range->tree, range, values);
+    for (unsigned run = 0; may_be_in_runs(range) && run < RUNS_MAX &&
+                           open_table(r, run_table(range->tree, run));
+         run++) {
+        collect_table(r, run_table(range->tree, run), range, values);
+    }
+}
+
+static void read_ranges(struct reader *r, const struct op_buffer *ranges, bool values)
+{
+    struct preload_range range;
+
+    for (size_t at = 0; at < ranges->len;
+         at += sizeof range + range.from.len + range.until.len) {
+        memcpy(&range, ranges->data + at, sizeof range);
+        range.from.data = ranges->data + at + sizeof range;
+        range.until.data = range.from.data + range.from.len;
+        collect(r, &range, values);
+    }
+    page_set_request(&r->pages, &r->file);
+    page_set_wait(&r->pages, &r->file);
+    page_set_clear(&r->pages);
+}
+
+void preload_run(struct preload *p)
+{
+    struct reader r = {.view = NULL};
+
+    CHECK(pthread_mutex_lock(&p->lock) == 0);
+    if (p->store != NULL && filed_page_view_open(p->store, &r.view) == HF_OK) {
+        read_ranges(&r, &p->ranges, false);
+        read_ranges(&r, &p->ranges, true);
+        page_set_done(&r.pages);
+        store_view_close(r.view);
+    }
+    CHECK(pthread_mutex_unlock(&p->lock) == 0);
+}
+
+void preloads_detach(struct store *s)
+{
+    for (; s->preloads != NULL; s->preloads = s->preloads->next) {
+        CHECK(pthread_mutex_lock(&s->preloads->lock) == 0);
+        s->preloads->store = NULL;
+        CHECK(pthread_mutex_unlock(&s->preloads->lock) == 0);
+    }
+}
+
+void preload_free(struct preload *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    if (p->store != NULL) {
+        struct preload **link = &p->store->preloads;
+
+        while (*link != p) {
+            link = &(*link)->next;
+        }
+        *link = p->next;
+    }
+    CHECK(pthread_mutex_destroy(&p->lock) == 0);
+    op_buffer_done(&p->ranges);
+    free(p);
+}

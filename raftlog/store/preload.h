@@ -1,0 +1,45 @@
+/* preload.h: bring records into memory on a worker thread, before the event loop reads them.
+ *
+ * The loop lists ranges of keys. The worker finds them in the last committed state, and reads
+ * first all their leaves and then all their large values, each with one batch of requests to the
+ * disk. A preload changes no result: it only decides which thread waits for the disk.
+ *
+ * The store may be closed or exchange its file at any time. That waits for a preload that is
+ * running, and one that has not begun does nothing. */
+#ifndef HF_RAFTLOG_PRELOAD_H
+#define HF_RAFTLOG_PRELOAD_H
+
+#include "raftlog/store/store.h"
+
+/* How much of a value that has pages of its own is read. */
+enum preload_depth {
+    PRELOAD_KEYS,
+    PRELOAD_HEADS, /* The first page, which LMDB also reads to delete the record. */
+    PRELOAD_VALUES
+};
+
+/* The records from the key `from` on that share its first `prefix_bytes`. */
+struct preload_range {
+    enum store_tree tree;
+    struct slice from;
+    uint32_t prefix_bytes;
+    uint32_t records; /* Roughly the most that are wanted. */
+    enum preload_depth depth;
+    struct slice until; /* The last key that is wanted; it may be absent. */
+};
+
+struct preload;
+
+/* False if it is known, without reading a page, that LMDB has no record of this range. */
+bool preload_is_useful(struct store *s, const struct preload_range *range);
+
+/* Loop. NULL if memory is short. */
+struct preload *preload_new(struct store *s);
+/* Loop. False if the preload is full. */
+bool preload_add(struct preload *p, const struct preload_range *range);
+/* Any thread. */
+void preload_run(struct preload *p);
+/* Loop. Accepts NULL. */
+void preload_free(struct preload *p);
+
+#endif
