@@ -331,10 +331,16 @@ static const struct tool_flag bench_flags[] = {
     {"connections", "N", false,
      "number of connections for roundtrip, 1 to 1024 (default: 4)"},
     {"queues", "N", false,
-     "number of queues for roundtrip; each send picks one at random (default: 1)"},
+     "number of queues for roundtrip or --drain; each send picks one at random (default: 1)"},
+    {"drain", NULL, false,
+     "for backlog: send --count messages, then measure how fast consumers empty the "
+     "queues, and the latency of sends to another queue meanwhile"},
+    {"pause", NULL, false,
+     "with --drain: wait for Enter between the two, so that you can empty the nodes' "
+     "page cache"},
     {"groups", "N", false,
      "put each message in one of N message groups, chosen at random, for "
-     "lifecycle and roundtrip"},
+     "lifecycle, roundtrip and --drain"},
     {"window", "N", false,
      "maximum number of messages in flight, from the send to the ack, for "
      "lifecycle and roundtrip"},

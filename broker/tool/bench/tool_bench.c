@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #define THREADS_MAX     32
+#define QUEUES_MAX      100000
 #define DRAIN_MS        30000 /* for what is left in the queue when the time is over */
 #define DELAY_MAX_MS    5000
 #define SAMEDUE_SPARE   3000 /* between the last send and the due time */
@@ -125,8 +126,7 @@ bool bench_look_at_nodes(struct bench *b, struct scrape *looks)
 
 /* ---- printing ---- */
 
-/* Takes the result. */
-static void print_result(const struct bench *b, json_t *result)
+void bench_print_result(const struct bench *b, json_t *result)
 {
     if (b->t->json || !isatty(STDOUT_FILENO)) {
         tool_print(result);
@@ -136,14 +136,14 @@ static void print_result(const struct bench *b, json_t *result)
     json_decref(result);
 }
 
-static void put_rate(json_t *object, const char *name, uint64_t count, int64_t took_us)
+void bench_put_rate(json_t *object, const char *name, uint64_t count, int64_t took_us)
 {
     double rate = took_us > 0 ? (double)count * 1e6 / (double)took_us : 0;
 
     json_object_set_new(object, name, json_real(round(rate)));
 }
 
-static json_t *begin_result(const struct bench *b, int64_t took_us)
+json_t *bench_begin_result(const struct bench *b, int64_t took_us)
 {
     return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "scenario", b->scenario,
                      "producers", (json_int_t)b->producers, "consumers",
@@ -191,7 +191,7 @@ static void put_costs(json_t *object, struct bench *b)
                                   syncs / sent));
 }
 
-static void put_counts(json_t *object, struct bench *b)
+void bench_put_counts(json_t *object, struct bench *b)
 {
     struct load *load = &b->load;
 
@@ -231,11 +231,11 @@ static int run_send(struct bench *b)
     atomic_store(&load->stop_sending, true);
     load_join(load);
     took_us = load_now_us() - began_us;
-    result = begin_result(b, took_us);
-    put_rate(result, "send_rate", atomic_load(&load->sent), took_us);
+    result = bench_begin_result(b, took_us);
+    bench_put_rate(result, "send_rate", atomic_load(&load->sent), took_us);
     json_object_set_new(result, "latency_us", tool_histogram_json(&load->send_us));
-    put_counts(result, b);
-    print_result(b, result);
+    bench_put_counts(result, b);
+    bench_print_result(b, result);
     return exit_code(load);
 }
 
@@ -273,14 +273,14 @@ int bench_finish_lifecycle(struct bench *b, int64_t began_us)
     drain_us = load_now_us() - began_us - took_us;
     atomic_store(&load->stop_receiving, true);
     load_join(load);
-    result = begin_result(b, took_us);
+    result = bench_begin_result(b, took_us);
     put_shape(result, b);
-    put_rate(result, "rate", acked, took_us);
-    put_rate(result, "byte_rate", acked * load->size, took_us);
-    put_rate(result, "send_rate", sent, took_us);
+    bench_put_rate(result, "rate", acked, took_us);
+    bench_put_rate(result, "byte_rate", acked * load->size, took_us);
+    bench_put_rate(result, "send_rate", sent, took_us);
     if (backlog) {
         json_object_set_new(result, "backlog", json_integer((json_int_t)b->backlog));
-        put_rate(result, "fill_rate", b->backlog, b->fill_us);
+        bench_put_rate(result, "fill_rate", b->backlog, b->fill_us);
     } else {
         json_object_set_new(result, "drained", json_boolean(empty));
         json_object_set_new(result, "drain_ms", json_integer(drain_us / 1000));
@@ -294,8 +294,8 @@ int bench_finish_lifecycle(struct bench *b, int64_t began_us)
     json_object_set_new(result, "send_us", tool_histogram_json(&load->send_us));
     json_object_set_new(result, "receive_us", tool_histogram_json(&load->receive_us));
     json_object_set_new(result, "ack_us", tool_histogram_json(&load->ack_us));
-    put_counts(result, b);
-    print_result(b, result);
+    bench_put_counts(result, b);
+    bench_print_result(b, result);
     return empty ? exit_code(load) : TOOL_REFUSED;
 }
 
@@ -378,14 +378,14 @@ static int run_delayed(struct bench *b)
     atomic_store(&load->stop_receiving, true);
     load_join(load);
     judge(load, late);
-    result = begin_result(b, load_now_us() - began_us);
+    result = bench_begin_result(b, load_now_us() - began_us);
     json_object_set_new(result, "early", json_integer((json_int_t)late->early));
     json_object_set_new(result, "early_by_own_clock",
                         json_integer((json_int_t)late->early_here));
     json_object_set_new(result, "missing", json_integer((json_int_t)late->missing));
     json_object_set_new(result, "late_ms", tool_histogram_json(&late->late_ms));
-    put_counts(result, b);
-    print_result(b, result);
+    bench_put_counts(result, b);
+    bench_print_result(b, result);
     code = late->early == 0 && late->missing == 0 ? exit_code(load) : TOOL_REFUSED;
     free(load->sights);
     free(late);
@@ -544,7 +544,7 @@ static int print_samedue(struct bench *b, struct probe *p, const struct samedue 
 {
     struct load *load = &b->load;
     struct lateness *late = calloc(1, sizeof *late);
-    json_t *result = begin_result(b, d->sent_us + d->took_us);
+    json_t *result = bench_begin_result(b, d->sent_us + d->took_us);
     bool whole;
 
     if (late == NULL) {
@@ -552,14 +552,14 @@ static int print_samedue(struct bench *b, struct probe *p, const struct samedue 
         return tool_failed(b->t, "out of memory", "use a smaller --count");
     }
     judge(load, late);
-    put_rate(result, "send_rate", atomic_load(&load->sent), d->sent_us);
+    bench_put_rate(result, "send_rate", atomic_load(&load->sent), d->sent_us);
     json_object_set_new(
         result, "sent_in_time",
         json_boolean(d->sent_us / 1000 < b->count / 20 + SAMEDUE_SPARE));
     json_object_set_new(result, "released_ms",
                         json_integer((json_int_t)(d->released_us / 1000)));
-    put_rate(result, "release_rate", atomic_load(&load->sent), d->released_us);
-    put_rate(result, "ack_rate", atomic_load(&load->acked), d->took_us);
+    bench_put_rate(result, "release_rate", atomic_load(&load->sent), d->released_us);
+    bench_put_rate(result, "ack_rate", atomic_load(&load->acked), d->took_us);
     json_object_set_new(result, "early", json_integer((json_int_t)late->early));
     json_object_set_new(result, "missing", json_integer((json_int_t)late->missing));
     if (b->consumers == 1) {
@@ -576,8 +576,8 @@ static int print_samedue(struct bench *b, struct probe *p, const struct samedue 
     if (d->looked && tool_flag(b->t, "http") != NULL) {
         json_object_set_new(result, "nodes", nodes_json(b, d));
     }
-    put_counts(result, b);
-    print_result(b, result);
+    bench_put_counts(result, b);
+    bench_print_result(b, result);
     whole = late->early == 0 && late->missing == 0 && p->errors == 0 && d->looked &&
             (b->consumers != 1 || atomic_load(&load->out_of_order) == 0);
     free(late);
@@ -719,7 +719,7 @@ static int measure_timers(struct bench *b, struct probe *p)
                        (json_int_t)(seen.routed_us / 1000), "other_queue_calm_us",
                        tool_histogram_json(&p->calm_us), "other_queue_during_us",
                        tool_histogram_json(&p->busy_us), "errors", (json_int_t)p->errors);
-    print_result(b, result);
+    bench_print_result(b, result);
     return seen.early == 0 && seen.routed == (uint64_t)b->count && p->errors == 0
                ? TOOL_DONE
                : TOOL_REFUSED;
@@ -783,9 +783,16 @@ static int read_shape_flags(struct tool *t, struct bench *b)
 {
     bool lifecycle = strcmp(b->scenario, "lifecycle") == 0;
     bool roundtrip = strcmp(b->scenario, "roundtrip") == 0;
+    bool drain = tool_flag(t, "drain") != NULL;
     bool has;
 
-    if (!tool_flag_number(t, "groups", 1, 1000000, &has, &b->groups) ||
+    if ((drain && strcmp(b->scenario, "backlog") != 0) ||
+        (!drain && tool_flag(t, "pause") != NULL)) {
+        return tool_usage(t, "--drain needs the scenario backlog, and --pause needs --drain");
+    }
+    b->queues = roundtrip || drain ? 1 : 0;
+    if (!tool_flag_number(t, "queues", 1, QUEUES_MAX, &has, &b->queues) ||
+        !tool_flag_number(t, "groups", 1, 1000000, &has, &b->groups) ||
         !tool_flag_number(t, "window", 1, 10000000, &has, &b->window)) {
         return TOOL_USAGE;
     }
@@ -795,10 +802,11 @@ static int read_shape_flags(struct tool *t, struct bench *b)
     if (roundtrip) {
         return roundtrip_read_flags(b);
     }
-    if (tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL) {
-        return tool_usage(t, "--queues and --connections need the scenario roundtrip");
+    if ((!drain && tool_flag(t, "queues") != NULL) || tool_flag(t, "connections") != NULL) {
+        return tool_usage(t, "--queues and --connections need the scenario roundtrip; "
+                             "backlog accepts --queues with --drain");
     }
-    if (!lifecycle && (b->groups > 0 || b->window > 0)) {
+    if (!lifecycle && ((b->groups > 0 && !drain) || b->window > 0)) {
         return tool_usage(
             t, "--groups and --window need the scenario lifecycle or roundtrip");
     }
@@ -818,7 +826,8 @@ static int read_flags(struct tool *t, struct bench *b)
     bool has;
 
     if (name == NULL) {
-        name = tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL
+        name = tool_flag(t, "drain") != NULL ? "backlog"
+               : tool_flag(t, "queues") != NULL || tool_flag(t, "connections") != NULL
                    ? "roundtrip"
                    : "lifecycle";
     }
@@ -916,7 +925,7 @@ int tool_bench(struct tool *t)
         sem_init(&b->load.connected, 0, 0);
         sem_init(&b->load.begin, 0, 0);
         if (b->queues > 0) {
-            rc = roundtrip_run(b);
+            rc = bench_on_queues(b, b->connections > 0 ? roundtrip_measure : drain_measure);
         } else {
             rc = run_scenario(b);
             drop_queue(b, b->load.queue);

@@ -426,6 +426,12 @@ static void begin_receive(struct runner *r)
     struct hf_error error;
 
     receive.max = r->role == ROUND_TRIPPER ? slot->owed : r->load->batch;
+    if (r->role == CONSUMER && r->load->queues > 0) {
+        queue_set_name(r->load->queue,
+                       (unsigned)(atomic_fetch_add(&r->load->next_queue, 1) % r->load->queues),
+                       slot->queue);
+        receive.wait_ms = r->load->queues > 1 ? 0 : WAIT_MS; /* others may have messages */
+    }
     slot->messages = NULL;
     if (hf_receive_begin(r->client, &receive, on_received, slot, &error) != HF_OK) {
         on_received(slot, &error, NULL);

@@ -50,6 +50,7 @@ struct load {
     atomic_bool stop_sending;
     atomic_bool stop_receiving;
     atomic_uint_fast64_t numbered; /* messages given a number */
+    atomic_uint_fast64_t next_queue; /* consumers visit the queues in turn */
     atomic_uint_fast64_t entered;  /* messages let into the window */
     atomic_uint_fast64_t sending;  /* threads that may still send */
     atomic_uint_fast64_t sent;     /* confirmed */

@@ -67,6 +67,7 @@ static const struct row outcomes[] = {
     {"acked", "Acked", COUNT},
     {"sent_in_time", "All sent before due", YES_NO},
     {"drained", "All acked at the end", YES_NO},
+    {"leader_changed", "Leader changed", YES_NO},
     {"early", "Early", COUNT},
     {"early_by_own_clock", "Early by the local clock", COUNT_IF_ANY},
     {"missing", "Missing", COUNT},

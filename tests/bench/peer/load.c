@@ -1,7 +1,8 @@
 /* load.c: the load of `holdfast bench --batch 1`, for another broker.
  *
- * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW
+ * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW [BACKLOG]
  *
+ * With a BACKLOG it sends so many messages, waits for a line of input, and then consumes them.
  * With 0 consumers it only sends; a rate of 0 is full speed; a window of 0 is no --window.
  * Each message goes to a random queue, and the consumers divide the queues among them.
  * Threads, bounds and the names in the line of JSON are those of broker/tool/bench. A line on
@@ -26,7 +27,7 @@
 #define SECOND_US   INT64_C(1000000)
 
 struct load {
-    unsigned seconds, producers, consumers, inflight, rate, size, queues, window;
+    unsigned seconds, producers, consumers, inflight, rate, size, queues, window, backlog;
     int64_t began_us;
     _Atomic uint64_t entered, sent, acked;
     atomic_bool stop_sending, stop_receiving;
@@ -88,7 +89,8 @@ static bool held_back(const struct load *load)
 {
     uint64_t ahead = UINT64_C(4) * load->producers * load->inflight;
 
-    return load->consumers > 0 && load->window == 0 && load->sent > load->acked + ahead;
+    return load->consumers > 0 && load->window == 0 && load->backlog == 0 &&
+           load->sent > load->acked + ahead;
 }
 
 /* Reserves room for one message in the window. */
@@ -225,13 +227,11 @@ static struct share share_of(const struct load *load, unsigned consumer)
     return (struct share){first, end > first ? end - first : 1};
 }
 
-/* Gives the runners, producers first. The clock starts when all are connected. */
-static struct runner *start(struct load *load, const struct link *admin)
+/* The runners are numbered with the producers first. */
+static void connect_runners(struct load *load, const struct link *admin, struct runner *runners,
+                            unsigned first, unsigned end)
 {
-    unsigned count = load->producers + load->consumers;
-    struct runner *runners = load_allocate(count * sizeof *runners);
-
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = first; i < end; i++) {
         runners[i].load = load;
         runners[i].number = i;
         if (i < load->producers) {
@@ -242,9 +242,11 @@ static struct runner *start(struct load *load, const struct link *admin)
                 admin, share_of(load, i - load->producers), load->inflight);
         }
     }
-    fputs("setup is complete\n", stderr);
-    load->began_us = now_us();
-    for (unsigned i = 0; i < count; i++) {
+}
+
+static void start_runners(struct load *load, struct runner *runners, unsigned first, unsigned end)
+{
+    for (unsigned i = first; i < end; i++) {
         int rc = pthread_create(&runners[i].thread, NULL,
                                 i < load->producers ? produce : consume, &runners[i]);
 
@@ -252,7 +254,6 @@ static struct runner *start(struct load *load, const struct link *admin)
             load_fail("start a thread", strerror(rc));
         }
     }
-    return runners;
 }
 
 /* Wait for the end of the runners. Gives their latencies. */
@@ -275,8 +276,13 @@ static double per_second(const struct load *load, uint64_t count)
 
 static json_t *run(struct load *load, const struct link *admin)
 {
-    struct runner *runners = start(load, admin);
+    const unsigned count = load->producers + load->consumers;
+    struct runner *runners = load_allocate(count * sizeof *runners);
 
+    connect_runners(load, admin, runners, 0, count);
+    fputs("setup is complete\n", stderr);
+    load->began_us = now_us();
+    start_runners(load, runners, 0, count);
     sleep_us(load->seconds * SECOND_US);
     double rate = per_second(load, load->acked);
     int64_t stopped_us = now_us();
@@ -301,6 +307,39 @@ static json_t *run(struct load *load, const struct link *admin)
         (json_int_t)(stopped_us - load->began_us) / 1000, "drain_ms", drain_ms);
 }
 
+/* A consumer gets messages as soon as it connects, so connecting is part of the drain. */
+static json_t *run_backlog(struct load *load, const struct link *admin)
+{
+    const unsigned count = load->producers + load->consumers;
+    struct runner *runners = load_allocate(count * sizeof *runners);
+
+    connect_runners(load, admin, runners, 0, load->producers);
+    load->began_us = now_us();
+    start_runners(load, runners, 0, load->producers);
+    while (load->sent < load->backlog) {
+        sleep_us(PAUSE_US);
+    }
+    load->stop_sending = true;
+    json_decref(join(runners, load->producers));
+    double fill_rate = per_second(load, load->sent);
+
+    fputs("the backlog is complete\n", stderr);
+    (void)getchar();
+    load->began_us = now_us();
+    connect_runners(load, admin, runners, load->producers, count);
+    start_runners(load, runners, load->producers, count);
+    while (load->acked < load->sent) {
+        sleep_us(PAUSE_US);
+    }
+    double rate = per_second(load, load->acked);
+
+    load->stop_receiving = true;
+    json_decref(join(runners + load->producers, load->consumers));
+    free(runners);
+    return json_pack("{s:f, s:f, s:I, s:I}", "rate", rate, "fill_rate", fill_rate, "sent",
+                     (json_int_t)load->sent, "acked", (json_int_t)load->acked);
+}
+
 static unsigned number_in(const char *text, unsigned min, unsigned max)
 {
     char *end;
@@ -314,9 +353,9 @@ static unsigned number_in(const char *text, unsigned min, unsigned max)
 
 int main(int argc, char **argv)
 {
-    if (argc != 10) {
+    if (argc != 10 && argc != 11) {
         load_fail("usage",
-                  "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW");
+                  "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW [BACKLOG]");
     }
     struct load load = {
         .seconds = number_in(argv[2], 1, 86400),
@@ -327,6 +366,7 @@ int main(int argc, char **argv)
         .size = number_in(argv[7], sizeof(int64_t), 1u << 20),
         .queues = number_in(argv[8], 1, LOAD_QUEUES_MAX),
         .window = number_in(argv[9], 0, 1000000),
+        .backlog = argc == 11 ? number_in(argv[10], 1, 100000000) : 0,
     };
 
     for (unsigned i = 0; i < load.queues; i++) {
@@ -335,7 +375,7 @@ int main(int argc, char **argv)
     bool light = load.inflight == 1 || load.rate > 0;
     struct link *admin =
         peer_create_queues((int)number_in(argv[1], 1, UINT16_MAX), load.queues, light);
-    json_t *result = run(&load, admin);
+    json_t *result = (load.backlog > 0 ? run_backlog : run)(&load, admin);
 
     json_dumpf(result, stdout, 0);
     json_decref(result);

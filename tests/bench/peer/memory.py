@@ -62,3 +62,12 @@ def major_faults(pid: int, main_thread_only: bool = False) -> int:
     """The event loop of a node is its main thread."""
     stat = Path(f"/proc/{pid}/task/{pid}/stat" if main_thread_only else f"/proc/{pid}/stat")
     return int(stat.read_text().rpartition(")")[2].split()[9])
+
+
+def read_bytes(pids: Iterable[int]) -> int:
+    """What these processes have read from disk."""
+    total = 0
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            total += int(Path(f"/proc/{pid}/io").read_text().partition("read_bytes:")[2].split()[0])
+    return total
