@@ -4,6 +4,7 @@
 #include "proto/buffer.h"
 #include "proto/check.h"
 #include "proto/crc32c.h"
+#include "proto/pack.h"
 #include "proto/bytes.h"
 #include "raftlog/level.h"
 
@@ -117,13 +118,28 @@ void entry_reset(struct entry_builder *b)
     b->count = 0;
 }
 
-int entry_open(struct slice bytes, struct entry_reader *r)
+bool command_peek_queue(const struct command *c, struct slice *name)
+{
+    struct pack_reader r;
+    uint64_t field;
+    uint32_t count;
+
+    if (c->type != OP_SEND && c->type != OP_RECEIVE && c->type != OP_SETTLE) {
+        return false;
+    }
+    pack_reader_init(&r, c->body);
+    return pack_read_map(&r, &count) == HF_OK && pack_read_u64(&r, &field) == HF_OK &&
+           (c->type != OP_RECEIVE || pack_read_array(&r, &count) == HF_OK) &&
+           pack_read_bytes(&r, name) == HF_OK && name->len <= LIMIT_QUEUE_NAME;
+}
+
+static int read_header(struct slice bytes, struct entry_reader *r, bool verify)
 {
     const uint8_t *at = bytes.data;
 
     if (bytes.len < ENTRY_HEADER_BYTES || bytes_get_u32(at) != ENTRY_MAGIC ||
         bytes_get_u32(at + 8) != bytes.len - ENTRY_HEADER_BYTES ||
-        bytes_get_u32(at + 20) != entry_crc(at, bytes.len)) {
+        (verify && bytes_get_u32(at + 20) != entry_crc(at, bytes.len))) {
         return HF_E_CORRUPT;
     }
     if (bytes_get_u16(at + 4) != ENTRY_VERSION) {
@@ -136,6 +152,16 @@ int entry_open(struct slice bytes, struct entry_reader *r)
     r->count = bytes_get_u16(at + 6);
     r->rest = slice_of(at + ENTRY_HEADER_BYTES, bytes.len - ENTRY_HEADER_BYTES);
     return HF_OK;
+}
+
+int entry_open(struct slice bytes, struct entry_reader *r)
+{
+    return read_header(bytes, r, true);
+}
+
+int entry_peek(struct slice bytes, struct entry_reader *r)
+{
+    return read_header(bytes, r, false);
 }
 
 int entry_next(struct entry_reader *r, struct command *c)

@@ -62,6 +62,10 @@ struct command {
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
 
+/* The queue of a send, receive or settle, which the encoder writes first. It is only a hint, so
+ * the number of that field is not checked. */
+bool command_peek_queue(const struct command *c, struct slice *name);
+
 /* An entry under construction. Zero-initialise; bytes live in `buffer`. */
 struct entry_builder {
     struct op_buffer buffer;
@@ -85,6 +89,8 @@ struct entry_reader {
 
 /* HF_E_CORRUPT: not an entry, or its checksum does not hold. */
 int entry_open(struct slice bytes, struct entry_reader *r);
+/* The same without the checksum, for a look that decides nothing. */
+int entry_peek(struct slice bytes, struct entry_reader *r);
 /* The next command; its slices borrow from the entry. HF_E_CORRUPT: its length does not fit. */
 int entry_next(struct entry_reader *r, struct command *c);
 

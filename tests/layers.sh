@@ -95,7 +95,8 @@ room_of()
 
 # The libuv half of raftlog: everything else must run on a simulator's loop.
 uv_half=' raftlog/raftlog.h raftlog/node/node.c raftlog/node/node.h raftlog/peer/peer.c raftlog/peer/peer.h
-    raftlog/log/disk_posix.c raftlog/log/disk_posix.h raftlog/node/transfer.c raftlog/node/transfer.h '
+    raftlog/node/preloader.h raftlog/log/disk_posix.c
+    raftlog/log/disk_posix.h raftlog/node/transfer.c raftlog/node/transfer.h '
 
 folders=()
 for folder in proto raftlog broker tests; do [ ! -d $folder ] || folders+=("$folder"); done

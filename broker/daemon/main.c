@@ -11,6 +11,7 @@
 #include "proto/status.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 int main(int argc, char **argv)
@@ -75,5 +76,8 @@ int main(int argc, char **argv)
     }
     crash_install();
     heap_configure();
+    /* Checkpoints, digests, backups and refills each occupy a worker for minutes. With libuv's
+     * four, the reads that commands wait for would stand behind them. */
+    (void)setenv("UV_THREADPOOL_SIZE", "16", 1);
     return server_run(&config, argc, argv);
 }

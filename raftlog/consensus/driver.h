@@ -42,6 +42,9 @@ struct driver_callbacks {
     /* Asked before each apply: true = no more for now; the rest waits for driver_go_on.
      * So that applying much keeps nobody from hearing from this node. NULL: never. */
     bool (*enough)(void *ctx);
+    /* Asked before a command entry is applied: false = not yet. The owner then calls
+     * driver_go_on, and may be asked again before that. NULL: always. */
+    bool (*admits)(void *ctx, uint64_t index, struct slice data);
     /* Role or term changed, or the barrier of the own term was applied (driver_serving
      * became true). */
     void (*role)(void *ctx);
@@ -131,6 +134,9 @@ bool driver_writing(const struct driver *d); /* some entry is not on the own dis
 /* Entries wait to be applied because `enough` said so; apply more of them. */
 bool driver_behind(const struct driver *d);
 void driver_go_on(struct driver *d);
+/* An entry of the log, committed or not; empty unless it holds commands. Borrowed until the
+ * next call of the driver. False: it is not in memory. */
+bool driver_peek(const struct driver *d, uint64_t index, struct slice *data);
 
 /* ---- membership and leadership (leader only) ----
  * HF_E_NOT_LEADER; HF_E_CONFLICT: a change is under way (retry); HF_E_INVALID_ARGUMENT:

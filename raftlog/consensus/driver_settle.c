@@ -36,6 +36,17 @@ void driver_go_on(struct driver *d)
     driver_leave(d);
 }
 
+bool driver_peek(const struct driver *d, uint64_t index, struct slice *data)
+{
+    if (!wal_payload(d->journal.wal, index, data)) {
+        return false;
+    }
+    if (wal_type(d->journal.wal, index) != RECORD_COMMAND) {
+        *data = slice_of(NULL, 0);
+    }
+    return true;
+}
+
 /* ---- settling ---- */
 
 static bool settle_stored(struct driver *d)
@@ -111,9 +122,6 @@ static void apply_one(struct driver *d, uint64_t index, struct slice payload)
     bool change = wal_type(d->journal.wal, index) == RECORD_CHANGE;
     uint64_t term = wal_term(d->journal.wal, index);
 
-    if (wal_type(d->journal.wal, index) != RECORD_COMMAND) {
-        payload = slice_of(NULL, 0);
-    }
     d->applied = index;
     d->config.callbacks->apply(d->config.ctx, index, term, payload);
     pending_applied(&d->pending, index, term);
@@ -147,7 +155,7 @@ static bool settle_apply(struct driver *d)
             d->behind = true;
             break;
         }
-        if (!wal_payload(d->journal.wal, d->applied + 1, &payload)) {
+        if (!driver_peek(d, d->applied + 1, &payload)) {
             if (!d->apply_reading) {
                 int rc = wal_read(d->journal.wal, d->applied + 1, apply_limit(d),
                                   on_apply_read, d);
@@ -155,6 +163,10 @@ static bool settle_apply(struct driver *d)
                 d->apply_reading = rc == HF_OK;
                 (void)driver_stepped(d, rc);
             }
+            break;
+        }
+        if (payload.len > 0 && callbacks->admits != NULL &&
+            !callbacks->admits(d->config.ctx, d->applied + 1, payload)) {
             break;
         }
         apply_one(d, d->applied + 1, payload);

@@ -7,6 +7,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/oldest.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/push/target.h"
@@ -1085,6 +1086,9 @@ int machine_verify(struct machine *m, char *why, size_t size)
     }
     if (rc == HF_OK) {
         rc = redrive_verify(m, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = oldest_verify(m, why, size);
     }
     free(v.messages);
     free(v.tallies);

@@ -10,6 +10,8 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/schedule/due.h"
 
+#include <stdio.h>
+
 #define OLDEST_PURGED  1024u
 #define OLDEST_QUEUES  4096u
 #define DAY_MS         86400000ll
@@ -39,8 +41,9 @@ static bool first_kept(struct machine *m, const struct queue *q, enum store_tree
     return false;
 }
 
-/* One look per rank in use. */
-static bool oldest_plain(struct machine *m, const struct queue *q, int64_t *position_ms)
+/* One look per rank in use. `front` is set if there is only one. */
+static bool search_plain(struct machine *m, const struct queue *q, int64_t *position_ms,
+                         struct queue_front *front)
 {
     uint8_t from[READY_KEY_BYTES];
     struct slice key;
@@ -51,13 +54,49 @@ static bool oldest_plain(struct machine *m, const struct queue *q, int64_t *posi
     while (q->ready > q->grouped && age_needs_search(q, next, ranks++) &&
            first_kept(m, q, TREE_READY,
                       ready_key(from, q->number, (uint32_t)next, 0, 0), &key)) {
+        const uint32_t rank = bytes_get_u32(key.data + 4);
         int64_t at = bytes_get_i64(key.data + 8);
 
         *position_ms = !found || at < *position_ms ? at : *position_ms;
+        *front = (struct queue_front){at, found || rank > LIMIT_PRIORITY ? 0 : rank};
+        next = (uint64_t)rank + 1;
         found = true;
-        next = (uint64_t)bytes_get_u32(key.data + 4) + 1;
     }
     return found;
+}
+
+static bool oldest_plain(struct machine *m, const struct queue *q, int64_t *position_ms)
+{
+    struct queue_front front = {0};
+    bool found;
+
+    if (q->front.priority != 0 && q->ready > q->grouped) {
+        *position_ms = q->front.position_ms;
+        return true;
+    }
+    found = search_plain(m, q, position_ms, &front);
+    if ((q->flags & QUEUE_SWEEPING) == 0) { /* else the search may have given up */
+        queue_find_number(&m->queues, q->number)->front = front;
+    }
+    return found;
+}
+
+int oldest_verify(struct machine *m, char *why, size_t size)
+{
+    for (size_t i = 0; i < m->queues.count; i++) {
+        const struct queue *q = m->queues.all[i];
+        struct queue_front front = {0};
+        int64_t ignored = 0;
+
+        if (q->front.priority != 0 &&
+            (q->flags & (QUEUE_SWEEPING | QUEUE_DELETED)) == 0 &&
+            search_plain(m, q, &ignored, &front) &&
+            (front.priority != q->front.priority || front.position_ms != q->front.position_ms)) {
+            (void)snprintf(why, size, "I29: queue %u remembers a wrong first message", q->number);
+            return HF_E_CORRUPT;
+        }
+    }
+    return HF_OK;
 }
 
 static bool oldest_ranked(struct machine *m, const struct queue *q,

@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
@@ -130,6 +131,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
             if (q->ready == q->grouped) {
                 group_plain_turn(q);
             }
+            oldest_note_ready(q, slot);
             store_put(
                 m->store, TREE_READY,
                 ready_key(key, q->number, slot->priority, slot->position_ms, id), value);
@@ -198,6 +200,7 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         filed.priority = bytes_get_u32(value.data + 4);
         filed.position_ms = bytes_get_i64(value.data + 12);
         unfile(m, q, bytes_get_u64(key.data + key.len - 8), &filed);
+        q->front.priority = 0; /* a receive sets it again */
     }
     if (state == MESSAGE_SCHEDULED && store_here(m->store, TREE_DUE, &key, &value)) {
         const int64_t due_ms = bytes_get_i64(key.data + 5);

@@ -82,6 +82,12 @@ struct queue_rate {
     uint32_t group_generation;
 };
 
+/* The first of the READY messages without a group, while they all have one priority: oldest.h. */
+struct queue_front {
+    int64_t position_ms;
+    uint32_t priority; /* 0 = not known */
+};
+
 /* Members that every command uses come first, up to the values of `config`: with many queues in
  * use, each cache line is a miss, and queue_find fetches these lines together. */
 struct queue {
@@ -97,6 +103,7 @@ struct queue {
     bool dirty;
     bool touched;
     bool stalled; /* see machine_queue; no command may decide by it */
+    struct queue_front front; /* nor by this */
     uint64_t redelivered; /* of `received`, since the state was loaded */
     uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
     uint64_t dead_held; /* such messages of other queues in this one */

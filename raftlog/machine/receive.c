@@ -158,6 +158,7 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
 static void take_plain(struct taking *t, struct queue *q, uint64_t limit)
 {
     uint32_t begin = t->count;
+    const uint32_t only_priority = (q->flags & QUEUE_SWEEPING) == 0 ? q->front.priority : 0;
     uint8_t from[READY_KEY_BYTES];
     struct slice key;
     struct slice value;
@@ -168,7 +169,7 @@ static void take_plain(struct taking *t, struct queue *q, uint64_t limit)
         uint32_t removed = t->removed;
 
         if (!take_here(t, q, key, value)) {
-            return;
+            break;
         }
         /* One that expired may have gone to the line of another queue, and the cursor
          * with it. What was taken or removed is gone: begin again. */
@@ -179,6 +180,8 @@ static void take_plain(struct taking *t, struct queue *q, uint64_t limit)
     }
     if (!more) {
         store_expect(t->m->store, q->ready == 0); /* I1 */
+    } else if (key.len == READY_KEY_BYTES && bytes_get_u32(key.data + 4) == only_priority) {
+        q->front = (struct queue_front){bytes_get_i64(key.data + 8), only_priority};
     }
 }
 

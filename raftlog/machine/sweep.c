@@ -35,12 +35,10 @@ static const struct {
     [PHASE_ACKED] = {TREE_ACKED, 0}, [PHASE_RETRYING] = {TREE_RETRYING, 0},
 };
 
-#define WALK_KEY_MAX (GROUP_KEY_MAX + 1u)
-
 struct walk {
     uint8_t phase;
     uint8_t len;
-    uint8_t from[WALK_KEY_MAX]; /* the next key is not less than this */
+    uint8_t from[SWEEP_KEY_MAX]; /* the next key is not less than this */
 };
 
 static struct slice walk_key(uint8_t key[5], uint32_t queue)
@@ -73,7 +71,7 @@ static void walk_load(struct machine *m, const struct queue *q, struct walk *w)
 
     if (store_get(m->store, TREE_META, walk_key(key, q->number), &value) &&
         value.len == 2 + sizeof w->from && value.data[0] < PHASES &&
-        value.data[1] <= WALK_KEY_MAX) {
+        value.data[1] <= SWEEP_KEY_MAX) {
         w->phase = value.data[0];
         w->len = value.data[1];
         memcpy(w->from, value.data + 2, sizeof w->from);
@@ -194,6 +192,17 @@ static uint32_t remove_purged(struct machine *m, struct queue *q, enum phase pha
     default:
         return remove_message(m, q, phases[phase].tree, value, id);
     }
+}
+
+bool sweep_position(struct machine *m, const struct queue *q, enum store_tree *tree,
+                    uint8_t key[SWEEP_KEY_MAX], struct slice *out)
+{
+    struct walk w;
+
+    walk_load(m, q, &w);
+    *tree = phases[w.phase].tree;
+    *out = slice_of(memcpy(key, w.from, w.len), w.len);
+    return w.phase <= PHASE_PARKED && w.len >= STORE_PREFIX_BYTES;
 }
 
 bool sweep_step(struct machine *m, struct queue *q, uint32_t *budget)

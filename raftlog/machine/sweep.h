@@ -23,4 +23,10 @@ bool sweep_step(struct machine *m, struct queue *q, uint32_t *budget);
  */
 void sweep_retention(struct machine *m, struct queue *q, uint32_t *budget);
 
+#define SWEEP_KEY_MAX (4u + LIMIT_GROUP + 1u)
+
+/* Where the next sweep_step begins. False if that is not an index of messages. */
+bool sweep_position(struct machine *m, const struct queue *q, enum store_tree *tree,
+                    uint8_t key[SWEEP_KEY_MAX], struct slice *out);
+
 #endif

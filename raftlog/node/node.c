@@ -94,6 +94,11 @@ static bool node_on_enough(void *ctx)
     return now_ns > r->apply_until_ns;
 }
 
+static bool node_on_admits(void *ctx, uint64_t index, struct slice data)
+{
+    return preloader_admits(ctx, index, data);
+}
+
 static void node_on_role(void *ctx)
 {
     struct raftlog *r = ctx;
@@ -130,6 +135,7 @@ static const struct driver_callbacks node_driver_callbacks = {
     .sealed = node_on_sealed,
     .apply = node_on_apply,
     .enough = node_on_enough,
+    .admits = node_on_admits,
     .role = node_on_role,
     .membership = node_on_membership,
     .need_transfer = node_on_need_transfer,
@@ -489,6 +495,7 @@ void node_on_tick(uv_timer_t *timer)
     shrink_tick(r);
     compare_tick(r);
     applier_tick(r);
+    preloader_tick(r, now);
     watch_tick(r, now);
     if (!r->failed && r->phase != NODE_RUNNING) {
         stop_tick(r, now);
@@ -518,8 +525,7 @@ const struct propose_callbacks node_propose_callbacks = {
     .stamp = node_stamp,
 };
 
-int raftlog_propose(struct raftlog *r, const struct command *command,
-                    raftlog_done_fn done, void *ctx)
+int node_check_propose(const struct raftlog *r)
 {
     if (r->failed || r->phase != NODE_RUNNING) {
         return HF_E_UNAVAILABLE;
@@ -528,7 +534,17 @@ int raftlog_propose(struct raftlog *r, const struct command *command,
         return r->leader_id != 0 && r->leader_id != r->raft_id ? HF_E_NOT_LEADER
                                                                : HF_E_NO_LEADER;
     }
-    return propose_add(&r->propose, command, done, ctx);
+    return HF_OK;
+}
+
+int raftlog_propose(struct raftlog *r, const struct command *command,
+                    raftlog_done_fn done, void *ctx)
+{
+    int rc = node_check_propose(r);
+
+    return rc != HF_OK || preloader_delays(r, command, done, ctx)
+               ? rc
+               : propose_add(&r->propose, command, done, ctx);
 }
 
 void raftlog_set_peer_tls(struct raftlog *r, struct tls_context *tls)
@@ -542,6 +558,7 @@ void raftlog_set_peer_tls(struct raftlog *r, struct tls_context *tls)
 void node_free(struct raftlog *r)
 {
     propose_done(&r->propose);
+    preloader_done(&r->preloader);
     free(r->texts);
     free(r);
 }

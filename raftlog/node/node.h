@@ -9,6 +9,7 @@
  *   shrink.c       a smaller data file
  *   stop.c         an orderly stop
  *   applier.c      apply, commit, checkpoint: the state machine's housekeeping
+ *   preloader.c    reads from disk for commands, on workers
  *   compare.c      digests: whether the state is that of the others
  *   damage.c       a state that contradicts itself
  *   report.c       what nodes tell each other each second; disks that forgot
@@ -31,6 +32,7 @@
 #include "raftlog/node/join.h"
 #include "raftlog/node/linger.h"
 #include "raftlog/peer/peer.h"
+#include "raftlog/node/preloader.h"
 #include "raftlog/node/propose.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/node/reform.h"
@@ -175,6 +177,7 @@ struct raftlog {
     struct driver *driver; /* NULL while blank */
     struct peer_net *net;
     struct propose propose;
+    struct preloader preloader;
     struct linger_choice linger;
     struct join join;
     struct cluster_time time;
@@ -343,6 +346,8 @@ void node_joined(struct raftlog *r);
 void node_remember(struct raftlog *r);
 bool node_leads(const struct raftlog *r);
 bool node_may_propose(const struct raftlog *r);
+/* HF_OK, or why nothing can be proposed now. */
+int node_check_propose(const struct raftlog *r);
 /* Heard from lately, or this node itself. */
 bool node_alive(void *raftlog, uint64_t raft_id);
 

@@ -81,7 +81,7 @@ static void stop_drain(struct raftlog *r, int64_t now)
         return;
     }
     /* Workers are told to stop and do. */
-    if (applier_busy(r) || replica_busy(r) || copy_busy(r) ||
+    if (preloader_busy(&r->preloader) || applier_busy(r) || replica_busy(r) || copy_busy(r) ||
         r->shrink.phase != SHRINK_IDLE) {
         return;
     }

@@ -156,6 +156,7 @@ add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/cluster/terminal.py cluster 
 # `holdfast apply` and `holdfast export`.
 add_cluster_test(pages ${CMAKE_SOURCE_DIR}/tests/install/pages.sh cluster 120)
 add_cluster_test(bench_shapes ${CMAKE_SOURCE_DIR}/tests/cluster/bench_shapes.py cluster 300)
+add_cluster_test(cold_backlog ${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py "cluster;full" 400)
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py cluster 300)
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py cluster 300)
 # Three hosts by one command on each.

@@ -2,6 +2,7 @@
 #include "tests/lib/rig.h"
 
 #include "proto/check.h"
+#include "raftlog/machine/preload/plan.h"
 #include "proto/crc32c.h"
 #include "proto/pack.h"
 
@@ -179,9 +180,13 @@ static void take_outcome(void *ctx, uint32_t number, const struct op_reply *repl
 static int apply_bytes(struct rig *r, struct slice entry, struct op_reply **reply)
 {
     struct taken t = {.rig = r};
-    int rc = machine_apply(r->machine, r->index + 1, r->term, entry,
-                           r->follower ? NULL : take_outcome, &t);
+    int rc;
 
+    if (r->before_apply != NULL) {
+        r->before_apply(r, entry);
+    }
+    rc = machine_apply(r->machine, r->index + 1, r->term, entry,
+                       r->follower ? NULL : take_outcome, &t);
     if (rc == HF_OK) {
         r->index++;
         if (r->log != NULL) {
@@ -197,6 +202,24 @@ static int apply_bytes(struct rig *r, struct slice entry, struct op_reply **repl
         must(machine_commit(r->machine), "commit", "");
     }
     return rc;
+}
+
+unsigned rig_preload(struct rig *r, struct preload_plan *plan, struct slice entry,
+                     void (*run)(struct preload *p))
+{
+    for (unsigned rounds = 0;; rounds++) {
+        uint64_t ticket = preload_plan_entry(plan, r->machine, entry, !r->follower);
+        struct preload *p = requests_take(&plan->requests);
+
+        if (p != NULL) {
+            run(p);
+            preload_free(p);
+            plan->requests.loaded = plan->requests.taken;
+        }
+        if (ticket == 0 || rounds == PLAN_ROUNDS_MAX) {
+            return rounds;
+        }
+    }
 }
 
 int rig_apply_entry(struct rig *r, struct slice entry)

@@ -27,6 +27,8 @@ struct rig {
     uint32_t commit_every; /* entries; 0: only for views and checkpoints */
     struct op_buffer *log; /* when set: every entry applied, u32 length first */
     struct op_buffer answers; /* with a log: rig_answer of each of its entries */
+    /* When set: runs before each entry is applied. */
+    void (*before_apply)(struct rig *r, struct slice entry);
 };
 
 /* So few that a small schedule has runs and merges too (store_set_runs). */
@@ -87,6 +89,12 @@ int rig_set_text(struct rig *r, const char *queue, const char *name, const char 
 struct slice rig_attribute(struct rig *r, const char *name, long long value);
 struct slice rig_attribute_text(struct rig *r, const char *name, const char *value);
 struct slice rig_attribute_bool(struct rig *r, const char *name, bool value);
+
+/* Preload what an entry needs, as a node does, but with `run` on this thread. Returns the number of rounds. */
+struct preload;
+struct preload_plan;
+unsigned rig_preload(struct rig *r, struct preload_plan *plan, struct slice entry,
+                     void (*run)(struct preload *p));
 
 uint64_t rig_digest(struct rig *r);
 /* A CRC-32C over an answer, without the index, term and time it is stamped with. */

@@ -3,6 +3,7 @@
  * replayed from the log, exported and imported, and scanned. */
 #include "proto/check.h"
 #include "raftlog/level.h"
+#include "raftlog/machine/preload/plan.h"
 #include "tests/machine/episode_inside.h"
 
 #include <fcntl.h>
@@ -305,6 +306,14 @@ static bool transfer(struct episode *e)
     return true;
 }
 
+/* Planning a preload reads the store, and must change nothing. */
+static void preload_entry(struct rig *r, struct slice entry)
+{
+    static struct preload_plan plan = {.reads_disk = true};
+
+    (void)rig_preload(r, &plan, entry, preload_run);
+}
+
 /* The same log on a node that asks for no answers, and commits at other times. */
 static bool follow(struct episode *e)
 {
@@ -312,6 +321,7 @@ static bool follow(struct episode *e)
         rig_open(&e->follower);
         e->follower.follower = true;
         e->follower.commit_every = 61;
+        e->follower.before_apply = preload_entry;
         e->has_follower = true;
     }
     rig_replay(&e->follower, &e->log);

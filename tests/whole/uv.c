@@ -427,7 +427,10 @@ void uv_close(uv_handle_t *uv, uv_close_cb done)
 
 /* ---- jobs on threads ---- */
 
+#define PRELOAD_US 2000
+
 struct job {
+    int64_t most_us;
     uv_work_t *work;
     uv_work_cb run;
     uv_after_work_cb after;
@@ -459,8 +462,20 @@ static void job_main(void *ctx)
     }
     j->run(j->work);
     if (!l->killed) {
-        clockwork_after_us(chance_below(&l->chance, l->work_us), on_job_done, j);
+        clockwork_after_us(chance_below(&l->chance, j->most_us), on_job_done, j);
     }
+}
+
+/* The next job is a preload, which takes as long as a read from disk and not as a checkpoint. */
+static bool preloads;
+
+struct preload *__real_requests_take(void *requests);
+struct preload *__wrap_requests_take(void *requests);
+
+struct preload *__wrap_requests_take(void *requests)
+{
+    preloads = true;
+    return __real_requests_take(requests);
 }
 
 static void on_job_begins(void *ctx)
@@ -476,8 +491,10 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb run,
 
     CHECK(j != NULL);
     *j = (struct job){.work = work, .run = run, .after = after, .loop = loop};
+    j->most_us = preloads && l->work_us > PRELOAD_US ? PRELOAD_US : l->work_us;
+    preloads = false;
     work->loop = loop;
-    clockwork_after_us(chance_below(&l->chance, l->work_us), on_job_begins, j);
+    clockwork_after_us(chance_below(&l->chance, j->most_us), on_job_begins, j);
     return 0;
 }
 
@@ -485,6 +502,13 @@ int uv_cancel(uv_req_t *request)
 {
     (void)request;
     return UV_EBUSY;
+}
+
+/* Every other node claims to read from disk all the time, so it preloads what it applies. */
+int uv_getrusage(uv_rusage_t *usage)
+{
+    *usage = (uv_rusage_t){.ru_inblock = running->host % 2 == 0 ? (uint64_t)running->now_ms : 0};
+    return 0;
 }
 
 /* ---- small things, as libuv has them ---- */

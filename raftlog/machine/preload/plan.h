@@ -1,0 +1,50 @@
+/* plan.h: decide which records to preload for commands that are about to be applied.
+ *
+ * It covers receives, settles, transactions and FIRE. Examining a command costs time, and most
+ * nodes have everything in memory. So while the node has not been reading from disk, a queue that
+ * needed nothing is not examined again for a second or two, and a small state is never examined.
+ *
+ * Nothing here changes the state or any result. */
+#ifndef HF_RAFTLOG_PRELOAD_PLAN_H
+#define HF_RAFTLOG_PRELOAD_PLAN_H
+
+#include "raftlog/command.h"
+#include "raftlog/machine/machine.h"
+#include "raftlog/machine/preload/requests.h"
+
+/* How often a command must be asked again, at most. The longest chain is: the open groups, a
+ * group, its index, a copy, its original, and the parts of that. */
+#define PLAN_ROUNDS_MAX    6U
+#define PLAN_STREAMS       256U
+#define PLAN_CACHED_QUEUES 4096U
+
+/* A queue that is being drained. Its window doubles with each receive that follows soon. */
+struct preload_stream {
+    uint32_t queue;
+    uint32_t received;
+    uint16_t epoch;
+    uint16_t window;
+};
+
+/* A queue whose last examination found nothing to wait for. */
+struct cached_queue {
+    uint32_t name_hash;
+    uint16_t epoch;
+};
+
+/* A zeroed struct is ready for use. */
+struct preload_plan {
+    struct preload_requests requests;
+    bool reads_disk; /* Set by the owner: the process has read from disk lately. */
+    struct preload_stream streams[PLAN_STREAMS];
+    struct cached_queue cached[PLAN_CACHED_QUEUES];
+};
+
+/* Request what a command or an entry will read. `answers`: this node sends the replies. Returns
+ * the ticket to wait for, after which they must be asked again; 0 when nothing is missing. */
+uint64_t preload_plan_command(struct preload_plan *p, struct machine *m,
+                              const struct command *command, int64_t now_ms);
+uint64_t preload_plan_entry(struct preload_plan *p, struct machine *m,
+                            struct slice entry, bool answers);
+
+#endif

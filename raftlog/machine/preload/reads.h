@@ -1,0 +1,36 @@
+/* reads.h: find the records that a receive, an ack or a timer is about to read, and request them.
+ *
+ * These functions only read the store, and only through ranges that have been loaded. Where they
+ * meet one that has not, they request it and leave out what depends on it. So the caller waits for
+ * `ticket` and asks again: first the index is loaded, and then the messages that it names. */
+#ifndef HF_RAFTLOG_PRELOAD_READS_H
+#define HF_RAFTLOG_PRELOAD_READS_H
+
+#include "raftlog/machine/preload/requests.h"
+#include "raftlog/machine/state.h"
+
+struct reads {
+    struct machine *m;
+    struct preload_requests *requests;
+    int64_t now_ms;
+    bool
+        answers; /* This node sends the bodies to the client. A follower does not read them. */
+    uint64_t
+        ticket; /* The result: the last preload that the commands need; 0 if none. */
+};
+
+/* What the receives of one log entry take from a queue, at most. */
+struct demand {
+    const struct queue *queue;
+    uint32_t messages;
+    uint32_t receives;
+    uint32_t longest_run; /* Of one group. */
+};
+
+/* `window` times the demand is requested, within bounds. Only the demand itself is waited for. */
+void reads_of_receives(struct reads *r, const struct demand *demand, uint32_t window);
+void reads_of_settle(struct reads *r, const struct queue *q, struct slice receipt);
+/* Returns about how much of the limit the queue will use. */
+uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit);
+
+#endif

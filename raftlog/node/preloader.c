@@ -1,0 +1,261 @@
+/* preloader.c: see preloader.h. */
+#include "raftlog/node/node.h"
+
+#include "proto/check.h"
+
+#include <stdlib.h>
+
+#define DELAYED_MAX   4096U
+#define AHEAD_ENTRIES 32U
+#define READS_DISK_MS 10000
+
+struct delayed_receive {
+    struct delayed_receive *next;
+    struct command command;
+    raftlog_done_fn done;
+    void *ctx;
+    uint64_t term;
+    struct preload_wait wait;
+    uint8_t bytes[]; /* The actor and the body of the command. */
+};
+
+static void start_workers(struct raftlog *r);
+
+/* A node without a network is still opening, and frees itself at once if that fails. */
+static bool is_running(const struct raftlog *r)
+{
+    return r->phase == NODE_RUNNING && !r->failed && r->net != NULL;
+}
+
+static bool is_waiting(const struct preloader *p, const struct preload_wait *w)
+{
+    return w->ticket > p->plan.requests.loaded;
+}
+
+/* After the preload that it waited for: may it be examined for another one? */
+static bool takes_round(const struct raftlog *r, struct preload_wait *w)
+{
+    w->ticket = 0;
+    return is_running(r) && w->rounds++ < PLAN_ROUNDS_MAX;
+}
+
+/* ---- before the log ---- */
+
+static void append_delayed(struct preloader *p, struct delayed_receive *d)
+{
+    d->next = NULL;
+    *(p->delayed != NULL ? &p->last_delayed->next : &p->delayed) = d;
+    p->last_delayed = d;
+    p->delayed_count++;
+}
+
+static struct delayed_receive *take_delayed(struct preloader *p)
+{
+    struct delayed_receive *d = p->delayed;
+
+    p->delayed = d->next;
+    p->delayed_count--;
+    return d;
+}
+
+static int propose_delayed(struct raftlog *r, const struct delayed_receive *d)
+{
+    int rc = node_check_propose(r);
+
+    if (rc == HF_OK && driver_term(r->driver) != d->term) {
+        rc = HF_E_NOT_LEADER;
+    }
+    return rc == HF_OK ? propose_add(&r->propose, &d->command, d->done, d->ctx) : rc;
+}
+
+/* `done` may propose again, so each receive leaves the list before it is handled. */
+static void release_delayed(struct raftlog *r)
+{
+    struct preloader *p = &r->preloader;
+
+    for (uint32_t n = p->delayed_count; n > 0 && p->delayed != NULL; n--) {
+        struct delayed_receive *d = take_delayed(p);
+        int rc;
+
+        if (!is_waiting(p, &d->wait) && takes_round(r, &d->wait)) {
+            d->wait.ticket = preload_plan_command(&p->plan, r->machine, &d->command, 0);
+            start_workers(r);
+        }
+        if (is_waiting(p, &d->wait)) {
+            append_delayed(p, d);
+            continue;
+        }
+        rc = propose_delayed(r, d);
+        if (rc != HF_OK) {
+            d->done(d->ctx, rc, NULL);
+        }
+        free(d);
+    }
+}
+
+/* Other commands, such as a purge or the end of a session, keep their order after a receive. */
+static bool may_overtake(const struct command *c)
+{
+    return c->type == OP_SEND || c->type == OP_PUBLISH || c->type == OP_RECEIVE ||
+           c->type == OP_SETTLE || c->type == OP_TX || c->type == OP_HEARTBEAT ||
+           c->type == COMMAND_FIRE;
+}
+
+static bool delay(struct raftlog *r, const struct command *c, uint64_t ticket,
+                  raftlog_done_fn done, void *ctx)
+{
+    struct delayed_receive *d = malloc(sizeof *d + c->actor.len + c->body.len);
+
+    if (d == NULL) {
+        return false;
+    }
+    *d = (struct delayed_receive){.command = *c,
+                                  .done = done,
+                                  .ctx = ctx,
+                                  .term = driver_term(r->driver),
+                                  .wait.ticket = ticket};
+    if (c->actor.len > 0) {
+        d->command.actor.data = memcpy(d->bytes, c->actor.data, c->actor.len);
+    }
+    d->command.body.data = memcpy(d->bytes + c->actor.len, c->body.data, c->body.len);
+    append_delayed(&r->preloader, d);
+    return true;
+}
+
+bool preloader_delays(struct raftlog *r, const struct command *command,
+                      raftlog_done_fn done, void *ctx)
+{
+    struct preloader *p = &r->preloader;
+    uint64_t ticket;
+
+    if (!may_overtake(command)) {
+        while (p->delayed != NULL && propose_delayed(r, p->delayed) == HF_OK) {
+            free(take_delayed(p));
+        }
+    }
+    if (command->type != OP_RECEIVE && command->type != COMMAND_FIRE) {
+        return false;
+    }
+    /* The records of a FIRE are read while its entry is replicated. */
+    ticket =
+        preload_plan_command(&p->plan, r->machine, command,
+                             command->type == COMMAND_FIRE ? raftlog_now_ms(r) : 0);
+    start_workers(r);
+    return ticket != 0 && command->type == OP_RECEIVE &&
+           p->delayed_count < DELAYED_MAX && delay(r, command, ticket, done, ctx);
+}
+
+/* ---- before apply ---- */
+
+static void request_ahead(struct raftlog *r)
+{
+    struct preloader *p = &r->preloader;
+    struct slice entry;
+
+    if (p->requested_index < p->entry_index) {
+        p->requested_index = p->entry_index;
+    }
+    while (p->requested_index < p->entry_index + AHEAD_ENTRIES &&
+           driver_peek(r->driver, p->requested_index + 1, &entry)) {
+        p->requested_index++;
+        (void)preload_plan_entry(&p->plan, r->machine, entry, r->serving);
+    }
+}
+
+bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry)
+{
+    struct preloader *p = &r->preloader;
+
+    if (index != p->entry_index) {
+        p->entry_index = index;
+        p->entry_wait = (struct preload_wait){0};
+    }
+    if (!is_waiting(p, &p->entry_wait) && index > machine_applied(r->machine) &&
+        takes_round(r, &p->entry_wait)) {
+        p->entry_wait.ticket =
+            preload_plan_entry(&p->plan, r->machine, entry, r->serving);
+        start_workers(r);
+    }
+    if (!is_waiting(p, &p->entry_wait)) {
+        return true;
+    }
+    if (is_running(r) && r->driver != NULL) {
+        request_ahead(r);
+        start_workers(r);
+    }
+    return false;
+}
+
+/* ---- workers ---- */
+
+static void on_work(uv_work_t *work)
+{
+    preload_run(((struct preload_worker *)(void *)work)->preload);
+}
+
+static void on_work_done(uv_work_t *work, int status)
+{
+    struct preload_worker *worker = (struct preload_worker *)(void *)work;
+    struct raftlog *r = work->data;
+    struct preloader *p = &r->preloader;
+    struct preload_requests *requests = &p->plan.requests;
+
+    CHECK(status == 0);
+    preload_free(worker->preload);
+    worker->preload = NULL;
+    requests->loaded = requests->taken;
+    for (const struct preload_worker *w = p->workers;
+         w < p->workers + PRELOADER_WORKERS; w++) {
+        if (w->preload != NULL && w->ticket <= requests->loaded) {
+            requests->loaded = w->ticket - 1;
+        }
+    }
+    preloader_tick(r, node_mono(r));
+    start_workers(r);
+    release_delayed(r);
+    if (p->entry_wait.ticket != 0 && !r->failed && r->driver != NULL) {
+        driver_go_on(r->driver);
+    }
+}
+
+/* While all workers are busy, new requests gather in the open preload. */
+static void start_workers(struct raftlog *r)
+{
+    struct preloader *p = &r->preloader;
+
+    for (struct preload_worker *w = p->workers;
+         w < p->workers + PRELOADER_WORKERS && p->plan.requests.open != NULL; w++) {
+        if (w->preload == NULL) {
+            w->preload = requests_take(&p->plan.requests);
+            w->ticket = p->plan.requests.taken;
+            w->work.data = r;
+            CHECK(uv_queue_work(r->loop, &w->work, on_work, on_work_done) == 0);
+        }
+    }
+}
+
+void preloader_tick(struct raftlog *r, int64_t now_ms)
+{
+    struct preloader *p = &r->preloader;
+    uv_rusage_t usage;
+
+    if (uv_getrusage(&usage) == 0 &&
+        usage.ru_inblock + usage.ru_majflt != p->disk_reads) {
+        p->disk_reads = usage.ru_inblock + usage.ru_majflt;
+        p->reads_disk_until_ms = now_ms + READS_DISK_MS;
+    }
+    p->plan.reads_disk = now_ms < p->reads_disk_until_ms;
+    requests_tick(&p->plan.requests, now_ms);
+}
+
+bool preloader_busy(const struct preloader *p)
+{
+    return p->plan.requests.loaded < p->plan.requests.taken;
+}
+
+void preloader_done(struct preloader *p)
+{
+    CHECK(!preloader_busy(p));
+    CHECK(p->delayed == NULL);
+    requests_done(&p->plan.requests);
+}

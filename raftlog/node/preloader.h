@@ -1,0 +1,60 @@
+/* preloader.h: keep the event loop from waiting for the disk when the state exceeds memory.
+ *
+ * Workers read what a command will need before the loop applies it (machine/preload/plan.h). A
+ * command can wait for them in two places:
+ *
+ * - Before the log. The leader puts a receive aside until its messages are in memory. Sends, acks
+ *   and other receives overtake it, so they do not wait for the disk.
+ * - Before it is applied, on every node. Later entries wait too, but the loop keeps serving
+ *   heartbeats, the log and reads. Their records are requested meanwhile.
+ *
+ * Both waits end after a bounded number of preloads, whether or not everything is in memory. */
+#ifndef HF_RAFTLOG_PRELOADER_H
+#define HF_RAFTLOG_PRELOADER_H
+
+#include "raftlog/machine/preload/plan.h"
+#include "raftlog/raftlog.h"
+
+#include <uv.h>
+
+#define PRELOADER_WORKERS 4U
+
+/* Of a command or an entry. */
+struct preload_wait {
+    uint64_t ticket; /* 0 when the wait is over. */
+    uint32_t rounds;
+};
+
+struct preload_worker {
+    uv_work_t work;
+    struct preload *preload; /* NULL while the worker is idle. */
+    uint64_t ticket;
+};
+
+/* A zeroed struct is ready for use. */
+struct preloader {
+    struct preload_plan plan;
+    struct preload_worker workers[PRELOADER_WORKERS];
+    struct delayed_receive *delayed; /* In the order of their arrival. */
+    struct delayed_receive *last_delayed;
+    uint32_t delayed_count;
+    uint64_t entry_index; /* The entry that is applied next. */
+    struct preload_wait entry_wait;
+    uint64_t requested_index; /* The last entry whose records were requested ahead. */
+    uint64_t disk_reads;      /* Of the process, at the last tick. */
+    int64_t reads_disk_until_ms;
+};
+
+/* For a command that is being proposed. True: it is a receive that the preloader has taken, and
+ * `done` will run as raftlog_propose promises. */
+bool preloader_delays(struct raftlog *r, const struct command *command,
+                      raftlog_done_fn done, void *ctx);
+/* False: the preloader calls driver_go_on when the entry may be applied. */
+bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry);
+
+void preloader_tick(struct raftlog *r, int64_t now_ms);
+/* A node that is stopping requests nothing new, so this soon becomes false. */
+bool preloader_busy(const struct preloader *p);
+void preloader_done(struct preloader *p);
+
+#endif

@@ -1,0 +1,395 @@
+/* test_preload.c: how often commands and walks wait for the disk when the state is not cached.
+ *
+ * Each case fills a state, drops its file from the page cache and counts major page faults. Those
+ * of the preloads themselves do not count, because a node runs them on other threads. */
+#include "raftlog/machine/preload/plan.h"
+#include "tests/lib/rig.h"
+
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define MESSAGES 2000U
+#define BATCH    50U
+
+struct shape {
+    unsigned queues;
+    unsigned body_bytes;
+    unsigned groups;
+    bool published;
+    bool delayed;
+};
+
+static struct preload_plan plan;
+static long preload_faults;
+static unsigned preload_rounds;
+
+static long faults(void)
+{
+    struct rusage usage;
+
+    assert_int_equal(getrusage(RUSAGE_THREAD, &usage), 0);
+    return usage.ru_majflt - preload_faults;
+}
+
+static void run_uncounted(struct preload *p)
+{
+    const long before = faults();
+
+    preload_run(p);
+    preload_faults += faults() - before;
+}
+
+static void preload(struct rig *r, struct slice entry)
+{
+    preload_rounds += rig_preload(r, &plan, entry, run_uncounted);
+}
+
+static const char *name_of(unsigned queue)
+{
+    static char name[16];
+
+    (void)snprintf(name, sizeof name, "q%u", queue);
+    return name;
+}
+
+static int open_file(const struct rig *r)
+{
+    char path[320];
+
+    (void)snprintf(path, sizeof path, "%s/data.mdb", r->state);
+    return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+static size_t cached_pages(const struct rig *r)
+{
+    int fd = open_file(r);
+    size_t bytes = (size_t)lseek(fd, 0, SEEK_END);
+    void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, 0);
+    unsigned char *cached = malloc(bytes / STORE_PAGE);
+    size_t count = 0;
+
+    assert_int_equal(mincore(map, bytes, cached), 0);
+    for (size_t i = 0; i < bytes / STORE_PAGE; i++) {
+        count += cached[i] & 1U;
+    }
+    free(cached);
+    assert_int_equal(munmap(map, bytes), 0);
+    assert_int_equal(close(fd), 0);
+    return count;
+}
+
+static void make_cold(struct rig *r)
+{
+    int fd = open_file(r);
+
+    rig_checkpoint(r);
+    rig_close(r);
+    assert_int_equal(fdatasync(fd), 0);
+    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    assert_int_equal(close(fd), 0);
+    if (cached_pages(r) > 0) {
+        rig_reopen(r);
+        skip(); /* the file system is in memory */
+    }
+    rig_reopen(r);
+}
+
+static void send_one(struct rig *r, const struct shape *s, unsigned n)
+{
+    static const uint8_t body[100000];
+    char group[16];
+    struct op_send_entry entry = {
+        .body = slice_of(body, s->body_bytes),
+        .delay = {.set = s->delayed, .value = s->delayed ? 1000 + n * 7919 % 5000 : 0}};
+    struct op_request request = {.op = s->published ? OP_PUBLISH : OP_SEND};
+
+    if (s->groups > 0) {
+        (void)snprintf(group, sizeof group, "g%u", n % s->groups);
+        entry.group = slice_text(group);
+    }
+    if (s->published) {
+        request.publish = (struct op_publish){
+            .topic = slice_text("t"), .entries = &entry, .count = 1};
+    } else {
+        request.send = (struct op_send){
+            .queue = slice_text(name_of(n % s->queues)), .entries = &entry, .count = 1};
+    }
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+    rig_fresh(r);
+}
+
+static void fill(struct rig *r, const struct shape *s, unsigned messages)
+{
+    const struct op_request topic = {.op = OP_TOPIC_CREATE,
+                                     .topic_create.topic = slice_text("t")};
+
+    rig_level(r, 5);
+    assert_int_equal(rig_apply(r, &topic)->error.status, HF_OK);
+    for (unsigned q = 0; q < s->queues; q++) {
+        const struct op_request subscribe = {
+            .op = OP_TOPIC_SUBSCRIBE,
+            .topic_subscribe = {.topic = slice_text("t"),
+                                .queue = slice_text(name_of(q))}};
+
+        assert_int_equal(rig_create(r, name_of(q)), HF_OK);
+        assert_int_equal(rig_apply(r, &subscribe)->error.status, HF_OK);
+    }
+    for (unsigned n = 0; n < (s->published ? messages / s->queues : messages); n++) {
+        send_one(r, s, n);
+    }
+    make_cold(r);
+}
+
+static unsigned receive_and_ack(struct rig *r, const char *queue)
+{
+    const struct op_receive_reply *got = rig_receive(r, queue, BATCH);
+    struct op_settle_entry entries[BATCH] = {0};
+    struct op_request ack = {.op = OP_SETTLE,
+                             .settle = {.queue = slice_text(queue),
+                                        .kind = SETTLE_ACK,
+                                        .entries = entries,
+                                        .count = got->count}};
+
+    for (unsigned i = 0; i < got->count; i++) {
+        entries[i].receipt = got->messages[i].receipt;
+    }
+    assert_true(got->count == 0 || rig_apply(r, &ack)->error.status == HF_OK);
+    rig_fresh(r);
+    return ack.settle.count;
+}
+
+/* Returns the faults of the drain. */
+static long drain(struct rig *r, const struct shape *s, unsigned messages)
+{
+    const long before = faults();
+    unsigned left = messages;
+
+    for (unsigned turn = 0; left > 0 && turn < messages; turn++) {
+        left -= receive_and_ack(r, name_of(turn % s->queues));
+    }
+    assert_int_equal(left, 0);
+    return faults() - before;
+}
+
+static int setup(void **state)
+{
+    int rc = rig_setup(state);
+
+    plan = (struct preload_plan){.reads_disk = true};
+    preload_rounds = 0;
+    return rc;
+}
+
+static int teardown(void **state)
+{
+    requests_done(&plan.requests);
+    return rig_teardown_sound(state);
+}
+
+static void expect_quiet_drain(struct rig *r, struct shape s, unsigned messages)
+{
+    fill(r, &s, messages);
+    r->before_apply = preload;
+    assert_in_range(drain(r, &s, messages), 0, 20);
+}
+
+static void without_preloads_each_message_waits_for_the_disk(void **state)
+{
+    const struct shape s = {.queues = 40, .body_bytes = 10000};
+
+    fill(*state, &s, MESSAGES / 5);
+    assert_true(drain(*state, &s, MESSAGES / 5) >= MESSAGES / 5 / 2);
+}
+
+static void one_queue_is_read_ahead_of_its_receives(void **state)
+{
+    expect_quiet_drain(*state, (struct shape){.queues = 1, .body_bytes = 10000},
+                       MESSAGES);
+    assert_in_range(preload_rounds, 2, 4); /* only the first receives wait */
+}
+
+static void many_queues_drain_without_faults(void **state)
+{
+    expect_quiet_drain(*state, (struct shape){.queues = 40, .body_bytes = 10000},
+                       MESSAGES);
+}
+
+static void small_messages_drain_without_faults(void **state)
+{
+    expect_quiet_drain(*state, (struct shape){.queues = 40, .body_bytes = 200},
+                       4 * MESSAGES);
+}
+
+static void messages_in_parts_drain_without_faults(void **state)
+{
+    expect_quiet_drain(*state, (struct shape){.queues = 5, .body_bytes = 100000}, 100);
+}
+
+static void groups_drain_without_faults(void **state)
+{
+    expect_quiet_drain(*state,
+                       (struct shape){.queues = 1, .body_bytes = 5000, .groups = 300},
+                       MESSAGES);
+}
+
+static void copies_of_a_topic_drain_without_faults(void **state)
+{
+    expect_quiet_drain(
+        *state, (struct shape){.queues = 4, .body_bytes = 10000, .published = true},
+        MESSAGES);
+}
+
+static void a_follower_reads_only_what_an_ack_needs(void **state)
+{
+    const struct shape s = {.queues = 10, .body_bytes = 30000};
+    struct op_buffer log = {0};
+    struct rig *leader = *state;
+    struct rig follower;
+    long before;
+
+    rig_open(&follower);
+    leader->log = &log;
+    fill(leader, &s, 400);
+    rig_replay(&follower, &log);
+    (void)drain(leader, &s, 400);
+    leader->log = NULL;
+    make_cold(&follower);
+    follower.follower = true;
+    follower.before_apply = preload;
+    before = faults();
+    rig_replay(&follower, &log);
+    assert_in_range(faults() - before, 0, 20);
+    assert_in_range(cached_pages(&follower), 400,
+                    2 * 400); /* of 8 pages for each message */
+    assert_int_equal(rig_digest(&follower), rig_digest(leader));
+    rig_done(&follower);
+    op_buffer_done(&log);
+}
+
+static void scheduled_messages_fall_due_and_drain_without_faults(void **state)
+{
+    const struct shape s = {.queues = 1, .body_bytes = 3000, .delayed = true};
+    struct rig *r = *state;
+    long before;
+
+    fill(r, &s, 2 * MESSAGES);
+    r->before_apply = preload;
+    r->now_ms += 10000;
+    before = faults();
+    assert_true(rig_fire_due(r) >= 2 * MESSAGES);
+    assert_in_range(faults() - before + drain(r, &s, 2 * MESSAGES), 0, 40);
+}
+
+static void a_purge_is_swept_without_faults(void **state)
+{
+    const struct op_request purge = {.op = OP_QUEUE_PURGE,
+                                     .queue_purge.queue = slice_text("q1")};
+    struct rig *r = *state;
+    long before;
+
+    fill(r, &(struct shape){.queues = 2, .body_bytes = 3000}, 3 * MESSAGES);
+    r->before_apply = preload;
+    before = faults();
+    assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
+    assert_true(rig_fire_due(r) >= 3 * MESSAGES / 2);
+    assert_in_range(faults() - before, 0, 30);
+}
+
+static void a_cached_queue_is_examined_only_now_and_then(void **state)
+{
+    const struct shape s = {.queues = 1, .body_bytes = 20000};
+    struct rig *r = *state;
+
+    fill(r, &s, MESSAGES); /* not a small state */
+    plan.reads_disk = false;
+    r->before_apply = preload;
+    for (unsigned i = 0; i < 4; i++) {
+        assert_int_equal(receive_and_ack(r, "q0"), BATCH);
+    }
+    assert_int_equal(plan.requests.taken, 2); /* the index, and the first messages */
+    requests_tick(&plan.requests, 1000);
+    requests_tick(&plan.requests, 2000);
+    assert_int_equal(receive_and_ack(r, "q0"), BATCH);
+    assert_int_equal(plan.requests.taken, 4);
+}
+
+static void statistics_read_no_index_after_sends_and_receives(void **state)
+{
+    struct rig *r = *state;
+    uint64_t seeks;
+
+    fill(r, &(struct shape){.queues = 1, .body_bytes = 10}, 10);
+    r->now_ms += 500;
+    assert_int_equal(rig_stats(r, "q0")->oldest_ready_ms, 500);
+    (void)rig_send(r, "q0", "later");
+    assert_int_equal(rig_receive(r, "q0", 10)->count, 10);
+    rig_checkpoint(r);
+    r->now_ms += 200;
+    seeks = store_filed_seeks_total(machine_store(r->machine));
+    assert_int_equal(rig_stats(r, "q0")->oldest_ready_ms, 200);
+    /* The one that remains is in the index of ranks, which is empty. */
+    assert_int_equal(store_filed_seeks_total(machine_store(r->machine)), seeks + 1);
+}
+
+static void a_walk_reads_in_large_pieces_and_leaves_the_cache_as_it_was(void **state)
+{
+    const unsigned mib = 24;
+    struct rig *r = *state;
+    size_t cached;
+    long before;
+
+    fill(r, &(struct shape){.queues = 3, .body_bytes = 10000}, MESSAGES);
+    assert_int_equal(rig_peek(r, "q0", MESSAGE_READY, 50)->count, 50);
+    cached = cached_pages(r);
+    before = faults();
+    (void)rig_digest(r);
+    assert_in_range(faults() - before, 0, 4 * mib);
+    assert_in_range(cached_pages(r), cached, cached + 100);
+}
+
+static void a_preload_outlives_its_store(void **state)
+{
+    struct rig *r = *state;
+    struct preload *p = preload_new(machine_store(r->machine));
+    const struct preload_range range = {
+        .tree = TREE_MSG, .from = slice_text("key"), .records = 9};
+
+    assert_true(preload_add(p, &range));
+    rig_close(r);
+    preload_run(p);
+    preload_free(p);
+    rig_reopen(r);
+}
+
+#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        T(without_preloads_each_message_waits_for_the_disk),
+        T(one_queue_is_read_ahead_of_its_receives),
+        T(many_queues_drain_without_faults),
+        T(small_messages_drain_without_faults),
+        T(messages_in_parts_drain_without_faults),
+        T(groups_drain_without_faults),
+        T(copies_of_a_topic_drain_without_faults),
+        T(a_follower_reads_only_what_an_ack_needs),
+        T(scheduled_messages_fall_due_and_drain_without_faults),
+        T(a_purge_is_swept_without_faults),
+        T(a_cached_queue_is_examined_only_now_and_then),
+        T(statistics_read_no_index_after_sends_and_receives),
+        T(a_walk_reads_in_large_pieces_and_leaves_the_cache_as_it_was),
+        T(a_preload_outlives_its_store),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
