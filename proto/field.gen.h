@@ -266,6 +266,8 @@
     X(NOTICE, 300, "notice", "map") \
     X(REFILL_BYTES, 330, "refill_bytes", "uint") \
     X(REFILL_TOTAL, 331, "refill_total", "uint") \
+    X(REFILL_RATE, 332, "refill_rate", "uint") \
+    X(REFILL_SECONDS, 333, "refill_seconds", "uint") \
     X(ORIGIN, 340, "origin", "text") \
     X(PARENT, 341, "parent", "bytes") \
     X(DEPENDENTS, 342, "dependents", "maps") \

@@ -1117,6 +1117,18 @@ struct hf_node {
  * its present state. */
 HF_API int hf_node_status(struct hf_client *client, const char *address, int digest,
                           struct hf_node *out, struct hf_error *error);
+
+/* The progress of a node that is being sent the whole state; all 0 if it is not. */
+struct hf_refill {
+    uint64_t bytes;             /* that it has so far */
+    uint64_t total_bytes;       /* an estimate until near the end */
+    uint64_t bytes_per_second;  /* 0 = not known yet, or a node of release 0.3.0 */
+    uint64_t remaining_seconds; /* likewise */
+};
+
+/* Ask the node at this address itself. */
+HF_API int hf_node_refill(struct hf_client *client, const char *address,
+                          struct hf_refill *out, struct hf_error *error);
 /* Ask every node that is named or known, all at once; nodes[capacity]. A node that does
  * not answer has its error set. Fails only when not one node answered. */
 HF_API int hf_cluster_status(struct hf_client *client, int digest,

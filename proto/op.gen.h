@@ -1523,6 +1523,10 @@ struct op_node_status_reply {
     uint64_t refill_bytes;
     /* the size of that state, at first an estimate; 0 if none is being sent */
     uint64_t refill_total;
+    /* bytes per second by which `refill_bytes` has lately grown; 0 if not known yet */
+    uint64_t refill_rate;
+    /* estimated time until the node has the whole state; 0 if not known yet */
+    uint64_t refill_seconds;
     int64_t started_at; /* with `want_process`: Unix ms when the node started */
     /* with `want_process`: resident bytes, without mapped files */
     uint64_t memory_bytes;

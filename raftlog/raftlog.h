@@ -60,6 +60,9 @@ struct raftlog_config {
     uint64_t disk_refuse_bytes; /* free space below it: sends refused, leadership handed
                                    over */
     uint64_t disk_stop_bytes;   /* free space below it: the node stops */
+    uint64_t refill_rate; /* bytes per second of a state that is sent; 0 = no limit */
+    uint64_t refill_delegate_bytes; /* a state this large is sent by a follower; 64 MiB;
+                                       0 = never */
     const struct clock_source *clock;
 };
 
@@ -92,6 +95,9 @@ int raftlog_open(uv_loop_t *loop, const struct raftlog_config *config,
 /* Connections between nodes to come use this one. Borrowed until the next call or
  * raftlog_close; not for switching TLS on or off. */
 void raftlog_set_peer_tls(struct raftlog *r, struct tls_context *tls);
+
+/* Change refill_rate, also for a transfer that is under way. */
+void raftlog_set_refill_rate(struct raftlog *r, uint64_t bytes_per_second);
 
 /* Orderly: hand over leadership if this node leads, checkpoint, close everything; then
  * events.stopped. */
@@ -168,6 +174,9 @@ struct raftlog_status {
     uint64_t file_bytes;  /* of the store, with its free pages */
     uint64_t shrinks;     /* of that file, since the start */
     uint64_t refill_bytes, refill_total; /* of a state that is being received; else 0 */
+    uint64_t refill_rate, refill_seconds; /* its bytes per second, and the time left;
+                                             0 = not known yet */
+    uint64_t refill_sent_bytes;           /* of states, since the start */
     const char *disk_why; /* a sentence while sends are refused for lack of space, else
                              ""; borrowed until the next loop turn */
     uint64_t entries, commands; /* proposed here since start */

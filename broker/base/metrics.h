@@ -103,6 +103,15 @@ struct metrics {
     X(store_bytes, "store_bytes", "Bytes used in the store")                           \
     X(file_bytes, "store_file_bytes", "Size of the data file, with its free pages")    \
     X(shrinks, "store_shrinks_total", "Times that the data file was shrunk")           \
+    X(refill_bytes, "refill_received_bytes",                                           \
+      "Bytes that this node has of the state that it is receiving")                    \
+    X(refill_total, "refill_size_bytes",                                               \
+      "Estimated size of the state that this node is receiving; 0 if none")            \
+    X(refill_rate, "refill_bytes_per_second", "Recent speed of this node's refill")    \
+    X(refill_seconds, "refill_remaining_seconds",                                      \
+      "Estimated time until this node has the whole state; 0 if unknown")              \
+    X(refill_sent_bytes, "refill_sent_bytes_total",                                    \
+      "Bytes of state that this node has sent to refill others")                       \
     X(disk_free_bytes, "disk_free_bytes", "Free space on the data directory's disk")   \
     X(disk_low, "disk_low", "1 while sends are rejected for lack of space")            \
     X(letters_parked, "dead_letters_parked_total",                                     \

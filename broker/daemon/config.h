@@ -102,6 +102,8 @@
       false, "amount of log to write between checkpoints")                           \
     X(trailing_bytes, "trailing-bytes", BYTES, "64MiB", 0, CONFIG_TIB, false,          \
       "amount of log to keep before a checkpoint, for followers that lag")                           \
+    X(refill_rate, "refill-rate", BYTES, "0", 0, CONFIG_TIB, true,                     \
+      "bytes per second at which this node sends its state to another; 0 = no limit")  \
     X(compare_ms, "compare-ms", MS, "24h", 0, 31536000000ll, false,                    \
       "interval between comparisons of the whole state with the other nodes; 0 = " \
       "never")                                                                         \

@@ -338,6 +338,7 @@ static void server_reload(struct server *s)
     }
     server_tell_notes(fresh);
     server_apply_options(s);
+    raftlog_set_refill_rate(s->log, (uint64_t)s->config->refill_rate);
     server_reload_certificates(s);
     free(fresh);
 }
@@ -578,6 +579,11 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .store_bytes = (int64_t)status->store_bytes,
         .file_bytes = (int64_t)status->file_bytes,
         .shrinks = (int64_t)status->shrinks,
+        .refill_bytes = (int64_t)status->refill_bytes,
+        .refill_total = (int64_t)status->refill_total,
+        .refill_rate = (int64_t)status->refill_rate,
+        .refill_seconds = (int64_t)status->refill_seconds,
+        .refill_sent_bytes = (int64_t)status->refill_sent_bytes,
         .disk_free_bytes = (int64_t)status->disk_free_bytes,
         .disk_low = raftlog_disk_low(s->log),
         .letters_parked = (int64_t)server_letters_parked(s, queue, sizeof queue),
@@ -766,6 +772,8 @@ static int server_open_log(struct server *s)
         .compare_ms = (uint64_t)c->compare_ms,
         .checkpoint_ms = 5000,
         .trailing_bytes = (uint64_t)c->trailing_bytes,
+        .refill_rate = (uint64_t)c->refill_rate,
+        .refill_delegate_bytes = 64ull << 20,
         .cache_bytes = (uint64_t)c->cache_bytes,
         .write_buffer_bytes = (uint64_t)c->write_buffer_bytes,
         .map_bytes = (uint64_t)c->map_bytes,

@@ -22,8 +22,38 @@ static unsigned level_known_to(const struct hf_node *n)
     return n->level_highest != 0 ? n->level_highest : 1;
 }
 
-static void print_node(const struct tool *t, const struct hf_node *n, const char *role)
+/* All 0 unless the node is being refilled, and answers once more. */
+static struct hf_refill ask_refill(struct tool *t, const struct hf_node *n)
 {
+    struct hf_refill refill = {0};
+
+    if (n->error.status == HF_OK && n->refill_percent != 0) {
+        (void)hf_node_refill(tool_client(t), n->address, &refill, NULL);
+    }
+    return refill;
+}
+
+static void print_refill(const struct hf_refill *refill)
+{
+    char bytes[FORMAT_SPAN];
+    char total[FORMAT_SPAN];
+    char rate[FORMAT_SPAN];
+    char left[FORMAT_SPAN];
+
+    format_bytes(refill->bytes, bytes);
+    format_bytes(refill->total_bytes, total);
+    printf("     refill %s of about %s", bytes, total);
+    if (refill->bytes_per_second != 0 && refill->remaining_seconds <= INT64_MAX / 1000) {
+        format_bytes(refill->bytes_per_second, rate);
+        format_span((int64_t)refill->remaining_seconds * 1000, left);
+        printf(" at %s/s, about %s left", rate, left);
+    }
+    printf("\n");
+}
+
+static void print_node(struct tool *t, const struct hf_node *n, const char *role)
+{
+    struct hf_refill refill = ask_refill(t, n);
     char digest[17];
     char cluster[17];
     char room[FORMAT_SPAN];
@@ -34,7 +64,7 @@ static void print_node(const struct tool *t, const struct hf_node *n, const char
     if (t->json && n->error.status == HF_OK) {
         tool_print(json_pack(
             "{s:I, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:I, s:s, "
-            "s:i, s:i}",
+            "s:i, s:i, s:I, s:I, s:I, s:I}",
             "id",
             (json_int_t)n->node, "address", n->address, "role", role, "state", n->state,
             "term", (json_int_t)n->term, "applied", (json_int_t)n->applied, "commit",
@@ -43,7 +73,10 @@ static void print_node(const struct tool *t, const struct hf_node *n, const char
             (json_int_t)n->digest_index, "digest", digest, "version", n->version, "cluster_id",
             cluster, "disk_free_bytes", (json_int_t)n->disk_free, "disk_low",
             n->disk_low, "level_highest", (int)level_known_to(n), "refill_percent",
-            (int)n->refill_percent));
+            (int)n->refill_percent, "refill_bytes", (json_int_t)refill.bytes,
+            "refill_total_bytes", (json_int_t)refill.total_bytes, "refill_bytes_per_second",
+            (json_int_t)refill.bytes_per_second, "refill_remaining_seconds",
+            (json_int_t)refill.remaining_seconds));
     } else if (t->json) {
         tool_print(json_pack("{s:I, s:s, s:s, s:s, s:s}", "id", (json_int_t)n->node,
                              "address", n->address, "role", role, "state",
@@ -55,6 +88,9 @@ static void print_node(const struct tool *t, const struct hf_node *n, const char
                n->node, n->address, role, n->state, n->applied, n->commit,
                n->last_index, digest, n->digest_index, room,
                n->disk_low[0] != '\0' ? " LOW" : "", n->version);
+        if (refill.total_bytes != 0) {
+            print_refill(&refill);
+        }
     } else {
         format_print(stdout, "%-4" PRIu64 " %-21s %-8s %s: %s\n", n->node, n->address, role,
                tool_health_refused(n) ? "runs, refuses this login" : "unreachable",

@@ -80,6 +80,12 @@ static void convert_status(const struct op_node_status_reply *from, struct hf_no
     }
 }
 
+/* The answer of one node, for hf_node_status and hf_node_refill. */
+struct node_answer {
+    struct hf_node node; /* first, because on_status takes it for the whole */
+    struct hf_refill refill;
+};
+
 static void on_status(struct client_call *call, const struct hf_error *error,
                       const struct op_reply *reply, struct client_answer *kept)
 {
@@ -89,6 +95,22 @@ static void on_status(struct client_call *call, const struct hf_error *error,
     node->error = *error;
     if (reply != NULL) {
         convert_status(&reply->node_status, node);
+    }
+}
+
+static void on_node_answer(struct client_call *call, const struct hf_error *error,
+                           const struct op_reply *reply, struct client_answer *kept)
+{
+    struct node_answer *answer = call->ctx;
+
+    on_status(call, error, reply, kept);
+    if (reply != NULL) {
+        answer->refill = (struct hf_refill){
+            .bytes = reply->node_status.refill_bytes,
+            .total_bytes = reply->node_status.refill_total,
+            .bytes_per_second = reply->node_status.refill_rate,
+            .remaining_seconds = reply->node_status.refill_seconds,
+        };
     }
 }
 
@@ -113,11 +135,12 @@ static struct client_call *status_call(struct hf_client *c, int index, int diges
     return call;
 }
 
-int hf_node_status(struct hf_client *c, const char *address, int digest,
-                   struct hf_node *out, struct hf_error *error)
+/* Either of `node` and `refill` may be NULL. */
+static int ask_node(struct hf_client *c, const char *address, int digest,
+                    struct hf_node *node, struct hf_refill *refill, struct hf_error *error)
 {
     int index = finder_add(&c->finder, slice_text(address), false);
-    struct hf_node *node;
+    struct node_answer *answer;
     struct client_call *call;
     int rc;
 
@@ -125,24 +148,40 @@ int hf_node_status(struct hf_client *c, const char *address, int digest,
         return client_error(error, HF_E_INVALID_ARGUMENT, "'%.80s' is not HOST:PORT",
                             address);
     }
-    node = malloc(sizeof *node);
-    call = node != NULL ? status_call(c, index, digest, node) : NULL;
+    answer = calloc(1, sizeof *answer);
+    call = answer != NULL ? status_call(c, index, digest, &answer->node) : NULL;
     if (call == NULL) {
-        free(node);
+        free(answer);
         return client_out_of_memory(error);
     }
+    call->done = on_node_answer;
     rc = client_run(c, call, error);
     if (rc == HF_OK) {
-        rc = node->error.status;
+        rc = answer->node.error.status;
         if (error != NULL) {
-            *error = node->error;
+            *error = answer->node.error;
         }
     }
-    if (rc == HF_OK) {
-        *out = *node;
+    if (rc == HF_OK && node != NULL) {
+        *node = answer->node;
     }
-    free(node);
+    if (rc == HF_OK && refill != NULL) {
+        *refill = answer->refill;
+    }
+    free(answer);
     return rc;
+}
+
+int hf_node_status(struct hf_client *c, const char *address, int digest,
+                   struct hf_node *out, struct hf_error *error)
+{
+    return ask_node(c, address, digest, out, NULL, error);
+}
+
+int hf_node_refill(struct hf_client *c, const char *address, struct hf_refill *out,
+                   struct hf_error *error)
+{
+    return ask_node(c, address, 0, NULL, out, error);
 }
 
 /* Ask those of the finder's nodes that were not asked yet, all at once. Returns how

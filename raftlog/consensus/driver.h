@@ -171,10 +171,10 @@ uint64_t driver_bytes_above(const struct driver *d, uint64_t index);
 /* Payloads of entries in memory. */
 uint64_t driver_cached_bytes(const struct driver *d);
 
-/* Leader: what the state at `index` (an applied index not yet cut off) is worth: fills
+/* What the state at `index` (an applied index not yet cut off) is worth: fills
  * the mark that travels with a transfer. */
 int driver_mark(struct driver *d, uint64_t index, struct snapshot_mark *mark);
-/* Leader: while a transfer of `index` runs, entries above it are not cut off. 0
+/* Entries from `index` on are not cut off: a node that is refilled needs them. 0
  * releases the hold. */
 void driver_hold(struct driver *d, uint64_t index);
 void driver_transfer_done(struct driver *d, uint64_t raft_id);
@@ -192,6 +192,12 @@ bool driver_lacks_state(const struct driver *d, uint64_t raft_id);
  * the staged state. HF_E_INVALID_ARGUMENT: no such mark can be. */
 int driver_install(struct driver *d, uint64_t from, uint64_t term,
                    const struct snapshot_mark *mark, int (*swap)(void *ctx), void *ctx);
+/* The same for a state from any node, whose term was `sender_term` when it took the state. It
+ * holds only committed entries, and every leader of that term or a later one has them all. So it
+ * is installed as if the present leader had sent it. HF_E_NO_LEADER: this node follows no such
+ * leader yet; try again. */
+int driver_adopt(struct driver *d, uint64_t sender_term, const struct snapshot_mark *mark,
+                 int (*swap)(void *ctx), void *ctx);
 
 /* ---- state ---- */
 

@@ -142,3 +142,20 @@ int driver_install(struct driver *d, uint64_t from, uint64_t term,
     driver_leave(d);
     return d->failed ? HF_E_IO : rc;
 }
+
+int driver_adopt(struct driver *d, uint64_t sender_term, const struct snapshot_mark *mark,
+                 int (*swap)(void *ctx), void *ctx)
+{
+    uint64_t leader = driver_leader(d);
+
+    if (d->failed) {
+        return HF_E_IO;
+    }
+    if (core_role(d->core) == CORE_LEADER || !is_wanted(d, mark->index)) {
+        return HF_E_CONFLICT;
+    }
+    if (leader == 0 || core_term(d->core) < sender_term) {
+        return HF_E_NO_LEADER;
+    }
+    return driver_install(d, leader, core_term(d->core), mark, swap, ctx);
+}

@@ -16,7 +16,7 @@
  *   welcome.c      links between nodes: who is let in, knocks, founding
  *   member.c       changes of the membership and of leadership
  *   member_watch.c say in the log which members do not work
- *   replica.c      state transfers in both directions
+ *   replica.c      state transfers in both directions: replica.h
  *   copy.c         backups
  *
  * The driver must not be called from inside its own callbacks, so these only note what
@@ -36,10 +36,10 @@
 #include "raftlog/node/propose.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/node/reform.h"
+#include "raftlog/node/replica.h"
 #include "raftlog/node/seed.h"
 #include "raftlog/node/shrink_rule.h"
 #include "raftlog/node/statedir.h"
-#include "raftlog/node/transfer.h"
 #include "raftlog/node/witness.h"
 
 #define NODE_TICK_MS     10
@@ -62,13 +62,12 @@
  * one can go back to the version before. */
 #define NODE_LEVEL_MS (10 * 60 * 1000)
 #define NODE_LEVEL_WAIT_MS 2000 /* of a new cluster, for members to say what they know */
-#define NODE_TRANSFER_QUEUE 16u
-#define NODE_REMOVED_DIRS   4u
 
 /* Frames of PURPOSE_RAFT and PURPOSE_KNOCK links; transfer.h has its own. */
 enum node_frame {
     FRAME_RAFT = 1,
     FRAME_REPORT = 2,
+    FRAME_REFILL = 3, /* u64 raft id: the leader asks for the state to be sent there */
     FRAME_KNOCK = 10,
     FRAME_KNOCK_ANSWER = 11
 };
@@ -110,6 +109,8 @@ struct peer_report {
     int64_t heard_ms;
     uint64_t digest_index; /* of its newest digest; 0 = none, or of another program */
     uint64_t digest;
+    uint64_t applied;
+    uint64_t refill_index; /* of the state that it is receiving; 0 = none */
     bool damaged;        /* it says so itself */
     uint64_t judged_run; /* the run of this process that it has held against its memory */
     uint64_t clock;      /* its own, as it said this; 0 = it did not */
@@ -295,29 +296,10 @@ struct raftlog {
                                0 = not now */
     bool level_raising;     /* the command is on its way */
 
-    /* replica.c */
-    uint64_t transfer_queue[NODE_TRANSFER_QUEUE];
-    uint32_t transfer_count;
-    uint64_t transfer_to; /* the raft id served by `out` */
-    int64_t transfer_ms;  /* none begins before: there was no room on a disk */
-    bool transfer_exact;  /* the next one sends no estimate, which may have been too high */
-    uint64_t hold_for;    /* the raft id that the log is kept for after a transfer */
-    int64_t hold_until_ms;
-    struct transfer_out *out;
-    struct transfer_in *in;
-    uint64_t in_from;
-    uint64_t staged_number; /* the state directory being built; 0 = none */
-    bool staged;
-    uint64_t staged_term;
-    struct snapshot_mark staged_mark;
+    struct replica replica;
+
     /* copy.c */
     struct raftlog_copy *copy; /* NULL once its file is closed */
-
-    uint64_t garbage[NODE_REMOVED_DIRS]; /* state directories to remove on a worker */
-    uint32_t garbage_count;
-    bool garbage_busy;
-    uint64_t garbage_number;
-    uv_work_t garbage_work;
 };
 
 /* ---- node.c ---- */
@@ -476,27 +458,6 @@ void level_tick(struct raftlog *r, int64_t now);
 /* The leader of a new cluster raises the level before it serves: the first queue would
  * keep the cluster at level 1, and get the defaults of that level. True: not yet. */
 bool level_comes_first(struct raftlog *r, int64_t now);
-
-/* ---- replica.c ---- */
-
-void replica_needed(struct raftlog *r, uint64_t raft_id);
-void replica_tick(struct raftlog *r);
-void replica_cancel(struct raftlog *r);
-/* This member is sent the whole state, or waits for it. */
-bool replica_fills(const struct raftlog *r, uint64_t raft_id);
-bool replica_busy(const struct raftlog *r);
-/* A received state waits to be installed: no new job may begin to read the present one. */
-bool replica_staged(const struct raftlog *r);
-/* A transfer to another node may be reading the state. */
-bool replica_sends(const struct raftlog *r);
-/* A state directory is being built or removed. */
-bool replica_uses_directories(const struct raftlog *r);
-void replica_opened(struct raftlog *r, struct peer_link *l);
-int replica_frame(struct raftlog *r, struct peer_link *l, uint32_t type,
-                  struct slice payload);
-void replica_drained(struct raftlog *r, struct peer_link *l);
-void replica_closed(struct raftlog *r, struct peer_link *l);
-bool replica_admits(const struct raftlog *r);
 
 /* ---- copy.c ---- */
 

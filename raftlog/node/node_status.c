@@ -95,7 +95,7 @@ static const char *state_name(const struct raftlog *r)
         return "damaged";
     }
     if (roster_find(driver_membership(r->driver), r->raft_id) == NULL ||
-        r->in != NULL) {
+        replica_receiving(r) != 0) {
         return "joining";
     }
     switch (driver_role(r->driver)) {
@@ -164,9 +164,7 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
         out->log_writes = disk_posix_syncs(r->disk);
         out->log_write_us = disk_posix_sync_us(r->disk);
     }
-    if (r->in != NULL) {
-        transfer_in_progress(r->in, &out->refill_bytes, &out->refill_total);
-    }
+    replica_status(r, out);
     if (r->net != NULL) {
         peer_net_traffic(r->net, &out->peer_in, &out->peer_out);
     }

@@ -21,6 +21,8 @@
  *              release 0.1.0 ends before it, and knows 1
  *    106       where nodes and where clients reach the sender: twice u8 length, text; "" =
  *              it does not know. Later than release 0.1.0
+ *      .  u64  the index of the state that the sender is receiving (replica.h), 0 = none.
+ *              Later than release 0.3.0
  *
  * A report may grow at its end: what is behind the known bytes is not looked at.
  *
@@ -40,7 +42,7 @@
 #define REPORT_VERSION    1u
 #define REPORT_BYTES      106u
 #define REPORT_0_1_BYTES  102u
-#define REPORT_BYTES_MAX  (REPORT_BYTES + 2u * (1u + LIMIT_ADDRESS))
+#define REPORT_BYTES_MAX  (REPORT_BYTES + 2u * (1u + LIMIT_ADDRESS) + 8u)
 #define REPORT_OLD_BYTES  10u
 #define REPORT_DISK_LOW   1u
 #define REPORT_FORGOT     2u
@@ -184,8 +186,8 @@ void report_send(struct raftlog *r, struct peer_link *l)
     const struct witness_disk *d = witness_find(&r->witness, peer_link_raft_id(l));
     const struct peer_report *p = report_of(r, peer_link_raft_id(l));
     uint8_t payload[REPORT_BYTES_MAX] = {REPORT_VERSION};
-    struct bytes_writer addresses = {.data = payload + REPORT_BYTES,
-                                     .capacity = sizeof payload - REPORT_BYTES};
+    struct bytes_writer tail = {.data = payload + REPORT_BYTES,
+                                .capacity = sizeof payload - REPORT_BYTES};
 
     payload[1] = flags_for(r, l);
     bytes_put_u64(payload + 2,
@@ -209,9 +211,10 @@ void report_send(struct raftlog *r, struct peer_link *l)
         bytes_put_u16(payload + 102, LEVEL_LOWEST);
         bytes_put_u16(payload + 104, LEVEL_HIGHEST);
     }
-    bytes_write_text(&addresses, own_peer_address(r));
-    bytes_write_text(&addresses, r->config.client_address);
-    welcome_send_copy(l, FRAME_REPORT, payload, REPORT_BYTES + addresses.len);
+    bytes_write_text(&tail, own_peer_address(r));
+    bytes_write_text(&tail, r->config.client_address);
+    bytes_write_u64(&tail, replica_receiving(r));
+    welcome_send_copy(l, FRAME_REPORT, payload, REPORT_BYTES + tail.len);
 }
 
 static void report_over(void *ctx, struct peer_link *l)
@@ -379,16 +382,16 @@ static void hear_time(struct raftlog *r, struct peer_report *p, struct slice pay
     }
 }
 
-static void hear_addresses(struct raftlog *r, struct peer_report *p, struct slice payload)
+static void hear_addresses(struct raftlog *r, struct peer_report *p,
+                           struct bytes_reader *in)
 {
-    struct bytes_reader in = {.data = payload.data, .len = payload.len};
     char peer_address[LIMIT_ADDRESS + 1];
     char client_address[LIMIT_ADDRESS + 1];
 
-    bytes_read_text(&in, peer_address, sizeof peer_address);
-    bytes_read_text(&in, client_address, sizeof client_address);
-    if (in.failed || (strcmp(p->peer_address, peer_address) == 0 &&
-                      strcmp(p->client_address, client_address) == 0)) {
+    bytes_read_text(in, peer_address, sizeof peer_address);
+    bytes_read_text(in, client_address, sizeof client_address);
+    if (in->failed || (strcmp(p->peer_address, peer_address) == 0 &&
+                       strcmp(p->client_address, client_address) == 0)) {
         return;
     }
     memcpy(p->peer_address, peer_address, sizeof p->peer_address);
@@ -438,9 +441,14 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
     }
     p->level_highest =
         payload.len < REPORT_BYTES ? 1 : bytes_get_u16(payload.data + 104);
+    p->applied = bytes_get_u64(payload.data + 50);
+    p->refill_index = 0;
     if (payload.len > REPORT_BYTES) {
-        hear_addresses(r, p,
-                       slice_of(payload.data + REPORT_BYTES, payload.len - REPORT_BYTES));
+        struct bytes_reader tail = {.data = payload.data + REPORT_BYTES,
+                                    .len = payload.len - REPORT_BYTES};
+
+        hear_addresses(r, p, &tail);
+        p->refill_index = bytes_read_u64(&tail);
     }
     p->damaged = (payload.data[1] & REPORT_DAMAGED) != 0;
     p->judged_run = bytes_get_u64(payload.data + 10);

@@ -5,15 +5,15 @@
 
 #include <stdlib.h>
 
-size_t transfer_encode_begin(uint64_t term, uint64_t bytes,
-                             const struct snapshot_mark *mark, uint8_t *out,
+size_t transfer_encode_begin(const struct transfer_begin *begin, uint8_t *out,
                              size_t capacity)
 {
+    const struct snapshot_mark *mark = &begin->mark;
     struct bytes_writer w = {.data = out, .capacity = capacity};
     uint32_t i;
 
-    bytes_write_u64(&w, term);
-    bytes_write_u64(&w, bytes);
+    bytes_write_u64(&w, begin->term);
+    bytes_write_u64(&w, begin->bytes);
     bytes_write_u64(&w, mark->index);
     bytes_write_u64(&w, mark->term);
     bytes_write_u64(&w, mark->membership_index);
@@ -25,11 +25,11 @@ size_t transfer_encode_begin(uint64_t term, uint64_t bytes,
         bytes_write_u8(&w, (uint8_t)m->role);
         bytes_write_text(&w, m->address);
     }
+    bytes_write_u64(&w, begin->id);
     return w.failed ? 0 : w.len;
 }
 
-int transfer_decode_begin(struct slice payload, uint64_t *term, uint64_t *bytes,
-                          struct snapshot_mark *mark)
+int transfer_decode_begin(struct slice payload, struct transfer_begin *out)
 {
     struct bytes_reader r = {.data = payload.data, .len = payload.len};
     struct snapshot_mark m = {0};
@@ -60,9 +60,9 @@ int transfer_decode_begin(struct slice payload, uint64_t *term, uint64_t *bytes,
         m.term > t) {
         return HF_E_PROTOCOL;
     }
-    *term = t;
-    *bytes = b;
-    *mark = m;
+    /* The id reads as 0 where it is missing. */
+    *out = (struct transfer_begin){
+        .term = t, .bytes = b, .mark = m, .id = bytes_read_u64(&r)};
     return HF_OK;
 }
 
@@ -81,4 +81,12 @@ void transfer_send_small(struct peer_link *l, uint32_t type, const void *data,
         memcpy(copy, data, len);
     }
     (void)peer_link_send(l, type, copy, len);
+}
+
+void transfer_send_number(struct peer_link *l, uint32_t type, uint64_t number)
+{
+    uint8_t payload[8];
+
+    bytes_put_u64(payload, number);
+    transfer_send_small(l, type, payload, sizeof payload);
 }

@@ -1,8 +1,9 @@
-/* transfer_out.c: the leader's side of a transfer; see transfer.h.
+/* transfer_out.c: the sender of a transfer; see transfer.h.
  *
- *   EXPORTING -> DIALLING -> BEGUN -> SENDING -> ENDED -> finished
+ *   DIALLING -> BEGUN -> SENDING -> ENDED -> finished
  *
- * With an estimate it begins at DIALLING, and the export runs beside the later states.
+ * The export starts with the first READY, and runs beside the later states. Without an estimate,
+ * EXPORTING comes before them all. A broken connection leads back to DIALLING.
  *
  * The export and at most one other job are on workers; while they run nothing is freed: a
  * failure is remembered and the end comes with their return. */
@@ -10,19 +11,14 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
-#include "raftlog/node/statedir.h"
+#include "raftlog/image/delta.h"
+#include "raftlog/node/spool.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-static int io_status(int error)
-{
-    return error == ENOSPC || error == EDQUOT ? HF_E_NO_SPACE : HF_E_IO;
-}
+#define READY_BYTES 16u /* before the summary */
+#define BURST_MS    100 /* of the rate limit */
 
 enum out_state { OUT_EXPORTING, OUT_DIALLING, OUT_BEGUN, OUT_SENDING, OUT_ENDED };
 
@@ -30,26 +26,38 @@ struct transfer_out {
     struct transfer_out_config config;
     char address[LIMIT_ADDRESS + 1];
     char other[LIMIT_ADDRESS + 1];
+    uint64_t id;
     enum out_state state;
-    int fd;
     int status;
     bool ending;
+    struct spool *spool;
+
     atomic_bool stop;
     bool exporting;
     uv_work_t export_work;
     int export_status;
-    bool estimated; /* BEGIN has gone out with an estimate */
-    bool busy;      /* another job is on a worker */
+    struct op_buffer summary;
+    _Atomic uint64_t skipped;
+
+    bool busy; /* another job is on a worker */
     uv_work_t work;
     int work_status;
     uint8_t *chunk; /* being read */
+    uint64_t chunk_at;
     size_t chunk_len;
-    uint64_t read_bytes;
-    uint64_t bytes; /* of the file: so far, while it is exported */
+
     struct peer_target *target;
     struct peer_link *link;
+    bool accepted;  /* a READY has come */
+    bool resumable; /* the receiver acknowledges */
+    bool sized;     /* the receiver was told the exact size */
+    uint64_t sent;  /* offsets in the stream */
+    uint64_t acked;
+    double budget; /* bytes that the rate limit allows now */
+    int64_t budget_ms;
     int64_t begun_ms;
-    int64_t progress_ms;
+    int64_t heard_ms;
+    int64_t alive_ms;
 };
 
 static int64_t out_now(const struct transfer_out *t)
@@ -61,28 +69,22 @@ static void out_release(struct transfer_out *t)
 {
     struct transfer_out_config config = t->config;
     int status = t->status;
-    uint64_t bytes = t->bytes;
+    uint64_t bytes = t->sent;
     int64_t took_ms = out_now(t) - t->begun_ms;
 
-    if (t->link != NULL) {
-        peer_link_set_data(t->link, NULL);
-    }
-    if (t->target != NULL) {
-        peer_target_drop(t->target);
-    }
     if (config.export != NULL) {
         machine_export_end(config.machine, config.export);
     }
+    op_buffer_done(&t->summary);
     free(t);
     config.finished(config.ctx, status, bytes, took_ms);
 }
 
-/* Giving back the room of a large file takes a while. */
 static void out_close(uv_work_t *work)
 {
     struct transfer_out *t = work->data;
 
-    (void)close(t->fd); /* it was read to its end, or is of no use */
+    spool_close(t->spool);
 }
 
 static void out_was_closed(uv_work_t *work, int status)
@@ -91,32 +93,36 @@ static void out_was_closed(uv_work_t *work, int status)
 
     CHECK(status == 0);
     t->busy = false;
-    t->fd = -1;
+    t->spool = NULL;
 }
 
-/* Ends at the next tick at the latest, so that no caller finds the object gone. */
+/* A later tick releases the object, so that no caller finds it gone. */
 static void out_end(struct transfer_out *t, int status)
 {
     if (!t->ending) {
         t->ending = true;
         t->status = status;
         t->stop = true;
+        spool_stop(t->spool);
     }
 }
 
-static void out_export(uv_work_t *work)
+static void out_hang_up(struct transfer_out *t)
 {
-    struct transfer_out *t = work->data;
-
-    t->export_status = export_run(t->config.export, t->fd, &t->stop);
+    if (t->link != NULL) {
+        peer_link_set_data(t->link, NULL);
+        t->link = NULL;
+    }
+    if (t->target != NULL) {
+        peer_target_drop(t->target);
+        t->target = NULL;
+    }
 }
-
-static void out_read_next(struct transfer_out *t);
 
 static void out_dial(struct transfer_out *t)
 {
     t->state = OUT_DIALLING;
-    t->progress_ms = out_now(t);
+    t->heard_ms = out_now(t);
     t->target = peer_target_add(t->config.net, &t->config.to, t->address);
     if (t->target == NULL) {
         out_end(t, HF_E_MEMORY_LOW);
@@ -125,68 +131,21 @@ static void out_dial(struct transfer_out *t)
     peer_target_also(t->target, t->other);
 }
 
-static void out_measure(struct transfer_out *t)
+/* ---- sending ---- */
+
+static void out_send_next(struct transfer_out *t);
+
+static void out_acknowledge(struct transfer_out *t, uint64_t offset)
 {
-    struct stat st;
-
-    if (fstat(t->fd, &st) == 0) {
-        t->bytes = (uint64_t)st.st_size;
-    } else {
-        out_end(t, HF_E_IO);
-    }
-}
-
-static void out_send_bytes(struct transfer_out *t, uint32_t type)
-{
-    uint8_t payload[8];
-
-    bytes_put_u64(payload, t->bytes);
-    transfer_send_small(t->link, type, payload, sizeof payload);
-}
-
-static void out_exported(uv_work_t *work, int status)
-{
-    struct transfer_out *t = work->data;
-
-    CHECK(status == 0);
-    t->exporting = false;
-    /* The pages it pins are given back, however slow the network is. */
-    machine_export_end(t->config.machine, t->config.export);
-    t->config.export = NULL;
-    if (t->export_status != HF_OK) {
-        out_end(t, t->export_status);
-    }
-    out_measure(t);
-    if (t->ending) {
-        return;
-    }
-    if (t->state == OUT_EXPORTING) {
-        out_dial(t);
-    } else if (t->estimated) {
-        out_send_bytes(t, TRANSFER_SIZE);
-        out_read_next(t);
-    }
+    t->acked = offset;
+    spool_release(t->spool, offset);
 }
 
 static void out_read(uv_work_t *work)
 {
     struct transfer_out *t = work->data;
-    size_t at = 0;
 
-    while (at < t->chunk_len) {
-        ssize_t n =
-            pread(t->fd, t->chunk + at, t->chunk_len - at, (off_t)(t->read_bytes + at));
-
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n <= 0) {
-            t->work_status = HF_E_IO;
-            return;
-        }
-        at += (size_t)n;
-    }
-    t->work_status = HF_OK;
+    t->work_status = spool_read(t->spool, t->chunk_at, t->chunk, t->chunk_len);
 }
 
 static void out_was_read(uv_work_t *work, int status)
@@ -197,20 +156,46 @@ static void out_was_read(uv_work_t *work, int status)
     CHECK(status == 0);
     t->busy = false;
     t->chunk = NULL;
-    if (t->work_status != HF_OK || t->link == NULL || t->ending) {
-        free(chunk);
-        out_end(t, t->work_status != HF_OK ? t->work_status : HF_E_CLOSED);
+    if (t->work_status != HF_OK) {
+        out_end(t, t->work_status);
+    }
+    if (t->ending || t->state != OUT_SENDING || t->chunk_at != t->sent) {
+        free(chunk); /* the connection broke meanwhile */
         return;
     }
-    t->read_bytes += t->chunk_len;
-    if (peer_link_send(t->link, TRANSFER_DATA, chunk, t->chunk_len) != HF_OK) {
-        return; /* the link is closing; its end ends this */
+    t->sent += t->chunk_len;
+    *t->config.sent_bytes += t->chunk_len;
+    if (!t->resumable) {
+        out_acknowledge(t, t->sent);
     }
-    out_read_next(t);
+    if (peer_link_send(t->link, TRANSFER_DATA, chunk, t->chunk_len) == HF_OK) {
+        out_send_next(t); /* else the link is closing */
+    }
+}
+
+/* How many of these bytes the rate limit lets go now. A chunk is small enough that the next one
+ * follows within a second. */
+static uint64_t out_allowance(struct transfer_out *t, uint64_t bytes)
+{
+    double per_ms = (double)*t->config.rate / 1000;
+    double burst = per_ms * BURST_MS + 1;
+
+    t->budget += per_ms * (double)(out_now(t) - t->budget_ms);
+    t->budget = t->budget < burst ? t->budget : burst;
+    t->budget_ms = out_now(t);
+    if (*t->config.rate == 0) {
+        return bytes;
+    }
+    if (t->budget < 0) {
+        return 0;
+    }
+    bytes = (double)bytes < burst ? bytes : (uint64_t)burst;
+    t->budget -= (double)bytes;
+    return bytes;
 }
 
 /* Go on while the socket takes it: one chunk is read ahead of what is unsent. */
-static void out_read_next(struct transfer_out *t)
+static void out_send_next(struct transfer_out *t)
 {
     uint64_t left;
 
@@ -218,20 +203,25 @@ static void out_read_next(struct transfer_out *t)
         peer_link_unsent(t->link) > 2 * TRANSFER_CHUNK_BYTES) {
         return;
     }
-    if (t->exporting) {
-        out_measure(t);
+    left = spool_written_bytes(t->spool) - t->sent;
+    if (!t->exporting && !t->sized) {
+        t->sized = true;
+        if (t->resumable) {
+            transfer_send_number(t->link, TRANSFER_SKIPPED, t->skipped);
+        }
+        transfer_send_number(t->link, TRANSFER_SIZE, t->sent + left);
     }
-    left = t->bytes - t->read_bytes;
-    if (t->exporting && left < TRANSFER_CHUNK_BYTES) {
-        return; /* the next tick looks again */
-    }
-    t->progress_ms = out_now(t);
-    if (left == 0) {
+    if (!t->exporting && left == 0) {
         t->state = OUT_ENDED;
-        out_send_bytes(t, TRANSFER_END);
+        transfer_send_number(t->link, TRANSFER_END, t->sent);
         return;
     }
-    t->chunk_len = left < TRANSFER_CHUNK_BYTES ? (size_t)left : TRANSFER_CHUNK_BYTES;
+    t->chunk_at = t->sent;
+    t->chunk_len =
+        out_allowance(t, left < TRANSFER_CHUNK_BYTES ? left : TRANSFER_CHUNK_BYTES);
+    if (t->chunk_len == 0) {
+        return; /* the next tick looks again */
+    }
     t->chunk = malloc(t->chunk_len);
     if (t->chunk == NULL) {
         out_end(t, HF_E_MEMORY_LOW);
@@ -241,33 +231,73 @@ static void out_read_next(struct transfer_out *t)
     CHECK(uv_queue_work(t->config.loop, &t->work, out_read, out_was_read) == 0);
 }
 
+/* ---- the export ---- */
+
+static void out_export(uv_work_t *work)
+{
+    struct transfer_out *t = work->data;
+    struct export_target target = {
+        .write = spool_write,
+        .ctx = t->spool,
+        .stop = &t->stop,
+        /* An interrupted import loses its last chunk. */
+        .chunk_bytes = t->config.estimate / 128,
+        .summary = slice_of(t->summary.data, t->summary.len),
+        .skipped_bytes = &t->skipped,
+    };
+
+    t->export_status = export_send(t->config.export, &target);
+}
+
+static void out_exported(uv_work_t *work, int status)
+{
+    struct transfer_out *t = work->data;
+
+    CHECK(status == 0);
+    t->exporting = false;
+    machine_export_end(t->config.machine, t->config.export);
+    t->config.export = NULL;
+    if (t->export_status != HF_OK) {
+        out_end(t, t->export_status);
+    }
+    if (!t->ending && t->state == OUT_EXPORTING) {
+        out_dial(t);
+    }
+    out_send_next(t);
+}
+
+static void out_start_export(struct transfer_out *t)
+{
+    t->exporting = true;
+    CHECK(uv_queue_work(t->config.loop, &t->export_work, out_export, out_exported) ==
+          0);
+}
+
+/* ---- the owner's calls ---- */
+
 int transfer_out_start(const struct transfer_out_config *config,
                        struct transfer_out **out)
 {
-    char path[STATEDIR_PATH_BYTES];
     struct transfer_out *t = calloc(1, sizeof *t);
+    int rc = t == NULL ? HF_E_MEMORY_LOW : spool_open(config->dir, &t->spool);
 
-    if (t == NULL) {
-        return HF_E_MEMORY_LOW;
+    if (rc != HF_OK) {
+        free(t);
+        return rc;
     }
     t->config = *config;
     (void)snprintf(t->address, sizeof t->address, "%s", config->address);
     (void)snprintf(t->other, sizeof t->other, "%s", config->other);
     t->config.address = t->address;
     t->config.other = t->other;
-    t->begun_ms = t->progress_ms = out_now(t);
+    t->id = uv_hrtime() | 1; /* it only tells the transfers of one node apart */
+    t->begun_ms = t->budget_ms = out_now(t);
     t->work.data = t->export_work.data = t;
-    (void)snprintf(path, sizeof path, "%s/transfer-out", config->dir);
-    t->fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (t->fd < 0) {
-        out_end(t, io_status(errno));
+    if (config->estimate != 0) {
+        out_dial(t);
     } else {
-        (void)unlink(path); /* the file lives as long as it is open */
-        t->exporting = true;
-        CHECK(uv_queue_work(config->loop, &t->export_work, out_export, out_exported) == 0);
-        if (config->estimate != 0) {
-            out_dial(t);
-        }
+        spool_spill(t->spool);
+        out_start_export(t);
     }
     *out = t;
     return HF_OK;
@@ -278,23 +308,49 @@ void transfer_out_cancel(struct transfer_out *t, int status)
     out_end(t, status);
 }
 
+void transfer_out_spill(struct transfer_out *t)
+{
+    if (!t->accepted && t->config.estimate != 0) {
+        out_end(t, HF_E_TIMEOUT); /* the export cannot start without the summary */
+    } else if (!t->ending) {
+        spool_spill(t->spool);
+    }
+}
+
+bool transfer_out_waits(const struct transfer_out *t)
+{
+    return !t->accepted && t->state < OUT_BEGUN;
+}
+
 void transfer_out_tick(struct transfer_out *t)
 {
-    if (t->state != OUT_EXPORTING &&
-        out_now(t) - t->progress_ms > TRANSFER_SILENCE_MS) {
+    int64_t now = out_now(t);
+
+    if (t->state != OUT_EXPORTING && now - t->heard_ms > TRANSFER_SILENCE_MS) {
         out_end(t, HF_E_TIMEOUT);
     }
-    out_read_next(t);
-    if (!t->ending || t->busy || t->exporting) {
+    if (!t->ending) {
+        if (t->resumable && t->state == OUT_SENDING &&
+            now - t->alive_ms >= TRANSFER_ALIVE_MS) {
+            t->alive_ms = now;
+            transfer_send_number(t->link, TRANSFER_SKIPPED, t->skipped);
+        }
+        out_send_next(t);
         return;
     }
-    if (t->fd >= 0) {
+    out_hang_up(t);
+    if (t->busy || t->exporting) {
+        return;
+    }
+    if (t->spool != NULL) {
         t->busy = true;
         CHECK(uv_queue_work(t->config.loop, &t->work, out_close, out_was_closed) == 0);
         return;
     }
     out_release(t);
 }
+
+/* ---- the link ---- */
 
 struct peer_target *transfer_out_target(const struct transfer_out *t)
 {
@@ -303,53 +359,103 @@ struct peer_target *transfer_out_target(const struct transfer_out *t)
 
 void transfer_out_opened(struct transfer_out *t, struct peer_link *l)
 {
+    struct transfer_begin begin = {
+        .term = t->config.term, .mark = t->config.mark, .id = t->id};
     uint8_t payload[TRANSFER_BEGIN_BYTES];
     size_t len;
 
-    if (t->state != OUT_DIALLING) {
+    if (t->ending || t->state != OUT_DIALLING) {
         peer_link_close(l);
         return;
     }
     t->link = l;
     peer_link_set_data(l, t);
     t->state = OUT_BEGUN;
-    t->progress_ms = out_now(t);
-    t->estimated = t->exporting;
-    len = transfer_encode_begin(
-        t->config.term, t->estimated ? t->config.estimate | TRANSFER_ESTIMATED : t->bytes,
-        &t->config.mark, payload, sizeof payload);
+    t->heard_ms = out_now(t);
+    t->sized = t->config.estimate == 0;
+    if (t->accepted) {
+        transfer_send_number(l, TRANSFER_RESUME, t->id);
+        return;
+    }
+    begin.bytes = t->sized ? spool_written_bytes(t->spool)
+                           : t->config.estimate | TRANSFER_ESTIMATED;
+    len = transfer_encode_begin(&begin, payload, sizeof payload);
     CHECK(len > 0);
     transfer_send_small(l, TRANSFER_BEGIN, payload, len);
 }
 
-int transfer_out_frame(struct transfer_out *t, uint32_t type, struct slice payload)
+static int out_ready(struct transfer_out *t, struct slice payload)
 {
-    t->progress_ms = out_now(t);
-    if (type == TRANSFER_READY && t->state == OUT_BEGUN) {
-        t->state = OUT_SENDING;
-        out_read_next(t);
-        return HF_OK;
+    struct bytes_reader in = {.data = payload.data, .len = payload.len};
+    uint64_t id = bytes_read_u64(&in);
+    uint64_t offset = bytes_read_u64(&in);
+
+    if (payload.len > 0 || t->accepted) {
+        if (in.failed || id != t->id || offset < t->acked || offset > t->sent ||
+            payload.len > READY_BYTES + DELTA_SUMMARY_MAX) {
+            return HF_E_PROTOCOL;
+        }
+        t->resumable = true;
+        t->sent = offset;
+        out_acknowledge(t, offset);
     }
-    if (type == TRANSFER_WORKING) {
+    if (!t->accepted && t->config.estimate != 0) {
+        if (payload.len > READY_BYTES) {
+            op_buffer_append(&t->summary, payload.data + READY_BYTES,
+                             payload.len - READY_BYTES); /* without it, all is sent */
+        }
+        out_start_export(t);
+    }
+    t->accepted = true;
+    t->state = OUT_SENDING;
+    out_send_next(t);
+    return HF_OK;
+}
+
+static int out_frame(struct transfer_out *t, uint32_t type, struct slice payload)
+{
+    if (type == TRANSFER_READY && t->state == OUT_BEGUN) {
+        return out_ready(t, payload);
+    }
+    if (type == TRANSFER_ACK && t->state >= OUT_SENDING && payload.len >= 8 &&
+        bytes_get_u64(payload.data) >= t->acked &&
+        bytes_get_u64(payload.data) <= t->sent) {
+        out_acknowledge(t, bytes_get_u64(payload.data));
+        out_send_next(t);
         return HF_OK;
     }
     if (type == TRANSFER_DONE && payload.len == 4) {
         int status = status_from_wire(bytes_get_u32(payload.data));
+        bool all_sent =
+            t->accepted && !t->exporting && t->sent == spool_written_bytes(t->spool);
 
-        out_end(t, t->state != OUT_ENDED && status == HF_OK ? HF_E_PROTOCOL : status);
+        out_end(t, !all_sent && status == HF_OK ? HF_E_PROTOCOL : status);
         return HF_OK;
     }
-    return HF_E_PROTOCOL;
+    return type == TRANSFER_WORKING ? HF_OK : HF_E_PROTOCOL;
+}
+
+int transfer_out_frame(struct transfer_out *t, uint32_t type, struct slice payload)
+{
+    int rc = t->ending ? HF_OK : out_frame(t, type, payload);
+
+    t->heard_ms = out_now(t);
+    if (rc != HF_OK) {
+        out_end(t, rc);
+    }
+    return rc;
 }
 
 void transfer_out_drained(struct transfer_out *t)
 {
-    t->progress_ms = out_now(t);
-    out_read_next(t);
+    out_send_next(t);
 }
 
 void transfer_out_closed(struct transfer_out *t)
 {
     t->link = NULL;
-    out_end(t, HF_E_CLOSED);
+    t->state = OUT_DIALLING; /* the target dials again */
+    if (!t->resumable) {
+        out_end(t, HF_E_CLOSED);
+    }
 }

@@ -345,7 +345,9 @@ static enum handshake_status on_admit(void *ctx, const struct handshake_peer *pe
         return HANDSHAKE_OTHER_LEVEL;
     }
     if (peer->purpose == PURPOSE_TRANSFER) {
-        return replica_admits(r) ? HANDSHAKE_OK : HANDSHAKE_BUSY;
+        return replica_admits(r, identity_raft_id(peer->node, peer->disk_id))
+                   ? HANDSHAKE_OK
+                   : HANDSHAKE_BUSY;
     }
     if (peer->purpose == PURPOSE_RAFT &&
         is_removed(r, identity_raft_id(peer->node, peer->disk_id))) {
@@ -427,6 +429,9 @@ static int on_frame(void *ctx, struct peer_link *l, uint32_t type, struct slice 
         report_heard(r, raft_id);
         if (type == FRAME_RAFT) {
             return report_refuses(r, l) ? HF_OK : on_raft(r, l, payload);
+        }
+        if (type == FRAME_REFILL) {
+            return replica_requested(r, raft_id, payload);
         }
         /* What only a later version sends is no fault of the link. */
         return type == FRAME_REPORT ? report_hear(r, l, payload) : HF_OK;

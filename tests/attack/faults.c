@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 
 #define TERM_MS 30000 /* 10 s are promised; the machine may be slow */
+#define REFILL_WAIT_MS 6000
 #define HOLD_MS 4000
 
 const char *const fault_texts[FAULTS] = {
@@ -457,6 +458,28 @@ static void heal(struct nemesis *n)
     link_heal_all(n->c);
 }
 
+/* Faults by chance rarely meet a refill, so these come on top of them. They have their own random
+ * numbers, because it depends on timing whether there is a refill. */
+static void interrupt_refill(struct nemesis *n)
+{
+    static const enum fault faults[] = {FAULT_KILL_LEADER, FAULT_KILL, FAULT_RESET,
+                                        FAULT_RESET, FAULT_TRANSFER};
+    uint64_t random = n->random;
+
+    n->random ^= 0x9e3779b97f4a7c15ull;
+    for (int i = 0; i < 2 && cluster_wait_refill(n->c, REFILL_WAIT_MS) != 0; i++) {
+        enum fault fault = faults[below(n, sizeof faults / sizeof *faults)];
+        int node;
+
+        probe_pause((int)below(n, 500));
+        node = begin(n, fault);
+        heal(n);
+        note(n, fault, node, true);
+        n->refills_interrupted++;
+    }
+    n->random = random;
+}
+
 bool nemesis_step(struct nemesis *n)
 {
     int count = below(n, 3) == 0 ? 2 : 1, i;
@@ -483,6 +506,7 @@ bool nemesis_step(struct nemesis *n)
     for (i = 0; i < count; i++) {
         note(n, faults[i], nodes[i], true);
     }
+    interrupt_refill(n);
     return true;
 }
 

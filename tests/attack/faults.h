@@ -61,6 +61,7 @@ struct nemesis {
     bool skewed;              /* some clock was wrong */
     bool troubled;            /* FAULT_ANY has begun */
     uint64_t counts[FAULTS];
+    uint64_t refills_interrupted;
 };
 
 /* One step; afterwards everything is healed. False: a node ended by itself. */

@@ -291,7 +291,7 @@ static void print_summary(const struct attack *a)
             printf(" %s %" PRIu64 ";", fault_texts[i], a->n.counts[i]);
         }
     }
-    printf("\n");
+    printf(" of them during refills %" PRIu64 "\n", a->n.refills_interrupted);
     if (!options.gateways) {
         print_checked(a);
     }
@@ -308,7 +308,7 @@ static void print_summary(const struct attack *a)
 }
 
 /* Two of three seeds cut the log early, so that whoever was away for a moment needs the
- * whole state. */
+ * whole state. One of them sends it so slowly that faults interrupt it. */
 static const char *const *log_flags(void)
 {
     static const char *const tight[] = {"--checkpoint-bytes",
@@ -316,6 +316,8 @@ static const char *const *log_flags(void)
                                         "--trailing-bytes",
                                         "0",
                                         "--cache-bytes",
+                                        "1MiB",
+                                        "--refill-rate",
                                         "1MiB",
                                         NULL};
     static const char *const close[] = {"--checkpoint-bytes", "4MiB",

@@ -35,6 +35,7 @@ target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 # A node whose state has one tree more, as one of a later release: test_later_version. All that knows how many there are.
 set(more ${CMAKE_SOURCE_DIR}/raftlog)
 add_library(more_trees OBJECT ${more}/store/store.c ${more}/store/records.c ${more}/image/stream.c
+            ${more}/image/import.c ${more}/image/delta.c
             ${more}/image/digest.c ${more}/image/backup.c ${more}/image/shape.c ${more}/image/verify.c
             ${more}/node/rescue.c ${more}/store/compact.c ${more}/store/write_buffer.c)
 target_compile_definitions(more_trees PUBLIC STORE_TREE_MORE)
@@ -78,6 +79,8 @@ foreach(source ${CLUSTER_SOURCES})
     endif()
     if(name MATCHES "^slow_")
         add_cluster_test(${program} ${program} "cluster;slow" 1200 HOLDFAST_LONG=1)
+    elseif(area STREQUAL refill)
+        add_cluster_test(${program} ${program} "cluster;full" 180)
     elseif(area STREQUAL status)
         foreach(walk three_nodes with_logins five_nodes) # side by side: they mostly wait
             add_cluster_test(${program}_${walk} "${program};${walk}" cluster 180)

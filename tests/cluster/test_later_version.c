@@ -484,7 +484,7 @@ static void a_later_backup_is_not_restored(void **state)
         }
         run_done(&r);
         assert_int_not_equal(access(target, F_OK), 0);
-        raised(i == 0 ? "raftlog/image/backup.c" : "raftlog/image/stream.c");
+        raised(i == 0 ? "raftlog/image/backup.c" : "raftlog/image/stream.h");
     }
 }
 

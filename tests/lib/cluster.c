@@ -561,6 +561,35 @@ void node_wait_log_cut(struct cluster *c, int node, uint64_t index)
     answer_done(&a);
 }
 
+int cluster_wait_refill(struct cluster *c, int timeout_ms)
+{
+    int64_t end = probe_mono_ms() + timeout_ms;
+    struct answer a = {0};
+    bool needed = true;
+    int found = 0;
+
+    while (needed && found == 0 && probe_mono_ms() < end) {
+        const struct op_node_status_reply *s = &a.reply.node_status;
+        uint64_t lowest_last = UINT64_MAX;
+        uint64_t highest_first = 0;
+
+        probe_pause(10);
+        for (int i = 1; i <= c->total; i++) {
+            if (c->node[i].pid != 0 && node_status(c, i, false, &a) == HF_OK) {
+                found = s->refill_bytes > 0 ? i : found;
+                lowest_last = s->last_index < lowest_last ? s->last_index : lowest_last;
+                highest_first =
+                    s->first_index > highest_first ? s->first_index : highest_first;
+            } else if (c->node[i].pid != 0) {
+                lowest_last = 0; /* it may be starting */
+            }
+        }
+        needed = highest_first > 1 && lowest_last < highest_first - 1;
+    }
+    answer_done(&a);
+    return found;
+}
+
 void node_wait_applied(struct cluster *c, int node, uint64_t index, int timeout_ms)
 {
     int64_t end = probe_mono_ms() + timeout_ms;

@@ -107,6 +107,9 @@ int node_status(struct cluster *c, int node, bool digest, struct answer *a);
 void node_wait_applied(struct cluster *c, int node, uint64_t index, int timeout_ms);
 /* Wait until the node has removed the entry `index` from its log. */
 void node_wait_log_cut(struct cluster *c, int node, uint64_t index);
+/* If a running node lacks more than another one's log holds, wait until it has received a part of
+ * the state, and return its number. 0: there is no such node, or the time has passed. */
+int cluster_wait_refill(struct cluster *c, int timeout_ms);
 
 /* Cut or heal what flows between two nodes: both ways, or only from -> to. Needs
  * .relayed. */

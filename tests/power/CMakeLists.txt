@@ -27,5 +27,10 @@ function(power_test name many)
 endfunction()
 
 power_test(power 500)
+if(TEST power)
+    add_test(NAME power_refills COMMAND power "*refills*")
+    set_tests_properties(power_refills PROPERTIES LABELS "cluster;full" TIMEOUT 300 PROCESSORS 3
+                         ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+endif()
 power_test(io_errors 300)
 power_test(shrink 3)

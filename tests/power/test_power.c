@@ -4,8 +4,8 @@
  * after the next one has read what that did not sync. Log segments are small here and
  * used again, so that old bytes stand behind the end of the newest one.
  *
- * 12 cuts by default, and 4 with large bodies; HOLDFAST_CUTS=500 for 500 of each,
- * HOLDFAST_SEED to repeat a run. */
+ * 12 cuts by default, and 4 with large bodies; HOLDFAST_CUTS=500 for 500 of each, and a
+ * tenth as many during refills. HOLDFAST_SEED to repeat a run. */
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"
 #include "tests/power/powered.h"
@@ -15,6 +15,7 @@
 
 #define CUTS_DEFAULT 12
 #define CUTS_LARGE   4
+#define CUTS_REFILL  2
 
 /* One cut: of a node, or of all. Then everything is started, in any order. */
 static void cut(struct powered *p)
@@ -89,6 +90,41 @@ static void cut_under_load(struct powered *p, const struct load_options *options
     caller_done(&k);
     cluster_agree(p->c);
     cluster_stop(p->c);
+}
+
+/* Until the running nodes have removed all that the leader has logged so far. */
+static void wait_logs_cut(struct cluster *c)
+{
+    struct answer a = {0};
+
+    assert_status(node_status(c, cluster_leader(c, 30000), false, &a), HF_OK);
+    for (int i = 1; i <= 3; i++) {
+        if (c->node[i].pid != 0) {
+            node_wait_log_cut(c, i, a.reply.node_status.last_index + 1);
+        }
+    }
+    answer_done(&a);
+}
+
+/* A follower stays down until the log has left it behind. While it receives the state, the power
+ * goes again: its own, another node's, or that of all. False: the refill was over too soon. */
+static bool cut_during_refill(struct powered *p)
+{
+    int node = cluster_follower(p->c);
+    bool met;
+
+    power_off(p, node);
+    wait_logs_cut(p->c);
+    power_on(p, node);
+    met = cluster_wait_refill(p->c, 30000) != 0;
+    if (met) {
+        probe_pause((int)(probe_random(&p->random) % 700));
+        cut(p);
+    }
+    /* The others keep their log for it until two of its reports have shown progress. */
+    wait_logs_cut(p->c);
+    wait_logs_cut(p->c);
+    return met;
 }
 
 static unsigned cuts_or(unsigned usual)
@@ -191,16 +227,63 @@ static void disks_that_lie_lose_what_was_confirmed(void **state)
     cluster_stop(p.c);
 }
 
+static void power_loss_during_refills_takes_nothing(void **state)
+{
+    static const char *const flags[] = {"--checkpoint-bytes", "1MiB", "--trailing-bytes", "0",
+                                        "--refill-rate",      "4MiB", NULL};
+    const struct cluster_options cluster = {.program = "holdfastd_small_segments",
+                                            .flags = flags};
+    const struct load_options options = {.queue = "power",
+                                         .senders = 1,
+                                         .consumers = 2,
+                                         .batch = 4,
+                                         .body_bytes = 6000,
+                                         .pause_ms = 20};
+    static const uint8_t body[10000];
+    struct op_send_entry entries[100] = {0};
+    unsigned cuts = (cuts_or(CUTS_REFILL * 10) + 9) / 10; /* each takes seconds */
+    struct answer a = {0};
+    struct powered p;
+    struct caller k;
+    struct load *l;
+
+    (void)state;
+    powered_start_with(&p, &cluster);
+    cluster_caller(p.c, &k, "power");
+    assert_status(queue_create(&k, options.queue, "lease=5000"), HF_OK);
+    assert_status(queue_create(&k, "backlog", ""), HF_OK);
+    for (size_t i = 0; i < 100; i++) {
+        entries[i].body = slice_of(body, sizeof body);
+    }
+    for (int i = 0; i < 3; i++) {
+        assert_status(queue_send_batch(&k, "backlog", entries, 100, &a), HF_OK);
+    }
+    answer_done(&a);
+    caller_done(&k);
+    l = load_start(p.c, &options);
+    for (unsigned i = 0, done = 0; done < cuts; i++) {
+        assert_true(i < 2 * cuts + 10);
+        done += cut_during_refill(&p);
+    }
+    load_stop(l);
+    load_check(l);
+    cluster_agree(p.c);
+    cluster_stop(p.c);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(power_loss_takes_nothing_confirmed),
         cmocka_unit_test(power_loss_takes_no_large_body),
+        cmocka_unit_test(power_loss_during_refills_takes_nothing),
         cmocka_unit_test(disks_that_lie_lose_what_was_confirmed),
     };
 
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);
+    } else if (!cluster_long()) {
+        cmocka_set_skip_filter("*refills*"); /* a test of its own */
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,6 +46,7 @@ struct event {
 /* A whole state on its way to a follower. */
 struct transfer {
     bool running;
+    uint32_t asker; /* the leader that wanted it; the sender may be another node */
     uint64_t to;
     uint64_t term;
     struct snapshot_mark mark;
@@ -311,6 +312,7 @@ static void on_disk_read(void *ctx)
 static void transfer_end(struct node *n)
 {
     struct world *w = n->world;
+    struct node *asker = &w->nodes[n->transfer.asker];
 
     if (!n->transfer.running) {
         return;
@@ -319,7 +321,9 @@ static void transfer_end(struct node *n)
     n->transfer.running = false;
     if (n->up) {
         driver_hold(n->driver, 0);
-        driver_transfer_done(n->driver, n->transfer.to);
+    }
+    if (asker->up) {
+        driver_transfer_done(asker->driver, n->transfer.to);
     }
 }
 
@@ -500,19 +504,34 @@ static void tick(struct node *n)
     after(w, TICK_MS, EVENT_TICK, n);
 }
 
-/* A leader has to send its state. */
+/* Any other node may send its state, however far behind it is. */
+static struct node *draw_sender(struct node *leader, uint64_t to)
+{
+    struct world *w = leader->world;
+    struct node *n = &w->nodes[1 + below(w, w->options.nodes)];
+    struct snapshot_mark mark;
+
+    return !w->healed && n->up && !n->broken && n->number != to &&
+                   driver_mark(n->driver, driver_applied(n->driver), &mark) == HF_OK
+               ? n
+               : leader;
+}
+
+/* A leader needs the state sent to a follower. */
 static void on_need_transfer(void *ctx, uint64_t raft_id)
 {
-    struct node *n = ctx;
+    struct node *leader = ctx;
+    struct node *n = draw_sender(leader, raft_id);
     struct world *w = n->world;
     struct transfer *t = &n->transfer;
 
     if (t->running) {
         /* One at a time: this one is asked for again later. */
-        driver_transfer_done(n->driver, raft_id);
+        driver_transfer_done(leader->driver, raft_id);
         return;
     }
     t->running = true;
+    t->asker = leader->number;
     t->to = raft_id;
     t->term = driver_term(n->driver);
     t->state = w->options.machine->freeze(n->machine);
@@ -569,7 +588,7 @@ static void end_transfer(struct node *n)
         if (!w->healed && w->crash && below(w, 6) == 0) {
             to->disk.die_in = 1 + below(w, 4);
         }
-        rc = driver_install(to->driver, n->number, t->term, &t->mark, on_swap, to);
+        rc = driver_adopt(to->driver, t->term, &t->mark, on_swap, to);
         if (rc == HF_OK) {
             w->figures->installs++;
             checker_state(w->checker, to->number, ops->applied(to->machine),
@@ -577,7 +596,7 @@ static void end_transfer(struct node *n)
             if (driver_applied(to->driver) != t->mark.index) {
                 checker_fail(w->checker, to->number, "installed another index");
             }
-        } else if (rc == HF_E_CONFLICT) {
+        } else if (rc == HF_E_CONFLICT || rc == HF_E_NO_LEADER) {
             ops->state_free(to->staged);
             to->staged = NULL;
         } else if (rc != HF_E_IO) {

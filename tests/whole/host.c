@@ -325,6 +325,8 @@ static int open_log(struct process *p, char *why, size_t size)
         .checkpoint_bytes = o->checkpoint_bytes,
         .checkpoint_ms = o->checkpoint_ms,
         .trailing_bytes = o->trailing_bytes,
+        .refill_rate = o->refill_rate,
+        .refill_delegate_bytes = o->refill_delegate_bytes,
         .cache_bytes = 1u << 20,
         .map_bytes = MAP_BYTES,
         .clock = &hosts.hosts[p->number].clock,
@@ -536,6 +538,21 @@ static bool all_reachable(const struct raftlog_status *s)
         }
     }
     return true;
+}
+
+unsigned host_refilled(void)
+{
+    for (unsigned i = 1; i <= hosts.options.count; i++) {
+        struct raftlog_status status = {0};
+
+        if (host_log(i) != NULL) {
+            raftlog_status(host_log(i), &status);
+        }
+        if (status.refill_bytes > 0) {
+            return i;
+        }
+    }
+    return 0;
 }
 
 bool host_all_well(void)

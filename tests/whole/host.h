@@ -17,6 +17,7 @@ struct host_options {
     uint64_t seed;
     const char *dir; /* for the states */
     uint64_t checkpoint_bytes, trailing_bytes;
+    uint64_t refill_rate, refill_delegate_bytes;
     uint32_t checkpoint_ms;
     int64_t work_us;  /* loop_new */
     uint64_t look_ns; /* loop_pace, at first */
@@ -48,6 +49,8 @@ void host_pace(unsigned host, uint64_t look_ns);
 struct raftlog *host_log(unsigned host);
 /* The one that serves in the highest term; 0 = none. */
 unsigned host_leader(void);
+/* One that has received a part of the whole state; 0 = none. */
+unsigned host_refilled(void);
 /* Everybody runs, one serves, all vote, and all have applied what it has. */
 bool host_all_well(void);
 /* What each says of itself and of the members, a line each. */

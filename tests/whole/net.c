@@ -444,6 +444,18 @@ void net_process_ended(unsigned host)
     }
 }
 
+void net_reset(unsigned a, unsigned b)
+{
+    for (struct end *e = net.ends; e != NULL; e = e->all) {
+        if (e->host == a && !e->closed && e->peer != NULL && e->peer->host == b) {
+            struct end *peer = e->peer;
+
+            fail(e, ECONNRESET);
+            fail(peer, ECONNRESET);
+        }
+    }
+}
+
 static void on_silence(void *ctx)
 {
     fail(ctx, ETIMEDOUT);

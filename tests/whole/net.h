@@ -31,6 +31,8 @@ void net_weather(const struct net_weather *w);
 /* Nothing gets from one machine to the other. */
 void net_cut(unsigned from, unsigned to, bool cut);
 void net_heal(void);
+/* The connections between two machines end at once, at both ends. */
+void net_reset(unsigned a, unsigned b);
 /* The process on this machine ended: its connections are closed for it. Or the power
  * went: nobody is told; until net_power(host, true) it does not answer at all. */
 void net_process_ended(unsigned host);

@@ -176,6 +176,9 @@ static void draw_log(struct host_options *o, const struct speed *speed)
     o->checkpoint_ms = 300 + (uint32_t)chance_below(&c, 3000);
     o->work_us = 1 + chance_below(&c, speed->work_us);
     o->look_ns = speed->look_ns;
+    /* So slowly that faults meet it. */
+    o->refill_rate = chance_is(&c, 250) ? 0 : 30000 + (uint64_t)chance_below(&c, 200000);
+    o->refill_delegate_bytes = chance_is(&c, 500) ? 0 : 1;
 }
 
 static void begin(const struct run_options *o)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #define GAP_MS  1500 /* between the beginnings of two faults, at most */
+#define REFILL_GAP_MS 600
 #define SLOW_NS 150000
 #define HOUR_MS 3600000
 
@@ -41,6 +42,7 @@ static struct {
     struct disk_weather disk;
     uint64_t begun;
     uint64_t counts[TROUBLES];
+    struct chance refills; /* of interrupt_refill */
     bool skewed;
     bool healed;
 } trouble;
@@ -216,6 +218,11 @@ static void begin(struct fault *f)
     case TROUBLE_WIPE:
         wipe(f->node);
         break;
+    case TROUBLE_RESET:
+        for (unsigned i = 1; i <= trouble.options.nodes; i++) {
+            net_reset(f->node, i);
+        }
+        break;
     case TROUBLE_ANY:
     case TROUBLES:
         break;
@@ -286,14 +293,31 @@ static enum trouble draw_kind(struct chance *c)
     return (enum trouble)kind;
 }
 
+/* Takes f. */
+static void inflict(struct fault *f)
+{
+    if (is_possible(f)) {
+        note(f->kind, f->node, false);
+        begin(f);
+        clockwork_after(f->lasts_ms, end, f);
+    } else {
+        free(f);
+    }
+}
+
+static bool is_over(void)
+{
+    return trouble.healed || clockwork_now() >= trouble.options.end_ms ||
+           trouble.begun >= trouble.options.count;
+}
+
 static void next(void *ctx)
 {
     struct fault *f;
     int64_t gap_ms;
 
     (void)ctx;
-    if (trouble.healed || clockwork_now() >= trouble.options.end_ms ||
-        trouble.begun >= trouble.options.count) {
+    if (is_over()) {
         return;
     }
     f = calloc(1, sizeof *f);
@@ -310,14 +334,36 @@ static void next(void *ctx)
         f->kind == TROUBLE_HAND_OVER) {
         f->node = host_leader() != 0 ? host_leader() : f->node;
     }
-    if (is_possible(f)) {
-        note(f->kind, f->node, false);
-        begin(f);
-        clockwork_after(f->lasts_ms, end, f);
-    } else {
-        free(f);
-    }
+    inflict(f);
     clockwork_after(gap_ms, next, NULL);
+}
+
+/* Faults by chance rarely meet a refill, so these come on top of them. */
+static void interrupt_refill(void *ctx)
+{
+    static const enum trouble kinds[] = {TROUBLE_RESET, TROUBLE_RESET, TROUBLE_KILL,
+                                         TROUBLE_KILL_LEADER, TROUBLE_POWER,
+                                         TROUBLE_HAND_OVER};
+    struct chance *c = &trouble.refills;
+    struct fault *f;
+
+    (void)ctx;
+    if (is_over()) {
+        return;
+    }
+    clockwork_after(1 + chance_below(c, REFILL_GAP_MS), interrupt_refill, NULL);
+    if (host_refilled() == 0 || host_leader() == 0) {
+        return;
+    }
+    f = calloc(1, sizeof *f);
+    CHECK(f != NULL);
+    f->kind = kinds[chance_below(c, sizeof kinds / sizeof kinds[0])];
+    f->node = f->kind == TROUBLE_RESET ? host_refilled()
+              : f->kind == TROUBLE_KILL_LEADER || f->kind == TROUBLE_HAND_OVER
+                  ? host_leader()
+                  : 1 + (unsigned)chance_below(c, trouble.options.nodes);
+    f->lasts_ms = 20 + chance_below(c, 600);
+    inflict(f);
 }
 
 void trouble_start(const struct trouble_options *o)
@@ -326,6 +372,8 @@ void trouble_start(const struct trouble_options *o)
     history_fault_names(trouble_texts, TROUBLES);
     draw_weather();
     clockwork_after(o->begin_ms - clockwork_now(), next, NULL);
+    trouble.refills = chance_of(o->seed, 'f');
+    clockwork_after(o->begin_ms - clockwork_now(), interrupt_refill, NULL);
     note(TROUBLE_ANY, 0, false);
 }
 

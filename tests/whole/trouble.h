@@ -31,7 +31,8 @@
     X(SLOW, 4, "little processor time")                                                \
     X(HAND_OVER, 6, "leadership handed over")                                          \
     X(WIPE, 4, "disk lost, node comes back empty")                                     \
-    X(REPLACE, 3, "removed from the cluster, comes back as a new machine")
+    X(REPLACE, 3, "removed from the cluster, comes back as a new machine")             \
+    X(RESET, 0, "connections reset")
 
 enum trouble {
 #define X(name, weight, text) TROUBLE_##name,

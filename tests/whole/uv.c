@@ -511,6 +511,53 @@ int uv_getrusage(uv_rusage_t *usage)
     return 0;
 }
 
+/* ---- semaphores: one job waits, and its loop posts ---- */
+
+struct semaphore {
+    uint64_t count;
+    struct task *waiter;
+};
+
+_Static_assert(sizeof(struct semaphore) <= sizeof(uv_sem_t), "it lives in a uv_sem_t");
+
+static struct semaphore *semaphore_of(uv_sem_t *sem)
+{
+    return (struct semaphore *)(void *)sem;
+}
+
+int uv_sem_init(uv_sem_t *sem, unsigned value)
+{
+    *semaphore_of(sem) = (struct semaphore){.count = value};
+    return 0;
+}
+
+void uv_sem_destroy(uv_sem_t *sem)
+{
+    CHECK(semaphore_of(sem)->waiter == NULL);
+}
+
+void uv_sem_post(uv_sem_t *sem)
+{
+    struct semaphore *s = semaphore_of(sem);
+
+    s->count++;
+    if (s->waiter != NULL) {
+        task_wake(s->waiter);
+    }
+}
+
+void uv_sem_wait(uv_sem_t *sem)
+{
+    struct semaphore *s = semaphore_of(sem);
+
+    while (s->count == 0) {
+        s->waiter = task_current();
+        task_wait(INT64_MAX);
+    }
+    s->waiter = NULL;
+    s->count--;
+}
+
 /* ---- small things, as libuv has them ---- */
 
 uv_buf_t uv_buf_init(char *base, unsigned len)

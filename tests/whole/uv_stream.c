@@ -135,7 +135,7 @@ static void read_stream(struct handle *h)
 
 /* ---- the pipe to a job: a real one, which the job reads when it is its turn ---- */
 
-static struct task *readers[8]; /* of jobs that found their pipe empty */
+static struct task *readers[64]; /* of jobs that found their pipe empty */
 
 static void wake_readers(void)
 {

@@ -206,6 +206,8 @@ void dispatch_node_status(struct dispatch *d, struct raftlog_status *status,
         .state_bytes = status->store_bytes,
         .refill_bytes = status->refill_bytes,
         .refill_total = status->refill_total,
+        .refill_rate = status->refill_rate,
+        .refill_seconds = status->refill_seconds,
         .members = status->members,
         .member_count = status->member_count,
     };

@@ -4904,6 +4904,10 @@ type NodeStatusReply struct {
 	RefillBytes uint64
 	// RefillTotal: the size of that state, at first an estimate; 0 if none is being sent.
 	RefillTotal uint64
+	// RefillRate: bytes per second by which refill_bytes has lately grown; 0 if not known yet.
+	RefillRate uint64
+	// RefillSeconds: estimated time until the node has the whole state; 0 if not known yet.
+	RefillSeconds uint64
 	// Level: level of the cluster, as this node has applied it.
 	Level uint32
 	// LevelHighest: highest cluster level that this node supports.
@@ -5006,6 +5010,14 @@ func (r *NodeStatusReply) encode(e *encoder) {
 		e.field(&m, 331)
 		e.uint(r.RefillTotal)
 	}
+	if r.RefillRate != 0 {
+		e.field(&m, 332)
+		e.uint(r.RefillRate)
+	}
+	if r.RefillSeconds != 0 {
+		e.field(&m, 333)
+		e.uint(r.RefillSeconds)
+	}
 	if r.Level != 0 {
 		e.field(&m, 220)
 		e.uint(uint64(r.Level))
@@ -5088,6 +5100,10 @@ func (r *NodeStatusReply) decode(d *decoder) {
 			r.RefillBytes = d.uint()
 		case 331:
 			r.RefillTotal = d.uint()
+		case 332:
+			r.RefillRate = d.uint()
+		case 333:
+			r.RefillSeconds = d.uint()
 		case 220:
 			r.Level = uint32(d.uint())
 		case 221:

@@ -1239,6 +1239,10 @@ export interface NodeStatusReply {
   refillBytes: number;
   /** the size of that state, at first an estimate; 0 if none is being sent */
   refillTotal: number;
+  /** bytes per second by which `refill_bytes` has lately grown; 0 if not known yet */
+  refillRate: number;
+  /** estimated time until the node has the whole state; 0 if not known yet */
+  refillSeconds: number;
   /** level of the cluster, as this node has applied it */
   level: number;
   /** highest cluster level that this node supports */

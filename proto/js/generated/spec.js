@@ -832,6 +832,8 @@ const nodeStatusReplyRecord = {
   diskLow: { number: 217, type: "text" },
   refillBytes: { number: 330, type: "uint" },
   refillTotal: { number: 331, type: "uint" },
+  refillRate: { number: 332, type: "uint" },
+  refillSeconds: { number: 333, type: "uint" },
   level: { number: 220, type: "uint" },
   levelHighest: { number: 221, type: "uint" },
   startedAt: { number: 153, type: "time", staysAbsent: true },

@@ -361,6 +361,8 @@ class Field:
     NOTICE: Final = 300
     REFILL_BYTES: Final = 330
     REFILL_TOTAL: Final = 331
+    REFILL_RATE: Final = 332
+    REFILL_SECONDS: Final = 333
     ORIGIN: Final = 340
     PARENT: Final = 341
     DEPENDENTS: Final = 342

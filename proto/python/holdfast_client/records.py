@@ -745,6 +745,10 @@ class NodeStatusReply:
     """while the node is being sent the whole state: the bytes received so far"""
     refill_total: int
     """the size of that state, at first an estimate; 0 if none is being sent"""
+    refill_rate: int
+    """bytes per second by which `refill_bytes` has lately grown; 0 if not known yet"""
+    refill_seconds: int
+    """estimated time until the node has the whole state; 0 if not known yet"""
     level: int
     """level of the cluster, as this node has applied it"""
     level_highest: int
@@ -787,6 +791,8 @@ class NodeStatusReply:
             disk_low=fields.get(217, ""),
             refill_bytes=fields.get(330, 0),
             refill_total=fields.get(331, 0),
+            refill_rate=fields.get(332, 0),
+            refill_seconds=fields.get(333, 0),
             level=fields.get(220, 0),
             level_highest=fields.get(221, 0),
             started_at=to_datetime(fields[153]) if fields.get(153) else None,

@@ -421,7 +421,7 @@ static void send_random_frame(int fd)
         frame[12 + i] = (uint8_t)(random() % 3 == 0 ? 0 : random());
     }
     bytes_put_u32(frame, len);
-    bytes_put_u32(frame + 4, (uint32_t)random() % 30);
+    bytes_put_u32(frame + 4, (uint32_t)random() % 32);
     bytes_put_u32(frame + 8, crc32c(0, frame + 12, len));
     (void)send(fd, frame, 12 + len, MSG_NOSIGNAL); /* it may be closed by now */
 }
@@ -476,7 +476,9 @@ static void a_forged_state_is_not_taken(void **state)
     follower = nodes_follower(n, leader);
     nodes_propose_all(n, 10, 100);
     fd = insider(n, follower, PURPOSE_TRANSFER);
-    len = transfer_encode_begin(nodes_term(n, leader), 4096, &mark, frame + 12, 4096);
+    len = transfer_encode_begin(
+        &(struct transfer_begin){.term = nodes_term(n, leader), .bytes = 4096, .mark = mark},
+        frame + 12, 4096);
     assert_true(len > 0);
     bytes_put_u32(frame, (uint32_t)len);
     bytes_put_u32(frame + 4, TRANSFER_BEGIN);

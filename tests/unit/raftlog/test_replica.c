@@ -2,7 +2,6 @@
  * whole nodes. */
 #include "tests/lib/nodes.h"
 
-#include <dlfcn.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -33,32 +32,8 @@ static int setup_3_calm(void **state)
     return rc;
 }
 
-/* While this is set, the export of a transfer stops after 8 MiB. */
-static _Atomic bool holds_export;
-
-static bool is_held(int fd)
-{
-    char link[32];
-    char path[FOLDER_BYTES + 64] = "";
-
-    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    return readlink(link, path, sizeof path - 1) > 0 &&
-           strstr(path, "/transfer-out") != NULL && lseek(fd, 0, SEEK_CUR) > 8 << 20;
-}
-
-ssize_t write(int fd, const void *data, size_t len)
-{
-    ssize_t (*next)(int, const void *, size_t) = dlsym(RTLD_NEXT, "write");
-
-    while (holds_export && is_held(fd)) {
-        (void)usleep(1000);
-    }
-    return next(fd, data, len);
-}
-
 static int teardown(void **state)
 {
-    holds_export = false;
     nodes_done(*state);
     free(*state);
     return 0;
@@ -133,23 +108,69 @@ static uint64_t come_back_empty(struct nodes *n)
     return follower;
 }
 
-/* The follower receives the first part of the state while the rest has not been read. */
-static void sending_does_not_wait_for_the_export(void **state)
+static void set_rates(struct nodes *n, uint64_t bytes_per_second)
+{
+    for (uint64_t number = 1; number <= 3; number++) {
+        raftlog_set_refill_rate(n->node[number].r, bytes_per_second);
+    }
+}
+
+/* The size is still the estimate, so the export has not ended. A new limit takes effect at once. */
+static void the_export_runs_at_the_pace_of_the_transfer(void **state)
 {
     struct nodes *n = *state;
-    uint64_t follower = come_back_empty(n);
+    uint64_t follower;
+    uint64_t estimate;
 
-    holds_export = true;
+    n->config.refill_rate = 10000;
+    follower = come_back_empty(n);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, status_of(n, follower).refill_bytes >= 7u << 20);
-    assert_in_range(status_of(n, follower).refill_bytes, 7u << 20, 10u << 20);
-    assert_in_range(status_of(n, follower).refill_total, 20u << 20, 25u << 20);
+    nodes_wait(n, status_of(n, follower).refill_rate > 0);
+    estimate = status_of(n, follower).refill_total;
+    assert_in_range(estimate, 21u << 20, 25u << 20);
+    assert_in_range(status_of(n, follower).refill_rate, 1, 15000);
+    assert_true(status_of(n, follower).refill_seconds > estimate / 16000);
     assert_false(nodes_noted(n, nodes_leader(n), "has resynced"));
-    holds_export = false;
+    set_rates(n, 0);
     nodes_wait(n, nodes_noted(n, nodes_leader(n), "has received the snapshot"));
     assert_false(nodes_noted(n, nodes_leader(n), "ended early"));
+    assert_in_range(status_of(n, nodes_leader(n)).refill_sent_bytes, 20u << 20, 21u << 20);
     assert_int_equal(status_of(n, follower).refill_total, 0);
     assert_true(nodes_agree(n) != 0);
+}
+
+/* A read transaction keeps freed pages from being used again. When the data file has grown for
+ * that, the export goes on into a file, and the receiver is told the exact size. Meanwhile a
+ * follower sends, and the leader keeps far more log than it would otherwise. */
+static void a_follower_sends_while_the_state_grows(void **state)
+{
+    struct nodes *n = *state;
+    uint64_t follower;
+    uint64_t leader;
+    uint64_t sender;
+    uint64_t caught_up;
+
+    n->config.refill_rate = 10000;
+    n->config.refill_delegate_bytes = 1u << 20;
+    follower = come_back_empty(n);
+    leader = nodes_leader(n);
+    sender = 6 - leader - follower;
+    assert_int_equal(nodes_start(n, follower), HF_OK);
+    nodes_wait(n, status_of(n, follower).refill_bytes > 0);
+    assert_true(status_of(n, follower).refill_total > 21u << 20);
+    nodes_fill(n, 80u << 20);
+    nodes_wait(n, status_of(n, follower).refill_total < 21u << 20);
+    set_rates(n, 0);
+    nodes_wait_ms(n, 60000, nodes_role(n, follower, follower) == NODE_VOTER);
+    assert_true(nodes_agree(n) != 0);
+    assert_int_equal(status_of(n, leader).refill_sent_bytes, 0);
+    assert_in_range(status_of(n, sender).refill_sent_bytes, 20u << 20, 21u << 20);
+    /* Afterwards the log is cut again. */
+    caught_up = status_of(n, leader).applied;
+    while (status_of(n, leader).first_index <= caught_up) {
+        assert_true(status_of(n, leader).store_bytes < 1u << 30);
+        nodes_fill(n, 1u << 20);
+    }
 }
 
 /* A leader does not fill its own disk to help another node. */
@@ -181,9 +202,9 @@ static void without_room_no_state_is_taken(void **state)
     assert_string_equal(n->node[follower].fatal, "");
 }
 
-/* The leader goes away in the middle of a transfer; the follower begins anew with
+/* The leader goes away in the middle of a transfer; the follower goes on with
  * whoever leads then, and no half of a state is left. */
-static void m03_a_broken_transfer_begins_anew(void **state)
+static void m03_a_broken_transfer_goes_on(void **state)
 {
     struct nodes *n = *state;
     char path[FOLDER_BYTES + 64];
@@ -258,10 +279,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         t(a_large_state_is_transferred, setup_3_calm),
-        t(sending_does_not_wait_for_the_export, setup_3_calm),
+        t(the_export_runs_at_the_pace_of_the_transfer, setup_3_calm),
+        t(a_follower_sends_while_the_state_grows, setup_3_calm),
         t(without_room_no_state_is_sent, setup_3_calm),
         t(without_room_no_state_is_taken, setup_3_calm),
-        t(m03_a_broken_transfer_begins_anew, setup_3_calm),
+        t(m03_a_broken_transfer_goes_on, setup_3_calm),
         t(a_stopped_follower_begins_anew, setup_3_calm),
     };
 

@@ -32,6 +32,14 @@ static struct snapshot_mark mark_of(uint32_t members)
     return mark;
 }
 
+static size_t encode(uint64_t size, const struct snapshot_mark *mark, uint8_t *out,
+                     size_t capacity)
+{
+    struct transfer_begin begin = {.term = 9, .bytes = size, .mark = *mark, .id = 77};
+
+    return transfer_encode_begin(&begin, out, capacity);
+}
+
 /* It comes back as it was, with one member and with as many as there can be. */
 static void a_beginning_comes_back(void **state)
 {
@@ -41,53 +49,50 @@ static void a_beginning_comes_back(void **state)
     (void)state;
     for (i = 0; i < 2; i++) {
         struct snapshot_mark mark = mark_of(counts[i]);
-        struct snapshot_mark out;
+        struct transfer_begin out;
         uint8_t bytes[BYTES];
-        uint64_t term = 0;
-        uint64_t size = 0;
-        size_t len = transfer_encode_begin(9, 12345, &mark, bytes, sizeof bytes);
+        size_t len = encode(12345, &mark, bytes, sizeof bytes);
 
         assert_true(len > 0);
         assert_int_equal(
-            transfer_decode_begin(slice_of(bytes, len), &term, &size, &out), HF_OK);
-        assert_int_equal(term, 9);
-        assert_int_equal(size, 12345);
-        assert_int_equal(out.index, 100);
-        assert_int_equal(out.membership_index, 90);
-        assert_int_equal(out.membership.count, counts[i]);
-        assert_int_equal(out.membership.members[0].raft_id, 1000);
-        assert_string_equal(out.membership.members[counts[i] - 1].address,
+            transfer_decode_begin(slice_of(bytes, len), &out), HF_OK);
+        assert_int_equal(out.term, 9);
+        assert_int_equal(out.bytes, 12345);
+        assert_int_equal(out.id, 77);
+        assert_int_equal(out.mark.index, 100);
+        assert_int_equal(out.mark.membership_index, 90);
+        assert_int_equal(out.mark.membership.count, counts[i]);
+        assert_int_equal(out.mark.membership.members[0].raft_id, 1000);
+        assert_string_equal(out.mark.membership.members[counts[i] - 1].address,
                             mark.membership.members[counts[i] - 1].address);
     }
 }
 
-/* Cut short anywhere it is refused. What a later version adds is skipped. */
+/* Cut short before the id, which release 0.3.0 does not send, it is rejected. What
+ * a later version adds is skipped. */
 static void a_cut_beginning_is_refused(void **state)
 {
     struct snapshot_mark mark = mark_of(3);
-    struct snapshot_mark out;
+    struct transfer_begin out;
     uint8_t bytes[BYTES] = {0};
-    uint64_t term;
-    uint64_t size;
-    size_t len = transfer_encode_begin(9, 12345, &mark, bytes, sizeof bytes);
+    size_t len = encode(12345, &mark, bytes, sizeof bytes);
     size_t i;
 
     (void)state;
     for (i = 0; i <= len + 1; i++) {
-        assert_int_equal(transfer_decode_begin(slice_of(bytes, i), &term, &size, &out),
-                         i >= len ? HF_OK : HF_E_PROTOCOL);
+        assert_int_equal(transfer_decode_begin(slice_of(bytes, i), &out),
+                         i >= len - 8 ? HF_OK : HF_E_PROTOCOL);
+        assert_true(i < len - 8 || out.id == (i >= len ? 77 : 0));
     }
-    assert_int_equal(transfer_encode_begin(9, 1, &mark, bytes, len - 1), 0);
+    assert_int_equal(encode(1, &mark, bytes, len - 1), 0);
 }
 
 /* Marks that no leader could have are refused. */
 static void impossible_marks_are_refused(void **state)
 {
     struct snapshot_mark mark;
-    struct snapshot_mark out;
+    struct transfer_begin out;
     uint8_t bytes[BYTES];
-    uint64_t term;
-    uint64_t size;
     int i;
 
     (void)state;
@@ -100,9 +105,9 @@ static void impossible_marks_are_refused(void **state)
         mark.term = i == 3 ? 10 : mark.term; /* the leader's is 9 */
         mark.membership.members[1].raft_id = i == 4 ? 0 : 1001;
         mark.membership.members[1].role = i == 5 ? (enum member_role)9 : MEMBER_VOTER;
-        len = transfer_encode_begin(9, 1, &mark, bytes, sizeof bytes);
+        len = encode(1, &mark, bytes, sizeof bytes);
         assert_int_equal(
-            transfer_decode_begin(slice_of(bytes, len), &term, &size, &out),
+            transfer_decode_begin(slice_of(bytes, len), &out),
             HF_E_PROTOCOL);
     }
 }
@@ -110,9 +115,7 @@ static void impossible_marks_are_refused(void **state)
 /* Random bytes are refused, or at least read within their bounds. */
 static void random_bytes_are_read_within_bounds(void **state)
 {
-    struct snapshot_mark out;
-    uint64_t term;
-    uint64_t size;
+    struct transfer_begin out;
     int round;
 
     (void)state;
@@ -125,7 +128,7 @@ static void random_bytes_are_read_within_bounds(void **state)
         for (i = 0; i < len; i++) {
             bytes[i] = (uint8_t)(random() % 4 == 0 ? random() : 0);
         }
-        (void)transfer_decode_begin(slice_of(bytes, len), &term, &size, &out);
+        (void)transfer_decode_begin(slice_of(bytes, len), &out);
         free(bytes);
     }
 }

@@ -5955,6 +5955,16 @@ public final class Wire {
         public long refillTotal() { return refillTotal == null ? 0 : refillTotal; }
         public NodeStatusReply refillTotal(long value) { refillTotal = value; return this; }
 
+        Long refillRate;
+        /** Bytes per second by which refill_bytes has lately grown; 0 if not known yet. */
+        public long refillRate() { return refillRate == null ? 0 : refillRate; }
+        public NodeStatusReply refillRate(long value) { refillRate = value; return this; }
+
+        Long refillSeconds;
+        /** Estimated time until the node has the whole state; 0 if not known yet. */
+        public long refillSeconds() { return refillSeconds == null ? 0 : refillSeconds; }
+        public NodeStatusReply refillSeconds(long value) { refillSeconds = value; return this; }
+
         Long level;
         /** Level of the cluster, as this node has applied it. */
         public long level() { return level == null ? 0 : level; }
@@ -6003,8 +6013,8 @@ public final class Wire {
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {node, leader, leaderId, term, cluster, program, nodeState, applied, commit,
                 lastIndex, firstIndex, digestIndex, digest, clusterMs, members, clusterId, diskFree, diskLow,
-                refillBytes, refillTotal, level, levelHighest, startedAt, memory, count, files, limit, samples,
-                bytes});
+                refillBytes, refillTotal, refillRate, refillSeconds, level, levelHighest, startedAt, memory, count,
+                files, limit, samples, bytes});
             out.unsigned(35, node);
             out.text(54, leader);
             out.unsigned(55, leaderId);
@@ -6025,6 +6035,8 @@ public final class Wire {
             out.text(217, diskLow);
             out.unsigned(330, refillBytes);
             out.unsigned(331, refillTotal);
+            out.unsigned(332, refillRate);
+            out.unsigned(333, refillSeconds);
             out.unsigned(220, level);
             out.unsigned(221, levelHighest);
             out.time(153, startedAt);
@@ -6058,6 +6070,8 @@ public final class Wire {
                 case 217 -> diskLow = in.text();
                 case 330 -> refillBytes = in.unsigned();
                 case 331 -> refillTotal = in.unsigned();
+                case 332 -> refillRate = in.unsigned();
+                case 333 -> refillSeconds = in.unsigned();
                 case 220 -> level = in.unsigned();
                 case 221 -> levelHighest = in.unsigned();
                 case 153 -> startedAt = in.time();
