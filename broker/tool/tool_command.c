@@ -324,20 +324,25 @@ static const struct tool_flag worker_flags[] = {
 
 static const struct tool_flag bench_flags[] = {
     {"scenario", "NAME", false,
-     "latency, send, lifecycle, delayed, ceiling, backlog, samedue, timers or "
-     "roundtrip (default: lifecycle, or roundtrip with --queues or --connections)"},
+     "latency, send, lifecycle, delayed, ceiling, backlog, samedue, timers, schedule "
+     "or roundtrip (default: lifecycle, or roundtrip with --queues or --connections)"},
     {"producers", "N", false, "number of producer connections (default: 2)"},
     {"consumers", "N", false, "number of consumer connections (default: 2)"},
     {"connections", "N", false,
      "number of connections for roundtrip, 1 to 1024 (default: 4)"},
     {"queues", "N", false,
-     "number of queues for roundtrip or --drain; each send picks one at random (default: 1)"},
+     "number of queues for roundtrip, schedule or --drain; each send picks one at random "
+     "(default: 1)"},
     {"drain", NULL, false,
      "for backlog: send --count messages, then measure how fast consumers empty the "
      "queues, and the latency of sends to another queue meanwhile"},
     {"pause", NULL, false,
      "with --drain: wait for Enter between the two, so that you can empty the nodes' "
      "page cache"},
+    {"spread", "DURATION", false,
+     "for schedule: each delay is one day plus a random part of this (default: 29d)"},
+    {"keys", NULL, false, "for schedule: give each message a random key"},
+    {"topic", NULL, false, "for schedule: let a topic hold the messages"},
     {"groups", "N", false,
      "put each message in one of N message groups, chosen at random, for "
      "lifecycle, roundtrip and --drain"},
@@ -356,7 +361,8 @@ static const struct tool_flag bench_flags[] = {
                             "into batches"},
     {"duration", "DURATION", false, "how long to measure (default: 10s)"},
     {"count", "N", false, "number of messages for the scenarios delayed (default: "
-                          "10000), samedue and timers (default: 100000) and backlog"},
+                          "10000), samedue and timers (default: 100000), schedule "
+                          "(default: 1000000) and backlog"},
     {"rate", "N", false,
      "messages per second; latency is measured from each message's planned send time "
      "(default: no limit)"},

@@ -99,6 +99,14 @@ class Bench(unittest.TestCase):
             self.assertEqual((result["queues"], result["window"]), (queues, 256))
             self.assertEqual(result["round_trip_us"]["count"], result["sent"])
 
+    def test_a_schedule_is_probed_and_deleted(self):
+        for flags, counted in (("--queues 3 --keys", True), ("--topic --spread 10m", False)):
+            result = json.loads(subprocess.check_output(command(f"bench --scenario schedule --count 2560 {flags}")))
+            self.assertEqual([step["scheduled"] for step in result["steps"]], [2560])
+            self.assertEqual([result[f"{probe}_us"]["count"] for probe in ("reschedule", "cancel", "list")], [5] * 3)
+            self.assertEqual("count_us" in result, counted)
+            self.assertEqual(rows("stats") + rows("topic list"), [])
+
     def test_all_queues_are_used_and_an_interrupt_deletes_them(self):
         with running("--queues 20 --connections 12 --inflight 1") as bench:
             until(lambda: sum(queue["acked_total"] > 0 for queue in rows("stats")) == 20)

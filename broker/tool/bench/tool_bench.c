@@ -775,7 +775,8 @@ static const struct scenario scenarios[] = {
     {"lifecycle", 2, 2, 32, 16, 0},    {"delayed", 1, 2, 32, 8, 10000},
     {"ceiling", 2, 0, 32, 16, 0},      {"backlog", 2, 2, 32, 16, 200000},
     {"samedue", 1, 1, 256, 4, 100000}, {"timers", 1, 0, 256, 1, 100000},
-    {"roundtrip", 0, 0, 1, 64, 0},     {NULL, 0, 0, 0, 0, 0},
+    {"roundtrip", 0, 0, 1, 64, 0},     {"schedule", 1, 0, 256, 4, 1000000},
+    {NULL, 0, 0, 0, 0, 0},
 };
 
 /* --queues, --connections, --groups and --window. */
@@ -783,6 +784,7 @@ static int read_shape_flags(struct tool *t, struct bench *b)
 {
     bool lifecycle = strcmp(b->scenario, "lifecycle") == 0;
     bool roundtrip = strcmp(b->scenario, "roundtrip") == 0;
+    bool schedule = strcmp(b->scenario, "schedule") == 0;
     bool drain = tool_flag(t, "drain") != NULL;
     bool has;
 
@@ -790,7 +792,11 @@ static int read_shape_flags(struct tool *t, struct bench *b)
         (!drain && tool_flag(t, "pause") != NULL)) {
         return tool_usage(t, "--drain needs the scenario backlog, and --pause needs --drain");
     }
-    b->queues = roundtrip || drain ? 1 : 0;
+    if (!schedule && (tool_flag(t, "spread") != NULL || tool_flag(t, "keys") != NULL ||
+                      tool_flag(t, "topic") != NULL)) {
+        return tool_usage(t, "--spread, --keys and --topic need the scenario schedule");
+    }
+    b->queues = roundtrip || schedule || drain ? 1 : 0;
     if (!tool_flag_number(t, "queues", 1, QUEUES_MAX, &has, &b->queues) ||
         !tool_flag_number(t, "groups", 1, 1000000, &has, &b->groups) ||
         !tool_flag_number(t, "window", 1, 10000000, &has, &b->window)) {
@@ -802,9 +808,9 @@ static int read_shape_flags(struct tool *t, struct bench *b)
     if (roundtrip) {
         return roundtrip_read_flags(b);
     }
-    if ((!drain && tool_flag(t, "queues") != NULL) || tool_flag(t, "connections") != NULL) {
+    if ((b->queues > 0 && !drain && !schedule) || tool_flag(t, "connections") != NULL) {
         return tool_usage(t, "--queues and --connections need the scenario roundtrip; "
-                             "backlog accepts --queues with --drain");
+                             "schedule and --drain accept --queues");
     }
     if (!lifecycle && ((b->groups > 0 && !drain) || b->window > 0)) {
         return tool_usage(
@@ -816,7 +822,7 @@ static int read_shape_flags(struct tool *t, struct bench *b)
     if (b->window > 0 && b->window < b->batch) {
         return tool_usage(t, "--window must be at least --batch");
     }
-    return TOOL_DONE;
+    return schedule ? schedule_read_flags(b) : TOOL_DONE;
 }
 
 static int read_flags(struct tool *t, struct bench *b)
@@ -850,7 +856,9 @@ static int read_flags(struct tool *t, struct bench *b)
         !tool_flag_bytes(t, "size", LIMIT_MESSAGE_BYTES, &b->size) ||
         !tool_flag_number(t, "batch", 1, HF_BATCH_MAX, &has, &b->batch) ||
         !tool_flag_number(t, "inflight", 1, LOAD_INFLIGHT_MAX, &has, &b->inflight) ||
-        !tool_flag_number(t, "count", 1, 10000000, &has, &b->count) ||
+        !tool_flag_number(t, "count", 1,
+                          strcmp(name, "schedule") == 0 ? 1000000000 : 10000000, &has,
+                          &b->count) ||
         !tool_flag_number(t, "rate", 1, 10000000, &has, &b->load.rate) ||
         !tool_flag_duration(t, "duration", &has, &b->duration_ms)) {
         return TOOL_USAGE;
@@ -924,7 +932,9 @@ int tool_bench(struct tool *t)
         pthread_mutex_init(&b->load.lock, NULL);
         sem_init(&b->load.connected, 0, 0);
         sem_init(&b->load.begin, 0, 0);
-        if (b->queues > 0) {
+        if (strcmp(b->scenario, "schedule") == 0) {
+            rc = bench_on_queues(b, schedule_measure);
+        } else if (b->queues > 0) {
             rc = bench_on_queues(b, b->connections > 0 ? roundtrip_measure : drain_measure);
         } else {
             rc = run_scenario(b);

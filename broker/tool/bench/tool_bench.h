@@ -15,6 +15,7 @@ struct bench {
     int64_t producers, consumers, size, batch, inflight, duration_ms, count;
     int64_t connections, queues; /* 0 unless the scenario has several */
     int64_t groups, window;      /* 0 = none */
+    int64_t spread_ms;           /* of the delays of schedule */
     uint64_t backlog;            /* messages sent before the measurement */
     int64_t fill_us;             /* how long that took */
     struct load load;
@@ -52,6 +53,8 @@ int bench_wait_until(int64_t end_us, const sigset_t *signals);
 /* Returns an exit code. */
 int roundtrip_read_flags(struct bench *b);
 int roundtrip_measure(struct bench *b, const sigset_t *signals, int *caught);
+int schedule_read_flags(struct bench *b);
+int schedule_measure(struct bench *b, const sigset_t *signals, int *caught);
 int drain_measure(struct bench *b, const sigset_t *signals, int *caught);
 
 #endif

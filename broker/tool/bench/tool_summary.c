@@ -87,6 +87,11 @@ static const struct latency latencies[] = {
     {"end_to_end_us", "From send to receive", 1000},
     {"round_trip_us", "From send to ack", 1000},
     {"late_ms", "From due time to receive", 1},
+    {"reschedule_us", "Reschedule", 1000},
+    {"cancel_us", "Cancel", 1000},
+    {"list_us", "List 100", 1000},
+    {"count_us", "Count a span", 1000},
+    {"count_by_hour_us", "Count a span by hour", 1000},
     {"other_queue_calm_us", "Another queue, before", 1000},
     {"other_queue_during_us", "Another queue, meanwhile", 1000},
     {NULL, NULL, 1},
@@ -216,6 +221,41 @@ static void print_node(FILE *out, const json_t *node)
     }
 }
 
+/* The steps of a growing schedule. The bytes are those of the node that wrote the most. */
+static void print_steps(FILE *out, const json_t *steps)
+{
+    static const char *const probes[] = {"reschedule_us", "cancel_us", "list_us",
+                                         "count_us"};
+
+    if (json_array_size(steps) > 0) {
+        fprintf(out, "\n%12s%12s%12s%12s%12s%12s%12s\n", "Scheduled", "Sends/s",
+                "MB written", "Reschedule", "Cancel", "List", "Count");
+    }
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        const json_t *step = json_array_get(steps, i);
+        const json_t *nodes = json_object_get(step, "nodes");
+        char written[NUMBER_BYTES] = "-";
+        double most = 0;
+
+        for (size_t n = 0; n < json_array_size(nodes); n++) {
+            const double bytes = number_at(json_array_get(nodes, n), "written_bytes");
+
+            most = bytes > most ? bytes : most;
+            snprintf(written, sizeof written, "%.0f", most / 1e6);
+        }
+        fprintf(out, "%12.0f%12.0f%12s", number_at(step, "scheduled"),
+                number_at(step, "send_rate"), written);
+        for (size_t p = 0; p < sizeof probes / sizeof *probes; p++) {
+            const json_t *histogram = json_object_get(step, probes[p]);
+
+            if (histogram != NULL) {
+                fprintf(out, "%9.2f ms", number_at(histogram, "p50") / 1000);
+            }
+        }
+        fputc('\n', out);
+    }
+}
+
 void summary_print(FILE *out, const json_t *result)
 {
     const json_t *nodes = json_object_get(result, "nodes");
@@ -224,6 +264,7 @@ void summary_print(FILE *out, const json_t *result)
     fputc('\n', out);
     print_rows(out, result, outcomes);
     print_latencies(out, result);
+    print_steps(out, json_object_get(result, "steps"));
     print_costs(out, json_object_get(result, "per_message"));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         fputs(i == 0 ? "\n" : "", out);
