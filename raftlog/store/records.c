@@ -631,10 +631,12 @@ void records_file_batch(struct store *s, enum store_tree tree)
         young_seek(&t->young, key_of(&t->next_filed), &exact);
     bool append = r != NULL && !ask_filed(s, tree, young_key(r)) && !t->filed.found;
     bool to_run = !append && runs_are_cheaper(s, tree, TRIM_RECORDS);
+    /* The pages of a run are freed by its merge, and are reused best if they are adjacent. */
+    uint32_t most =
+        to_run && s->run_records > TRIM_RECORDS ? s->run_records : TRIM_RECORDS;
 
     for (uint32_t n = 0;
-         r != NULL && n < TRIM_RECORDS && bytes_before - t->young.bytes < TRIM_BYTES;
-         n++) {
+         r != NULL && n < most && bytes_before - t->young.bytes < TRIM_BYTES; n++) {
         if (!to_run || !runs_may_hold(tree, young_key(r)) ||
             !runs_put(s, tree, young_key(r), young_value(r))) {
             records_file(s, tree, young_key(r), young_value(r), append);

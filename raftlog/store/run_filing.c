@@ -2,7 +2,7 @@
  *
  * The write buffer is filed in key order, so each pass over it appends one run. The runs of a
  * tier differ in size by less than a factor of RUNS_MERGED. A record is written once more for each
- * tier that it passes, which is three times for 50 million records. Merges are paid for by the
+ * tier that it passes, which is twice for 50 million records. Merges are paid for by the
  * records that arrive, a few moves for each, so their cost is spread evenly. */
 #include "proto/check.h"
 #include "raftlog/store/store_inside.h"
@@ -10,13 +10,15 @@
 /* The base takes new records if at most this many of its own are rewritten for each. */
 #define BASE_REWRITES 2U
 
-/* A step moves this many records, and more in proportion to the new ones since the last step. */
-#define STEP_MOVES_LEAST   256U
-#define STEP_MOVES_PER_NEW 6U
-#define STEP_MOVES_MOST    8192U
+/* A checkpoint files many records at once. The moves that they pay for are spread over the entries
+ * that follow: this many for each entry, and for each new record in it. A step waits until it may
+ * move as many records as a small run has, because it rewrites a few pages of each source. */
+#define ALLOWED_PER_TRIM 32U
+#define ALLOWED_PER_NEW  6U
+#define STEP_MOVES_MOST  8192U
 
 /* A new record pays for this many moves, and for one more for every RUNS_PER_MOVE runs. */
-#define MOVES_LEAST   2U
+#define MOVES_LEAST   1U
 #define RUNS_PER_MOVE 12U
 
 static uint64_t bit_of(unsigned run)
@@ -234,11 +236,15 @@ void runs_merge(struct store *s)
 {
     for (unsigned index = 0; index < RUN_TREES; index++) {
         struct runs *r = &s->runs[index];
-        const uint64_t most = STEP_MOVES_LEAST + r->new_records * STEP_MOVES_PER_NEW;
 
-        if (r->owed_moves > 0 && s->run_records > 0) {
-            merge_tree(s, run_trees[index],
-                       most < STEP_MOVES_MOST ? most : STEP_MOVES_MOST);
+        if (s->run_records > 0 && r->owed_moves >= s->run_records) {
+            r->allowance += ALLOWED_PER_TRIM + r->new_records * ALLOWED_PER_NEW;
+            if (r->allowance >= s->run_records) {
+                merge_tree(s, run_trees[index],
+                           r->allowance < STEP_MOVES_MOST ? r->allowance
+                                                          : STEP_MOVES_MOST);
+                r->allowance = 0;
+            }
         }
         r->new_records = 0;
     }

@@ -102,7 +102,8 @@ struct runs {
     struct key_copy last; /* len 0: no run is open */
     struct run_merge merges[RUN_TIERS];
     uint64_t owed_moves;  /* records that merges must still move to keep up */
-    uint64_t new_records; /* of store_insert and store_add, since the last step */
+    uint64_t new_records; /* of store_insert and store_add, since the last runs_merge */
+    uint64_t allowance;   /* moves that the next step may make */
 };
 
 /* ---- runs.c. A failure fails the store. Results are borrowed as those of filed_seek. ---- */
@@ -138,7 +139,7 @@ bool runs_are_cheaper(struct store *s, enum store_tree tree, uint32_t most);
 /* False: no run is free, and nothing was written. */
 bool runs_put(struct store *s, enum store_tree tree, struct slice key,
               struct slice value);
-/* One bounded step of the merges. */
+/* For each tree, at most one bounded step of a merge. */
 void runs_merge(struct store *s);
 
 #endif

@@ -12,6 +12,9 @@
  * small records, and is less than a page, so that the parts of large values can fill the buffer. */
 #define BYTES_PER_RECORD 2048U
 
+/* A tree that has had runs may have this many times more, because longer runs need fewer merges. */
+#define RUN_RECORDS_FACTOR 5U
+
 /* While draining, the limit falls by this many bytes for each byte that arrives. A lower value
  * takes longer, and all that arrives meanwhile is written twice. A higher one stalls the loop. */
 #define DRAIN_RATIO    3U
@@ -47,10 +50,20 @@ static void commit_if_large(struct store *s)
     }
 }
 
+/* The limit does not fall when the runs become empty: one trim would have to file the difference. */
+static bool has_too_many(const struct store *s, enum store_tree tree, uint64_t records)
+{
+    const uint64_t count = s->trees[tree].young.count;
+
+    return count > records &&
+           (count > records * RUN_RECORDS_FACTOR || run_tree_index(tree) == RUN_TREES ||
+            s->dbi[run_table(tree, 0)] == 0);
+}
+
 static void file_down_to(struct store *s, uint64_t records, uint64_t bytes)
 {
     for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
-        while (s->trees[tree].young.count > records && s->status == HF_OK) {
+        while (has_too_many(s, tree, records) && s->status == HF_OK) {
             records_file_batch(s, tree);
         }
     }

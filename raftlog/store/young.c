@@ -18,7 +18,13 @@
 #define UNUSED_BYTES_MAX 512u
 #endif
 
+/* The first bytes of a key, filled up with zeros. Keys whose starts differ are in their order. */
+struct key_start {
+    uint64_t words[3];
+};
+
 struct young_leaf {
+    struct key_start last; /* of its last key, unless it is the last leaf */
     uint32_t count;
     struct young_record **records; /* in `room`: the first goes without a move */
     struct young_record *room[LEAF_RECORDS];
@@ -127,6 +133,17 @@ static const struct young_record *last_record(const struct young_leaf *leaf)
     return leaf->records[leaf->count - 1];
 }
 
+static struct key_start start_of(struct slice key)
+{
+    uint8_t bytes[sizeof(struct key_start)] = {0};
+
+    if (key.len > 0) {
+        memcpy(bytes, key.data, key.len < sizeof bytes ? key.len : sizeof bytes);
+    }
+    return (struct key_start){
+        {bytes_get_u64(bytes), bytes_get_u64(bytes + 8), bytes_get_u64(bytes + 16)}};
+}
+
 /* The record at the position compared with `key`; the end is above every key. */
 static inline int order_here(const struct young *y, struct slice key)
 {
@@ -146,12 +163,26 @@ static inline uint32_t is_below(const struct young_record *r, struct slice from,
     return key_order(young_key(r), from) < 0;
 }
 
+/* Is the whole leaf below `from`? In a large table, reading its last record would miss the
+ * processor's cache twice more. */
+static inline uint32_t leaf_is_below(const struct young_leaf *leaf, struct slice from,
+                                     const struct key_start *start)
+{
+    for (size_t i = 0; i < sizeof start->words / sizeof *start->words; i++) {
+        if (leaf->last.words[i] != start->words[i]) {
+            return leaf->last.words[i] < start->words[i];
+        }
+    }
+    return key_order(young_key(last_record(leaf)), from) < 0;
+}
+
 /* With many queues in use, keys come in no order. The searches halve by arithmetic, because the
  * processor would mispredict every second branch. */
 static void search(struct young *y, struct slice from)
 {
     const uint64_t head = from.len >= 8 ? bytes_get_u64(from.data) : 0;
     const struct young_leaf *leaf = y->leaves[y->leaf_count - 1];
+    struct key_start start;
     uint32_t at = 0;
     uint32_t slot = 0;
 
@@ -159,12 +190,17 @@ static void search(struct young *y, struct slice from)
         jump(y, y->leaf_count - 1, leaf->count);
         return;
     }
+    start = start_of(from);
     for (uint32_t count = y->leaf_count; count > 1; count -= count / 2) {
-        at += count / 2 &
-              -is_below(last_record(y->leaves[at + count / 2 - 1]), from, head);
+        at += count / 2 & -leaf_is_below(y->leaves[at + count / 2 - 1], from, &start);
     }
     leaf = y->leaves[at];
     for (uint32_t count = leaf->count; count > 1; count -= count / 2) {
+        const uint32_t next = count > 2 ? (count - count / 2) / 2 - 1 : 0;
+
+        __builtin_prefetch(
+            leaf->records[slot + next]); /* one of these is compared next */
+        __builtin_prefetch(leaf->records[slot + count / 2 + next]);
         slot += count / 2 & -is_below(leaf->records[slot + count / 2 - 1], from, head);
     }
     jump(y, at, slot);
@@ -262,6 +298,7 @@ static struct young_leaf *add_leaf(struct young *y, uint32_t at)
     if (leaf == NULL) {
         return NULL;
     }
+    leaf->last = (struct key_start){{0}};
     leaf->count = 0;
     leaf->records = leaf->room;
     memmove(y->leaves + at + 1, y->leaves + at, (y->leaf_count - at) * sizeof(void *));
@@ -282,6 +319,8 @@ static bool split(struct young *y)
     right->count = y->slot == LEAF_RECORDS ? 0 : LEAF_RECORDS / 2;
     left->count -= right->count;
     memcpy(right->records, left->records + left->count, right->count * sizeof(void *));
+    right->last = left->last;
+    left->last = start_of(young_key(last_record(left)));
     if (y->slot >= left->count) {
         y->slot -= left->count;
         y->leaf++;
@@ -341,6 +380,9 @@ void young_remove(struct young *y)
     } else {
         memmove(leaf->records + y->slot, leaf->records + y->slot + 1,
                 (leaf->count - y->slot) * sizeof(void *));
+        if (y->slot == leaf->count && y->leaf + 1 < y->leaf_count) {
+            leaf->last = start_of(young_key(last_record(leaf)));
+        }
     }
     if (leaf->count > 0 || y->leaf_count == 1) {
         arrive(y);

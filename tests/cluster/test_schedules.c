@@ -411,8 +411,7 @@ static bool post_schedule(struct caller *k, const char *queue, uint32_t count)
     return true;
 }
 
-/* Tens of GB are written for millions of messages in no order. A disk that is cut short
- * for it (some are, after a while) may cost a leader its lead. */
+/* A disk that is throttled after some GB of writes may cost a leader its lead. */
 static void fill_schedule(struct caller *k, const char *queue, uint32_t count)
 {
     uint64_t before = 0;
@@ -613,6 +612,102 @@ static void x12_a_large_schedule_costs_little(void **state)
     cluster_agree_running(c, schedule_wait_ms());
 }
 
+/* ---- a scattered schedule that falls due ---- */
+
+#define SPREAD_MS 4000
+
+struct scattered {
+    int64_t first_ms;           /* the earliest due time */
+    uint32_t due_at[SPREAD_MS]; /* how many are due in each millisecond after it */
+    uint64_t last;              /* the due time and number of the last that was received */
+};
+
+/* A body is a u64: the milliseconds after first_ms, above the message's number. */
+static void send_scattered(struct caller *k, struct scattered *s, uint32_t count)
+{
+    static struct op_send_entry entries[LIMIT_BATCH];
+    static uint64_t bodies[LIMIT_BATCH];
+    uint64_t random = probe_seed();
+    struct answer a = {0};
+
+    for (uint32_t sent = 0, n; sent < count; sent += n) {
+        for (n = 0; n < LIMIT_BATCH && sent + n < count; n++) {
+            const uint64_t after_ms = probe_random(&random) % SPREAD_MS;
+
+            s->due_at[after_ms]++;
+            bodies[n] = after_ms << 32 | (sent + n + 1);
+            entries[n] = (struct op_send_entry){
+                .body = slice_of(&bodies[n], sizeof bodies[n]),
+                .deliver_at = {true, s->first_ms + (int64_t)after_ms}};
+        }
+        assert_status(queue_send_batch(k, "scattered", entries, n, &a), HF_OK);
+    }
+    answer_done(&a);
+}
+
+static void see_scattered(void *ctx, const struct op_message *m, int64_t cluster_ms)
+{
+    struct scattered *s = ctx;
+    uint64_t body;
+
+    assert_int_equal(m->body.len, sizeof body);
+    memcpy(&body, m->body.data, sizeof body);
+    assert_true(body > s->last);
+    assert_true(cluster_ms >= s->first_ms + (int64_t)(body >> 32));
+    s->last = body;
+}
+
+/* Returns how many are ready, which must not be more than are due. */
+static uint64_t ready_and_due(struct caller *k, const struct scattered *s)
+{
+    const uint64_t ready = queue_stats(k, "scattered", NULL).ready;
+    const int64_t now_ms = probe_wall_ms();
+    uint64_t due = 0;
+
+    for (int64_t ms = 0; ms < SPREAD_MS && s->first_ms + ms <= now_ms + 1; ms++) {
+        due += s->due_at[ms];
+    }
+    assert_in_range(ready, 0, due);
+    return ready;
+}
+
+/* The leader dies while messages fall due. None is early, lost or out of order. Only the long
+ * variant has enough of them for runs (raftlog/store/runs.h), so only it runs this. */
+static void a_scattered_schedule_falls_due_across_a_failover(void **state)
+{
+    static struct scattered s;
+    struct cluster *c = *state;
+    const uint32_t count = scheduled_count();
+    struct caller k;
+    int old;
+
+    cluster_caller(c, &k, "scattered");
+    assert_status(caller_session(&k), HF_OK);
+    for (int64_t ahead_ms = 2000 + count / 10;; ahead_ms *= 2) {
+        s = (struct scattered){.first_ms = probe_wall_ms() + ahead_ms};
+        assert_status(queue_create(&k, "scattered", ""), HF_OK);
+        send_scattered(&k, &s, count);
+        if (probe_wall_ms() < s.first_ms) {
+            break;
+        }
+        assert_status(queue_delete(&k, "scattered", true), HF_OK);
+    }
+    while (ready_and_due(&k, &s) < count / 8) {
+        assert_true(probe_wall_ms() < s.first_ms + schedule_wait_ms());
+        probe_pause(10);
+    }
+    old = cluster_leader(c, 10000);
+    node_kill(c, old);
+    (void)cluster_leader(c, 10000);
+    print_message("%llu of %u were ready after the failover\n",
+                  (unsigned long long)ready_and_due(&k, &s), count);
+    node_start(c, old);
+    assert_int_equal(queue_drain(&k, "scattered", count, 20000, see_scattered, &s), count);
+    assert_status(queue_delete(&k, "scattered", false), HF_OK);
+    caller_done(&k);
+    cluster_agree_running(c, schedule_wait_ms());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -622,6 +717,12 @@ int main(void)
         cluster_unit_test(new_leader_serves_at_once),
         cluster_unit_test(x12_a_large_schedule_costs_little),
     };
+    const struct CMUnitTest long_tests[] = {
+        cluster_unit_test(a_scattered_schedule_falls_due_across_a_failover),
+    };
 
-    return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
+    return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown) +
+           (cluster_long() ? cmocka_run_group_tests(long_tests, cluster_group_setup,
+                                                    cluster_group_teardown)
+                           : 0);
 }

@@ -388,6 +388,13 @@ if [ "$level" -ge 2 ]; then
         hf recur set again twice tick --every 1s --overlap skip
         for _ in 1 2; do settle again park "$(receipt_of again '"wait": "20s"')"; done
         hf recur remove again twice
+        # A schedule that is large enough for runs. They begin after the checkpoint of the next restart.
+        hf queue create scattered max_delay=3650d
+        for batch in $(seq 0 16); do
+            entries=$(seq $((batch * 256)) $((batch * 256 + 255)) |
+                awk '{printf "%s{\"body\": \"x\", \"delay\": \"%dm\", \"keys\": [\"%04d\"]}", (NR > 1 ? "," : ""), 4320000 + $1, $1}')
+            api send "{\"queue\": \"scattered\", \"entries\": [$entries]}" >/dev/null
+        done
         # Messages that store their publisher, which needs nodes that ask for logins: a timer, a check that is due,
         # and one that a filter has chosen.
         hf topic set later --access publisher
@@ -400,6 +407,7 @@ if [ "$level" -ge 2 ]; then
         as_shop topic check later --filter b --wait 20s | grep "of shop"
         restart
         await well
+        for i in 0001 2000 4000; do hf send scattered "in a run" --delay $((4320000 + 10#$i))m --key $i; done
     fi
     end 4 -TERM
 fi

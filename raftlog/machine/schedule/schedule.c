@@ -119,8 +119,9 @@ static void count_buckets(struct counting *c, int64_t from_ms, int64_t to_ms,
     struct op_schedule_count_reply *out = c->out;
     int64_t width = c->op->bucket_ms;
     int64_t at_ms = from_ms;
+    bool dense = false; /* the next bucket probably has messages too: that saves the search */
 
-    while (next_due(c, at_ms, &at_ms) && at_ms < to_ms) {
+    while ((dense || next_due(c, at_ms, &at_ms)) && at_ms < to_ms) {
         int64_t start = at_ms - at_ms % width;
         int64_t end = start + width < to_ms ? start + width : to_ms;
         uint64_t count;
@@ -148,6 +149,7 @@ static void count_buckets(struct counting *c, int64_t from_ms, int64_t to_ms,
             out->buckets[out->bucket_count++] = (struct op_bucket){start, count};
             out->total += count;
         }
+        dense = count > 1 && c->budget > 1 && out->bucket_count < LIMIT_BUCKETS;
         at_ms = end;
     }
 }

@@ -302,7 +302,7 @@ static void the_base_takes_records_when_no_run_is_free(void **state)
     }
     assert_int_equal(store_run_count(f->store, f->tree), RUNS_MAX - RUN_TIERS);
     compare_all(f);
-    work(f, 20);
+    work(f, 40);
     assert_in_range(store_run_count(f->store, f->tree), 1, 3 * RUNS_MERGED);
     compare_all(f);
 }
