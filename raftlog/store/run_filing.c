@@ -108,7 +108,7 @@ bool runs_are_cheaper(struct store *s, enum store_tree tree, uint32_t most)
         filed_count(s, tree) < s->run_records) {
         return false;
     }
-    crowded = base_is_crowded(s, tree, most);
+    crowded = s->run_records == 1 || base_is_crowded(s, tree, most);
     CHECK(young_seek(y, young_key(first), &exact) == first);
     return crowded;
 }

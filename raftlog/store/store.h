@@ -206,7 +206,8 @@ uint64_t store_spilled_bytes(const struct store *s);
 #define STORE_SHED_BYTES (512u << 10)
 uint64_t store_shed(struct store *s);
 /* Let scattered new records of a tree with `least_records` go to runs (runs.h). With 0, as after
- * the open, no run is written. Releases before 0.4.0 cannot open a file that has runs. */
+ * the open, no run is written. With 1, which is for tests, they need not be scattered.
+ * Releases before 0.4.0 cannot open a file that has runs. */
 #define STORE_RUN_RECORDS 4096u
 void store_set_runs(struct store *s, uint32_t least_records);
 uint32_t store_run_count(const struct store *s, enum store_tree tree);

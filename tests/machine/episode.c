@@ -349,6 +349,8 @@ static void raise_level(struct episode *e)
         printf("      LEVEL at %lld\n", (long long)e->rig.now_ms);
     }
     rig_level(&e->rig, level);
+    /* Frequent commits file the schedule in runs, and these are merged. */
+    e->rig.commit_every = level >= 5 && e->rig.index % 2 == 0 ? 7 : 0;
     model_time(&e->model, e->rig.now_ms);
     e->model.level = level;
 }
