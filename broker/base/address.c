@@ -97,6 +97,7 @@ bool address_is_loopback(const char *address)
     if (!host_port_split(address, 0, host, sizeof host, &port)) {
         return true;
     }
-    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
-           strcmp(host, "localhost") == 0;
+    /* A name such as 127.example.org can resolve to any address. */
+    return (strncmp(host, "127.", 4) == 0 && host[strspn(host, "0123456789.")] == '\0') ||
+           strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
 }

@@ -334,6 +334,16 @@ static void wildcard_needs_an_advertised_address(void **state)
     assert_int_equal(config_finish(&config, &error), HF_OK);
 }
 
+static void a_name_that_begins_like_a_loopback_address_is_not_one(void **state)
+{
+    (void)state;
+    good_minimum();
+    assert_int_equal(set("listen", "127.0.0.9:7400"), HF_OK);
+    assert_int_equal(config_finish(&config, &error), HF_OK);
+    assert_int_equal(set("listen", "127.example.org:7400"), HF_OK);
+    assert_int_equal(config_finish(&config, &error), HF_E_INVALID_ARGUMENT);
+}
+
 static void secret_file_is_read_and_its_mode_checked(void **state)
 {
     const char *path = file_with("s3cret\n");
@@ -515,6 +525,7 @@ int main(void)
         TEST(open_address_without_logins_is_refused),
         TEST(root_token_file_is_read_and_checked),
         TEST(wildcard_needs_an_advertised_address),
+        TEST(a_name_that_begins_like_a_loopback_address_is_not_one),
         TEST(secret_file_is_read_and_its_mode_checked),
         TEST(profile_sets_the_timing),
         TEST(heartbeat_must_fit_the_election),
