@@ -145,6 +145,12 @@ bool page_tree_open(struct page_tree *t, int fd, struct slice record)
     return r.depth > 0 && r.depth <= PAGE_TREE_LEVELS;
 }
 
+bool value_has_pages(struct slice value)
+{
+    /* In a leaf, the offsets of the nodes stand at this place. */
+    return (uintptr_t)value.data % STORE_PAGE == sizeof(struct page_header);
+}
+
 /* From the page `number` at `level` down to a leaf. The first key of a branch is left out. */
 static bool descend(struct leaf_cursor *c, uint32_t level, uint64_t number,
                     struct slice key)

@@ -3,7 +3,7 @@
  * LMDB's API reveals where a record is only by reading its leaf, so it reads one page at a time.
  * This file reads the branch pages itself, in the layout of LMDB 0.9, and so can name many leaves
  * at once. The results are only used as advice to the kernel: a damaged page ends a search, and is
- * reported by whoever reads it through LMDB.
+ * reported by the caller that reads it through LMDB.
  *
  * Everything here is valid while the view that it came from is open. */
 #ifndef HF_RAFTLOG_PAGE_TREE_H
@@ -32,6 +32,10 @@ struct page_tree {
 
 /* `record` is the tree's record in LMDB's main database, as an address in the map of `fd`. */
 bool page_tree_open(struct page_tree *t, int fd, struct slice record);
+
+/* Does a value that LMDB has returned have pages of its own? A wrong answer is possible for one
+ * that the open transaction has written. */
+bool value_has_pages(struct slice value);
 
 struct leaf_cursor {
     const struct page_tree *tree;

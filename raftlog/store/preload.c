@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define RANGES_BYTES_MAX (512U << 10)
+#define FREED_VALUES_MAX 4096U
 #define VALUE_PAGES_MAX  16384U
 /* An index leaf that is half full holds at least this many records. */
 #define RECORDS_PER_LEAF 24U
@@ -19,6 +20,7 @@ struct preload {
     struct store *store;  /* NULL after preloads_detach. */
     struct preload *next;
     struct op_buffer ranges; /* Each is a struct preload_range, followed by its keys. */
+    struct op_buffer freed;  /* Slices of deleted values, whose pages are dropped. */
 };
 
 /* What the worker uses while it runs. */
@@ -51,6 +53,13 @@ bool preload_is_useful(struct store *s, const struct preload_range *range)
                 PREFIX_VACANT);
 }
 
+void preloads_note_freed(struct store *s, struct slice value)
+{
+    if (s->freed.len < FREED_VALUES_MAX * sizeof value) {
+        op_buffer_append(&s->freed, &value, sizeof value);
+    }
+}
+
 struct preload *preload_new(struct store *s)
 {
     struct preload *p = calloc(1, sizeof *p);
@@ -58,6 +67,8 @@ struct preload *preload_new(struct store *s)
     if (p != NULL) {
         CHECK(pthread_mutex_init(&p->lock, NULL) == 0);
         p->store = s;
+        p->freed = s->freed;
+        s->freed = (struct op_buffer){0};
         p->next = s->preloads;
         s->preloads = p;
     }
@@ -150,7 +161,8 @@ static void collect(struct reader *r, const struct preload_range *range, bool va
     }
 }
 
-static void read_ranges(struct reader *r, const struct op_buffer *ranges, bool values)
+static void request_ranges(struct reader *r, const struct op_buffer *ranges,
+                           bool values)
 {
     struct preload_range range;
 
@@ -162,8 +174,31 @@ static void read_ranges(struct reader *r, const struct op_buffer *ranges, bool v
         collect(r, &range, values);
     }
     page_set_request(&r->pages, &r->file);
+}
+
+static void wait_for_pages(struct reader *r)
+{
     page_set_wait(&r->pages, &r->file);
     page_set_clear(&r->pages);
+}
+
+static void evict_freed(const struct page_file *file, const struct op_buffer *freed)
+{
+    struct page_set pages = {.pages = 0};
+    struct slice value;
+
+    for (size_t at = 0; at < freed->len; at += sizeof value) {
+        uintptr_t offset;
+
+        memcpy(&value, freed->data + at, sizeof value);
+        offset =
+            (uintptr_t)value.data - (uintptr_t)file->map; /* checked by page_set_add */
+        page_set_add(&pages, file, offset / STORE_PAGE,
+                     (uint32_t)((offset % STORE_PAGE + value.len + STORE_PAGE - 1) /
+                                STORE_PAGE));
+    }
+    page_set_evict(&pages, file);
+    page_set_done(&pages);
 }
 
 void preload_run(struct preload *p)
@@ -172,8 +207,11 @@ void preload_run(struct preload *p)
 
     CHECK(pthread_mutex_lock(&p->lock) == 0);
     if (p->store != NULL && filed_page_view_open(p->store, &r.view) == HF_OK) {
-        read_ranges(&r, &p->ranges, false);
-        read_ranges(&r, &p->ranges, true);
+        request_ranges(&r, &p->ranges, false);
+        wait_for_pages(&r);
+        request_ranges(&r, &p->ranges, true);
+        evict_freed(&r.file, &p->freed); /* while the disk works */
+        wait_for_pages(&r);
         page_set_done(&r.pages);
         store_view_close(r.view);
     }
@@ -182,6 +220,7 @@ void preload_run(struct preload *p)
 
 void preloads_detach(struct store *s)
 {
+    op_buffer_done(&s->freed);
     for (; s->preloads != NULL; s->preloads = s->preloads->next) {
         CHECK(pthread_mutex_lock(&s->preloads->lock) == 0);
         s->preloads->store = NULL;
@@ -204,5 +243,6 @@ void preload_free(struct preload *p)
     }
     CHECK(pthread_mutex_destroy(&p->lock) == 0);
     op_buffer_done(&p->ranges);
+    op_buffer_done(&p->freed);
     free(p);
 }

@@ -4,6 +4,9 @@
  * first all their leaves and then all their large values, each with one batch of requests to the
  * disk. A preload changes no result: it only decides which thread waits for the disk.
  *
+ * A preload also drops the pages of large values that were deleted since the one before. Otherwise
+ * a drain would fill the page cache with them, and push out the pages that every commit uses.
+ *
  * The store may be closed or exchange its file at any time. That waits for a preload that is
  * running, and one that has not begun does nothing. */
 #ifndef HF_RAFTLOG_PRELOAD_H

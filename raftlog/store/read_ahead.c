@@ -21,10 +21,9 @@ bool read_ahead_wants_place(struct read_ahead *r, size_t bytes)
     return true;
 }
 
-void read_ahead_from(struct read_ahead *r, void *place)
+void read_ahead_from(struct read_ahead *r, const void *place)
 {
-    uint8_t *page = (uint8_t *)place - (uintptr_t)place % STORE_PAGE;
-    uintptr_t at = (uintptr_t)page;
+    uintptr_t at = (uintptr_t)place - (uintptr_t)place % STORE_PAGE;
 
     if (at < r->place || at - r->place > STEP_MAX_BYTES) {
         r->steps = 0;
@@ -36,7 +35,7 @@ void read_ahead_from(struct read_ahead *r, void *place)
     r->asked_to = r->asked_to > at ? r->asked_to : at;
     while (r->asked_to < at + (uintptr_t)r->steps * PIECE_BYTES) {
         /* Only advice; it does not wait for the disk. */
-        (void)madvise(page + (r->asked_to - at), PIECE_BYTES, MADV_WILLNEED);
+        (void)madvise((void *)r->asked_to, PIECE_BYTES, MADV_WILLNEED);
         r->asked_to += PIECE_BYTES;
     }
 }

@@ -33,6 +33,6 @@ static inline void read_ahead_jumped(struct read_ahead *r)
 
 /* A record of this size is deleted. True: tell its place. */
 bool read_ahead_wants_place(struct read_ahead *r, size_t bytes);
-void read_ahead_from(struct read_ahead *r, void *place);
+void read_ahead_from(struct read_ahead *r, const void *place);
 
 #endif

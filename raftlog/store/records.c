@@ -133,14 +133,18 @@ static void drop_filed(struct store *s, enum store_tree tree)
 {
     struct filed_answer *a = &s->trees[tree].filed;
     struct read_ahead *ahead = &s->trees[tree].ahead;
-    void *place = read_ahead_wants_place(ahead, a->key.len + a->value.len)
-                      ? filed_place(s, tree, a->key)
-                      : NULL;
+    const bool has_pages = value_has_pages(a->value);
+    const void *place = !read_ahead_wants_place(ahead, a->key.len + a->value.len) ? NULL
+                        : has_pages ? a->value.data
+                                    : filed_place(s, tree, a->key);
     bool by_queue = has_queue_prefix(tree, a->key);
     uint32_t prefix = by_queue ? bytes_get_u32(a->key.data) : 0;
 
     if (place != NULL) {
         read_ahead_from(ahead, place);
+    }
+    if (has_pages) {
+        preloads_note_freed(s, a->value);
     }
     records_note_change(s, tree, a->key, 0);
     filed_drop(s, tree);

@@ -1197,6 +1197,7 @@ void store_pin_keep(struct store *s, struct store_pin *p)
     CHECK(p->store == s);
     store_pin_drop(s->pin);
     s->pin = p;
+    s->freed.len = 0; /* their pages may now be reused */
     /* A tool of LMDB's that was killed while it read would hold back every page that is
      * freed from then on. */
     (void)mdb_reader_check(s->env, &dead);

@@ -77,6 +77,7 @@ struct store {
     struct store_pin *pin;        /* of the newest durable checkpoint */
     struct changed_keys *changed; /* NULL unless a compaction runs */
     struct preload *preloads;     /* those that may still use the store */
+    struct op_buffer freed;       /* large values deleted since the last preload began */
     struct write_buffer buffer;
     struct undo undo;
     struct tree_records trees[STORE_TREES];
@@ -141,6 +142,8 @@ void records_note_change(struct store *s, unsigned table, struct slice key,
 /* records.c: move a few hundred young records of a tree to LMDB. */
 void records_file_batch(struct store *s, enum store_tree tree);
 
+/* preload.c: a large value is deleted, so the next preload may drop its pages from the cache. */
+void preloads_note_freed(struct store *s, struct slice value);
 /* preload.c: wait for the preloads that are running. None uses the store afterwards. */
 void preloads_detach(struct store *s);
 

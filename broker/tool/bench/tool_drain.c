@@ -12,7 +12,7 @@
 #define OTHER_RATE     200
 #define OTHER_INFLIGHT 256U
 #define LOOK_US        5000
-#define STALL_US       30000000 /* The drain is given up after so long without an ack. */
+#define STALL_US       30000000 /* The run ends after this long without progress. */
 
 struct drain {
     struct bench *bench;

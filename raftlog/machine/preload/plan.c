@@ -5,7 +5,7 @@
 #include "raftlog/machine/preload/reads.h"
 
 #define SMALL_STATE_BYTES (32U << 20)
-#define WINDOW_MAX        16U
+#define WINDOW_MAX        64U
 #define DEMANDS_MAX       64U
 #define DECODE_BYTES      (1U << 20)
 
@@ -42,28 +42,36 @@ static void note_examined(struct examination *x, const struct queue *q)
     }
 }
 
-static uint32_t window_of(struct preload_plan *p, const struct queue *q)
+static struct preload_stream *stream_of(struct preload_plan *p, const struct queue *q)
 {
     struct preload_stream *s = &p->streams[q->number % PLAN_STREAMS];
 
     if (s->queue != q->number || s->window == 0 ||
         !requests_is_recent(&p->requests, s->epoch)) {
         s->window = 1;
-    } else if (s->received != (uint32_t)q->received && s->window < WINDOW_MAX) {
+        s->read_ahead_at = 0;
+    } else if (s->received != q->received && s->window < WINDOW_MAX) {
         s->window *= 2;
     }
     s->queue = q->number;
-    s->received = (uint32_t)q->received;
+    s->received = q->received;
     s->epoch = p->requests.epoch;
-    return s->window;
+    return s;
 }
 
 static void examine_demands(struct examination *x)
 {
     for (uint32_t i = 0; i < x->demand_count; i++) {
         const struct demand *d = &x->demands[i];
+        struct preload_stream *s = stream_of(x->plan, d->queue);
 
-        reads_of_receives(&x->reads, d, window_of(x->plan, d->queue));
+        /* Read ahead only after each quarter of the window, so preloads are few and large. */
+        if (s->received >= s->read_ahead_at) {
+            s->read_ahead_at =
+                s->received + reads_of_receives(&x->reads, d, s->window) / 4;
+        } else {
+            (void)reads_of_receives(&x->reads, d, 1);
+        }
         note_examined(x, d->queue);
     }
     x->demand_count = 0;

@@ -20,8 +20,9 @@
 
 /* A queue that is being drained. Its window doubles with each receive that follows soon. */
 struct preload_stream {
+    uint64_t received; /* The queue's total at the last look. */
+    uint64_t read_ahead_at;
     uint32_t queue;
-    uint32_t received;
     uint16_t epoch;
     uint16_t window;
 };

@@ -10,7 +10,7 @@
 #define AHEAD_MESSAGES 2048U
 #define AHEAD_BYTES    (8U << 20)
 /* A sweep or a burst of timers continues with the next FIRE. */
-#define FIRE_WINDOW 3U
+#define FIRE_WINDOW 2U
 /* As long as a request is remembered. */
 #define DUE_AHEAD_MS 2000
 
@@ -39,19 +39,13 @@ static bool is_needed(const struct walk *w)
     return w->messages < w->needed_messages && w->bytes < w->needed_bytes;
 }
 
-/* While the first half of the window is loaded, the rest is left for later. That makes preloads
- * fewer and larger. */
 static bool goes_on(const struct walk *w)
 {
-    const uint64_t share = w->requested ? 1 : 2;
-
     return w->messages <
                w->needed_messages +
-                   lesser(w->needed_messages * (w->window - 1), AHEAD_MESSAGES) /
-                       share &&
+                   lesser(w->needed_messages * (w->window - 1), AHEAD_MESSAGES) &&
            w->bytes <
-               w->needed_bytes +
-                   lesser(w->needed_bytes * (w->window - 1), AHEAD_BYTES) / share;
+               w->needed_bytes + lesser(w->needed_bytes * (w->window - 1), AHEAD_BYTES);
 }
 
 /* Can the range be read without waiting for the disk? If not, it is requested. */
@@ -304,7 +298,8 @@ static struct walk walk_of(struct reads *r, const struct queue *q, enum walk_kin
                          .window = window};
 }
 
-void reads_of_receives(struct reads *r, const struct demand *demand, uint32_t window)
+uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
+                           uint32_t window)
 {
     const struct queue *q = demand->queue;
     struct walk plain = walk_of(r, q, WALK_RECEIVE, demand->messages, window);
@@ -319,6 +314,7 @@ void reads_of_receives(struct reads *r, const struct demand *demand, uint32_t wi
     if (q->heads > 0) {
         walk_groups(&grouped, demand->longest_run);
     }
+    return (uint32_t)(plain.messages + grouped.messages);
 }
 
 void reads_of_settle(struct reads *r, const struct queue *q, struct slice bytes)

@@ -27,8 +27,10 @@ struct demand {
     uint32_t longest_run; /* Of one group. */
 };
 
-/* `window` times the demand is requested, within bounds. Only the demand itself is waited for. */
-void reads_of_receives(struct reads *r, const struct demand *demand, uint32_t window);
+/* `window` times the demand is requested, within bounds. Only the demand itself is waited for.
+ * Returns how many messages that covers. */
+uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
+                           uint32_t window);
 void reads_of_settle(struct reads *r, const struct queue *q, struct slice receipt);
 /* Returns about how much of the limit the queue will use. */
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit);

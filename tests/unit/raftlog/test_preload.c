@@ -4,18 +4,14 @@
  * of the preloads themselves do not count, because a node runs them on other threads. */
 #include "raftlog/machine/preload/plan.h"
 #include "tests/lib/rig.h"
+#include "tests/lib/test.h"
 
 #include <fcntl.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #define MESSAGES 2000U
 #define BATCH    50U
@@ -38,6 +34,14 @@ static long faults(void)
 
     assert_int_equal(getrusage(RUSAGE_THREAD, &usage), 0);
     return usage.ru_majflt - preload_faults;
+}
+
+static long pages_read(void)
+{
+    struct rusage usage;
+
+    assert_int_equal(getrusage(RUSAGE_THREAD, &usage), 0);
+    return usage.ru_inblock / (STORE_PAGE / 512);
 }
 
 static void run_uncounted(struct preload *p)
@@ -214,6 +218,8 @@ static void one_queue_is_read_ahead_of_its_receives(void **state)
 {
     expect_quiet_drain(*state, (struct shape){.queues = 1, .body_bytes = 10000},
                        MESSAGES);
+    assert_in_range(cached_pages(*state), 0,
+                    3 * MESSAGES / 2);     /* it has dropped the others */
     assert_in_range(preload_rounds, 2, 4); /* only the first receives wait */
 }
 
@@ -254,6 +260,7 @@ static void a_follower_reads_only_what_an_ack_needs(void **state)
     struct op_buffer log = {0};
     struct rig *leader = *state;
     struct rig follower;
+    long pages;
     long before;
 
     rig_open(&follower);
@@ -266,10 +273,10 @@ static void a_follower_reads_only_what_an_ack_needs(void **state)
     follower.follower = true;
     follower.before_apply = preload;
     before = faults();
+    pages = pages_read();
     rig_replay(&follower, &log);
     assert_in_range(faults() - before, 0, 20);
-    assert_in_range(cached_pages(&follower), 400,
-                    2 * 400); /* of 8 pages for each message */
+    assert_in_range(pages_read() - pages, 400, 2 * 400); /* of 8 for each message */
     assert_int_equal(rig_digest(&follower), rig_digest(leader));
     rig_done(&follower);
     op_buffer_done(&log);
