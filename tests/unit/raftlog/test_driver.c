@@ -1430,6 +1430,37 @@ static struct node *make_lag(struct rig *r, struct node **lag)
     return n;
 }
 
+/* The state of a follower, taken in an earlier term, is installed under the present leader. */
+static void a_state_from_any_node_waits_for_a_leader(void **state)
+{
+    struct rig r;
+    struct node *lag;
+    struct node *n = make_lag(&r, &lag);
+    struct node *other = &r.nodes[6 - n->id - lag->id];
+    uint64_t term = driver_term(n->driver);
+    struct snapshot_mark mark;
+
+    (void)state;
+    assert_int_equal(driver_leader(lag->driver), 0);
+    take_snapshot(other, 0);
+    stage(lag, other, &mark);
+    assert_int_equal(driver_adopt(lag->driver, term, &mark, on_swap, lag), HF_E_NO_LEADER);
+    run(&r, 500);
+    assert_int_equal(driver_leader(lag->driver), n->id);
+    assert_int_equal(driver_adopt(lag->driver, term + 1, &mark, on_swap, lag),
+                     HF_E_NO_LEADER);
+    assert_int_equal(driver_transfer(n->driver, other->id), HF_OK);
+    run(&r, 1000);
+    assert_true(driver_term(lag->driver) > term);
+    assert_int_equal(driver_adopt(lag->driver, term, &mark, on_swap, lag), HF_OK);
+    assert_int_equal(driver_leader(lag->driver), other->id);
+    submit_many(other, 5, 100);
+    run(&r, 3000);
+    assert_int_equal(lag->applied, other->applied);
+    assert_int_equal(lag->hash, other->hash);
+    rig_done(&r);
+}
+
 static void a_transfer_is_asked_for_once(void **state)
 {
     struct rig r;
@@ -2187,6 +2218,7 @@ int main(void)
         cmocka_unit_test(f08_steady_load_keeps_being_confirmed),
         cmocka_unit_test(a_snapshot_cuts_the_log),
         cmocka_unit_test(a_transfer_is_asked_for_once),
+        cmocka_unit_test(a_state_from_any_node_waits_for_a_leader),
         cmocka_unit_test(an_installation_survives_dying),
         cmocka_unit_test(m04_an_election_while_a_state_is_installed),
         cmocka_unit_test(a_log_behind_its_state_keeps_quiet),

@@ -150,6 +150,9 @@ static void a_follower_sends_while_the_state_grows(void **state)
     uint64_t sender;
     uint64_t caught_up;
 
+    if (getenv("HOLDFAST_LONG") == NULL) {
+        skip(); /* test_replica_growing runs it */
+    }
     n->config.refill_rate = 10000;
     n->config.refill_delegate_bytes = 1u << 20;
     follower = come_back_empty(n);
