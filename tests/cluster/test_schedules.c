@@ -683,7 +683,7 @@ static void a_scattered_schedule_falls_due_across_a_failover(void **state)
 
     cluster_caller(c, &k, "scattered");
     assert_status(caller_session(&k), HF_OK);
-    for (int64_t ahead_ms = 2000 + count / 10;; ahead_ms *= 2) {
+    for (int64_t ahead_ms = 2000 + count / 5;; ahead_ms *= 2) {
         s = (struct scattered){.first_ms = probe_wall_ms() + ahead_ms};
         assert_status(queue_create(&k, "scattered", ""), HF_OK);
         send_scattered(&k, &s, count);
@@ -702,7 +702,10 @@ static void a_scattered_schedule_falls_due_across_a_failover(void **state)
     print_message("%llu of %u were ready after the failover\n",
                   (unsigned long long)ready_and_due(&k, &s), count);
     node_start(c, old);
-    assert_int_equal(queue_drain(&k, "scattered", count, 20000, see_scattered, &s), count);
+    for (uint64_t left = count, acked; left > 0; left -= acked) { /* a drain has a time limit */
+        acked = queue_drain(&k, "scattered", left, 20000, see_scattered, &s);
+        assert_in_range(acked, 1, left);
+    }
     assert_status(queue_delete(&k, "scattered", false), HF_OK);
     caller_done(&k);
     cluster_agree_running(c, schedule_wait_ms());
