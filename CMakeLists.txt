@@ -143,6 +143,11 @@ add_library(base STATIC ${BASE_SOURCES})
 target_compile_definitions(base PUBLIC HOLDFAST_VERSION="${PROJECT_VERSION}")
 target_link_libraries(base PUBLIC rules proto)
 
+# The files of an archive, for the CLI and the daemon.
+file(GLOB ARCHIVE_SOURCES CONFIGURE_DEPENDS broker/archive/*.c)
+add_library(archive_files STATIC ${ARCHIVE_SOURCES})
+target_link_libraries(archive_files PUBLIC base)
+
 file(GLOB_RECURSE DAEMON_SOURCES CONFIGURE_DEPENDS broker/daemon/*.c)
 list(REMOVE_ITEM DAEMON_SOURCES ${CMAKE_SOURCE_DIR}/broker/daemon/main.c)
 # The console page becomes an array of bytes.
@@ -155,7 +160,8 @@ const size_t console_html_bytes = sizeof console_html;
 ")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS broker/daemon/console.html)
 add_library(daemon STATIC ${DAEMON_SOURCES} ${CMAKE_BINARY_DIR}/console_html.c)
-target_link_libraries(daemon PUBLIC base raftlog PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::JANSSON)
+target_link_libraries(daemon PUBLIC base archive_files definitions raftlog PkgConfig::UV PkgConfig::MICROHTTPD
+                      PkgConfig::JANSSON)
 
 add_executable(holdfastd broker/daemon/main.c)
 # A released node is compiled as a whole, which saves a tenth of its processor time. The libraries are not: each test
@@ -195,7 +201,7 @@ target_link_libraries(definitions PUBLIC message_model)
 
 file(GLOB_RECURSE TOOL_SOURCES CONFIGURE_DEPENDS broker/tool/tool_*.c)
 add_library(tool STATIC ${TOOL_SOURCES})
-target_link_libraries(tool PUBLIC base definitions message_model PkgConfig::JANSSON)
+target_link_libraries(tool PUBLIC base archive_files definitions message_model PkgConfig::JANSSON)
 add_executable(holdfast broker/tool/tool.c)
 target_link_libraries(holdfast PRIVATE tool)
 
@@ -280,7 +286,8 @@ install(TARGETS holdfastd holdfast holdfast-gateway holdfast_static holdfast_sha
         LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR}
         ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 # systemd also looks below /usr/local/lib; what stands in /etc/systemd/system wins over it.
-foreach(unit holdfastd.service holdfast-gateway.service holdfast-backup.service holdfast-backup.timer)
+foreach(unit holdfastd.service holdfast-gateway.service holdfast-backup.service holdfast-backup.timer
+             holdfast-archive.service holdfast-archive-verify.service holdfast-archive-verify.timer)
     file(READ deploy/${unit} UNIT)
     string(REPLACE /usr/local/bin ${CMAKE_INSTALL_FULL_BINDIR} UNIT "${UNIT}")
     file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/${unit} CONTENT "${UNIT}")

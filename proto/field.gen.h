@@ -326,6 +326,9 @@
     X(RETRYING, 558, "retrying", "uint") \
     X(ACCESS, 559, "access", "uint") \
     X(REQUEST_ID, 600, "request_id", "uint") \
-    X(UNREACHABLE, 601, "unreachable", "bool")
+    X(UNREACHABLE, 601, "unreachable", "bool") \
+    X(LOG_INDEX, 640, "log_index", "uint") \
+    X(ARCHIVED_AT, 641, "archived_at", "int") \
+    X(PARK, 642, "park", "bool")
 
 #endif

@@ -1464,7 +1464,8 @@ enum hf_right {
     HF_RIGHT_RECEIVE = 2, /* and settle, look at messages and counts */
     HF_RIGHT_MANAGE = 4,  /* create, change, delete, purge, pause; schedules, redrives */
     HF_RIGHT_CLUSTER = 8, /* members and users; of the scope "*" only */
-    HF_RIGHT_SCHEDULE = 16 /* cancel, reschedule, fire; part of HF_RIGHT_MANAGE */
+    HF_RIGHT_SCHEDULE = 16, /* cancel, reschedule, fire; part of HF_RIGHT_MANAGE */
+    HF_RIGHT_BACKUP = 32 /* backups and archives; of the scope "*" only; part of HF_RIGHT_CLUSTER */
 };
 
 struct hf_user {

@@ -1506,6 +1506,11 @@ static int check_grant_set(struct decode *d, const struct op_grant_set *grant)
                       "include 8 (cluster), which does not apply to a queue: grant "
                       "it with the scope *");
     }
+    if ((grant->rights & RIGHT_BACKUP) != 0 && !slice_equal(grant->scope, slice_text("*"))) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "rights",
+                      "include 32 (backup), which does not apply to a queue: grant "
+                      "it with the scope *");
+    }
     return HF_OK;
 }
 

@@ -51,6 +51,7 @@
     X(NOOP, 45, LOGGED) \
     X(BACKUP, 46, OTHER) \
     X(BACKUP_READ, 47, OTHER) \
+    X(LOG_READ, 48, OTHER) \
     X(TOPIC_CREATE, 50, LOGGED) \
     X(TOPIC_DELETE, 51, LOGGED) \
     X(TOPIC_SHOW, 52, READ) \
@@ -269,6 +270,8 @@ enum right {
     RIGHT_MANAGE = 4, /* create, change, delete, purge, pause, schedules, redrives */
     RIGHT_CLUSTER = 8, /* members, transfer, users; of the scope "*" only */
     RIGHT_SCHEDULE = 16, /* cancel, reschedule and fire messages; part of manage */
+    /* take backups and read the log; of the scope "*" only; part of cluster */
+    RIGHT_BACKUP = 32,
 };
 
 enum redrive_state {
@@ -558,6 +561,7 @@ struct op_send_entry {
      * `max_message_bytes` is 4 MiB. Ignored for recurring messages; 1..UINT32_MAX */
     uint32_t counted_bytes;
     struct slice publisher; /* set by the state machine: routing/publisher.h */
+    bool park; /* set by the state machine, from `park` of a SEND */
 };
 
 struct op_send {
@@ -572,6 +576,9 @@ struct op_send {
     /* after the queue's `delay` was shortened, a message waits for those of its
      * group that have the longer delay */
     bool in_order;
+    /* store the messages as parked, except those that are delayed or have a
+     * `dedup_id` */
+    bool park;
 };
 
 struct op_receive {
@@ -948,6 +955,16 @@ struct op_backup_read {
     uint32_t max;
 };
 
+struct op_log_read {
+    uint64_t log_index; /* index of the first entry to return; 1..INT64_MAX */
+    /* maximum number of bytes of entries; the first entry is returned even if it is
+     * larger; 1..LIMIT_BACKUP_PIECE; default LIMIT_BACKUP_PIECE */
+    uint32_t max;
+    /* cluster time up to which the caller's archive is complete; the node only
+     * reports it; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms archived_at;
+};
+
 /* A topic's name has the form of a queue's; the two do not get in each other's way. */
 struct op_topic_create {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
@@ -1171,8 +1188,8 @@ struct op_grant_set {
     struct slice user;
     /* a name, a prefix followed by `*`, or `*` for all; 1..LIMIT_SCOPE bytes */
     struct slice scope;
-    /* sum of the permissions; 0 removes the grant. `schedule` needs cluster level 5;
-     * 0..31 */
+    /* sum of the permissions; 0 removes the grant. `schedule` and `backup` need
+     * cluster level 5; 0..63 */
     uint32_t rights;
 };
 
@@ -1537,6 +1554,9 @@ struct op_node_status_reply {
     struct op_node_sample *samples;
     uint32_t sample_count;
     uint64_t state_bytes; /* size of the node's state, all of which a digest reads */
+    /* the latest `archived_at` of a LOG_READ on this node since it started; 0 or
+     * absent = none */
+    int64_t archived_at;
 };
 
 struct op_auth_reply {
@@ -1960,6 +1980,18 @@ struct op_backup_read_reply {
     struct slice data;
 };
 
+struct op_log_read_reply {
+    uint64_t cluster_id; /* as in NODE_STATUS */
+    uint64_t first_index; /* index of the first entry that is still in the log */
+    uint64_t commit; /* index of the last entry that this node can return */
+    /* term of the entry before `log_index`; 0 or absent = this node does not have it */
+    uint64_t term;
+    /* consecutive entries from `log_index` on. Each is its term (8 bytes), its
+     * length (4 bytes, both big-endian) and its bytes. An entry that does not change
+     * the state has the length 0 */
+    struct slice data;
+};
+
 struct op_existed_reply {
     bool existed; /* it already existed */
 };
@@ -2313,6 +2345,7 @@ struct op_failed_reply {
     struct op_noop noop; \
     struct op_backup backup; \
     struct op_backup_read backup_read; \
+    struct op_log_read log_read; \
     struct op_topic_create topic_create; \
     struct op_topic_delete topic_delete; \
     struct op_topic_show topic_show; \
@@ -2381,6 +2414,7 @@ struct op_failed_reply {
     struct op_subscribe_reply subscribe; /* SUBSCRIBE */ \
     struct op_backup_reply backup; /* BACKUP */ \
     struct op_backup_read_reply backup_read; /* BACKUP_READ */ \
+    struct op_log_read_reply log_read; /* LOG_READ */ \
     struct op_existed_reply existed; /* TOPIC_CREATE, TOPIC_SUBSCRIBE, USER_SET, PUSH_REMOVE, PUSH_REPORT */ \
     struct op_topic_list_reply topic_list; /* TOPIC_SHOW, TOPIC_LIST */ \
     struct op_redrive_list_reply redrive_list; /* REDRIVE_START, REDRIVE_CONTROL, REDRIVE_LIST */ \

@@ -432,6 +432,9 @@ static const struct field op_send_fields[] = {
     {.number = FIELD_IN_ORDER, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_send, in_order), .high = 1,
      .meaning = "after the queue's `delay` was shortened, a message waits for those of its group that have the longer delay"},
+    {.number = FIELD_PARK, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(5),
+     .offset = offsetof(struct op_send, park), .high = 1,
+     .meaning = "store the messages as parked, except those that are delayed or have a `dedup_id`"},
 };
 
 static const struct field op_receive_fields[] = {
@@ -927,6 +930,19 @@ static const struct field op_backup_read_fields[] = {
      .meaning = "maximum number of bytes"},
 };
 
+static const struct field op_log_read_fields[] = {
+    {.number = FIELD_LOG_INDEX, .kind = KIND_U64, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_log_read, log_index), .low = 1, .high = INT64_MAX,
+     .meaning = "index of the first entry to return"},
+    {.number = FIELD_MAX, .kind = KIND_U32,
+     .offset = offsetof(struct op_log_read, max), .low = 1, .high = LIMIT_BACKUP_PIECE,
+     .absent = LIMIT_BACKUP_PIECE,
+     .meaning = "maximum number of bytes of entries; the first entry is returned even if it is larger"},
+    {.number = FIELD_ARCHIVED_AT, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_log_read, archived_at), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "cluster time up to which the caller's archive is complete; the node only reports it"},
+};
+
 static const struct field op_topic_create_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1272,9 +1288,9 @@ static const struct field op_grant_set_fields[] = {
      .meaning = "a name, a prefix followed by `*`, or `*` for all"},
     {.number = FIELD_RIGHTS, .kind = KIND_U32,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_SUM,
-     .offset = offsetof(struct op_grant_set, rights), .high = 31,
-     .words = "send|receive|manage|cluster|schedule",
-     .meaning = "sum of the permissions; 0 removes the grant. `schedule` needs cluster level 5"},
+     .offset = offsetof(struct op_grant_set, rights), .high = 63,
+     .words = "send|receive|manage|cluster|schedule|backup",
+     .meaning = "sum of the permissions; 0 removes the grant. `schedule` and `backup` need cluster level 5"},
 };
 
 static const struct field op_grant_list_fields[] = {
@@ -1938,6 +1954,10 @@ static const struct field op_node_status_reply_fields[] = {
     {.number = FIELD_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_node_status_reply, state_bytes),
      .meaning = "size of the node's state, all of which a digest reads"},
+    {.number = FIELD_ARCHIVED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_node_status_reply, archived_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none"},
 };
 
 static const struct field op_auth_reply_fields[] = {
@@ -2826,6 +2846,24 @@ static const struct field op_backup_read_reply_fields[] = {
      .meaning = "the chunk"},
 };
 
+static const struct field op_log_read_reply_fields[] = {
+    {.number = FIELD_CLUSTER_ID, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_log_read_reply, cluster_id),
+     .meaning = "as in NODE_STATUS"},
+    {.number = FIELD_FIRST_INDEX, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_log_read_reply, first_index),
+     .meaning = "index of the first entry that is still in the log"},
+    {.number = FIELD_COMMIT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_log_read_reply, commit),
+     .meaning = "index of the last entry that this node can return"},
+    {.number = FIELD_TERM, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_log_read_reply, term),
+     .meaning = "term of the entry before `log_index`; 0 or absent = this node does not have it"},
+    {.number = FIELD_DATA, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_log_read_reply, data), .high = LIMIT_FRAME_BYTES,
+     .meaning = "consecutive entries from `log_index` on. Each is its term (8 bytes), its length (4 bytes, both big-endian) and its bytes. An entry that does not change the state has the length 0"},
+};
+
 static const struct field op_existed_reply_fields[] = {
     {.number = FIELD_EXISTED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_existed_reply, existed), .high = 1,
@@ -3146,7 +3184,7 @@ static const struct field op_grant_info_fields[] = {
      .meaning = "a name, a prefix followed by `*`, or `*` for all"},
     {.number = FIELD_RIGHTS, .kind = KIND_U32, .flags = FIELD_SUM | FIELD_IN_JSON,
      .offset = offsetof(struct op_grant_info, rights), .high = UINT32_MAX,
-     .words = "send|receive|manage|cluster|schedule",
+     .words = "send|receive|manage|cluster|schedule|backup",
      .meaning = "sum of the permissions"},
 };
 
@@ -3470,6 +3508,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_NOOP] = RECORD(op_noop),
     [OP_BACKUP] = RECORD(op_backup),
     [OP_BACKUP_READ] = RECORD(op_backup_read),
+    [OP_LOG_READ] = RECORD(op_log_read),
     [OP_TOPIC_CREATE] = RECORD(op_topic_create),
     [OP_TOPIC_DELETE] = RECORD(op_topic_delete),
     [OP_TOPIC_SHOW] = RECORD(op_topic_show),
@@ -3562,6 +3601,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_NOOP] = {.name = "nothing"},
     [OP_BACKUP] = RECORD(op_backup_reply),
     [OP_BACKUP_READ] = RECORD(op_backup_read_reply),
+    [OP_LOG_READ] = RECORD(op_log_read_reply),
     [OP_TOPIC_CREATE] = RECORD(op_existed_reply),
     [OP_TOPIC_DELETE] = {.name = "nothing"},
     [OP_TOPIC_SHOW] = RECORD(op_topic_list_reply),

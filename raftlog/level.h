@@ -58,10 +58,10 @@
  *      the record of a receive's attempt has a serial number in its key (attempt.h)
  *   5  release 0.4.0:
  *      suspects (lease/suspect.h): a receive with `isolate`, an extend with `isolation`
- *      a receive with `max_run`; a QUEUE_CREATE with `ensure`
+ *      a receive with `max_run`; a QUEUE_CREATE with `ensure`; a send with `park`
  *      the index of messages that wait for a retry (lease/retrying.h)
  *      a TOPIC_CHECK with `filter`; the publisher of a message, and `access` of a topic (routing/publisher.h)
- *      the permission `schedule`
+ *      the permissions `schedule` and `backup`
  *      a parked message does not hold back a recurring rule with overlap=skip
  *      FAILED_RETRY keeps the order of a group
  *      a QUEUE_SET with `if_labels`; a TOPIC_SUBSCRIBE with `unique_label`

@@ -250,11 +250,27 @@ int raftlog_copy_read(struct raftlog_copy *c, uint64_t offset, uint32_t len,
  * raftlog_close. */
 void raftlog_copy_end(struct raftlog_copy *c);
 
+/* ---- committed entries, for an archive ---- */
+
+/* `data` has the form of the reply to LOG_READ, and is borrowed for the call. */
+typedef void (*raftlog_read_fn)(void *ctx, int status, const struct op_log_read_reply *reply);
+
+/* HF_OK: `done` runs exactly once, perhaps before this returns. HF_E_UNAVAILABLE: this node has no
+ * log to show now. HF_E_RATE_LIMITED: too many reads are under way. HF_E_MEMORY_LOW. */
+int raftlog_read(struct raftlog *r, uint64_t first, uint32_t max_bytes, raftlog_read_fn done, void *ctx);
+
 /* ---- without a node: on a data directory that no process has open ---- */
 
 /* Told how many bytes of a file have been read. Functions that take one accept NULL. */
 struct raftlog_progress {
     void (*report)(void *ctx, uint64_t done, uint64_t total);
+    void *ctx;
+};
+
+/* The caller's last look at a restored or rescued state. It may apply further entries. If `run` fails,
+ * so does the whole, with its `why`. Functions that take one accept NULL. */
+struct raftlog_preparation {
+    int (*run)(void *ctx, struct machine *m, char *why, size_t size);
     void *ctx;
 };
 
@@ -264,7 +280,18 @@ struct raftlog_progress {
  * HF_E_IO, HF_E_MEMORY_LOW. `why` says what and what to do; dir is then as before. */
 int raftlog_restore(const char *file, const char *dir,
                     const struct raftlog_progress *progress,
+                    const struct raftlog_preparation *preparation,
                     struct raftlog_backup *about, char *why, size_t size);
+
+/* Make only the state directory `state`, which must not exist. Errors as above. */
+int raftlog_import(const char *file, const char *state, struct raftlog_backup *about, char *why,
+                   size_t size);
+/* Open such a state, let `preparation` work on it, and make the result durable. */
+int raftlog_prepare(const char *state, const struct raftlog_preparation *preparation, char *why,
+                    size_t size);
+/* The digest that such a state would have in a backup with this header. */
+int raftlog_state_digest(const char *state, const struct raftlog_backup *like, uint64_t *digest,
+                         char *why, size_t size);
 
 /* Read a backup from its first to its last byte, as a restore does, and write nothing: it is
  * whole, and holds the state that its header tells of. Refusals as above. */
@@ -277,6 +304,7 @@ struct raftlog_rescue {
     char cluster[RAFTLOG_CLUSTER_NAME];
     uint64_t cluster_id; /* of the old one; 0 = not known */
     char members[128];   /* of the old one, as numbers, as far as the survivor knew */
+    char addresses[RAFTLOG_PEERS_MAX * (LIMIT_ADDRESS + 1)]; /* for clients, of the others: A,B */
     uint64_t term;       /* the newest that it knew of; 0 = not looked at */
     uint64_t applied, applied_term; /* of its state: confirmed for sure */
     uint64_t last, last_term;       /* of its log: what is rescued */
@@ -294,6 +322,7 @@ struct raftlog_rescue {
  * HF_E_CORRUPT, HF_E_NO_SPACE, HF_E_IO ... `why` says what and what to do; the directory
  * is then as before, or a rescue that was decided has to be carried out again. */
 int raftlog_rescue(const char *dir, bool confirmed, bool with_log,
+                   const struct raftlog_preparation *preparation,
                    struct raftlog_rescue *about, char *why, size_t size);
 
 /* ---- members (leader only) ----

@@ -54,9 +54,12 @@ broker/message:     proto
 broker/json:        proto broker/base broker/message
 broker/daemon/leader: proto rules interface broker/base
 broker/daemon/request: proto embed proto/client rules interface broker/base broker/daemon/leader
-broker/daemon:      proto embed proto/client rules interface broker/base broker/daemon/leader broker/daemon/request
 broker/definitions: proto embed proto/client rules broker/base broker/json broker/message
-broker/tool:        proto embed proto/client rules broker/base broker/message broker/json broker/definitions
+broker/archive:     proto rules broker/base
+broker/daemon/archive: proto rules interface broker/base broker/archive broker/definitions
+broker/daemon:      proto embed proto/client rules interface broker/base broker/daemon/leader broker/daemon/request broker/archive broker/daemon/archive
+broker/tool:        proto embed proto/client rules broker/base broker/message broker/json broker/definitions broker/archive
+broker/tool/archive: proto embed proto/client rules broker/base broker/archive broker/tool
 broker/tool/bench:  proto embed proto/client broker/base broker/tool
 broker/gateway/codec: proto broker/message
 broker/gateway/net: proto broker/base

@@ -150,6 +150,8 @@ struct metrics {
       "How long the most overdue queue has waited to be fired")                        \
     X(buffer_bytes, "connection_buffer_bytes",                                         \
       "Memory used by connection buffers")                                             \
+    X(archived_s, "archive_complete_seconds",                                          \
+      "Unix time up to which an archive that reads from this node is complete, 0 = none") \
     X(certificate_expires_s, "tls_certificate_expires_seconds",                        \
       "Unix time when the first of the node's own certificates expires, 0 = none")
 

@@ -45,7 +45,7 @@ static void format_amount(enum progress_unit unit, uint64_t amount,
     double scaled = (double)amount / 1024;
     size_t i = 0;
 
-    if (unit == PROGRESS_MESSAGES || amount < 1024) {
+    if (unit != PROGRESS_BYTES || amount < 1024) {
         (void)snprintf(out, NUMBER_BYTES, "%" PRIu64 "%s", amount,
                        unit == PROGRESS_BYTES ? " B" : "");
         return;
@@ -78,7 +78,10 @@ static void format_line(const struct progress *p, struct progress_amount a,
     format_amount(p->unit, (uint64_t)(per_second + 0.5), rate);
     (void)snprintf(out, size, "%.40s: %s%s%s%s%s, %s/s, %" PRId64 ":%02d", p->label,
                    done, has_total ? " of " : "", total,
-                   p->unit == PROGRESS_MESSAGES ? " messages" : "", percent, rate,
+                   p->unit == PROGRESS_MESSAGES  ? " messages"
+                   : p->unit == PROGRESS_ENTRIES ? " entries"
+                                                 : "",
+                   percent, rate,
                    elapsed_ms / 60000, (int)(elapsed_ms / 1000 % 60));
 }
 

@@ -15,7 +15,7 @@
 /* The line is redrawn at most this often. Callers that wait should update as often. */
 #define PROGRESS_INTERVAL_MS 250
 
-enum progress_unit { PROGRESS_MESSAGES, PROGRESS_BYTES };
+enum progress_unit { PROGRESS_MESSAGES, PROGRESS_BYTES, PROGRESS_ENTRIES };
 
 struct progress {
     FILE *out; /* NULL: nothing is shown */

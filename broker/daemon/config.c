@@ -102,12 +102,30 @@ struct config_error *config_doubt(struct config *c, const char *name)
 
 /* ---- command line ---- */
 
+static int take_target(struct config *c, const struct option_arg *arg, struct config_error *error)
+{
+    bool is_time = arg->command->id == CONFIG_COMMAND_UNTIL;
+
+    c->has_until |= is_time;
+    if (is_time ? unit_read_time(arg->value, &c->until_ms)
+                : unit_read_number(arg->value, 1, INT64_MAX, &c->entry)) {
+        return HF_OK;
+    }
+    SAY(error->what, "argument --%s", arg->command->name);
+    SAY(error->why, "it is not %s", is_time ? "a time such as 2031-01-01T00:00:00Z" : "the number of an entry");
+    SAY(error->remedy, "see holdfastd --help");
+    return HF_E_INVALID_ARGUMENT;
+}
+
 /* Act on a flag that is not a setting. */
 static int take_command(struct config *c, const struct option_arg *arg,
                         enum config_action *action, struct config_error *error)
 {
     int id = arg->command->id;
 
+    if (id == CONFIG_COMMAND_UNTIL || id == CONFIG_COMMAND_ENTRY) {
+        return take_target(c, arg, error);
+    }
     if (arg->value != NULL) {
         if (arg->value[0] == '\0' || strlen(arg->value) >= CONFIG_PATH_BYTES) {
             SAY(error->what, "argument --%s", arg->command->name);
@@ -124,6 +142,8 @@ static int take_command(struct config *c, const struct option_arg *arg,
     c->dev |= id == CONFIG_COMMAND_DEV;
     c->confirm |= id == CONFIG_COMMAND_CONFIRM;
     c->without_log |= id == CONFIG_COMMAND_WITHOUT_LOG;
+    c->paused |= id == CONFIG_COMMAND_PAUSED;
+    c->force |= id == CONFIG_COMMAND_FORCE;
     c->json |= id == CONFIG_COMMAND_JSON;
     return HF_OK;
 }

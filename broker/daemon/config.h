@@ -168,6 +168,11 @@ struct config {
     char beanstalk_listen[LIMIT_ADDRESS + 1];
     bool confirm;                    /* --rescue: do it */
     bool without_log;                /* --rescue: of the state alone */
+    bool force;                      /* --rescue: although the old cluster has a leader */
+    bool paused;                     /* --restore, --rescue: pause deliveries */
+    bool has_until;                  /* --restore of an archive: up to this time ... */
+    int64_t until_ms;
+    int64_t entry;                   /* ... or this entry; 0 = not given */
     bool json;                       /* of what is done without running */
     char restore[CONFIG_PATH_BYTES]; /* --restore: the backup */
     char root_token[CONFIG_TEXT_BYTES]; /* what root-token-file holds; "" = none */

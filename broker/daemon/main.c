@@ -1,5 +1,6 @@
 /* main.c: holdfastd: read the options, run the node. */
 #include "broker/base/certificates.h"
+#include "broker/daemon/archive/command.h"
 #include "broker/daemon/config.h"
 #include "broker/daemon/crash.h"
 #include "broker/daemon/dev_ports.h"
@@ -12,6 +13,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 int main(int argc, char **argv)
@@ -23,6 +25,9 @@ int main(int argc, char **argv)
     int rc;
 
     streams_occupy();
+    if (argc > 1 && strcmp(argv[1], "--archive") == 0) {
+        return archive_command(argc - 2, argv + 2);
+    }
     config_init(&config);
     rc = config_args(&config, argc, argv, &action, &error);
     if (rc == HF_OK && action == CONFIG_HELP) {

@@ -4,7 +4,7 @@
 
 #include "broker/daemon/config.h"
 
-/* --restore FILE: make the data directory from a backup. Returns the exit code of the
+/* --restore FILE: make the data directory from a backup or an archive. Returns the exit code of the
  * program; what was done goes to stdout, a refusal to stderr. */
 int offline_restore(const struct config *c);
 /* --check-backup FILE: is it whole? Likewise. */

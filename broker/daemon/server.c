@@ -612,6 +612,7 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .share_waiting = dispatch_share(s->dispatch)->waiting,
         .share_window = dispatch_share(s->dispatch)->window,
         .buffer_bytes = (int64_t)conn_set_bytes(&s->conns),
+        .archived_s = dispatch_archived_ms(s->dispatch) / 1000,
         .certificate_expires_s = certificates_expire(&s->certificates),
     };
 }

@@ -2,11 +2,14 @@
  *
  * A backup is written under another name, synced and renamed: FILE is the former one or
  * the whole new one. A restore needs no cluster: holdfastd does it, which knows what a
- * data directory is; it is looked for beside this program, then on PATH. */
-#include "broker/base/installed.h"
+ * data directory is. */
+#include "broker/archive/old_cluster.h"
+
+#include "broker/archive/catalog.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/tool/tool_spawn.h"
+#include "broker/tool/tool_daemon.h"
+#include "raftlog/rules/backup_label.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,22 +31,9 @@ struct out {
 static int write_piece(void *ctx, const void *data, size_t len)
 {
     struct out *o = ctx;
-    const char *at = data;
 
-    while (len > 0) {
-        ssize_t n = write(o->fd, at, len);
-
-        if (n < 0 && errno == EINTR) {
-            continue;
-        }
-        if (n <= 0) {
-            o->error = errno;
-            return 1;
-        }
-        at += n;
-        len -= (size_t)n;
-    }
-    return 0;
+    o->error = archive_write_all(o->fd, data, len) ? 0 : errno;
+    return o->error;
 }
 
 /* The name itself is durable when the folder is. */
@@ -161,51 +151,116 @@ int tool_cluster_backup(struct tool *t)
 
 /* ---- restore ---- */
 
-/* A string: free. NULL: there is none. */
-static char *find_daemon(void)
-{
-    char path[PATH_MAX];
+/* Where the cluster of a backup or an archive may still be found. */
+struct former {
+    uint64_t cluster_id; /* 0: the source cannot be read, which the restore itself reports. */
+    bool of_archive;
+    struct archive_origin origin;
+};
 
-    return installed_program("holdfastd", path) ? strdup(path)
-                                                : spawn_find_program("holdfastd");
+static void find_former(const char *source, struct former *f)
+{
+    uint8_t header[BACKUP_HEADER_BYTES];
+    struct backup_label label;
+    struct archive_catalog catalog;
+    struct archive_error ignored;
+    int fd = open(source, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    if (fd >= 0 && archive_read_at(fd, header, sizeof header, 0) && backup_label_read(header, &label)) {
+        f->cluster_id = label.cluster_id;
+    } else {
+        if (archive_catalog_find(&catalog, source, false, &ignored) == HF_OK) {
+            *f = (struct former){catalog.cluster_id, true, catalog.origin};
+        }
+        archive_catalog_done(&catalog);
+    }
+    if (fd >= 0) {
+        (void)close(fd); /* read only */
+    }
 }
 
-/* In place of this program. */
-static int run_daemon(struct tool *t, char **argv)
+/* An archive has the addresses of its cluster. For a backup, those that the user has set are asked. Scripts
+ * have long tested backups by restoring them beside the running cluster, so they only get a warning. */
+static int check_former(const struct tool *t)
 {
-    char *program = find_daemon();
+    const char *set = getenv("HOLDFAST_CLUSTER");
+    bool has_addresses = tool_flag(t, "cluster") != NULL || (set != NULL && set[0] != '\0');
+    struct former former = {0};
+    struct tool asking = *t;
+    struct archive_error error;
+    struct hf_options options;
+    struct hf_client *client;
+    bool refuses;
+    int rc;
 
-    if (program == NULL) {
-        return tool_failed(t,
-                           "this command needs holdfastd, which is neither in the "
-                           "same directory as holdfast nor on PATH",
-                           "run the command on a machine where holdfastd is installed");
+    find_former(t->words[0], &former);
+    if (former.cluster_id == 0 || (!former.of_archive && !has_addresses)) {
+        return TOOL_DONE;
     }
-    (void)fflush(NULL);
-    (void)execv(program, argv);
-    free(program);
-    return tool_failed(t, strerror(errno), "check that holdfastd is executable");
+    asking.cluster = former.origin.addresses[0] != '\0' ? former.origin.addresses : t->cluster;
+    asking.timeout_ms = tool_flag(t, "timeout") != NULL ? t->timeout_ms : OLD_CLUSTER_WAIT_MS;
+    hf_options_init(&options);
+    if (tool_open_client(&asking, &options, &client, NULL) != HF_OK) {
+        fputs("holdfast: cluster restore: the old cluster cannot be asked with these TLS and login settings: "
+              "make sure that none of its nodes can come back\n", stderr);
+        return TOOL_DONE;
+    }
+    rc = old_cluster_check(client, former.cluster_id, former.of_archive, &error);
+    hf_client_close(client);
+    refuses = rc == HF_E_CONFLICT && (former.of_archive || isatty(STDIN_FILENO));
+    if (rc == HF_E_CONFLICT || (rc != HF_OK && former.of_archive)) {
+        format_print(stderr, "holdfast: cluster restore: %s%s\n", refuses ? "" : "warning: ", error.text);
+    }
+    return refuses ? TOOL_REFUSED : TOOL_DONE;
 }
 
 int tool_cluster_restore(struct tool *t)
 {
     const char *data = tool_flag(t, "data");
-    char *argv[7] = {(char *)"holdfastd", (char *)"--restore", t->words[0],
-                     (char *)"--data"};
+    struct tool_daemon_call call = {0};
+    bool has_until;
+    bool has_entry;
+    int64_t until_ms;
+    int64_t entry;
 
     if (data == NULL) {
         return tool_usage(t, "--data DIR is required: it names the data directory to "
                              "create");
     }
-    argv[4] = (char *)(uintptr_t)data;
-    argv[5] = t->json ? (char *)"--json" : NULL;
-    return run_daemon(t, argv);
+    if (!tool_flag_time(t, "until", &has_until, &until_ms) ||
+        !tool_flag_number(t, "entry", 1, INT64_MAX, &has_entry, &entry)) {
+        return TOOL_USAGE;
+    }
+    if (tool_flag(t, "force") == NULL && check_former(t) != TOOL_DONE) {
+        return TOOL_REFUSED;
+    }
+    tool_daemon_add(&call, "--restore");
+    tool_daemon_add(&call, "%s", t->words[0]);
+    tool_daemon_add(&call, "--data");
+    tool_daemon_add(&call, "%s", data);
+    if (has_until) {
+        tool_daemon_add(&call, "--until=%" PRId64, until_ms);
+    }
+    if (has_entry) {
+        tool_daemon_add(&call, "--entry=%" PRId64, entry);
+    }
+    if (tool_flag(t, "paused") != NULL) {
+        tool_daemon_add(&call, "--paused");
+    }
+    if (t->json) {
+        tool_daemon_add(&call, "--json");
+    }
+    return tool_daemon_exec(t, &call);
 }
 
 int tool_cluster_check_backup(struct tool *t)
 {
-    char *argv[5] = {(char *)"holdfastd", (char *)"--check-backup", t->words[0]};
+    struct tool_daemon_call call = {0};
 
-    argv[3] = t->json ? (char *)"--json" : NULL;
-    return run_daemon(t, argv);
+    tool_daemon_add(&call, "--check-backup");
+    tool_daemon_add(&call, "%s", t->words[0]);
+    if (t->json) {
+        tool_daemon_add(&call, "--json");
+    }
+    return tool_daemon_exec(t, &call);
 }

@@ -142,6 +142,48 @@ static const struct tool_flag backup_flags[] = {
 static const struct tool_flag restore_flags[] = {
     {"data", "DIR", false, "the data directory to create; it must be empty if it "
                            "exists"},
+    {"until", "TIME", false, "restore an archive as it was at this time (default: its end)"},
+    {"entry", "N", false, "restore an archive up to and including this entry"},
+    {"paused", NULL, false, "pause deliveries and pushes in every queue"},
+    {"force", NULL, false, "restore although the old cluster still has a leader"},
+    {NULL, NULL, false, NULL},
+};
+
+#define WORK_FLAG {"work", "DIR", false, "where to put temporary files, which include a whole state (default: in the archive)"}
+
+static const struct tool_flag archive_run_flags[] = {
+    {"keep", "DURATION", false, "how far back it must be possible to restore (default: 3d)"},
+    {"on-close", "COMMAND", false, "a shell command to run for each finished file, to copy it elsewhere"},
+    {"close-after", "DURATION", false, "finish a log file this long after its first entry (default: 1m)"},
+    {"base-every", "DURATION", false, "the longest time between two bases (default: 1d)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag archive_status_flags[] = {
+    {"check", NULL, false, "exit with 1 if there is a problem"},
+    {"max-lag", "DURATION", false, "how far the archive may be behind (default: 1m)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag archive_verify_flags[] = {
+    {"all", NULL, false, "replay from the oldest base"},
+    WORK_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag archive_events_flags[] = {
+    {"since", "DURATION", false, "how far to look back (default: 1d)"},
+    {"queue", "QUEUE", false, "only the events of this queue"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag archive_recover_flags[] = {
+    {"entry", "N", false, "the delete or purge to undo, as 'archive events' lists it"},
+    {"queue", "QUEUE", false, "which queue, if the entry affects several"},
+    {"into", "QUEUE", false, "send the messages to this queue instead"},
+    {"dry-run", NULL, false, "only count what would be recovered"},
+    {"again", NULL, false, "ignore an earlier run, and send everything once more"},
+    WORK_FLAG,
     {NULL, NULL, false, NULL},
 };
 
@@ -848,13 +890,13 @@ const struct tool_command tool_commands[] = {
     {"user list", "", 0, 0, "list users", NULL, look_flags, tool_user_list},
     {"user show", "USER", 1, 1, "show a user's permissions and tokens", NULL, look_flags,
      tool_user_show},
-    {"user grant", "USER SCOPE PERMISSION...", 3, 7, "grant permissions to a user",
-     "PERMISSION is send, receive, schedule, manage, cluster or all. schedule allows "
+    {"user grant", "USER SCOPE PERMISSION...", 3, 8, "grant permissions to a user",
+     "PERMISSION is send, receive, schedule, manage, backup, cluster or all. schedule allows "
      "cancelling and rescheduling messages. manage includes send, receive and "
      "schedule. SCOPE is a queue or topic name, a prefix followed by a star "
      "(orders/*), or * for everything. A grant replaces any earlier grant for the "
      "same scope. The cluster permission, which covers nodes and users, requires the "
-     "scope *.",
+     "scope *. So does backup, which allows only backups and archives.",
      grant_flags, tool_user_grant},
     {"user revoke", "USER SCOPE", 2, 2, "revoke a user's permissions for a scope", NULL,
      grant_flags, tool_user_revoke},
@@ -926,14 +968,42 @@ const struct tool_command tool_commands[] = {
      "damaged, truncated or from a newer version. This command runs 'holdfastd "
      "--check-backup' locally and does not contact a cluster.",
      NULL, tool_cluster_check_backup},
-    {"cluster restore", "FILE", 1, 1, "create a data directory from a backup",
-     "Restore the backup on the first node of a new cluster, and start that node "
+    {"cluster restore", "FILE", 1, 1, "create a data directory from a backup or an archive",
+     "FILE is a backup, or the directory of an archive. Restore it on the first node of a new cluster, and start that node "
      "with its usual configuration and --bootstrap. Then add the other nodes with "
      "empty data directories. The command fails if the backup is damaged or "
      "incomplete, or if the directory is not empty. It runs 'holdfastd --restore' "
-     "locally and does not contact a cluster.",
+     "locally.\n"
+     "It also fails if the old cluster still has a leader. An archive has that cluster's addresses. For a "
+     "backup, the nodes of --cluster are asked, and without a terminal a leader causes only a warning.",
      restore_flags, tool_cluster_restore},
     GENERATED_CLUSTER_COMMANDS
+    {"archive run", "DIR", 1, 1, "copy the cluster's log to a directory, continuously",
+     "Keeps backups (bases) and the log between them, so that any moment can be restored. It needs the "
+     "permission backup, and runs until SIGTERM. The cluster never waits for it: if it is away for too "
+     "long, the archive gets a gap.\n"
+     "The command of --on-close gets the path of the file in ARCHIVE_FILE, and its name within the archive "
+     "in ARCHIVE_NAME. It is repeated until it succeeds, and no file is removed before that.",
+     archive_run_flags, tool_archive_run},
+    {"archive status", "DIR", 1, 1, "show what an archive can restore",
+     "The problems are a lag, a gap within the last day, a bad or missing file, a copy that is more than "
+     "ten minutes behind, and a failed verification. This command does not contact a cluster.",
+     archive_status_flags, tool_archive_status},
+    {"archive verify", "DIR", 1, 1, "check an archive by replaying it",
+     "Checks every file, replays the log from the last base but one, and compares the result with the last "
+     "base. Exits with 1 and names the file if one is damaged, truncated, missing or foreign. This command "
+     "needs holdfastd, and does not contact a cluster.",
+     archive_verify_flags, tool_archive_verify},
+    {"archive events", "DIR", 1, 1, "list the deletes and purges of queues in an archive",
+     "Shows the entry, the time, the user or else the client, and the command. This command needs "
+     "holdfastd, and does not contact a cluster.",
+     archive_events_flags, tool_archive_events},
+    {"archive recover", "DIR", 1, 1, "undo a delete or purge while the cluster runs",
+     "Creates the queue if it is missing, and sends the messages that the command removed, with their due "
+     "times. After a delete, the recurring rules return too, and subscriptions and a push target are printed "
+     "for 'holdfast apply'. If the command is interrupted, run it again: it continues without duplicates. It "
+     "needs holdfastd, and the permission manage on the queue.",
+     archive_recover_flags, tool_archive_recover},
     {"bench", "", 0, 0, "measure throughput and latency",
      "Creates its own queues and deletes them afterwards. Prints a summary on a "
      "terminal. Otherwise, or with --json, prints one JSON object with rates, counts "

@@ -133,6 +133,13 @@ int tool_cluster_backup(struct tool *t);
 int tool_cluster_check_backup(struct tool *t);
 int tool_cluster_restore(struct tool *t);
 
+/* archive/ */
+int tool_archive_run(struct tool *t);
+int tool_archive_status(struct tool *t);
+int tool_archive_verify(struct tool *t);
+int tool_archive_events(struct tool *t);
+int tool_archive_recover(struct tool *t);
+
 /* tool_bench.c */
 int tool_bench(struct tool *t);
 

@@ -134,6 +134,7 @@ static const struct {
     {"Policies and definitions", " policy apply export "},
     {"Users and connections", " user connection "},
     {"Cluster", " cluster "},
+    {"Disaster recovery", " archive "},
     {"Other commands", ""}, /* every command that is not named above */
 };
 

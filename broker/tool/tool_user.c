@@ -22,6 +22,7 @@ static const struct {
               {"receive", HF_RIGHT_RECEIVE},
               {"schedule", HF_RIGHT_SCHEDULE},
               {"manage", HF_RIGHT_MANAGE},
+              {"backup", HF_RIGHT_BACKUP},
               {"cluster", HF_RIGHT_CLUSTER}};
 
 #define RIGHTS (sizeof rights / sizeof rights[0])
@@ -482,7 +483,7 @@ int tool_user_grant(struct tool *t)
                     (strcmp(t->words[1], "*") == 0 ? HF_RIGHT_CLUSTER : 0);
         }
         if (right == 0) {
-            return tool_usage(t, "'%s' is not send, receive, schedule, manage, cluster or all",
+            return tool_usage(t, "'%s' is not send, receive, schedule, manage, backup, cluster or all",
                               t->words[i]);
         }
         sum |= right;

@@ -133,3 +133,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within two weeks"
+      - alert: HoldfastArchiveBehind
+        # Only the nodes that the archiver has read from know its position.
+        expr: time() - max(holdfast_archive_complete_seconds > 0) > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive is {{ $value | humanizeDuration }} behind"
+      - alert: HoldfastArchiveAbsent
+        # Nodes forget the position when they restart. Remove the second line to require an archive of every cluster.
+        expr: >-
+          max(holdfast_archive_complete_seconds) == 0
+          and max(max_over_time(holdfast_archive_complete_seconds[7d])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No archiver reads from the cluster any more"

@@ -200,3 +200,28 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, topic: orders}
             exp_annotations: {summary: "2 prepared messages of orders are undecided after their last check"}
+  - name: the archiver stops, and later the nodes restart
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_archive_complete_seconds{instance="a"}', values: "0x30"}
+      - {series: 'holdfast_archive_complete_seconds{instance="b"}', values: "0+60x5 300x9 0x15"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: HoldfastArchiveBehind, exp_alerts: []}
+      - eval_time: 10m
+        alertname: HoldfastArchiveBehind
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "The archive is 5m 0s behind"}
+      - {eval_time: 10m, alertname: HoldfastArchiveAbsent, exp_alerts: []}
+      - eval_time: 25m
+        alertname: HoldfastArchiveAbsent
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "No archiver reads from the cluster any more"}
+  - name: a cluster that never had an archive
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_archive_complete_seconds{instance="a"}', values: "0x30"}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: HoldfastArchiveBehind, exp_alerts: []}
+      - {eval_time: 25m, alertname: HoldfastArchiveAbsent, exp_alerts: []}

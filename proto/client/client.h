@@ -381,6 +381,10 @@ int client_read_texts(struct slice raw, struct arena *arena,
 /* HF_E_UNSUPPORTED if the cluster is below this level. Ask before you send a field that
  * must not be ignored: a node of an older release skips the fields that it does not know. */
 int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *error);
+/* client_backup.c: everything that was confirmed before position->cluster_ms is at or below
+ * position->index. */
+int client_leader_position(struct hf_client *c, struct op_stamp *position, struct hf_error *error);
+
 /* client_receive.c: as client_ask, for a call whose answer is messages. */
 int client_ask_messages(struct hf_client *c, struct client_call *call,
                         struct hf_messages **out, struct hf_error *error);

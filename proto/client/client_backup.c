@@ -1,6 +1,6 @@
 /* client_backup.c: hf_backup: the whole state, piece by piece from one node.
  *
- *   a noop through the log      whatever was confirmed before is at or below its index
+ *   a read from the leader      whatever was confirmed before is at or below its index
  *   who is there                a follower, unless the caller names a node
  *   BACKUP at least that index  asked again while the node is not that far
  *   BACKUP_READ ...             asked again while the node writes the file
@@ -43,20 +43,26 @@ static int ask(struct backup *b, struct client_call *call, struct client_answer 
     return client_ask(b->client, call, NULL, out, error);
 }
 
-/* What was confirmed before is at or below the index at which a noop stands. */
-static int confirm(struct backup *b, struct hf_error *error)
+int client_leader_position(struct hf_client *c, struct op_stamp *position, struct hf_error *error)
 {
-    struct client_call *call = client_call_new(OP_NOOP);
+    /* Any permission allows this read. Only a write is sure to reach the leader if reads may be stale. */
+    struct client_call *call = client_call_new(c->stale_reads ? OP_NOOP : OP_QUEUE_LIST);
     struct op_reply reply;
     int rc;
 
     if (call == NULL) {
         return client_out_of_memory(error);
     }
-    call->request.noop.body = slice_text("");
+    if (c->stale_reads) {
+        call->request.noop.body = slice_text("");
+    } else {
+        call->request.queue_list.limit = 1;
+    }
     call->read = true;
-    rc = client_ask_numbers(b->client, call, &reply, error);
-    b->at_least = rc == HF_OK ? reply.stamp.index : 0;
+    rc = client_ask_numbers(c, call, &reply, error);
+    if (rc == HF_OK) {
+        *position = reply.stamp;
+    }
     return rc;
 }
 
@@ -208,9 +214,11 @@ int hf_backup(struct hf_client *c, uint64_t node, hf_backup_fn piece, void *ctx,
               struct hf_backup *about, struct hf_error *error)
 {
     struct backup b = {.client = c, .piece = piece, .ctx = ctx};
-    int rc = confirm(&b, error);
+    struct op_stamp position = {0};
+    int rc = client_leader_position(c, &position, error);
 
     if (rc == HF_OK) {
+        b.at_least = position.index;
         rc = find_node(c, node, &b.node, error);
     }
     if (rc == HF_OK) {

@@ -27,6 +27,7 @@ bool client_may_repeat(const struct op_request *r)
     case OP_SCHEDULE_COUNT:
     case OP_HEARTBEAT:
     case OP_NOOP:
+    case OP_LOG_READ:
     case OP_TOPIC_CREATE:
     case OP_TOPIC_DELETE:
     case OP_TOPIC_SHOW:

@@ -10,7 +10,8 @@
 _Static_assert((int)HF_RIGHT_SEND == RIGHT_SEND && (int)HF_RIGHT_RECEIVE == RIGHT_RECEIVE &&
                    (int)HF_RIGHT_MANAGE == RIGHT_MANAGE &&
                    (int)HF_RIGHT_CLUSTER == RIGHT_CLUSTER &&
-                   (int)HF_RIGHT_SCHEDULE == RIGHT_SCHEDULE,
+                   (int)HF_RIGHT_SCHEDULE == RIGHT_SCHEDULE &&
+                   (int)HF_RIGHT_BACKUP == RIGHT_BACKUP,
                "the public rights are those of the protocol");
 
 #define TOKEN_BYTES 24u

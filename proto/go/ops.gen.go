@@ -237,8 +237,8 @@ func (o Ops) Noop(ctx context.Context, request wire.NoopRequest) error {
 // Backup: Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the
 // format is in raftlog/image/backup.h). Without at_least, only the leader accepts it, and the backup contains
 // everything that was confirmed before. With at_least, any node accepts it once it has applied that index, and
-// fails with Unavailable until then. To back up a follower, first get the index of a confirmed request such as
-// NOOP.
+// fails with Unavailable until then. To back up a follower, first get the index from the stamp of a read or of a
+// confirmed request.
 func (o Ops) Backup(ctx context.Context, request wire.BackupRequest) (*wire.BackupReply, error) {
 	return ask[wire.BackupReply](ctx, o.client, &request)
 }
@@ -248,6 +248,14 @@ func (o Ops) Backup(ctx context.Context, request wire.BackupRequest) (*wire.Back
 // InvalidArgument if this connection has no such backup.
 func (o Ops) BackupRead(ctx context.Context, request wire.BackupReadRequest) (*wire.BackupReadReply, error) {
 	return ask[wire.BackupReadReply](ctx, o.client, &request)
+}
+
+// LogRead: Read committed entries of the log, for an archive. Any node answers. No log is kept for the reader:
+// if log_index is below first_index, this node no longer has the entry, and data is empty. It is also empty if
+// the entry is not committed yet. A response has about 1 MiB of entries at most, or one larger entry. Fails with
+// RateLimited while the node serves four other such reads.
+func (o Ops) LogRead(ctx context.Context, request wire.LogReadRequest) (*wire.LogReadReply, error) {
+	return ask[wire.LogReadReply](ctx, o.client, &request)
 }
 
 // TopicCreate: Create a topic. It is not an error if the topic exists.

@@ -207,11 +207,12 @@ int driver_found(const struct driver_config *config, const struct membership *m)
     return journal_found(&journal, m);
 }
 
-int driver_seed(const struct driver_config *config, const struct snapshot_mark *mark)
+int driver_seed(const struct driver_config *config, const struct snapshot_mark *mark, uint64_t term)
 {
     struct journal_config journal = journal_config_of(config, NULL);
 
-    return journal_seed(&journal, mark);
+    CHECK(term >= mark->term);
+    return journal_seed(&journal, mark, term);
 }
 
 static int start_core(struct driver *d, char *why, size_t size)

@@ -86,9 +86,9 @@ struct driver_config {
 int driver_found(const struct driver_config *config, const struct membership *m);
 
 /* Begin the log of an empty disk behind a state (mark->index, mark->term) that is the
- * first of a new cluster with the members of the mark, durably. HF_E_CONFLICT: the disk
- * holds a log. */
-int driver_seed(const struct driver_config *config, const struct snapshot_mark *mark);
+ * first of a new cluster with the members of the mark, durably, in `term`.
+ * HF_E_CONFLICT: the disk holds a log. */
+int driver_seed(const struct driver_config *config, const struct snapshot_mark *mark, uint64_t term);
 
 /* Load log, vote and snapshot mark, and start. `applied` is the index up to which the
  * state machine's state is durable; a state that is behind the log's first entry is
@@ -198,6 +198,20 @@ int driver_install(struct driver *d, uint64_t from, uint64_t term,
  * leader yet; try again. */
 int driver_adopt(struct driver *d, uint64_t sender_term, const struct snapshot_mark *mark,
                  int (*swap)(void *ctx), void *ctx);
+
+/* ---- committed entries, for a reader outside the cluster (driver_read.c) ---- */
+
+/* The last entry that is committed, stored and applied here. */
+uint64_t driver_readable(const struct driver *d);
+/* 0: the log does not have the entry. */
+uint64_t driver_entry_term(const struct driver *d, uint64_t index);
+/* Does the entry hold commands? It must be in the log. */
+bool driver_entry_is_command(const struct driver *d, uint64_t index);
+/* Read from disk as wal_read does, from `first` (driver_first_index to driver_readable) on. `done`
+ * may call only the functions above. */
+int driver_read(struct driver *d, uint64_t first,
+                void (*done)(void *ctx, uint64_t first, const struct slice *payloads, uint32_t count),
+                void *ctx);
 
 /* ---- state ---- */
 

@@ -147,7 +147,7 @@ int journal_found(const struct journal_config *config, const struct membership *
     return rc;
 }
 
-int journal_seed(const struct journal_config *config, const struct snapshot_mark *mark)
+int journal_seed(const struct journal_config *config, const struct snapshot_mark *mark, uint64_t term)
 {
     struct snapmark blank = {0};
     struct vote vote;
@@ -155,7 +155,7 @@ int journal_seed(const struct journal_config *config, const struct snapshot_mark
     int rc = open_blank(config, &vote, &blank, &segment);
 
     if (rc == HF_OK) {
-        rc = vote_write(&vote, mark->term, 0, false);
+        rc = vote_write(&vote, term, 0, false);
     }
     if (rc == HF_OK) {
         rc = snapmark_write(&blank, mark, segment, true);

@@ -13,9 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define BACKUP_MAGIC 0x48464231u /* "HFB1" */
-#define BACKUP_END   0x48464245u /* "HFBE" */
-#define CRC_AT       252u
+#define BACKUP_END 0x48464245u /* "HFBE" */
 
 /* ---- header and end ---- */
 
@@ -38,7 +36,7 @@ static void backup_encode(const struct raftlog_backup *b,
     bytes_put_u16(out + 58, (uint16_t)b->trees);
     out[64] = (uint8_t)len;
     memcpy(out + 65, b->cluster, len);
-    bytes_put_u32(out + CRC_AT, crc32c(0, out, CRC_AT));
+    bytes_put_u32(out + BACKUP_CRC_AT, crc32c(0, out, BACKUP_CRC_AT));
 }
 
 /* HF_E_CORRUPT: not the header of a backup, or damaged. HF_E_VERSION_UNSUPPORTED: of a
@@ -47,9 +45,9 @@ static int backup_decode(const uint8_t header[BACKUP_HEADER_BYTES],
                          struct raftlog_backup *out)
 {
     uint32_t level = bytes_get_u32(header + 4);
+    struct backup_label label;
 
-    if (bytes_get_u32(header) != BACKUP_MAGIC ||
-        bytes_get_u32(header + CRC_AT) != crc32c(0, header, CRC_AT)) {
+    if (!backup_label_read(header, &label)) {
         return HF_E_CORRUPT;
     }
     if (level > LEVEL_HIGHEST || bytes_get_u16(header + 58) > STORE_TREES) {
@@ -63,13 +61,13 @@ static int backup_decode(const uint8_t header[BACKUP_HEADER_BYTES],
     }
     *out = (struct raftlog_backup){
         .level = level,
-        .cluster_id = bytes_get_u64(header + 8),
+        .cluster_id = label.cluster_id,
         .node = bytes_get_u16(header + 56),
-        .index = bytes_get_u64(header + 16),
+        .index = label.index,
         .term = bytes_get_u64(header + 24),
         .digest = bytes_get_u64(header + 40),
-        .stream_bytes = bytes_get_u64(header + 48),
-        .cluster_ms = (int64_t)bytes_get_u64(header + 32),
+        .stream_bytes = label.stream_bytes,
+        .cluster_ms = label.cluster_ms,
         .trees = bytes_get_u16(header + 58),
     };
     memcpy(out->cluster, header + 65, header[64]);
@@ -80,7 +78,7 @@ static void encode_end(const uint8_t header[BACKUP_HEADER_BYTES], uint64_t lengt
                        uint8_t out[BACKUP_END_BYTES])
 {
     bytes_put_u32(out, BACKUP_END);
-    memcpy(out + 4, header + CRC_AT, 4);
+    memcpy(out + 4, header + BACKUP_CRC_AT, 4);
     bytes_put_u64(out + 8, length);
 }
 

@@ -20,16 +20,14 @@
  * What cannot be: a file that ends too early, two halves of different backups, or a
  * byte that changed, and a restore that does not notice. A layout that changes does so
  * from a new level on; a program that does not know the level refuses the file, also
- * release 0.1.0, which takes 1 only. Magic, level and the header's checksum keep their
- * places. */
+ * release 0.1.0, which takes 1 only. Magic, level, the header's checksum and the fields
+ * of rules/backup_label.h keep their places. */
 #ifndef HF_RAFTLOG_BACKUP_H
 #define HF_RAFTLOG_BACKUP_H
 
 #include "raftlog/machine/machine.h"
 #include "raftlog/raftlog.h"
-
-#define BACKUP_HEADER_BYTES 256u
-#define BACKUP_END_BYTES    16u
+#include "raftlog/rules/backup_label.h"
 
 /* Said of a backup that is not damaged (proto/later_version.h). */
 #define BACKUP_LATER                                                                   \

@@ -13,6 +13,7 @@
 #include "raftlog/rules/labels.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/policy.h"
+#include "raftlog/machine/inventory.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/rules/refuse.h"
@@ -254,6 +255,7 @@ static uint64_t raise_floor(struct machine *m, struct queue *q, uint64_t floor_i
 {
     uint64_t count = queue_messages(q) + q->acked;
 
+    inventory_report_all(m, q);
     if (q->leased > 0 && m->on_lease != NULL) {
         m->on_lease(m->on_lease_ctx, q->number, 0);
     }

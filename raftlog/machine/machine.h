@@ -360,6 +360,38 @@ struct machine_deletion {
 bool machine_deletes_soon(struct machine *m, int64_t now_ms,
                           struct machine_deletion *out);
 
+/* ---- for a state that no node runs on: a restore, or the recovery of a queue ---- */
+
+/* What would happen at once if a node started on the state at a given time. */
+struct machine_outlook {
+    uint64_t queues;
+    uint64_t messages;
+    uint64_t due;     /* Scheduled messages whose time has come. */
+    uint64_t leased;  /* They are delivered again unless their holders settle them. */
+    uint64_t expired; /* Past their ttl or retention; not counted in the two above. */
+    uint64_t push_targets;
+};
+
+/* Reads every index entry, and no message. Returns the status of the store. */
+int machine_outlook(struct machine *m, int64_t now_ms, struct machine_outlook *out);
+/* Pause receives in every queue until it is resumed. */
+void machine_pause_deliveries(struct machine *m, struct slice reason);
+
+/* A live message that a purge or a delete of its queue is about to remove. */
+struct machine_purged {
+    uint64_t id;
+    enum message_state state;
+    bool retry;          /* It is scheduled because it waits for a retry. */
+    int64_t position_ms; /* With the id, its place in the order of delivery. */
+    int64_t due_ms;      /* Of a scheduled message. */
+    struct op_send_entry content; /* Borrowed for the call; without a delay and a dedup id. */
+};
+
+/* Called in the middle of a command: it must not call the machine. */
+typedef void (*machine_purged_fn)(void *ctx, const struct machine_purged *message);
+/* NULL ends it. May be called from an outcome, for the commands that follow. */
+void machine_observe_purges(struct machine *m, machine_purged_fn on_purged, void *ctx);
+
 /* ---- checkpoint: make the applied state durable without stopping ---- */
 
 struct checkpoint;

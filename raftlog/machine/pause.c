@@ -88,12 +88,23 @@ int pause_load(struct machine *m)
     return rc;
 }
 
+static void pause_put(struct machine *m, struct queue *q, enum pause_mode mode, int64_t until_ms,
+                      struct slice reason)
+{
+    uint8_t at[HEAD_BYTES + LIMIT_REASON] = {1, (uint8_t)mode};
+    uint8_t key[4];
+
+    mirror(q, mode, until_ms, reason);
+    bytes_put_i64(at + 4, q->paused_until);
+    memcpy(at + HEAD_BYTES, q->pause_reason, q->pause_reason_len);
+    store_put(m->store, TREE_PAUSE, key_of(key, q),
+              slice_of(at, HEAD_BYTES + q->pause_reason_len));
+    queue_touch(&m->queues, q);
+}
+
 void apply_pause(struct machine *m, const struct apply *a)
 {
     const struct op_pause *op = &a->request->pause;
-    struct slice reason = op->reason;
-    uint8_t at[HEAD_BYTES + LIMIT_REASON] = {1, (uint8_t)op->mode};
-    uint8_t key[4];
     struct queue *q;
 
     if (check_pause(m, op, &a->reply->error) != HF_OK) {
@@ -105,10 +116,20 @@ void apply_pause(struct machine *m, const struct apply *a)
         pause_forget(m, q);
         return;
     }
-    mirror(q, op->mode, op->until.set ? op->until.value : 0, reason);
-    bytes_put_i64(at + 4, q->paused_until);
-    memcpy(at + HEAD_BYTES, q->pause_reason, q->pause_reason_len);
-    store_put(m->store, TREE_PAUSE, key_of(key, q),
-              slice_of(at, HEAD_BYTES + q->pause_reason_len));
-    queue_touch(&m->queues, q);
+    pause_put(m, q, op->mode, op->until.set ? op->until.value : 0, op->reason);
+}
+
+/* A queue that was paused for receives without an end keeps its reason, so that the operator can tell
+ * it from those to resume. */
+void machine_pause_deliveries(struct machine *m, struct slice reason)
+{
+    for (uint32_t i = 0; i < m->queues.count && store_trim(m->store) == HF_OK; i++) {
+        struct queue *q = m->queues.all[i];
+        bool stays = (q->paused & PAUSE_RECEIVE) != 0 && q->paused_until == 0;
+
+        if ((q->flags & QUEUE_DELETED) == 0 && !queue_is_holding(q) && !stays) {
+            pause_put(m, q, pause_holds(m, q, PAUSE_SEND) ? PAUSE_BOTH : PAUSE_RECEIVE, 0, reason);
+        }
+    }
+    m->dirty = true;
 }

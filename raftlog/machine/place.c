@@ -507,11 +507,16 @@ enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
     return reason == GONE_UNKNOWN && id < q->floor_id ? GONE_PURGED : reason;
 }
 
+bool place_is_expired_at(const struct queue *q, const struct slot *slot, int64_t now_ms)
+{
+    return (slot->expires_ms != 0 && slot->expires_ms <= now_ms) ||
+           place_retention_end(q, slot->position_ms) <= now_ms;
+}
+
 bool place_is_expired(const struct machine *m, const struct queue *q,
                       const struct slot *slot)
 {
-    return (slot->expires_ms != 0 && slot->expires_ms <= m->now_ms) ||
-           place_retention_end(q, slot->position_ms) <= m->now_ms;
+    return place_is_expired_at(q, slot, m->now_ms);
 }
 
 void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)

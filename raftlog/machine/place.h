@@ -98,6 +98,7 @@ enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
  */
 bool place_is_expired(const struct machine *m, const struct queue *q,
                       const struct slot *slot);
+bool place_is_expired_at(const struct queue *q, const struct slot *slot, int64_t now_ms);
 
 /* Park a message that is over its time, whose entry was dropped, for another retention.
  */

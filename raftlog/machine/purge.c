@@ -15,6 +15,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/gone.h"
+#include "raftlog/machine/inventory.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/rules/refuse.h"
 
@@ -95,6 +96,7 @@ static bool visit(struct purge *p, enum message_state state, int64_t time_ms,
         spend(p, 1);
         return true;
     }
+    inventory_report(p->m, id, &slot, (struct place){.state = state, .due_ms = time_ms});
     place_drop(p->m, p->q, state);
     gone_put(p->m, id, GONE_PURGED);
     spend(p, 1 + place_forget(p->m, p->q, id, &slot) / 16);

@@ -334,6 +334,8 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
     if (due_ms > m->now_ms || (q->flags & QUEUE_TIMERS) != 0) {
         place.state = MESSAGE_SCHEDULED;
         place.due_ms = due_ms;
+    } else if (e->park) {
+        place.state = MESSAGE_PARKED;
     }
     place_put(m, q, id, slot, place);
     q->bytes += slot->bytes;
@@ -500,6 +502,7 @@ void apply_send(struct machine *m, const struct apply *a)
         if (op->in_order) {
             group_delay_keep_order(m, q, &e);
         }
+        e.park = op->park && e.dedup_id.data == NULL;
         send_entry(m, q, &e, &reply->send.results[i]);
     }
     if (numbered) {

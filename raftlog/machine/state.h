@@ -89,6 +89,8 @@ struct machine {
 
     machine_lease_fn on_lease; /* memory only; may be NULL */
     void *on_lease_ctx;
+    machine_purged_fn on_purged; /* memory only; may be NULL */
+    void *on_purged_ctx;
     bool chores_touched; /* the leader should look at queue 0 */
     size_t flush_pass; /* memory only: queues in the last pass of machine_prepare_commit */
     bool dirty;

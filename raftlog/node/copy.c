@@ -62,8 +62,8 @@ static void close_after(uv_work_t *work, int status)
     CHECK(status == 0);
     c->busy = false;
     c->fd = -1;
-    if (c->node->copy == c) {
-        c->node->copy = NULL;
+    if (c->node->exports.copy == c) {
+        c->node->exports.copy = NULL;
     }
     copy_settle(c);
 }
@@ -168,7 +168,7 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
         machine_applied(r->machine) == 0) {
         return HF_E_UNAVAILABLE;
     }
-    if (r->copy != NULL) {
+    if (r->exports.copy != NULL) {
         return HF_E_CONFLICT;
     }
     if (disk_posix_free_bytes(r->disk, &available) != HF_OK) {
@@ -198,7 +198,7 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     if (rc != HF_OK) {
         goto fail_file;
     }
-    r->copy = c;
+    r->exports.copy = c;
     *out = c;
     return HF_OK;
 
@@ -329,7 +329,7 @@ static void flush_step(struct raftlog_copy *c)
 
 void copy_tick(struct raftlog *r)
 {
-    struct raftlog_copy *c = r->copy;
+    struct raftlog_copy *c = r->exports.copy;
 
     if (c != NULL && c->flushing && !r->failed) {
         flush_step(c);
@@ -347,12 +347,12 @@ void copy_tick(struct raftlog *r)
 
 void copy_stop(struct raftlog *r)
 {
-    if (r->copy != NULL && !r->copy->closing) {
-        copy_cancel(r->copy, HF_E_UNAVAILABLE);
+    if (r->exports.copy != NULL && !r->exports.copy->closing) {
+        copy_cancel(r->exports.copy, HF_E_UNAVAILABLE);
     }
 }
 
 bool copy_busy(const struct raftlog *r)
 {
-    return r->copy != NULL && (r->copy->flushing || r->copy->export != NULL);
+    return r->exports.copy != NULL && (r->exports.copy->flushing || r->exports.copy->export != NULL);
 }

@@ -220,7 +220,7 @@ int node_seed(struct raftlog *r, const struct seed *seed, char *why, size_t size
     }
     if (rc == HF_OK) {
         mark.membership.count = 1;
-        rc = driver_seed(&config, &mark);
+        rc = driver_seed(&config, &mark, seed_first_term(seed, node_wall(r)));
     }
     if (rc == HF_OK) {
         rc = identity_set_founded(&disk, &r->identity, &mark.membership);

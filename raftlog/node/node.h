@@ -18,6 +18,7 @@
  *   member_watch.c say in the log which members do not work
  *   replica.c      state transfers in both directions: replica.h
  *   copy.c         backups
+ *   log_read.c     committed entries for an archive
  *
  * The driver must not be called from inside its own callbacks, so these only note what
  * happened (`due`), and node_turn, at the end of each turn of the loop, acts on it. */
@@ -29,6 +30,7 @@
 #include "raftlog/log/disk_posix.h"
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/identity.h"
+#include "raftlog/node/exports.h"
 #include "raftlog/node/join.h"
 #include "raftlog/node/linger.h"
 #include "raftlog/peer/peer.h"
@@ -297,9 +299,7 @@ struct raftlog {
     bool level_raising;     /* the command is on its way */
 
     struct replica replica;
-
-    /* copy.c */
-    struct raftlog_copy *copy; /* NULL once its file is closed */
+    struct exports exports;
 };
 
 /* ---- node.c ---- */
@@ -458,12 +458,5 @@ void level_tick(struct raftlog *r, int64_t now);
 /* The leader of a new cluster raises the level before it serves: the first queue would
  * keep the cluster at level 1, and get the defaults of that level. True: not yet. */
 bool level_comes_first(struct raftlog *r, int64_t now);
-
-/* ---- copy.c ---- */
-
-void copy_tick(struct raftlog *r);
-void copy_stop(struct raftlog *r);
-/* It still reads the machine. */
-bool copy_busy(const struct raftlog *r);
 
 #endif

@@ -11,6 +11,7 @@
 #include "raftlog/machine/machine.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/store/roots.h"
+#include "raftlog/log/roster.h"
 #include "raftlog/log/scan.h"
 #include "raftlog/node/statedir.h"
 #include "raftlog/node/version_check.h"
@@ -34,6 +35,7 @@ struct rescue {
     struct identity identity;
     struct journal journal;
     bool with_log;
+    const struct raftlog_preparation *preparation; /* may be NULL */
     uint64_t state; /* number of the state in force */
     struct raftlog_rescue *about;
     struct machine *machine; /* of the copy */
@@ -132,6 +134,20 @@ static void name_members(const struct membership *m, char *out, size_t size)
     }
 }
 
+static void name_addresses(const struct membership *m, struct raftlog_rescue *about)
+{
+    size_t at = 0;
+
+    for (uint32_t i = 0; i < m->count && at < sizeof about->addresses; i++) {
+        struct roster_entry e;
+
+        if (roster_parse(&m->members[i], &e) == HF_OK && e.node != about->node) {
+            at += (size_t)snprintf(about->addresses + at, sizeof about->addresses - at, "%s%s",
+                                   at > 0 ? "," : "", e.client_address);
+        }
+    }
+}
+
 static int look_log(struct rescue *r)
 {
     struct raftlog_rescue *about = r->about;
@@ -161,6 +177,7 @@ static int look_log(struct rescue *r)
     about->term = r->journal.vote.term;
     journal_membership_at(&r->journal, about->last, &index, &members);
     name_members(&members, about->members, sizeof about->members);
+    name_addresses(&members, about);
     return HF_OK;
 }
 
@@ -396,6 +413,9 @@ static int build(struct rescue *r)
         return refuse(r, rc, "the state cannot be copied: check the disk");
     }
     rc = finish_state(r, to);
+    if (rc == HF_OK && r->preparation != NULL) {
+        rc = raftlog_prepare(to, r->preparation, r->why, r->size);
+    }
     if (rc == HF_OK) {
         rc = digest_of_dir(to, STORE_TREES, &about->digest, r->why, r->size);
     }
@@ -464,10 +484,12 @@ static bool is_data(const char *dir)
 }
 
 int raftlog_rescue(const char *dir, bool confirmed, bool with_log,
+                   const struct raftlog_preparation *preparation,
                    struct raftlog_rescue *about, char *why, size_t size)
 {
     struct rescue r = {
-        .dir = dir, .with_log = with_log, .about = about, .why = why, .size = size};
+        .dir = dir, .with_log = with_log, .preparation = preparation,
+        .about = about, .why = why, .size = size};
     int rc;
 
     memset(about, 0, sizeof *about);

@@ -16,6 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define REPLAY_BUFFER_BYTES (80u << 20) /* as a node has by default */
+
 static int refuse_backup(const char *file, int rc, const char *text, char *why,
                          size_t size)
 {
@@ -78,10 +80,75 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
     return HF_OK;
 }
 
+static int import(const char *file, int fd, const char *state, const struct raftlog_progress *progress,
+                  const struct raftlog_backup *b, char *why, size_t size)
+{
+    uint64_t index;
+    uint64_t term;
+    uint64_t digest;
+    int rc;
+
+    if (lseek(fd, BACKUP_HEADER_BYTES, SEEK_SET) < 0) {
+        return refuse_backup(file, HF_E_IO, "it cannot be read: check the disk", why, size);
+    }
+    rc = machine_import_reporting(fd, state, progress, &index, &term, why, size);
+    if (rc == HF_E_VERSION_UNSUPPORTED || rc == HF_E_CORRUPT) {
+        return compare(file, rc, b, 0, 0, 0, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = raftlog_state_digest(state, b, &digest, why, size);
+    }
+    return rc == HF_OK ? compare(file, rc, b, index, term, digest, why, size) : rc;
+}
+
+int raftlog_state_digest(const char *state, const struct raftlog_backup *like, uint64_t *digest,
+                         char *why, size_t size)
+{
+    return digest_of_dir(state, like->trees, digest, why, size);
+}
+
+/* `seed` receives the position of the result. */
+static int prepare(const char *state, const struct raftlog_preparation *preparation, struct seed *seed,
+                   char *why, size_t size)
+{
+    struct machine *m;
+    int rc = machine_open(&(struct machine_config){.dir = state}, &m, why, size);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    store_set_buffer(machine_store(m), REPLAY_BUFFER_BYTES);
+    rc = preparation->run(preparation->ctx, m, why, size);
+    if (rc == HF_OK && (rc = machine_checkpoint_now(m)) != HF_OK) {
+        (void)snprintf(why, size, "the state in %s cannot be written: %s", state, status_text(rc));
+    }
+    seed->index = machine_applied(m);
+    seed->term = machine_applied_term(m);
+    machine_close(m);
+    return rc;
+}
+
+int raftlog_prepare(const char *state, const struct raftlog_preparation *preparation, char *why,
+                    size_t size)
+{
+    struct seed unused;
+
+    return prepare(state, preparation, &unused, why, size);
+}
+
+static int refuse_dir(const char *dir, int rc, char *why, size_t size)
+{
+    if (rc != HF_OK) {
+        (void)snprintf(why, size, "the data directory %s cannot be written: %s", dir, status_text(rc));
+    }
+    return rc;
+}
+
 /* The seed goes first: a start that comes in between finds it without its state, and
  * refuses. */
 static int restore_into(const char *file, int fd, const char *dir,
                         const struct raftlog_progress *progress,
+                        const struct raftlog_preparation *preparation,
                         const struct raftlog_backup *b, char *why, size_t size)
 {
     struct seed seed = {.kind = SEED_RESTORED,
@@ -89,41 +156,17 @@ static int restore_into(const char *file, int fd, const char *dir,
                         .term = b->term,
                         .origin = b->cluster_id};
     char path[STATEDIR_PATH_BYTES];
-    uint64_t index;
-    uint64_t term;
-    uint64_t digest;
-    int rc = seed_write(dir, &seed);
+    int rc = refuse_dir(dir, seed_write(dir, &seed), why, size);
 
-    if (rc != HF_OK || lseek(fd, BACKUP_HEADER_BYTES, SEEK_SET) < 0) {
-        rc = rc != HF_OK ? rc : HF_E_IO;
-        (void)snprintf(why, size, "the data directory %s cannot be written: %s", dir,
-                       status_text(rc));
-        return rc;
-    }
     statedir_path(dir, 1, path);
-    rc = machine_import_reporting(fd, path, progress, &index, &term, why, size);
-    if (rc == HF_E_VERSION_UNSUPPORTED) {
-        return refuse_backup(file, rc, BACKUP_LATER, why, size);
-    }
-    if (rc != HF_OK) {
-        return rc == HF_E_CORRUPT
-                   ? refuse_backup(file, rc, "it is damaged: use another copy", why,
-                                   size)
-                   : rc;
-    }
-    rc = digest_of_dir(path, b->trees, &digest, why, size);
     if (rc == HF_OK) {
-        rc = compare(file, rc, b, index, term, digest, why, size);
-        if (rc != HF_OK) {
-            return rc;
-        }
+        rc = import(file, fd, path, progress, b, why, size);
     }
-    if (rc == HF_OK) {
-        rc = statedir_switch(dir, 1);
-        (void)snprintf(why, size, "the data directory %s cannot be written: %s", dir,
-                       status_text(rc));
+    if (rc == HF_OK && preparation != NULL) {
+        rc = prepare(path, preparation, &seed, why, size);
+        rc = rc == HF_OK ? refuse_dir(dir, seed_write(dir, &seed), why, size) : rc;
     }
-    return rc;
+    return rc == HF_OK ? refuse_dir(dir, statedir_switch(dir, 1), why, size) : rc;
 }
 
 /* What a restore that failed leaves behind goes. */
@@ -185,8 +228,22 @@ int raftlog_check_backup(const char *file, const struct raftlog_progress *progre
     return compare(file, rc, about, index, term, digest, why, size);
 }
 
+int raftlog_import(const char *file, const char *state, struct raftlog_backup *about, char *why,
+                   size_t size)
+{
+    int fd;
+    int rc = open_backup(file, &fd, about, why, size);
+
+    if (rc == HF_OK) {
+        rc = import(file, fd, state, NULL, about, why, size);
+        (void)close(fd); /* read only */
+    }
+    return rc;
+}
+
 int raftlog_restore(const char *file, const char *dir,
                     const struct raftlog_progress *progress,
+                    const struct raftlog_preparation *preparation,
                     struct raftlog_backup *about, char *why, size_t size)
 {
     struct disk_files files;
@@ -201,7 +258,7 @@ int raftlog_restore(const char *file, const char *dir,
     if (rc == HF_OK) {
         rc = disk_files_open(&files, dir, why, size);
         if (rc == HF_OK) {
-            rc = restore_into(file, fd, dir, progress, about, why, size);
+            rc = restore_into(file, fd, dir, progress, preparation, about, why, size);
         }
         disk_files_close(&files);
         if (rc != HF_OK && rc != HF_E_CONFLICT) {

@@ -16,6 +16,16 @@
 #define SEED_NAME    "seed"
 #define SEED_ASIDE   "seed.tmp"
 
+#define SKIPPED_TERMS 1000u /* if the clock is of no help */
+
+/* No cluster holds an election every second on average, so Unix time is ahead of its terms. */
+uint64_t seed_first_term(const struct seed *s, int64_t wall_ms)
+{
+    uint64_t seconds = wall_ms > 0 ? (uint64_t)wall_ms / 1000 : 0;
+
+    return seconds > s->term + SKIPPED_TERMS ? seconds : s->term + SKIPPED_TERMS;
+}
+
 static int io_status(void)
 {
     return errno == ENOSPC || errno == EDQUOT ? HF_E_NO_SPACE : HF_E_IO;

@@ -38,6 +38,10 @@ struct seed {
     uint64_t origin;
 };
 
+/* The term in which the new cluster begins. Clients distrust a leader whose term is below one that
+ * they have seen, and the lost cluster may have held elections after this state. */
+uint64_t seed_first_term(const struct seed *s, int64_t wall_ms);
+
 /* Durable on return. HF_E_IO, HF_E_NO_SPACE. */
 int seed_write(const char *dir, const struct seed *s);
 /* HF_E_MESSAGE_NOT_FOUND: there is none. HF_E_CORRUPT, HF_E_VERSION_UNSUPPORTED,

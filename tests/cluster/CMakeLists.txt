@@ -162,6 +162,13 @@ add_cluster_test(bench_shapes ${CMAKE_SOURCE_DIR}/tests/cluster/bench_shapes.py 
 add_cluster_test(cold_backlog ${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py "cluster;full" 400)
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py cluster 300)
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py cluster 300)
+# The archive, and what can be restored and recovered from it.
+foreach(part Recover Follow Restore)
+    string(TOLOWER ${part} name)
+    add_cluster_test(disaster_${name} "${CMAKE_SOURCE_DIR}/tests/cluster/disaster.py;${part}" "cluster;full" 600)
+endforeach()
+add_cluster_test(disaster_long ${CMAKE_SOURCE_DIR}/tests/cluster/disaster.py "cluster;slow" 3000 HOLDFAST_LONG=1)
+add_cluster_test(disaster_site ${CMAKE_SOURCE_DIR}/tests/cluster/disaster_site.py "cluster;slow" 600)
 # Three hosts by one command on each.
 add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/install/setup.sh cluster 100)
 # The portable archive in an empty root. Sanitizers need /proc.

@@ -3,6 +3,7 @@
 
 usage: HOLDFAST_BUILD=build tests/cluster/terminal.py
 """
+
 import contextlib
 import json
 import os
@@ -10,9 +11,13 @@ import pty
 import re
 import signal
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import until
 
 BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
 TOOL = str(BUILD / "holdfast")
@@ -69,8 +74,24 @@ class Examples(unittest.TestCase):
             tool("send mail hello --delay 10m --key order-17")
         if command == "replay":
             tool("queue set mail retain_acked=1h")
+        if command == "archive run":
+            self.archive_a_purge(line, env)
+            return
+        if "$ENTRY" in line:
+            env["ENTRY"] = tool("archive events archive").stdout.split()[1]
         done = subprocess.run(["bash", "-c", line], env=env, capture_output=True, text=True)
         self.assertIn(done.returncode, (0, 1) if re.match(self.MAY_FAIL, command) else (0,), done.stderr)
+
+    def archive_a_purge(self, line, env):
+        with subprocess.Popen(["bash", "-c", f"exec {line}"], env=env, stderr=subprocess.DEVNULL) as archiver:
+            try:
+                until(lambda: any(Path("archive").glob("*/*.base")), "the archive has a base")
+                fill("purged", 1)
+                tool("queue purge purged")
+                until(lambda: tool("archive events archive").stdout, "the purge is archived")
+            finally:
+                archiver.terminate()
+        self.assertEqual(archiver.returncode, 0)
 
     def test_they_work(self):
         page = (LOCAL_CLUSTER.parents[1] / "docs/cli.md").read_text()

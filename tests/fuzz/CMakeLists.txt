@@ -10,7 +10,7 @@ if(CMAKE_C_COMPILER_ID MATCHES Clang)
     # Everything once more, instrumented, so that libFuzzer sees the branches it takes.
     # Built only by name: they need the runtime libraries of clang, which are a separate package.
     set(FUZZ_FLAGS -fsanitize=address,undefined)
-    add_library(fuzzed STATIC EXCLUDE_FROM_ALL ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ../lib/op_random.c
+    add_library(fuzzed STATIC EXCLUDE_FROM_ALL ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ${ARCHIVE_SOURCES} ../lib/op_random.c
                 ${CMAKE_SOURCE_DIR}/broker/daemon/config.c ${CMAKE_SOURCE_DIR}/broker/base/address.c)
     target_compile_options(fuzzed PRIVATE -fsanitize=fuzzer-no-link ${FUZZ_FLAGS})
     target_compile_definitions(fuzzed PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
@@ -35,6 +35,7 @@ set(rounds_stream 2000 --cuts 20)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     set(rounds_stream 400 --cuts 5)
 endif()
+math(EXPR rounds_archive "${rounds} / 6")
 math(EXPR rounds_push_allow "${rounds} / 3")
 
 add_library(fuzz_driver OBJECT fuzz_driver.c)

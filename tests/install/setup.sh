@@ -54,6 +54,18 @@ holdfast cluster check-backup "$(cut -d' ' -f1 said)" >/dev/null || fail 'there 
 [ "$(find 1/backups -mindepth 1 | wc -l)" = 9 ] && [ ! -e 1/backups/2001-01-01-000000 ] && [ -e 1/backups/0-mine ] ||
     fail "not just the oldest backup was removed: $(ls -A 1/backups)"
 
+on 1 "$setup" archive >/dev/null
+HOLDFAST_ARCHIVE=$work/archive on far "$setup" archive --no-start holdfast-archive.tar >/dev/null
+[ ! -e holdfast-archive.tar ] || fail "a file with the archive's token is left behind"
+# As holdfast-archive.service does it.
+(set -a && . far/etc/archive.env && unset HOLDFAST_TOKEN &&
+    exec holdfast archive run archive --token-file far/etc/archive-token --keep "$KEEP" --on-close="$ON_CLOSE") 2>log &
+pids+=($!)
+until holdfast archive status archive --check >/dev/null 2>&1; do
+    kill -0 $! || fail "the archiver has ended: $(cat log)"
+    sleep 0.05
+done
+
 # refused WORDS HOST ARGUMENT...
 refused() { ! on "$2" "$setup" "${@:3}" 2>err && grep -q "$1" err || fail "${*:3}: not refused with '$1': $(cat err)"; }
 refused 'named twice' 4 begin --no-start a b a
@@ -76,4 +88,4 @@ refused 'has no nodes-ca.key' 5 begin --no-start 127.0.99.{1,2,3}
 cp 1/etc/authority/nodes-ca.* 5/etc/authority/
 on 5 "$setup" begin --no-start 127.0.99.{1,2,3} >/dev/null
 openssl verify -CAfile 1/etc/clients-ca.crt 5/etc/clients.crt >/dev/null || fail 'the saved authority was not used'
-echo 'setup: three hosts with TLS, logins, a user, a backup and a renewed certificate'
+echo 'setup: three hosts with TLS, logins, a user, a backup, an archive and a renewed certificate'

@@ -490,7 +490,7 @@ static void make_grant(struct dice *r, struct arena *arena, struct op_grant_set 
         grant->scope = random_name(r, arena);
         break;
     }
-    grant->rights &= ~(uint32_t)RIGHT_CLUSTER;
+    grant->rights &= ~(uint32_t)(RIGHT_CLUSTER | RIGHT_BACKUP);
 }
 
 static void make_prepare(struct dice *r, struct op_topic_prepare *prepare)

@@ -161,6 +161,7 @@ void draw_send(struct episode *e, struct op_request *q)
         op->sequence = draw_number(e, &op->session, &op->epoch);
     }
     op->in_order = e->model.level >= 4 && one_in(e, 2);
+    op->park = e->model.level >= 5 && one_in(e, 12);
 }
 
 struct slice draw_filter(struct episode *e)

@@ -112,7 +112,9 @@ void model_add_message(struct model *m, int queue, const struct op_send_entry *e
     msg->group = model_group_of(e->group);
     msg->tag = model_tag_of(e->tag);
     msg->retry_policy = model_retry_of(e->retry);
-    model_enter(m, msg, due_ms > m->now_ms ? MESSAGE_SCHEDULED : MESSAGE_READY);
+    model_enter(m, msg, due_ms > m->now_ms ? MESSAGE_SCHEDULED
+                        : e->park          ? MESSAGE_PARKED
+                                           : MESSAGE_READY);
     m->queues[queue].sent++;
 }
 
@@ -264,6 +266,7 @@ bool model_send(struct model *m, const struct op_send *op, const struct op_reply
         struct op_send_entry e =
             op->in_order ? model_in_order(m, queue, &op->entries[i]) : op->entries[i];
 
+        e.park = op->park && e.dedup_id.data == NULL;
         if (!model_send_one(m, queue, &e, &reply->send.results[i], &accepted)) {
             return false;
         }

@@ -42,6 +42,9 @@ foreach(archive ${archives})
     set_tests_properties(${name} PROPERTIES LABELS upgrade TIMEOUT 180
                          ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
 endforeach()
+add_test(NAME upgrade_archives COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/archives.py)
+set_tests_properties(upgrade_archives PROPERTIES LABELS upgrade TIMEOUT 300
+                     ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
 
 # The nemesis on nodes that change their program at each start, with the clients of this tree and those of the release.
 configure_file(either.sh.in ${CMAKE_BINARY_DIR}/either/holdfastd @ONLY

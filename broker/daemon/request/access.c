@@ -43,6 +43,8 @@ static const char *right_name(uint32_t right)
         return "manage";
     case RIGHT_SCHEDULE:
         return "schedule";
+    case RIGHT_BACKUP:
+        return "backup";
     default:
         return "cluster";
     }
@@ -71,7 +73,7 @@ static int deny(const struct asking *q, uint32_t right, struct slice name,
                 bool beginning)
 {
     char scope[LIMIT_SCOPE + 2];
-    char words[sizeof " send receive manage cluster schedule"] = "";
+    char words[sizeof " send receive manage cluster schedule backup"] = "";
     size_t len = 0;
     uint32_t rights;
 
@@ -79,7 +81,7 @@ static int deny(const struct asking *q, uint32_t right, struct slice name,
                    beginning ? "*" : "");
     rights =
         right | machine_grant(q->machine, slice_text(q->auth->user), slice_text(scope));
-    for (uint32_t one = RIGHT_SEND; one <= RIGHT_SCHEDULE; one <<= 1) {
+    for (uint32_t one = RIGHT_SEND; one <= RIGHT_BACKUP; one <<= 1) {
         if ((rights & one) != 0) {
             len += (size_t)snprintf(words + len, sizeof words - len, " %s",
                                     right_name(one));
@@ -342,6 +344,9 @@ static int row_needs(const struct asking *q, uint32_t row, struct slice name)
     if ((row & PREFIX) != 0 || ((row & OR_ALL) != 0 && name.data == NULL)) {
         return needs_some_of(q, name);
     }
+    if ((row & RIGHT_BACKUP) != 0) {
+        return has_on_all(q, row & RIGHTS_ALL) ? HF_OK : deny(q, RIGHT_BACKUP, slice_text(""), true);
+    }
     return (row & RIGHT_CLUSTER) != 0 ? needs_cluster(q)
                                       : needs(q, row & RIGHTS_ALL, name);
 }
@@ -354,6 +359,8 @@ static int content_needs(const struct asking *q, const struct op_request *r)
         return r->node_status.digest || r->node_status.range != HISTORY_NONE
                    ? needs_cluster(q)
                    : HF_OK;
+    case OP_SEND:
+        return r->send.park ? needs(q, RIGHT_MANAGE, r->send.queue) : HF_OK;
     case OP_RECEIVE:
         return queues_need(q, r->receive.queues, r->receive.queue_count);
     case OP_HEARTBEAT:

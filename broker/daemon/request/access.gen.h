@@ -47,8 +47,9 @@
     [OP_TRANSFER] = {.needs = RIGHT_CLUSTER, .number = OF(transfer.node)}, \
     [OP_CLUSTER_UPGRADE] = {.needs = RIGHT_CLUSTER}, \
     [OP_NOOP] = {.needs = RIGHT_CLUSTER}, \
-    [OP_BACKUP] = {.needs = RIGHT_CLUSTER}, \
-    [OP_BACKUP_READ] = {.needs = RIGHT_CLUSTER}, \
+    [OP_BACKUP] = {.needs = RIGHT_BACKUP | RIGHT_CLUSTER}, \
+    [OP_BACKUP_READ] = {.needs = RIGHT_BACKUP | RIGHT_CLUSTER}, \
+    [OP_LOG_READ] = {.needs = RIGHT_BACKUP | RIGHT_CLUSTER}, \
     [OP_TOPIC_CREATE] = {.needs = RIGHT_MANAGE, .name = OF(topic_create.topic)}, \
     [OP_TOPIC_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(topic_delete.topic)}, \
     [OP_TOPIC_SHOW] = {.needs = RIGHT_SEND | RIGHT_RECEIVE | RIGHT_SCHEDULE | RIGHT_MANAGE, .name = OF(topic_show.topic)}, \

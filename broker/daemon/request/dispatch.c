@@ -208,6 +208,7 @@ void dispatch_node_status(struct dispatch *d, struct raftlog_status *status,
         .refill_total = status->refill_total,
         .refill_rate = status->refill_rate,
         .refill_seconds = status->refill_seconds,
+        .archived_at = d->archived_ms,
         .members = status->members,
         .member_count = status->member_count,
     };
@@ -313,6 +314,7 @@ bool dispatch_is_for_leader(const struct dispatch *d, const struct dispatch_sess
     case OP_NODE_STATUS:
     case OP_BACKUP:
     case OP_BACKUP_READ:
+    case OP_LOG_READ:
     case OP_CONNECTION_LIST:
     case OP_CONNECTION_CLOSE:
         return false;
@@ -367,6 +369,9 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         break;
     case OP_BACKUP_READ:
         backup_read(d, s, request, start_ns);
+        break;
+    case OP_LOG_READ:
+        log_read(d, s, request, start_ns);
         break;
     case OP_QUEUE_HISTORY:
     case OP_QUEUE_SEARCH:

@@ -167,6 +167,8 @@ void dispatch_refuse_bytes(struct dispatch *d, struct dispatch_session *s,
 
 /* Requests that wait for the log, on all sessions. */
 uint64_t dispatch_in_flight(const struct dispatch *d);
+/* The time up to which an archive has reported to be complete; 0 if none has. */
+int64_t dispatch_archived_ms(const struct dispatch *d);
 
 /* The members of this node's status; addresses are borrowed until the next turn of the
  * loop. */

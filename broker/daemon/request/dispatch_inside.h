@@ -75,6 +75,7 @@ struct dispatch {
     struct share share;
     uint64_t in_flight;
     uint64_t backups; /* begun; the number of the last one */
+    int64_t archived_ms; /* An archive has reported that it is complete up to this time. */
     struct request *in_doubt; /* reads until a majority has confirmed this leader, in order */
     struct request **in_doubt_end;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
@@ -173,6 +174,11 @@ void backup_read(struct dispatch *d, struct dispatch_session *s,
                  const struct op_request *request, uint64_t start_ns);
 /* The session ends, or begins another one. Nothing is answered. */
 void backup_close(struct dispatch_session *s);
+
+/* ---- log_read.c ---- */
+
+void log_read(struct dispatch *d, struct dispatch_session *s, const struct op_request *request,
+              uint64_t start_ns);
 
 /* ---- read.c ---- */
 

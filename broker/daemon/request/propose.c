@@ -78,6 +78,10 @@ struct command command_of(struct dispatch *d, const struct dispatch_session *s,
         .type = (uint8_t)op, .random = random_next(&d->random), .body = fields};
 
     command.actor = slice_of(s == NULL ? "" : s->actor, s == NULL ? 0 : s->actor_len);
+    /* No decision depends on their actor, and `archive events` shows it. */
+    if (s != NULL && s->auth.known && (op == OP_QUEUE_DELETE || op == OP_QUEUE_PURGE)) {
+        command.actor = slice_of(s->auth.user, strnlen(s->auth.user, LIMIT_ACTOR));
+    }
     return command;
 }
 

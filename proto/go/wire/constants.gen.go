@@ -96,6 +96,8 @@ const (
 	OpBackup Op = 46
 	// OpBackupRead: BACKUP_READ.
 	OpBackupRead Op = 47
+	// OpLogRead: LOG_READ.
+	OpLogRead Op = 48
 	// OpTopicCreate: TOPIC_CREATE.
 	OpTopicCreate Op = 50
 	// OpTopicDelete: TOPIC_DELETE.
@@ -278,6 +280,8 @@ func (v Op) String() string {
 		return "BACKUP"
 	case OpBackupRead:
 		return "BACKUP_READ"
+	case OpLogRead:
+		return "LOG_READ"
 	case OpTopicCreate:
 		return "TOPIC_CREATE"
 	case OpTopicDelete:
@@ -1091,6 +1095,8 @@ const (
 	RightCluster Right = 8
 	// RightSchedule: cancel, reschedule and fire messages; part of manage.
 	RightSchedule Right = 16
+	// RightBackup: take backups and read the log; of the scope "*" only; part of cluster.
+	RightBackup Right = 32
 )
 
 func (v Right) String() string {
@@ -1105,6 +1111,8 @@ func (v Right) String() string {
 		return "cluster"
 	case RightSchedule:
 		return "schedule"
+	case RightBackup:
+		return "backup"
 	}
 	return fmt.Sprintf("Right(%d)", uint32(v))
 }

@@ -973,6 +973,8 @@ type SendRequest struct {
 	// InOrder: after the queue's delay was shortened, a message waits for those of its group that have the longer
 	// delay.
 	InOrder bool
+	// Park: store the messages as parked, except those that are delayed or have a dedup_id.
+	Park bool
 }
 
 func (r *SendRequest) encode(e *encoder) {
@@ -997,6 +999,10 @@ func (r *SendRequest) encode(e *encoder) {
 		e.field(&m, 260)
 		e.bool(r.InOrder)
 	}
+	if r.Park {
+		e.field(&m, 642)
+		e.bool(r.Park)
+	}
 	e.endRecord(m)
 }
 
@@ -1015,6 +1021,8 @@ func (r *SendRequest) decode(d *decoder) {
 			r.Sequence = d.uint()
 		case 260:
 			r.InOrder = d.bool()
+		case 642:
+			r.Park = d.bool()
 		default:
 			d.skip()
 		}
@@ -2396,6 +2404,46 @@ func (r *BackupReadRequest) decode(d *decoder) {
 	}
 }
 
+// LogReadRequest is the protocol's record log_read.
+type LogReadRequest struct {
+	// LogIndex: index of the first entry to return.
+	LogIndex uint64
+	// Max: maximum number of bytes of entries; the first entry is returned even if it is larger. Default: 1048576.
+	Max uint32
+	// ArchivedAt: cluster time up to which the caller's archive is complete; the node only reports it.
+	ArchivedAt time.Time
+}
+
+func (r *LogReadRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 640)
+	e.uint(r.LogIndex)
+	if r.Max != 0 {
+		e.field(&m, 18)
+		e.uint(uint64(r.Max))
+	}
+	if !r.ArchivedAt.IsZero() {
+		e.field(&m, 641)
+		e.time(r.ArchivedAt)
+	}
+	e.endRecord(m)
+}
+
+func (r *LogReadRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 640:
+			r.LogIndex = d.uint()
+		case 18:
+			r.Max = uint32(d.uint())
+		case 641:
+			r.ArchivedAt = d.time()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // TopicCreateRequest is the protocol's record topic_create.
 type TopicCreateRequest struct {
 	// Topic: name of the topic.
@@ -3365,7 +3413,7 @@ type GrantSetRequest struct {
 	User string
 	// Scope: a name, a prefix followed by *, or * for all.
 	Scope string
-	// Rights: sum of the permissions; 0 removes the grant. schedule needs cluster level 5.
+	// Rights: sum of the permissions; 0 removes the grant. schedule and backup need cluster level 5.
 	Rights uint32
 }
 
@@ -4926,6 +4974,8 @@ type NodeStatusReply struct {
 	Samples []NodeSample
 	// Bytes: size of the node's state, all of which a digest reads.
 	Bytes uint64
+	// ArchivedAt: the latest archived_at of a LOG_READ on this node since it started; 0 or absent = none.
+	ArchivedAt time.Time
 }
 
 func (r *NodeStatusReply) encode(e *encoder) {
@@ -5054,6 +5104,10 @@ func (r *NodeStatusReply) encode(e *encoder) {
 		e.field(&m, 76)
 		e.uint(r.Bytes)
 	}
+	if !r.ArchivedAt.IsZero() {
+		e.field(&m, 641)
+		e.time(r.ArchivedAt)
+	}
 	e.endRecord(m)
 }
 
@@ -5122,6 +5176,8 @@ func (r *NodeStatusReply) decode(d *decoder) {
 			r.Samples = decodeList[NodeSample](d)
 		case 76:
 			r.Bytes = d.uint()
+		case 641:
+			r.ArchivedAt = d.time()
 		default:
 			d.skip()
 		}
@@ -7483,6 +7539,65 @@ func (r *BackupReadReply) decode(d *decoder) {
 			r.Bytes = d.uint()
 		case 110:
 			r.Digest = d.uint()
+		case 215:
+			r.Data = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// LogReadReply is the protocol's record log_read_reply.
+type LogReadReply struct {
+	// ClusterID: as in NODE_STATUS.
+	ClusterID uint64
+	// FirstIndex: index of the first entry that is still in the log.
+	FirstIndex uint64
+	// Commit: index of the last entry that this node can return.
+	Commit uint64
+	// Term: term of the entry before log_index; 0 or absent = this node does not have it.
+	Term uint64
+	// Data: consecutive entries from log_index on. Each is its term (8 bytes), its length (4 bytes, both big-endian)
+	// and its bytes. An entry that does not change the state has the length 0.
+	Data []byte
+}
+
+func (r *LogReadReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ClusterID != 0 {
+		e.field(&m, 211)
+		e.uint(r.ClusterID)
+	}
+	if r.FirstIndex != 0 {
+		e.field(&m, 108)
+		e.uint(r.FirstIndex)
+	}
+	if r.Commit != 0 {
+		e.field(&m, 106)
+		e.uint(r.Commit)
+	}
+	if r.Term != 0 {
+		e.field(&m, 66)
+		e.uint(r.Term)
+	}
+	if r.Data != nil {
+		e.field(&m, 215)
+		e.bytes(r.Data)
+	}
+	e.endRecord(m)
+}
+
+func (r *LogReadReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 211:
+			r.ClusterID = d.uint()
+		case 108:
+			r.FirstIndex = d.uint()
+		case 106:
+			r.Commit = d.uint()
+		case 66:
+			r.Term = d.uint()
 		case 215:
 			r.Data = d.bytes()
 		default:

@@ -93,6 +93,8 @@ func Records(op Op) (Request, Record) {
 		return &BackupRequest{}, &BackupReply{}
 	case OpBackupRead:
 		return &BackupReadRequest{}, &BackupReadReply{}
+	case OpLogRead:
+		return &LogReadRequest{}, &LogReadReply{}
 	case OpTopicCreate:
 		return &TopicCreateRequest{}, &ExistedReply{}
 	case OpTopicDelete:
@@ -851,6 +853,21 @@ func (r *BackupReadRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *BackupReadRequest) ReadOnly() bool {
 	return false
+}
+
+// Op returns OpLogRead.
+func (r *LogReadRequest) Op() Op {
+	return OpLogRead
+}
+
+// Repeatable implements [Request].
+func (r *LogReadRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *LogReadRequest) ReadOnly() bool {
+	return true
 }
 
 // Op returns OpTopicCreate.

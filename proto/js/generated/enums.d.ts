@@ -140,6 +140,8 @@ export const Right: {
   readonly CLUSTER: 8;
   /** cancel, reschedule and fire messages; part of manage */
   readonly SCHEDULE: 16;
+  /** take backups and read the log; of the scope "*" only; part of cluster */
+  readonly BACKUP: 32;
 };
 
 export const RedriveState: {

@@ -121,6 +121,7 @@ const Right = Object.freeze({
   MANAGE: 4,
   CLUSTER: 8,
   SCHEDULE: 16,
+  BACKUP: 32,
 });
 
 const RedriveState = Object.freeze({

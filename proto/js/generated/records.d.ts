@@ -283,6 +283,8 @@ export interface SendInput {
   sequence?: number | bigint;
   /** after the queue's `delay` was shortened, a message waits for those of its group that have the longer delay */
   inOrder?: boolean;
+  /** store the messages as parked, except those that are delayed or have a `dedup_id` */
+  park?: boolean;
 }
 
 export interface ReceiveInput {
@@ -604,6 +606,15 @@ export interface BackupReadInput {
   max?: number | bigint;
 }
 
+export interface LogReadInput {
+  /** index of the first entry to return */
+  logIndex: number | bigint;
+  /** maximum number of bytes of entries; the first entry is returned even if it is larger */
+  max?: number | bigint;
+  /** cluster time up to which the caller's archive is complete; the node only reports it */
+  archivedAt?: Date;
+}
+
 export interface TopicCreateInput {
   /** name of the topic */
   topic: string;
@@ -839,7 +850,7 @@ export interface GrantSetInput {
   user: string;
   /** a name, a prefix followed by `*`, or `*` for all */
   scope: string;
-  /** sum of the permissions; 0 removes the grant. `schedule` needs cluster level 5 */
+  /** sum of the permissions; 0 removes the grant. `schedule` and `backup` need cluster level 5 */
   rights: number | bigint;
 }
 
@@ -1261,6 +1272,8 @@ export interface NodeStatusReply {
   samples: NodeSample[];
   /** size of the node's state, all of which a digest reads */
   bytes: number;
+  /** the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none */
+  archivedAt?: Date;
 }
 
 export interface ConnectionUse {
@@ -1806,6 +1819,22 @@ export interface BackupReadReply {
   /** digest of the state, once the file is complete */
   digest: number | bigint;
   /** the chunk */
+  data: Buffer;
+}
+
+export interface LogReadReply {
+  /** as in NODE_STATUS */
+  clusterId: number | bigint;
+  /** index of the first entry that is still in the log */
+  firstIndex: number;
+  /** index of the last entry that this node can return */
+  commit: number;
+  /** term of the entry before `log_index`; 0 or absent = this node does not have it */
+  term: number;
+  /**
+   * consecutive entries from `log_index` on. Each is its term (8 bytes), its length (4 bytes, both big-endian) and
+   * its bytes. An entry that does not change the state has the length 0
+   */
   data: Buffer;
 }
 
@@ -2413,8 +2442,8 @@ export interface Ops {
    * Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the format
    * is in `raftlog/image/backup.h`). Without `at_least`, only the leader accepts it, and the backup contains
    * everything that was confirmed before. With `at_least`, any node accepts it once it has applied that index, and
-   * fails with Unavailable until then. To back up a follower, first get the index of a confirmed request such as
-   * NOOP.
+   * fails with Unavailable until then. To back up a follower, first get the index from the stamp of a read or of a
+   * confirmed request.
    */
   backup(request?: BackupInput): Promise<BackupReply>;
   /**
@@ -2423,6 +2452,13 @@ export interface Ops {
    * InvalidArgument if this connection has no such backup.
    */
   backupRead(request: BackupReadInput): Promise<BackupReadReply>;
+  /**
+   * Read committed entries of the log, for an archive. Any node answers. No log is kept for the reader: if
+   * `log_index` is below `first_index`, this node no longer has the entry, and `data` is empty. It is also empty
+   * if the entry is not committed yet. A response has about 1 MiB of entries at most, or one larger entry. Fails
+   * with RateLimited while the node serves four other such reads.
+   */
+  logRead(request: LogReadInput): Promise<LogReadReply>;
   /** Create a topic. It is not an error if the topic exists. */
   topicCreate(request: TopicCreateInput): Promise<ExistedReply>;
   /**

@@ -175,6 +175,7 @@ const sendRecord = {
   epoch: { number: 15, type: "uint" },
   sequence: { number: 16, type: "uint" },
   inOrder: { number: 260, type: "bool" },
+  park: { number: 642, type: "bool" },
 };
 
 /** @type {Table} */
@@ -397,6 +398,13 @@ const backupReadRecord = {
   backup: { number: 213, type: "uint" },
   offset: { number: 214, type: "uint" },
   max: { number: 18, type: "uint" },
+};
+
+/** @type {Table} */
+const logReadRecord = {
+  logIndex: { number: 640, type: "uint" },
+  max: { number: 18, type: "uint" },
+  archivedAt: { number: 641, type: "time", staysAbsent: true },
 };
 
 /** @type {Table} */
@@ -843,6 +851,7 @@ const nodeStatusReplyRecord = {
   limit: { number: 31, type: "uint" },
   samples: { number: 227, type: "maps", record: nodeSampleRecord },
   bytes: { number: 76, type: "uint" },
+  archivedAt: { number: 641, type: "time", staysAbsent: true },
 };
 
 /** @type {Table} */
@@ -1200,6 +1209,15 @@ const backupReadReplyRecord = {
   done: { number: 170, type: "bool" },
   bytes: { number: 76, type: "uint" },
   digest: { number: 110, type: "uint" },
+  data: { number: 215, type: "bytes" },
+};
+
+/** @type {Table} */
+const logReadReplyRecord = {
+  clusterId: { number: 211, type: "uint" },
+  firstIndex: { number: 108, type: "uint" },
+  commit: { number: 106, type: "uint" },
+  term: { number: 66, type: "uint" },
   data: { number: 215, type: "bytes" },
 };
 
@@ -1783,6 +1801,13 @@ const Op = {
     reply: backupReadReplyRecord,
     mayRepeat: () => false,
   },
+  LOG_READ: {
+    number: 48,
+    readOnly: true,
+    request: logReadRecord,
+    reply: logReadReplyRecord,
+    mayRepeat: () => true,
+  },
   TOPIC_CREATE: {
     number: 50,
     readOnly: false,
@@ -2138,6 +2163,7 @@ const publicOperations = {
   noop: Op.NOOP,
   backup: Op.BACKUP,
   backupRead: Op.BACKUP_READ,
+  logRead: Op.LOG_READ,
   topicCreate: Op.TOPIC_CREATE,
   topicDelete: Op.TOPIC_DELETE,
   topicShow: Op.TOPIC_SHOW,
@@ -2330,6 +2356,7 @@ module.exports = {
   noopRecord,
   backupRecord,
   backupReadRecord,
+  logReadRecord,
   topicCreateRecord,
   topicDeleteRecord,
   topicShowRecord,
@@ -2413,6 +2440,7 @@ module.exports = {
   subscribeReplyRecord,
   backupReplyRecord,
   backupReadReplyRecord,
+  logReadReplyRecord,
   existedReplyRecord,
   subscriptionRecord,
   topicInfoRecord,

@@ -303,6 +303,7 @@ def send(
     epoch: int | None = None,
     sequence: int | None = None,
     in_order: bool | None = None,
+    park: bool | None = None,
 ) -> Plan[records.SendReply]:
     """Send a batch of messages to a queue. The response comes when a majority of the nodes has stored them. An invalid
     field rejects the whole request, and nothing is stored. Errors that depend on the queue, such as its size limit, its
@@ -318,6 +319,8 @@ def send(
         fields[16] = sequence
     if in_order is not None:
         fields[260] = in_order
+    if park is not None:
+        fields[642] = park
     return records.SendReply.decode((yield Request(Op.SEND, fields)).fields)
 
 
@@ -792,7 +795,8 @@ def backup(
     """Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the format is
     in `raftlog/image/backup.h`). Without `at_least`, only the leader accepts it, and the backup contains everything
     that was confirmed before. With `at_least`, any node accepts it once it has applied that index, and fails with
-    Unavailable until then. To back up a follower, first get the index of a confirmed request such as NOOP."""
+    Unavailable until then. To back up a follower, first get the index from the stamp of a read or of a confirmed
+    request."""
     fields: Fields = {}
     if at_least is not None:
         fields[212] = at_least
@@ -817,6 +821,27 @@ def backup_read(
     if max is not None:
         fields[18] = max
     return records.BackupReadReply.decode((yield Request(Op.BACKUP_READ, fields)).fields)
+
+
+def log_read(
+    _: Caller,
+    /,
+    *,
+    log_index: int,
+    max: int | None = None,
+    archived_at: datetime | None = None,
+) -> Plan[records.LogReadReply]:
+    """Read committed entries of the log, for an archive. Any node answers. No log is kept for the reader: if
+    `log_index` is below `first_index`, this node no longer has the entry, and `data` is empty. It is also empty if the
+    entry is not committed yet. A response has about 1 MiB of entries at most, or one larger entry. Fails with
+    RateLimited while the node serves four other such reads."""
+    fields: Fields = {}
+    fields[640] = log_index
+    if max is not None:
+        fields[18] = max
+    if archived_at is not None:
+        fields[641] = unix_ms(archived_at)
+    return records.LogReadReply.decode((yield Request(Op.LOG_READ, fields)).fields)
 
 
 def topic_create(
@@ -1815,6 +1840,7 @@ class Ops(SyncCaller):
     noop = blocking(noop)
     backup = blocking(backup)
     backup_read = blocking(backup_read)
+    log_read = blocking(log_read)
     topic_create = blocking(topic_create)
     topic_delete = blocking(topic_delete)
     topic_show = blocking(topic_show)
@@ -1901,6 +1927,7 @@ class AsyncOps(AsyncCaller):
     noop = awaitable(noop)
     backup = awaitable(backup)
     backup_read = awaitable(backup_read)
+    log_read = awaitable(log_read)
     topic_create = awaitable(topic_create)
     topic_delete = awaitable(topic_delete)
     topic_show = awaitable(topic_show)

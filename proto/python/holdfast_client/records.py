@@ -150,6 +150,8 @@ class Right(OpenEnum):
     """members, transfer, users; of the scope '*' only"""
     SCHEDULE = 16
     """cancel, reschedule and fire messages; part of manage"""
+    BACKUP = 32
+    """take backups and read the log; of the scope '*' only; part of cluster"""
 
 
 class RedriveState(OpenEnum):
@@ -767,6 +769,8 @@ class NodeStatusReply:
     """with `range`: oldest first, at the intervals of QUEUE_HISTORY"""
     bytes: int
     """size of the node's state, all of which a digest reads"""
+    archived_at: datetime | None
+    """the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -802,6 +806,7 @@ class NodeStatusReply:
             limit=fields.get(31, 0),
             samples=[NodeSample.decode(item) for item in fields.get(227, [])],
             bytes=fields.get(76, 0),
+            archived_at=to_datetime(fields[641]) if fields.get(641) else None,
         )
 
 
@@ -1782,6 +1787,31 @@ class BackupReadReply:
             done=fields.get(170, False),
             bytes=fields.get(76, 0),
             digest=fields.get(110, 0),
+            data=fields.get(215, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class LogReadReply:
+    cluster_id: int
+    """as in NODE_STATUS"""
+    first_index: int
+    """index of the first entry that is still in the log"""
+    commit: int
+    """index of the last entry that this node can return"""
+    term: int
+    """term of the entry before `log_index`; 0 or absent = this node does not have it"""
+    data: bytes
+    """consecutive entries from `log_index` on. Each is its term (8 bytes), its length (4 bytes, both big-endian) and
+    its bytes. An entry that does not change the state has the length 0"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            cluster_id=fields.get(211, 0),
+            first_index=fields.get(108, 0),
+            commit=fields.get(106, 0),
+            term=fields.get(66, 0),
             data=fields.get(215, b""),
         )
 

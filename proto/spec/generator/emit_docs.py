@@ -68,7 +68,7 @@ def permission_text(permission: Permission) -> str:
     if permission.needs == ("prefix",):
         return f"any, on some name that begins with {target}; other names are left out"
     text = " or ".join(f"`{name}`" for name in permission.needs)
-    text += "" if permission.needs == ("cluster",) else f" on {target}"
+    text += "" if "cluster" in permission.needs else f" on {target}"
     text += f", or none if {target} is the caller" if permission.or_self else ""
     text += f"; without {target}, any on some name, and other names are left out" if permission.or_all else ""
     return text + (f"; also {permission.also_needs}" if permission.also_needs else "")

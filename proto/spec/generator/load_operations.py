@@ -11,7 +11,7 @@ from .model import Log, Member, Number, Operation, Permission, Record, Status
 
 OPERATION_MAX = 127
 KINDS = ("logged", "read", "other")
-PERMISSIONS = ("send", "receive", "schedule", "manage", "cluster", "prefix", "none")
+PERMISSIONS = ("send", "receive", "schedule", "manage", "backup", "cluster", "prefix", "none")
 
 
 def members_of(record: Record | None) -> dict[str, Member]:
@@ -77,8 +77,9 @@ def load_permission(entry: Entry, request: Record | None) -> Permission:
     needs = tuple(entry.one_of("permission", name, PERMISSIONS) for name in entry.strings("permission"))
     if not needs:
         entry.fail(f"'permission' is missing: use one of {', '.join(PERMISSIONS)}")
-    if len(needs) > 1 and not set(needs) <= {"send", "receive", "schedule", "manage"}:
-        entry.fail("a list in 'permission' may only combine send, receive and manage")
+    of_cluster = needs in (("cluster",), ("backup", "cluster"))
+    if len(needs) > 1 and not of_cluster and not set(needs) <= {"send", "receive", "schedule", "manage"}:
+        entry.fail("a list in 'permission' may only combine send, receive and manage, or backup and cluster")
     name = entry.text("target")
     target = entry.look_up("request field", name, members_of(request)) if name else None
     if target and target.type != "text" and (target.type, target.bits) != ("uint", 64):
@@ -86,7 +87,7 @@ def load_permission(entry: Entry, request: Record | None) -> Permission:
     permission = Permission(
         needs, target, entry.flag("or_self"), entry.flag("or_all"), entry.text("also_needs"), entry.flag("audited")
     )
-    if needs[0] not in ("cluster", "none") or permission.or_self or permission.or_all:
+    if not (of_cluster or needs == ("none",)) or permission.or_self or permission.or_all:
         if not target or target.type != "text":
             entry.fail("'target' must name the text field that the permission applies to")
         if not target.required and needs != ("prefix",) and not permission.or_all:

@@ -286,10 +286,11 @@ int check_grant_set(struct machine *m, const struct op_grant_set *op,
     if (!user_find(m, op->user, &user)) {
         return user_refuse(m, op->user, error);
     }
-    if ((op->rights & RIGHT_SCHEDULE) != 0 && m->level < 5) {
+    if ((op->rights & (RIGHT_SCHEDULE | RIGHT_BACKUP)) != 0 && m->level < 5) {
         return refuse(&m->arena, error, HF_E_UNSUPPORTED, "rights",
-                      "the permission schedule needs cluster level 5: upgrade all nodes, then "
-                      "run 'holdfast cluster upgrade'");
+                      "the permission %s needs cluster level 5: upgrade all nodes, then "
+                      "run 'holdfast cluster upgrade'",
+                      (op->rights & RIGHT_SCHEDULE) != 0 ? "schedule" : "backup");
     }
     if (op->rights != 0 && user.grants >= LIMIT_GRANTS_PER_USER &&
         !store_get(m->store, TREE_GRANT, user_key(key, op->user, op->scope), &value)) {

@@ -7,7 +7,7 @@ from servers import OPERATIONS, Text, api, native
 
 LOGINS = {"HELLO", "AUTH_START", "AUTH_CONTINUE", "AUTH_TOKEN"}
 OPEN = {"PING", "NODE_STATUS", "SESSION_OPEN", "SESSION_CLOSE", "CREDIT", "UNSUBSCRIBE", "RECEIVE_WITHDRAW"}
-NOT_OVER_HTTP = {"CREDIT", "UNSUBSCRIBE", "RECEIVE_WITHDRAW", "BACKUP", "BACKUP_READ", "SIGN_IN_SET"}
+NOT_OVER_HTTP = {"CREDIT", "UNSUBSCRIBE", "RECEIVE_WITHDRAW", "BACKUP", "BACKUP_READ", "LOG_READ", "SIGN_IN_SET"}
 NOT_ADMINISTRATIVE = {"NOOP"}  # logged, but changes nothing
 RECEIPT = {"receipt": bytes(32)}
 
@@ -31,6 +31,7 @@ SAMPLES = {
     "epoch": 1,
     "node": 77,
     "backup": 77,
+    "log_index": 1,
     "subscription": 77,
     "request_id": 77,
     "connection": 10**9,
@@ -78,6 +79,7 @@ def control(kind):
 FURTHER = {
     "NODE_STATUS": [(lambda f: {"want_digest": True}, {"everything": CLUSTER})],
     "QUEUE_CREATE": [(lambda f: {"queue": f.new, **dead_letter(f)}, {"new": MANAGE, "other": SEND})],
+    "SEND": [(lambda f: {"park": True}, {"queue": MANAGE})],
     "QUEUE_SET": [(dead_letter, {"queue": MANAGE, "other": SEND})],
     "POLICY_SET": [(dead_letter, {"everything": CLUSTER, "other": SEND})],
     "QUEUE_HISTORY": [(lambda f: {"queue": None}, {"everything": ANY})],
@@ -122,7 +124,7 @@ def fields_of(op, fixture, given):
 
 
 def stated_needs(op):
-    if op.permission.needs == ("cluster",):
+    if "cluster" in op.permission.needs:  # tests/cluster/disaster.py tries `backup`
         return {"everything": CLUSTER}
     if op.permission.needs == ("prefix",):
         return {"queue": ANY}

@@ -56,7 +56,7 @@ def grant(user, scope, *rights):
     root("GRANT_SET", user=user, scope=scope, rights=sum(2 ** RIGHTS.index(right) for right in rights))
 
 
-RIGHTS = ("send", "receive", "manage", "cluster", "schedule")
+RIGHTS = ("send", "receive", "manage", "cluster", "schedule", "backup")
 
 
 class Text(dict):

@@ -125,20 +125,34 @@ def replaced_node(one, old, three, new):
 
 
 def restore(one, two, three):
-    one.block("Backup and restore", 1)
+    one.block("Take a backup", 1)
     today = {"/backup/holdfast-2026-01-02": one.run("ls /backup/*").strip()}
     one.run("scp -r /backup 10.0.0.5:/")
-    two.block("Backup and restore", 2, today)
+    two.block("Take a backup", 2, today)
     one.inline("holdfastd --restore FILE --data DIR", FILE="/backup/*", DIR="/tmp/restored")
-    one.inline("queue delete Q --force", Q="kept")
+    one.run("holdfast queue delete kept --force")
     for host in one, two, three:
         host.inline("du -sh /var/lib/holdfast")
-        host.block("Backup and restore", 3, {"/mnt/spare": "/var/tmp"})
-    two.block("Backup and restore", 4, today)  # This node was invited.
+        host.block("Restore a cluster", 1, {"/mnt/spare": "/var/tmp"})
+    two.block("Restore a cluster", 2, today)  # This node was invited.
     for host in one, three:
         host.inline("systemctl start holdfastd")
-    two.block("Backup and restore", 5, {"add 2": "add 1"})
+    two.block("Restore a cluster", 3, {"add 2": "add 1"})
     one.is_whole()
+
+
+def archive(one, far):
+    one.block("Set up the archive", 1)
+    far.block("Set up the archive", 2)
+    one.run("holdfast queue purge kept")
+    far.until("holdfast archive events /srv/archive | grep kept")
+    entry = re.search(r"entry (\d+)", far.block("Undo a purge or delete", 1))[1]
+    far.block("Undo a purge or delete", 2, {"88123": entry, "10.0.0.2": "10.0.0.5"})
+    one.has("kept", "first", "second")
+    assert "intact" in far.inline("holdfast archive verify /srv/archive")
+    far.run("systemctl start holdfast-archive-verify")
+    far.block("Rehearse", 1)
+    far.run("systemctl disable --now holdfast-archive holdfast-archive-verify.timer")
 
 
 def stuck_message(one):
@@ -264,6 +278,7 @@ def afternoon(one, two, three, four, five):
     fourth_node(one, four)
     replaced_node(one, two, three, five)
     restore(one, five, three)
+    archive(one, four)
     stuck_message(one)
     upgrade(one, five, three)
     one.has("kept", "first", "second")

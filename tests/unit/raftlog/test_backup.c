@@ -113,7 +113,7 @@ static int teardown(void **state)
 static int restore(struct fixture *f, struct raftlog_backup *out)
 {
     f->why[0] = '\0';
-    return raftlog_restore(f->file, f->target, NULL, out, f->why, sizeof f->why);
+    return raftlog_restore(f->file, f->target, NULL, NULL, out, f->why, sizeof f->why);
 }
 
 /* Refused with this status, and nothing is left behind. */

@@ -270,7 +270,7 @@ static uint64_t restored(struct nodes *n, struct raftlog_backup *about)
     take(n, &t, file, 0);
     raftlog_copy_end(t.copy);
     nodes_stop(n, 1);
-    if (raftlog_restore(file, n->node[2].dir, NULL, about, why, sizeof why) != HF_OK) {
+    if (raftlog_restore(file, n->node[2].dir, NULL, NULL, about, why, sizeof why) != HF_OK) {
         fail_msg("%s", why);
     }
     /* It is started with itself alone, or with whoever else: founded is alone. */
@@ -359,8 +359,8 @@ static void begin_founding(struct nodes *n, const struct seed *seed)
     config.raft_id = mark.membership.members[0].raft_id;
     config.log_id = id.disk_id;
     config.disk = disk;
-    assert_int_equal(driver_seed(&config, &mark), HF_OK);
-    assert_int_equal(driver_seed(&config, &mark), HF_E_CONFLICT);
+    assert_int_equal(driver_seed(&config, &mark, mark.term), HF_OK);
+    assert_int_equal(driver_seed(&config, &mark, mark.term), HF_E_CONFLICT);
     disk_posix_close(d, NULL, NULL);
 }
 

@@ -316,6 +316,7 @@ bool api_has(enum op_code op)
     case OP_RECEIVE_WITHDRAW:
     case OP_BACKUP:
     case OP_BACKUP_READ:
+    case OP_LOG_READ:
         return false;
     default:
         return record_of_request(op) != NULL;

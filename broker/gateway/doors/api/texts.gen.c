@@ -180,7 +180,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "that number or session, and with InvalidArgument for the element `epoch` if another producer has taken over the\n"
         "session.\n"
         "\n"
-        "Permission: `send` on `queue`.\n",
+        "Permission: `send` on `queue`; also `manage` on `queue` with `park`.\n",
     },
     [OP_RECEIVE] = {
         "Consuming",
@@ -400,13 +400,14 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the format is in `raftlog/image/backup.h`)",
         "Without `at_least`, only the leader accepts it, and the backup contains everything that\n"
         "was confirmed before. With `at_least`, any node accepts it once it has applied that index, and fails with\n"
-        "Unavailable until then. To back up a follower, first get the index of a confirmed request such as NOOP.\n"
+        "Unavailable until then. To back up a follower, first get the index from the stamp of a read or of a confirmed\n"
+        "request.\n"
         "\n"
         "A connection has one backup at a time, so a second BACKUP ends the first. Fails with Conflict if the node is taking\n"
         "another backup, and with DiskLow if its disk has no room for the file. A backup ends after its last chunk, when the\n"
         "connection closes, or when it is not read for 30 s.\n"
         "\n"
-        "Permission: `cluster`.\n",
+        "Permission: `backup` or `cluster`.\n",
     },
     [OP_BACKUP_READ] = {
         "Cluster",
@@ -415,7 +416,17 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "data: try again in a moment. The backup ends with the chunk that reaches `bytes`. Fails with InvalidArgument if\n"
         "this connection has no such backup.\n"
         "\n"
-        "Permission: `cluster`.\n",
+        "Permission: `backup` or `cluster`.\n",
+    },
+    [OP_LOG_READ] = {
+        "Cluster",
+        "Read committed entries of the log, for an [archive](operations/disaster-recovery.md)",
+        "Any node answers. No log is kept\n"
+        "for the reader: if `log_index` is below `first_index`, this node no longer has the entry, and `data` is empty. It is also\n"
+        "empty if the entry is not committed yet. A response has about 1 MiB of entries at most, or one larger entry. Fails with\n"
+        "RateLimited while the node serves four other such reads.\n"
+        "\n"
+        "Permission: `backup` or `cluster`.\n",
     },
     [OP_TOPIC_CREATE] = {
         "Topics",

@@ -100,6 +100,8 @@ static json_t *describe(const struct survey *s, const struct op_node_status_repl
         {"memory", n->memory_bytes},
         {"count", n->connections},
         {"started_at", (uint64_t)n->started_at},
+        {"cluster_ms", (uint64_t)n->cluster_ms},
+        {"archived_at", (uint64_t)n->archived_at},
         {"files", n->files},
         {"limit", n->files_max},
     };

@@ -1,6 +1,6 @@
 // Calls to the gateway, and who is signed in.
 
-export const RIGHTS = { send: 1, receive: 2, schedule: 16, manage: 4, cluster: 8 };
+export const RIGHTS = { send: 1, receive: 2, schedule: 16, manage: 4, backup: 32, cluster: 8 };
 export const ROOT = "@root";
 const EVERYTHING = [{ scope: "*", rights: 15 }];
 const ANSWER_MS = 45000; // longer than the gateway waits for anything

@@ -3,7 +3,7 @@ import { call, may, request, seesAll, when } from "./call.js";
 import { exportDefinitions, importDefinitions } from "./definitions.js";
 import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
-import { bytes, count, some, time } from "./format.js";
+import { bytes, count, some, span, time } from "./format.js";
 import { nodeHealth, VOTER } from "./health.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { badge, button, card, cards, facts, link, notice, section, soft, table } from "./parts.js";
@@ -178,7 +178,7 @@ async function allQueues() {
 
 export async function cluster() {
   const health = await nodeHealth();
-  const { leader, view, spare, findings } = health;
+  const { leader, view, spare, findings, archiveLag } = health;
   const { totals, failing, history, waiting } =
     leader && spare >= 0 ? await allQueues().catch(when(["AccessDenied"], {})) : {};
   return {
@@ -193,6 +193,7 @@ export async function cluster() {
               "good",
               "All nodes are healthy.",
               spare > 0 && ` The cluster can tolerate the loss of ${some(spare, "node")}.`,
+              archiveLag !== undefined && ` The archive is ${span(archiveLag)} behind.`,
             ),
       ),
       totals,

@@ -1,13 +1,14 @@
 // Judges what the nodes say of themselves: which is the leader, and which are down, behind or low on disk space.
 import { request } from "./call.js";
 import { node as element, patch } from "./dom.js";
-import { bytes, count } from "./format.js";
+import { bytes, count, span } from "./format.js";
 import { address } from "./route.js";
 
 export const VOTER = 3;
 const WATCH_MS = 5000;
-const BEHIND_ENTRIES = 10000; // both as in deploy/monitoring/alerts.yml
+const BEHIND_ENTRIES = 10000; // these three as in deploy/monitoring/alerts.yml
 const LOW_DISK_BYTES = 2 ** 30;
+const ARCHIVE_LAG_MS = 60000;
 
 function stateOf(member, leader) {
   const behind = leader ? leader.last_index - member.match : 0;
@@ -61,6 +62,8 @@ function judge(answers) {
   const differ = answers.some(
     (a) => a.digest_index && answers.some((b) => a.digest_index === b.digest_index && a.digest !== b.digest),
   );
+  const archived = Math.max(...answers.map(({ archived_at }) => archived_at ?? 0));
+  const archiveLag = archived > 0 ? Math.max(0, view.cluster_ms - archived) : undefined;
   const findings = [
     !leader && [
       "bad",
@@ -68,9 +71,13 @@ function judge(answers) {
     ],
     differ && ["bad", "The states of the nodes differ. Run holdfast cluster status to see which node to replace."],
     ...members.flatMap(findingsOf),
+    archiveLag > ARCHIVE_LAG_MS && [
+      "warn",
+      `The archive is ${span(archiveLag)} behind. Check that the archiver runs and reaches the cluster.`,
+    ],
     leader && spare === 0 && voters.length > 1 && ["warn", "If one more node fails, the cluster becomes unavailable."],
   ].filter(Boolean);
-  return { leader, view, members, spare, findings };
+  return { leader, view, members, spare, findings, archiveLag };
 }
 
 /** Asks the nodes, and updates the warning that every page has below its header. */

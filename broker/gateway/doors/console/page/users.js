@@ -12,6 +12,7 @@ const MEANINGS = {
   receive: "receive, ack and view messages",
   schedule: "cancel and reschedule messages",
   manage: "create, change, purge and delete; includes the three above",
+  backup: "take backups and run an archive; only with the scope *",
   cluster: "manage nodes, connections and users; only with the scope *",
 };
 

@@ -296,8 +296,8 @@ public final class Ops {
      * Begin a backup: a file with the whole state at one log index, which BACKUP_READ returns in chunks (the
      * format is in raftlog/image/backup.h). Without at_least, only the leader accepts it, and the backup
      * contains everything that was confirmed before. With at_least, any node accepts it once it has applied
-     * that index, and fails with Unavailable until then. To back up a follower, first get the index of a
-     * confirmed request such as NOOP.
+     * that index, and fails with Unavailable until then. To back up a follower, first get the index from the
+     * stamp of a read or of a confirmed request.
      */
     public Wire.BackupReply backup(Wire.BackupRequest request) {
         return caller.call(request);
@@ -309,6 +309,16 @@ public final class Ops {
      * InvalidArgument if this connection has no such backup.
      */
     public Wire.BackupReadReply backupRead(Wire.BackupReadRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Read committed entries of the log, for an archive. Any node answers. No log is kept for the reader: if
+     * log_index is below first_index, this node no longer has the entry, and data is empty. It is also empty
+     * if the entry is not committed yet. A response has about 1 MiB of entries at most, or one larger entry.
+     * Fails with RateLimited while the node serves four other such reads.
+     */
+    public Wire.LogReadReply logRead(Wire.LogReadRequest request) {
         return caller.call(request);
     }
 

@@ -779,6 +779,8 @@ public final class Wire {
         CLUSTER(8, "cluster"),
         /** Cancel, reschedule and fire messages; part of manage. */
         SCHEDULE(16, "schedule"),
+        /** Take backups and read the log; of the scope "*" only; part of cluster. */
+        BACKUP(32, "backup"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -797,6 +799,7 @@ public final class Wire {
                 case 4 -> MANAGE;
                 case 8 -> CLUSTER;
                 case 16 -> SCHEDULE;
+                case 32 -> BACKUP;
                 default -> UNRECOGNIZED;
             };
         }
@@ -1963,6 +1966,11 @@ public final class Wire {
         public boolean inOrder() { return inOrder == null ? false : inOrder; }
         public SendRequest inOrder(boolean value) { inOrder = value; return this; }
 
+        Boolean park;
+        /** Store the messages as parked, except those that are delayed or have a dedup_id. */
+        public boolean park() { return park == null ? false : park; }
+        public SendRequest park(boolean value) { park = value; return this; }
+
         @Override public int operation() { return 21; }
         @Override public SendReply newReply() { return new SendReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1971,13 +1979,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, session, epoch, sequence, inOrder});
+            out.begin(new Object[] {queue, entries, session, epoch, sequence, inOrder, park});
             out.text(1, queue);
             out.records(2, entries);
             out.bytes(14, session);
             out.unsigned(15, epoch);
             out.unsigned(16, sequence);
             out.bool(260, inOrder);
+            out.bool(642, park);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1988,6 +1997,7 @@ public final class Wire {
                 case 15 -> epoch = in.unsigned();
                 case 16 -> sequence = in.unsigned();
                 case 260 -> inOrder = in.bool();
+                case 642 -> park = in.bool();
                 default -> in.skip();
             }
         }
@@ -3383,6 +3393,47 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record log_read. */
+    public static final class LogReadRequest extends Request<LogReadReply> {
+        Long logIndex;
+        /** Index of the first entry to return. */
+        public long logIndex() { return logIndex == null ? 0 : logIndex; }
+        public LogReadRequest logIndex(long value) { logIndex = value; return this; }
+
+        Long max;
+        /** Maximum number of bytes of entries; the first entry is returned even if it is larger. */
+        public long max() { return max == null ? 1048576L : max; }
+        public LogReadRequest max(long value) { max = value; return this; }
+
+        Instant archivedAt;
+        /** Cluster time up to which the caller's archive is complete; the node only reports it. Null if absent. */
+        public Instant archivedAt() { return archivedAt; }
+        public LogReadRequest archivedAt(Instant value) { archivedAt = value; return this; }
+
+        @Override public int operation() { return 48; }
+        @Override public LogReadReply newReply() { return new LogReadReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {logIndex, max, archivedAt});
+            out.unsigned(640, logIndex);
+            out.unsigned(18, max);
+            out.time(641, archivedAt);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 640 -> logIndex = in.unsigned();
+                case 18 -> max = in.unsigned();
+                case 641 -> archivedAt = in.time();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record topic_create. */
     public static final class TopicCreateRequest extends Request<ExistedReply> {
         String topic;
@@ -4398,7 +4449,7 @@ public final class Wire {
         public GrantSetRequest scope(String value) { scope = value; return this; }
 
         Long rights;
-        /** Sum of the permissions; 0 removes the grant. schedule needs cluster level 5. */
+        /** Sum of the permissions; 0 removes the grant. schedule and backup need cluster level 5. */
         public long rights() { return rights == null ? 0 : rights; }
         public GrantSetRequest rights(long value) { rights = value; return this; }
 
@@ -6010,11 +6061,16 @@ public final class Wire {
         public long bytes() { return bytes == null ? 0 : bytes; }
         public NodeStatusReply bytes(long value) { bytes = value; return this; }
 
+        Instant archivedAt;
+        /** The latest archived_at of a LOG_READ on this node since it started; 0 or absent = none. Null if absent. */
+        public Instant archivedAt() { return archivedAt; }
+        public NodeStatusReply archivedAt(Instant value) { archivedAt = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {node, leader, leaderId, term, cluster, program, nodeState, applied, commit,
                 lastIndex, firstIndex, digestIndex, digest, clusterMs, members, clusterId, diskFree, diskLow,
                 refillBytes, refillTotal, refillRate, refillSeconds, level, levelHighest, startedAt, memory, count,
-                files, limit, samples, bytes});
+                files, limit, samples, bytes, archivedAt});
             out.unsigned(35, node);
             out.text(54, leader);
             out.unsigned(55, leaderId);
@@ -6046,6 +6102,7 @@ public final class Wire {
             out.unsigned(31, limit);
             out.records(227, samples);
             out.unsigned(76, bytes);
+            out.time(641, archivedAt);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6081,6 +6138,7 @@ public final class Wire {
                 case 31 -> limit = in.unsigned();
                 case 227 -> samples = in.records(NodeSample::new);
                 case 76 -> bytes = in.unsigned();
+                case 641 -> archivedAt = in.time();
                 default -> in.skip();
             }
         }
@@ -7971,6 +8029,57 @@ public final class Wire {
                 case 170 -> done = in.bool();
                 case 76 -> bytes = in.unsigned();
                 case 110 -> digest = in.unsigned();
+                case 215 -> data = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record log_read_reply. */
+    public static final class LogReadReply extends Fields {
+        Long clusterId;
+        /** As in NODE_STATUS. */
+        public long clusterId() { return clusterId == null ? 0 : clusterId; }
+        public LogReadReply clusterId(long value) { clusterId = value; return this; }
+
+        Long firstIndex;
+        /** Index of the first entry that is still in the log. */
+        public long firstIndex() { return firstIndex == null ? 0 : firstIndex; }
+        public LogReadReply firstIndex(long value) { firstIndex = value; return this; }
+
+        Long commit;
+        /** Index of the last entry that this node can return. */
+        public long commit() { return commit == null ? 0 : commit; }
+        public LogReadReply commit(long value) { commit = value; return this; }
+
+        Long term;
+        /** Term of the entry before log_index; 0 or absent = this node does not have it. */
+        public long term() { return term == null ? 0 : term; }
+        public LogReadReply term(long value) { term = value; return this; }
+
+        byte[] data;
+        /**
+         * Consecutive entries from log_index on. Each is its term (8 bytes), its length (4 bytes, both big-endian)
+         * and its bytes. An entry that does not change the state has the length 0.
+         */
+        public byte[] data() { return data == null ? new byte[0] : data; }
+        public LogReadReply data(byte[] value) { data = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {clusterId, firstIndex, commit, term, data});
+            out.unsigned(211, clusterId);
+            out.unsigned(108, firstIndex);
+            out.unsigned(106, commit);
+            out.unsigned(66, term);
+            out.bytes(215, data);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 211 -> clusterId = in.unsigned();
+                case 108 -> firstIndex = in.unsigned();
+                case 106 -> commit = in.unsigned();
+                case 66 -> term = in.unsigned();
                 case 215 -> data = in.bytes();
                 default -> in.skip();
             }

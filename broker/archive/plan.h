@@ -1,0 +1,24 @@
+/* plan.h: what `archive recover` is to send. holdfastd writes it to a temporary file, and the CLI reads
+ * it. It is not a stored format.
+ *
+ * A plan is a sequence of items: u32 kind, u32 length, bytes. The first is PLAN_SUMMARY. The kind of
+ * every other is an operation, and its bytes are the fields of the request: at most one QUEUE_CREATE,
+ * then SENDs of one message each, then RECUR_SETs. The same archive always gives the same order. */
+#ifndef HF_BROKER_ARCHIVE_PLAN_H
+#define HF_BROKER_ARCHIVE_PLAN_H
+
+#include "proto/op.h"
+
+#include <stdio.h>
+
+/* A JSON object: queue, into, messages, scheduled, parked, rules, unfinished, and optionally
+ * definitions or definitions_problem. Its number changes with the form of a plan. */
+#define PLAN_SUMMARY 1001u
+
+/* These return false with errno set. */
+bool plan_write(FILE *out, uint32_t kind, struct slice bytes);
+bool plan_write_request(FILE *out, const struct op_request *request);
+/* The bytes live in the arena. At the end of the plan, *kind is 0. */
+bool plan_read(FILE *in, struct arena *arena, uint32_t *kind, struct slice *bytes);
+
+#endif

@@ -1,0 +1,64 @@
+/* replay.h: the log of an archive, applied to a state or read as commands. */
+#ifndef HF_BROKER_DAEMON_ARCHIVE_REPLAY_H
+#define HF_BROKER_DAEMON_ARCHIVE_REPLAY_H
+
+#include "broker/archive/timeline.h"
+#include "raftlog/raftlog.h"
+
+#define REPLAY_ARENA_BYTES (64u << 20) /* for one request or reply */
+
+struct replay {
+    const struct archive_catalog *catalog;
+    struct archive_route route;
+    struct archive_target target;
+    const struct raftlog_progress *progress; /* Told of entries; may be NULL. */
+    struct archive_error *error;
+    struct machine *machine; /* While it runs. */
+};
+
+/* Apply the entries that follow the state's last one, up to the target. A fault in a file that is
+ * needed for this is an error. */
+int replay_run(struct replay *r, struct machine *m);
+/* The same as the `run` of a struct raftlog_preparation, whose `why` must be r->error->text. */
+int replay_prepare(void *replay, struct machine *m, char *why, size_t size);
+/* Apply one entry. `outcome` may be NULL. */
+int replay_entry(struct machine *m, const struct archive_record *entry,
+                 machine_outcome_fn outcome, void *ctx, struct archive_error *error);
+
+/* Answer a read from a state, at its own time. Returns the status, and sets errno to go with a failure. */
+int replay_read(struct machine *m, const struct op_request *request,
+                struct arena *arena, struct op_reply *reply);
+
+struct replay_command {
+    uint64_t entry;
+    uint32_t number; /* Within the entry. */
+    int64_t time_ms;
+    struct slice actor;
+    struct op_request request;
+};
+
+/* Decodes the commands of two operations in the entries that it is shown. */
+struct replay_filter {
+    enum op_code ops[2];
+    void (*each)(void *ctx,
+                 const struct replay_command *command); /* All of it is borrowed. */
+    void *ctx;
+    struct archive_error *error;
+};
+
+/* An archive_visit_fn for a struct replay_filter. */
+int replay_filter_visit(void *filter, const struct archive_record *record);
+
+/* The queue of a QUEUE_DELETE or QUEUE_PURGE. */
+static inline struct slice replay_queue_of(const struct op_request *r)
+{
+    return r->op == OP_QUEUE_DELETE ? r->queue_delete.queue : r->queue_purge.queue;
+}
+
+/* Is it a further step of a purge that an earlier command began? */
+static inline bool replay_is_later_step(const struct op_request *r)
+{
+    return r->op == OP_QUEUE_PURGE && r->queue_purge.cursor.data != NULL;
+}
+
+#endif

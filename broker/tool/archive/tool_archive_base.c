@@ -1,0 +1,71 @@
+/* tool_archive_base.c: download a base. It gets its name only when it is whole and synced. */
+#include "broker/tool/archive/tool_archiver.h"
+
+#include "broker/base/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+struct download {
+    int fd;
+    int error_number;
+};
+
+static int write_piece(void *ctx, const void *data, size_t len)
+{
+    struct download *d = ctx;
+
+    d->error_number = archive_write_all(d->fd, data, len) ? 0 : errno;
+    return d->error_number;
+}
+
+static int download(struct archiver *a, struct download *d)
+{
+    const struct archive_writer *w = &a->writer;
+    char name[ARCHIVE_NAME_BYTES];
+    struct hf_backup about;
+    struct hf_error error;
+
+    if (hf_backup(a->tool->client, 0, write_piece, d, &about, &error) != HF_OK) {
+        errno = d->error_number;
+        return errno != 0
+                   ? archive_fail_io(&a->error, "write", w->path, ARCHIVER_PARTIAL_BASE)
+                   : archive_fail(&a->error, error.status, "%s", error.sentence);
+    }
+    if (about.cluster_id != w->cluster_id) {
+        return archive_fail(&a->error, HF_E_CONFLICT,
+                            "the cluster was replaced meanwhile");
+    }
+    archive_name(ARCHIVE_FILE_BASE, about.index, (uint64_t)about.cluster_ms, name);
+    if (fsync(d->fd) != 0 ||
+        renameat(w->folder_fd, ARCHIVER_PARTIAL_BASE, w->folder_fd, name) != 0 ||
+        fsync(w->folder_fd) != 0) {
+        return archive_fail_io(&a->error, "write", w->path, name);
+    }
+    log_line(LOG_INFO, "archive",
+             "stored a base entry=%" PRIu64 " bytes=%" PRIu64 " node=%" PRIu64,
+             about.index, about.bytes, about.node);
+    return HF_OK;
+}
+
+bool archiver_take_base(struct archiver *a)
+{
+    int folder_fd = a->writer.folder_fd;
+    struct download d;
+    int rc;
+
+    (void)unlinkat(folder_fd, ARCHIVER_PARTIAL_BASE, 0);
+    d = (struct download){.fd = openat(folder_fd, ARCHIVER_PARTIAL_BASE,
+                                       O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
+    rc = d.fd >= 0 ? download(a, &d)
+                   : archive_fail_io(&a->error, "write", a->writer.path,
+                                     ARCHIVER_PARTIAL_BASE);
+    if (rc != HF_OK) {
+        (void)unlinkat(folder_fd, ARCHIVER_PARTIAL_BASE, 0);
+        log_line(LOG_ERROR, "archive", "cannot take a base, and will try again: %s",
+                 a->error.text);
+    }
+    return rc == HF_OK;
+}

@@ -1,0 +1,309 @@
+/* tool_archive_resend.c: see tool_archive_resend.h. */
+#include "broker/tool/archive/tool_archive_resend.h"
+
+#include "proto/bytes.h"
+#include "proto/crc32c.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+/* The progress file is rewritten in place, and fits into one sector:
+ *     0  u32 CRC-32C of the rest    4  u8 version    5  u8 in doubt    6  u8 finished
+ *     8  u32 epoch   12  u64 sequence   20  u64 next   28  session   44  stored
+ * The version also stands for the order of a plan and for how it is cut into batches. */
+#define PROGRESS_VERSION 1u
+#define PROGRESS_LEN     (44u + LIMIT_BATCH / 8)
+#define BATCH_BYTES      (512u << 10)
+#define BATCH_ARENA      (64u << 20)
+
+int resend_ask(struct tool *t, const struct op_request *request,
+               struct client_answer **answer, struct hf_error *error)
+{
+    struct client_call *call = client_call_new(request->op);
+
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request = *request;
+    call->read = !op_is_logged(request->op);
+    call->whole = true;
+    return answer != NULL ? client_ask(t->client, call, NULL, answer, error)
+                          : client_ask_numbers(t->client, call, NULL, error);
+}
+
+/* ---- the progress file ---- */
+
+static int fail_file(const struct resend *r, const char *problem, const char *remedy)
+{
+    char why[sizeof r->path + 128];
+
+    (void)snprintf(why, sizeof why, "the progress file %s: %s", r->path, problem);
+    return tool_failed(r->tool, why, remedy);
+}
+
+static int save(struct resend *r)
+{
+    const struct resend_progress *p = &r->progress;
+    uint8_t at[PROGRESS_LEN] = {[4] = PROGRESS_VERSION, p->in_doubt, p->finished};
+
+    bytes_put_u32(at + 8, p->epoch);
+    bytes_put_u64(at + 12, p->sequence);
+    bytes_put_u64(at + 20, p->next);
+    memcpy(at + 28, p->session, sizeof p->session);
+    memcpy(at + 44, p->stored, sizeof p->stored);
+    bytes_put_u32(at, crc32c(0, at + 4, sizeof at - 4));
+    errno = ENOSPC; /* A short write sets none. */
+    return pwrite(r->fd, at, sizeof at, 0) == (ssize_t)sizeof at && fsync(r->fd) == 0
+               ? TOOL_DONE
+               : fail_file(r, strerror(errno),
+                           "check the disk, and run the command again");
+}
+
+static int load(struct resend *r)
+{
+    struct resend_progress *p = &r->progress;
+    uint8_t at[PROGRESS_LEN];
+    ssize_t len = pread(r->fd, at, sizeof at, 0);
+
+    if (len == 0) {
+        return TOOL_DONE;
+    }
+    if (len != (ssize_t)sizeof at ||
+        bytes_get_u32(at) != crc32c(0, at + 4, sizeof at - 4) ||
+        at[4] != PROGRESS_VERSION) {
+        return fail_file(r, "it is damaged, or from another version",
+                         "add --again to start over, which sends the messages of the "
+                         "earlier run once more");
+    }
+    p->in_doubt = at[5] != 0;
+    p->finished = at[6] != 0;
+    p->epoch = bytes_get_u32(at + 8);
+    p->sequence = bytes_get_u64(at + 12);
+    p->next = bytes_get_u64(at + 20);
+    memcpy(p->session, at + 28, sizeof p->session);
+    memcpy(p->stored, at + 44, sizeof p->stored);
+    return TOOL_DONE;
+}
+
+int resend_open(struct resend *r, bool again)
+{
+    arena_init(&r->arena, BATCH_ARENA);
+    r->fd = open(r->path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (r->fd < 0) {
+        return fail_file(r, strerror(errno),
+                         "name a directory that you can write to with --work");
+    }
+    if (flock(r->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        return fail_file(r, "another run of this recovery has it", "wait for that one");
+    }
+    return again ? save(r) : load(r);
+}
+
+void resend_close(struct resend *r)
+{
+    if (r->fd >= 0) {
+        (void)close(r->fd);
+    }
+    arena_done(&r->arena);
+}
+
+/* ---- batches ---- */
+
+/* Each attempt has a new id, so that a late duplicate cannot change the epoch of the one in use. */
+static int open_session(struct resend *r)
+{
+    struct resend_progress *p = &r->progress;
+    struct client_answer *answer;
+    struct hf_error error;
+
+    client_random(p->session);
+    if (resend_ask(
+            r->tool,
+            &(struct op_request){
+                .op = OP_SESSION_OPEN,
+                .session_open = {.session = slice_of(p->session, sizeof p->session)}},
+            &answer, &error) != HF_OK) {
+        return tool_refused(r->tool, NULL, &error);
+    }
+    p->epoch = answer->reply.session_open.epoch;
+    p->sequence = answer->reply.session_open.next_sequence;
+    client_answer_free(answer);
+    return TOOL_DONE;
+}
+
+static bool is_stored(const struct resend *r, uint32_t i)
+{
+    return (r->progress.stored[i / 8] >> i % 8 & 1) != 0;
+}
+
+/* False: some were rejected, and `error` has the first reason. */
+static bool note_results(struct resend *r, const struct op_send_reply *reply,
+                         struct hf_error *error)
+{
+    uint32_t answered = 0;
+    bool all = true;
+
+    for (uint32_t i = 0; i < r->batch.count; i++) {
+        static const struct op_error unanswered = {.status = HF_E_PROTOCOL};
+        const struct op_error *result;
+
+        if (is_stored(r, i)) {
+            continue;
+        }
+        result =
+            answered < reply->count ? &reply->results[answered++].error : &unanswered;
+        if (result->status == HF_OK) {
+            r->progress.stored[i / 8] |= (uint8_t)(1u << i % 8);
+        } else if (all) {
+            client_error_from_op(error, result);
+            all = false;
+        }
+    }
+    return all;
+}
+
+static int send_unstored(struct resend *r, struct client_answer **answer,
+                         uint32_t *count, struct hf_error *error)
+{
+    struct op_send_entry entries[LIMIT_BATCH];
+    struct op_request request = {.op = OP_SEND, .send = r->batch};
+
+    request.send.session = slice_of(r->progress.session, sizeof r->progress.session);
+    request.send.epoch = r->progress.epoch;
+    request.send.sequence = r->progress.sequence;
+    request.send.entries = entries;
+    request.send.count = 0;
+    for (uint32_t i = 0; i < r->batch.count; i++) {
+        if (!is_stored(r, i)) {
+            entries[request.send.count++] = r->entries[i];
+        }
+    }
+    *count = request.send.count;
+    return resend_ask(r->tool, &request, answer, error);
+}
+
+static bool has_lost_session(const struct hf_error *error)
+{
+    return error->status == HF_E_SEQUENCE_TOO_OLD ||
+           (error->status == HF_E_INVALID_ARGUMENT &&
+            strcmp(error->element, "epoch") == 0);
+}
+
+static int stop_at(struct resend *r, const struct hf_error *error)
+{
+    int code = tool_refused(r->tool, r->queue, error);
+
+    fprintf(stderr,
+            "holdfast: archive recover: stopped after %" PRIu64 " of %" PRIu64
+            " messages: run the same "
+            "command again to continue\n",
+            r->progress.next, r->total);
+    return code;
+}
+
+static int send_batch(struct resend *r)
+{
+    struct resend_progress *p = &r->progress;
+    bool was_in_doubt = p->in_doubt;
+    struct client_answer *answer = NULL;
+    struct hf_error error;
+    uint32_t count;
+    bool all;
+
+    for (int attempt = 0; answer == NULL; attempt++) {
+        int code = p->epoch == 0 ? open_session(r) : TOOL_DONE;
+
+        p->in_doubt = true;
+        code = code == TOOL_DONE ? save(r) : code;
+        if (code != TOOL_DONE) {
+            return code;
+        }
+        if (send_unstored(r, &answer, &count, &error) == HF_OK) {
+            break;
+        }
+        if (attempt > 0 || !has_lost_session(&error)) {
+            return stop_at(r, &error);
+        }
+        if (was_in_doubt) {
+            r->may_repeat += count;
+            progress_clear(r->tool->progress);
+            fprintf(stderr,
+                    "holdfast: archive recover: the session of the interrupted run has "
+                    "expired, so up to "
+                    "%" PRIu32 " messages may be stored twice\n",
+                    count);
+        }
+        p->epoch = 0;
+    }
+    all = note_results(r, &answer->reply.send, &error);
+    client_answer_free(answer);
+    p->in_doubt = false;
+    p->sequence++;
+    if (!all) {
+        return save(r) == TOOL_DONE ? stop_at(r, &error) : TOOL_REFUSED;
+    }
+    p->next += r->batch.count;
+    memset(p->stored, 0, sizeof p->stored);
+    progress_report(r->tool->progress, p->next, r->total);
+    return TOOL_DONE;
+}
+
+int resend_flush(struct resend *r)
+{
+    int code = r->batch.count > 0 ? send_batch(r) : TOOL_DONE;
+
+    r->batch.count = 0;
+    r->batch_bytes = 0;
+    arena_reset(&r->arena);
+    return code;
+}
+
+static bool decode(struct resend *r, struct slice fields, struct op_request *request)
+{
+    const void *copy = arena_copy(&r->arena, fields.data, fields.len);
+    struct op_error ignored;
+
+    return copy != NULL &&
+           op_decode_fields(slice_of(copy, fields.len), OP_SEND, &r->arena, request,
+                            &ignored) == HF_OK &&
+           request->send.count == 1;
+}
+
+int resend_add(struct resend *r, struct slice fields)
+{
+    struct op_request request;
+    bool ok;
+
+    if (r->seen++ < r->progress.next) {
+        return TOOL_DONE;
+    }
+    ok = decode(r, fields, &request);
+    if (ok && r->batch.count > 0 &&
+        (r->batch.count == LIMIT_BATCH || r->batch_bytes + fields.len > BATCH_BYTES ||
+         r->batch.park != request.send.park)) {
+        int code = resend_flush(r);
+
+        if (code != TOOL_DONE) {
+            return code;
+        }
+        ok = decode(r, fields, &request); /* The flush has emptied the arena. */
+    }
+    if (!ok) {
+        return tool_failed(r->tool, "a message of the plan cannot be read",
+                           "use holdfast and holdfastd of the same version");
+    }
+    r->batch.queue = slice_text(r->queue);
+    r->batch.park = request.send.park;
+    r->entries[r->batch.count++] = request.send.entries[0];
+    r->batch_bytes += fields.len;
+    return TOOL_DONE;
+}
+
+int resend_finish(struct resend *r)
+{
+    r->progress.finished = true;
+    return save(r);
+}

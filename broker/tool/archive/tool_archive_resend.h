@@ -1,0 +1,57 @@
+/* tool_archive_resend.h: send the messages of a plan, each once, however often the run is interrupted.
+ *
+ * The progress file holds a producer session, the first message of the batch at hand, and the number
+ * under which that batch is sent. It is synced before the batch leaves. The same plan gives the same
+ * batches, so a later run repeats the request exactly, and the cluster answers with the first result.
+ * If the cluster rejects some messages of a batch, only those are sent again, under the next number. */
+#ifndef HF_BROKER_TOOL_ARCHIVE_RESEND_H
+#define HF_BROKER_TOOL_ARCHIVE_RESEND_H
+
+#include "proto/client/client.h" /* before holdfast.h, which then takes its statuses */
+
+#include "broker/archive/files.h"
+#include "broker/tool/tool_command.h"
+
+struct resend_progress {
+    uint8_t session[CLIENT_SESSION_BYTES];
+    uint32_t epoch; /* 0: no session was opened yet. */
+    uint64_t sequence;
+    uint64_t next; /* All messages before this one are stored. */
+    uint8_t stored[LIMIT_BATCH /
+                   8]; /* A bit for each message of the batch that is stored already. */
+    bool in_doubt;     /* The batch may have been sent under `sequence`. */
+    bool finished;     /* The whole plan was carried out. */
+};
+
+struct resend {
+    struct tool *tool;
+    char path[PATH_MAX + ARCHIVE_NAME_BYTES];
+    int fd;
+    struct resend_progress progress;
+    uint64_t total;
+    uint64_t seen; /* Messages of the plan so far. */
+    uint64_t
+        may_repeat; /* Messages that were sent again without the protection of a session. */
+    struct op_send batch;
+    struct op_send_entry entries[LIMIT_BATCH];
+    uint64_t batch_bytes;
+    char queue[LIMIT_QUEUE_NAME + 1];
+    struct arena arena; /* Of the batch. */
+};
+
+/* These return an exit code, and have reported a failure. Call resend_close in either case. */
+
+/* Open or create the progress file at r->path, and lock it. */
+int resend_open(struct resend *r, bool again);
+/* The next SEND of the plan, as its fields. They are copied. */
+int resend_add(struct resend *r, struct slice fields);
+/* Send the last batch. */
+int resend_flush(struct resend *r);
+int resend_finish(struct resend *r);
+void resend_close(struct resend *r);
+
+/* Send any request to the leader. `answer` may be NULL; otherwise it is given on success. */
+int resend_ask(struct tool *t, const struct op_request *request,
+               struct client_answer **answer, struct hf_error *error);
+
+#endif

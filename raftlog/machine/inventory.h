@@ -1,0 +1,14 @@
+/* inventory.h: a walk over all live messages of a queue, for a state that no node runs on. Its work is
+ * not bounded, and it changes nothing. */
+#ifndef HF_RAFTLOG_INVENTORY_H
+#define HF_RAFTLOG_INVENTORY_H
+
+#include "raftlog/machine/place.h"
+
+/* Tell the observer of purges, if there is one, about one message. It moves no cursor of an index. */
+void inventory_report(struct machine *m, uint64_t id, const struct slot *slot,
+                      struct place place);
+/* The same for all live messages of a queue. */
+void inventory_report_all(struct machine *m, const struct queue *q);
+
+#endif

@@ -1,0 +1,366 @@
+#!/usr/bin/env python3
+"""The archive, restoring from it, and the recovery of a queue: what docs/operations/disaster-recovery.md promises.
+
+usage: HOLDFAST_BUILD=build [HOLDFAST_LONG=1] [SEED=N] tests/cluster/disaster.py [TEST...]
+"""
+
+import contextlib
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from sites import Site, cluster_ms, now_ms, outcome, restored, rfc3339, rows, run, tool
+from support import BUILD, PATIENCE, api, local_cluster, node_metrics, until
+
+LONG = "HOLDFAST_LONG" in os.environ
+SEED = int(os.environ.get("SEED", 1))
+KEPT = ("body", "attributes", "keys", "tag", "group", "priority")
+
+
+def send(queue: str, bodies: object, flags: str = "") -> None:
+    tool(f"send {queue} --lines {flags}", input="".join(f"{body}\n" for body in bodies))
+
+
+def messages(queue: str, state: str) -> list[dict]:
+    return rows(f"peek {queue} --state {state} --limit 1000000")
+
+
+def content(found: list[dict], *more: str) -> list[dict]:
+    return [{key: message.get(key) for key in KEPT + more} for message in found]
+
+
+def last_entry(queue: str) -> int:
+    return rows(f"archive events archive --queue {queue}")[-1]["entry"]
+
+
+@contextlib.contextmanager
+def load(queue: str, acks: bool = False):
+    """Sends numbers until the block ends. Yields the list of (number, time by which it was confirmed)."""
+    confirmed, stop = [], threading.Event()
+
+    def work() -> None:
+        for first in range(0, 10**9, 20):
+            numbers = range(first, first + 20)
+            line = [BUILD / "holdfast", "send", queue, "--lines", "--timeout", "2s"]
+            if subprocess.run(line, input="\n".join(map(str, numbers)).encode(), capture_output=True).returncode == 0:
+                confirmed.extend((number, now_ms()) for number in numbers)
+            if acks:
+                subprocess.run([BUILD / "holdfast", "receive", queue, "--max", "15", "--ack"], capture_output=True)
+            if stop.wait(0.02):
+                return
+
+    thread = threading.Thread(target=work)
+    thread.start()
+    try:
+        yield confirmed
+    finally:
+        stop.set()
+        thread.join()
+
+
+class Recover(Site):
+    def test_a_delete_is_undone_with_everything_that_belongs_to_the_queue(self):
+        self.start(logins=True)
+        for user, right in ("archive", "backup"), ("ann", "manage"):
+            tool(f"user create {user} --no-password")
+            tool(f"user grant {user} * {right}")
+        narrow, ann = (tool(f"user token {user} t").stdout.split()[0] for user in ("archive", "ann"))
+        archiver = self.archiver(token=narrow)
+        archiver.catch_up()
+        for denied in "queue create x", "cluster transfer", "user list":
+            self.assertIn("permission", tool(denied, code=1, env={**os.environ, "HOLDFAST_TOKEN": narrow}).stderr)
+        without = tool("archive run other", code=1, env={**os.environ, "HOLDFAST_TOKEN": ann})
+        self.assertIn("no permission to backup", without.stderr)
+        self.assertIn("another archiver", tool("archive run archive", code=1).stderr)
+
+        tool("queue create q lease=1h retry_initial=1h retry_max=2h max_message_bytes=1MiB")
+        tool("send q parked --group blocked")
+        tool("park q", rows("receive q")[0]["receipt"])
+        send("q", ["g1", "g2", "g3"], "--group g")
+        tool("fail q", rows("receive q")[0]["receipt"])
+        tool("send q leased --priority 1")
+        self.assertEqual(rows("receive q")[0]["body"], "leased")
+        tool("send q rich --attr n=7 --attr text=ü --key a --key b --tag t --priority 3 --dedup-id once")
+        tool("send q --file -", input="x" * 300_000)
+        tool("send q later --delay 1h --key order-7")
+        tool("recur set q tick beat --every 2h --count 5")
+        tool("recur set q nightly report --cron", "0 0 3 * * *", "--zone", "Europe/Berlin")
+        tool("topic create news")
+        tool("topic subscribe news q --filter t")
+        tool("publish news published --tag t")
+        ready, parked, rules, queue = (
+            messages("q", "ready"),
+            messages("q", "parked"),
+            rows("recur list q"),
+            rows("queue show q"),
+        )
+        later = [message for message in messages("q", "scheduled") if message["body"] == "later"]
+        tool("queue delete q --force", env={**os.environ, "HOLDFAST_TOKEN": ann})
+        archiver.catch_up()
+
+        (event,) = rows("archive events archive --since 1h")
+        self.assertEqual((event["by"], event["command"]), ("ann", "queue delete q"))
+        recover = f"archive recover archive --entry {event['entry']}"
+        self.assertIn("would recover 9 messages (1 scheduled, 1 parked) and 2", tool(recover + " --dry-run").stdout)
+        tool("queue show q", code=1)
+        self.assertIn(
+            "is not a delete or purge", tool(f"archive recover archive --entry {event['entry'] - 1}", code=1).stderr
+        )
+        said = tool(recover).stdout.splitlines()
+        self.assertEqual(rows("queue show q")[0]["attributes"], queue[0]["attributes"])
+        self.assertEqual(content(messages("q", "parked")), content(parked))
+        self.assertEqual(content(messages("q", "scheduled"), "next_visible_at"), content(later, "next_visible_at"))
+        self.assertEqual(rows("recur list q"), rules)
+        again = messages("q", "ready")
+        self.assertEqual(content([m for m in again if m["body"] not in ("leased", "g1")]), content(ready))
+        self.assertEqual([m["body"] for m in again if m.get("group") == "g"], ["g1", "g2", "g3"])
+        self.assertIn("leased", [m["body"] for m in again])
+        Path("definitions.json").write_text(said[-1])
+        tool("apply definitions.json")
+        tool("publish news anew --tag t")
+        self.assertIn("anew", [m["body"] for m in messages("q", "ready")])
+        self.assertIn("already recovered", tool(recover, code=1).stderr)
+
+    def test_a_purge_in_steps_returns_only_what_it_removed_even_into_a_full_queue(self):
+        self.start()
+        archiver = self.archiver()
+        archiver.catch_up()
+        tool("queue create q")
+        send("q", range(2500), "--delay 1h")
+        send("q", ["kept"] * 3, "--delay 3h")
+        send("q", ["ready"] * 2)
+        tool("queue purge q --state scheduled --before", rfc3339(now_ms() + 2 * 3600_000))
+        tool("queue create small max_messages=300")
+        archiver.catch_up()
+        self.assertEqual(len(rows("archive events archive")), 1)
+        recover = f"archive recover archive --entry {last_entry('q')} --into small"
+        self.assertIn("stopped after 256 of 2500", tool(recover, code=1).stderr)
+        tool("queue set small max_messages=0")
+        self.assertEqual(rows(recover)[0]["messages"], 2500)
+        self.assertEqual([int(m["body"]) for m in messages("small", "scheduled")], list(range(2500)))
+        self.assertEqual([rows("queue show q")[0][state] for state in ("ready", "scheduled")], [2, 3])
+
+    def test_an_interrupted_recovery_returns_each_message_once_and_none_early(self):
+        count = 100_000 if LONG else 10_000
+        self.start()
+        archiver = self.archiver()
+        archiver.catch_up()
+        for queue in "q", "other":
+            tool(f"queue create {queue}")
+        send("other", range(10), "--delay 1h")
+        send("q", range(count), "--delay 1h")
+        before = {m["body"]: m["next_visible_at"] for m in messages("q", "scheduled")}
+        other = messages("other", "scheduled")
+        tool("queue delete q --force")
+        archiver.catch_up()
+
+        recover = f"archive recover archive --entry {last_entry('q')}"
+        first = subprocess.Popen([BUILD / "holdfast", *recover.split()], stdout=subprocess.DEVNULL)
+        self.addCleanup(first.kill)
+        progress = until(lambda: next(Path("archive").glob("*/*.progress"), None), "the recovery begins")
+        while not (early := progress.read_bytes()):
+            self.assertIsNone(first.poll())
+        until(lambda: rows("queue show q")[0]["scheduled"] > 0, "messages return")
+        first.kill()
+        first.wait()
+        # With the progress of an earlier moment, the next run is sure to repeat batches that were stored.
+        progress.write_bytes(early)
+        self.assertEqual(rows(recover)[0]["may_repeat"], 0)
+        after = messages("q", "scheduled")
+        self.assertEqual((len(after), rows("queue show q")[0]["ready"]), (count, 0))
+        self.assertTrue({m["body"]: m["next_visible_at"] for m in after} == before)
+        self.assertEqual(messages("other", "scheduled"), other)
+        self.assertEqual(list(Path("archive").glob("*/.holdfast-*")), [])
+
+
+class Follow(Site):
+    def test_every_entry_restores_to_the_digest_of_the_cluster_while_nodes_fail(self):
+        draw = random.Random(SEED)
+        self.start(nodes=3)
+        archiver = self.archiver("--close-after", "1s", "--base-every", "4s")
+        tool("queue create q lease=1s max_failures=2")
+        tool("recur set q tick beat --every 1s")
+        archiver.catch_up()
+        digests = {}
+        with load("q", acks=True) as confirmed:
+            for _ in range(40 if LONG else 4):
+                node = draw.choice([local_cluster("leader"), str(draw.randint(1, 3))])
+                fault, cure = draw.choice([("kill", "start-node"), ("pause", "resume")])
+                local_cluster(fault, node)
+                for _ in range(6):
+                    had = len(confirmed)
+                    until(lambda had=had: len(confirmed) > had, "sends are confirmed")
+                    status = until(lambda: (s := api("node-status", want_digest=True)).get("digest") and s, "a digest")
+                    digests[status["digest_index"]] = status["digest"]
+                local_cluster(cure, node)
+        self.assertEqual(archiver.catch_up()["gaps"], [])
+        for entry in draw.sample(sorted(digests), 20):
+            self.assertEqual(
+                outcome("archive", "--entry", entry)["digest"], digests[entry], f"SEED={SEED}, entry {entry}"
+            )
+        archiver.wait_for(lambda status: status["bases"] > 1 and not status["problems"], "a second base")
+        self.assertGreater(rows("archive verify archive --all")[0]["compared"], 0)
+        self.assertRegex(node_metrics(), r"holdfast_archive_complete_seconds [1-9]")
+
+    def test_a_killed_archiver_a_torn_write_and_a_full_disk_leave_a_usable_archive(self):
+        draw = random.Random(SEED)
+        self.start()
+        tool("queue create q")
+        with load("q") as confirmed:
+            for _ in range(20 if LONG else 3):
+                archiver = self.archiver("--close-after", "1s")
+                complete = archiver.catch_up()["complete"]
+                archiver.kill()
+                for newest in Path("archive").glob("*/*.open"):
+                    with newest.open("ab") as file:  # What a power cut can leave of a write that was not synced.
+                        file.write(bytes(draw.choice([0, 4096])) + draw.randbytes(draw.randint(1, 5000)))
+                self.assertGreaterEqual(outcome("archive")["messages"], sum(at < complete for _, at in confirmed))
+        size = max(file.stat().st_size for file in Path("archive").glob("*/*.open"))
+        full = self.archiver(prefix=("prlimit", f"--fsize={size + 20_000}"))
+        send("q", ["x" * 1000] * 100)
+        self.assertEqual(full.process.wait(PATIENCE), 1)
+        self.assertIn(".open: File too large: free space", Path("archiver.log").read_text())
+        tool("archive verify archive")
+        self.assertEqual(self.archiver().catch_up()["gaps"], [])
+        self.assertEqual(outcome("archive")["messages"], rows("queue show q")[0]["ready"])
+
+    def test_a_frozen_archiver_delays_nothing_and_gets_a_gap_with_both_sides_restorable(self):
+        self.start("--checkpoint-bytes", "1MiB", "--trailing-bytes", "0")
+        archiver = self.archiver()
+        tool("queue create q")
+        archiver.catch_up()
+        times = []
+        for _ in range(2):
+            send("q", range(5))
+            times.append(cluster_ms())
+            status = archiver.catch_up()
+        tool("archive status archive --check")
+        archiver.process.send_signal(signal.SIGSTOP)
+        while api("node-status")["first_index"] <= status["last_entry"] + 1:
+            send("q", ["x" * 10_000] * 200)
+        inside = cluster_ms()
+        total = rows("queue show q")[0]["ready"]
+        archiver.process.send_signal(signal.SIGCONT)
+        (gap,) = archiver.wait_for(lambda status: "to" in (status["gaps"] or [{}])[0], "a base after the gap")["gaps"]
+        send("q", ["after"])
+        times.append(cluster_ms())
+        archiver.catch_up()
+
+        self.assertIn(
+            f"gap from {rfc3339(gap['from'])} to {rfc3339(gap['to'])}",
+            tool("archive status archive --check", code=1).stdout,
+        )
+        times += gap["from"], gap["to"]
+        self.assertEqual([outcome("archive", "--until", at)["messages"] for at in times], [5, 10, total + 1, 10, total])
+        self.assertIn(
+            f"{rfc3339(gap['from'])} and {rfc3339(gap['to'])}", restored("archive", "--until", inside, code=1).stderr
+        )
+        self.assertIn(rfc3339(status["since"]), restored("archive", "--until", status["since"] - 1, code=1).stderr)
+        self.assertIn("after the end", restored("archive", "--until", now_ms() + 60_000, code=1).stderr)
+        tool("archive verify archive --all")
+
+    def test_files_are_copied_in_order_and_removed_only_afterwards(self):
+        self.start()
+        tool("queue create q")
+        hook = 'test -e go && mkdir -p "copy/${ARCHIVE_NAME%/*}" && cp "$ARCHIVE_FILE" "copy/$ARCHIVE_NAME" && echo "$ARCHIVE_NAME" >>order'
+        archiver = self.archiver("--keep", "1s", "--base-every", "1s", "--close-after", "1s", "--on-close", hook)
+        with load("q"):
+            oldest = archiver.catch_up()["since"]
+            status = archiver.wait_for(lambda status: status["bases"] >= 4, "files wait for the command")
+            self.assertEqual((status["since"], status.get("copied")), (oldest, None))
+            Path("go").touch()
+            archiver.wait_for(lambda status: status["since"] > oldest, "the oldest base is removed")
+        wanted = cluster_ms()
+        archiver.wait_for(lambda status: status.get("copied", 0) >= wanted, "everything is copied")
+        archiver.stop()
+        logs = [name for name in Path("order").read_text().split() if name.endswith(".log")]
+        self.assertEqual(logs, sorted(set(logs)))
+        self.assertEqual(outcome("copy")["messages"], rows("queue show q")[0]["ready"])
+        self.assertEqual(outcome("archive", "--until", rows("archive status archive")[0]["since"])["queues"], 1)
+        self.assertEqual({file.stat().st_mode & 0o777 for file in Path("archive").glob("*/*")}, {0o600})
+
+
+class Restore(Site):
+    def test_a_destroyed_cluster_returns_with_every_send_up_to_the_complete_time(self):
+        self.start(nodes=3, logins=True, tls=True)
+        archiver = self.archiver("--timeout", "2s")
+        tool("queue create q")
+        before = archiver.catch_up()
+        self.assertIn("still has a leader", tool("cluster restore archive --data new", code=1).stderr)
+        self.assertFalse(Path("new").exists())
+        with load("q") as confirmed:
+            until(lambda: len(confirmed) > 200, "sends are confirmed")
+            archiver.catch_up()
+            self.destroy()
+        complete, began = rows("archive status archive")[0]["complete"], now_ms()
+        self.rebuild("archive")
+        present = {int(message["body"]) for message in messages("q", "ready")}
+        print(
+            f"\nlag {confirmed[-1][1] - complete} ms, restored and serving after {now_ms() - began} ms", file=sys.stderr
+        )
+        self.assertEqual([number for number, at in confirmed if at < complete and number not in present], [])
+        self.assertGreater(max(node.get("term", 0) for node in rows("cluster status")), began // 1000 - 1)
+        self.regrow()
+        self.assertNotEqual(archiver.catch_up()["cluster_id"], before["cluster_id"])
+        self.assertIn(before["folder"], restored("archive", code=1).stderr)
+        self.assertEqual(outcome(before["folder"])["messages"], len(present))
+
+    def test_a_restore_tells_its_consequences_and_can_pause_every_queue(self):
+        self.start(logins=True)
+        archiver = self.archiver()
+        for line in "queue create q", "user create gone --no-password", "user create ann --no-password":
+            tool(line)
+        tool("user token ann leaked")
+        tool("user token ann good")
+        archiver.catch_up()
+        send("q", ["leased", "ready"])
+        tool("receive q --lease 1h")
+        tool("send q far --delay 1h")
+        soon = now_ms() + 4000
+        tool(f"send q due --at {soon}")
+        tool(f"send q expires --at {soon} --ttl 1ms")
+        entry = max(node.get("applied", 0) for node in rows("cluster status"))
+        tool("cluster backup backup")
+        self.assertIn(
+            "warning: the old cluster", tool("cluster restore backup --data rehearsal", stdin=subprocess.DEVNULL).stderr
+        )
+        for line in (
+            "user delete gone",
+            "user revoke-token ann leaked",
+            "user token ann new",
+            "user revoke-token ann new",
+        ):
+            tool(line)
+        archiver.catch_up()
+        until(lambda: now_ms() > soon + 1)
+        self.destroy()
+        about = self.rebuild("archive", "--entry", entry, "--paused")
+        self.assertEqual([about[key] for key in ("messages", "due", "expired", "leased")], [5, 1, 1, 1])
+        self.assertEqual(about["revived"], [{"user": "gone"}, {"user": "ann", "token": "leaked"}])
+        self.assertEqual(rows("receive q"), [])
+        tool("queue resume q")
+        self.assertEqual(rows("receive q")[0]["body"], "ready")
+
+    def test_a_rescue_is_refused_while_the_others_have_a_leader(self):
+        self.start(nodes=3, logins=True, tls=True)
+        tool("queue create q")
+        until(lambda: len({node["applied"] for node in rows("cluster status") if "applied" in node}) == 1)
+        local_cluster("term", "3")
+        tool("send q after")
+        shutil.copytree("cluster/n3/data", "survivor")
+        rescue = BUILD / "holdfastd", "--rescue", "--confirm", "--paused", "--json", "--data", "survivor"
+        self.assertIn("still has a leader", run(*rescue, code=1).stderr)
+        about = json.loads(run(*rescue, "--force").stdout)
+        self.assertEqual((about["queues"], about["paused"]), (1, True))
+
+
+if __name__ == "__main__":
+    unittest.main()
