@@ -11,6 +11,13 @@ if(python_3_13)
                          ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR};HOLDFAST_PYTHON=${python_3_13}")
 endif()
 
+add_test(NAME python_frameworks COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check)
+add_test(NAME python_frameworks_large COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check -m slow)
+set_tests_properties(python_frameworks PROPERTIES LABELS "cluster;full" TIMEOUT 600 COST 60)
+set_tests_properties(python_frameworks_large PROPERTIES LABELS "cluster;slow" TIMEOUT 1800)
+set_tests_properties(python_frameworks python_frameworks_large PROPERTIES SKIP_RETURN_CODE 77
+                     ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+
 add_test(NAME go_package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/go/check)
 set_tests_properties(go_package PROPERTIES LABELS "cluster;full" TIMEOUT 900 COST 60 SKIP_RETURN_CODE 77
                      ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")

@@ -8,7 +8,7 @@ from typing import Protocol
 from .._error import HoldfastError
 from .._spec import Field, Op
 from .._values import Fields
-from ..errors import NotLeader, Timeout
+from ..errors import NotLeader, QueueNotFound, Timeout
 from .call import Call, Outcome, Reply, Request, backoff, ignore
 from .dispatcher import Dispatcher
 from .host import Timer
@@ -40,6 +40,8 @@ class Subscription:
         self._confirmed = self._ever_confirmed = self._ending = False
         self.rate_limited = True
         """What the latest reply said. Until the first, the queue may have a rate limit."""
+        self.on_missing: Callable[[], None] | None = None
+        """Runs before each retry that is due to a deleted queue."""
         self._credit = 0  # given and not yet seen to be used
         self._failures = 0
         # Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
@@ -121,6 +123,8 @@ class Subscription:
         if isinstance(outcome, HoldfastError) and not isinstance(outcome, Lost | NotLeader):
             if outcome.category in ("client", "fatal") and not self._ever_confirmed:
                 return self._consumer.fail(outcome)
+            if isinstance(outcome, QueueNotFound) and self.on_missing:
+                self.on_missing()
             if not was_confirmed:
                 log.warning("cannot receive from %s, trying again: %s", self._fields[Field.QUEUE], outcome)
                 pause, self._failures = backoff(self._failures, outcome), self._failures + 1

@@ -79,7 +79,9 @@ class Worker:
         self._stopping = self._unsubscribed = self._cancelled = self._ended = False
         self._error: HoldfastError | None = None
 
-    def start(self) -> None:
+    def start(self, on_missing: Callable[[], None] | None = None) -> None:
+        """`on_missing` runs whenever the worker finds that its queue has been deleted."""
+        self._subscription.on_missing = on_missing
         self._subscription.refill()
 
     def stop(self, at_once: bool = False) -> None:

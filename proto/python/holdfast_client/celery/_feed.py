@@ -1,0 +1,131 @@
+"""Hands the messages of the client's worker to kombu's thread. That worker renews and settles their leases."""
+
+import os
+import selectors
+import weakref
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+from .._core.job import Job, Policy
+from .._core.worker import Verdict
+from .._error import HoldfastError
+from .._executor import Executor
+from .._runners import EngineThread
+from .._spec import Limit
+from ..records import SettleKind
+
+DEFAULT_PREFETCH = 256  # kombu's 0 means no limit
+LONGEST_TASK = 12 * 3600
+
+
+class Wakeup:
+    """A pipe that is readable while a feed may have news."""
+
+    def __init__(self) -> None:
+        self.fd, self._writer = os.pipe()
+        for fd in self.fd, self._writer:
+            os.set_blocking(fd, False)
+            weakref.finalize(self, os.close, fd).atexit = False
+
+    def set(self) -> None:
+        with suppress(BlockingIOError):
+            os.write(self._writer, b"\0")
+
+    def clear(self) -> None:
+        with suppress(BlockingIOError):
+            os.read(self.fd, 65536)
+
+    def wait(self, timeout: float | None) -> None:
+        with selectors.DefaultSelector() as selector:
+            selector.register(self.fd, selectors.EVENT_READ)
+            selector.select(timeout)
+
+
+class Feed(Executor):
+    """One consumer of one queue. To the worker, a job runs from its arrival until kombu acks or rejects it."""
+
+    def __init__(self, io: EngineThread, queue: str, prefetch: int, wake: Callable[[], None]) -> None:
+        # Suspects cannot run alone, because Celery decides when a prefetched task starts.
+        super().__init__(io, Policy(queue, {"grace": LONGEST_TASK, "isolate_suspects": False}), Limit.CREDIT)
+        self._wake = wake
+        self._unsettled: set[Job] = set()  # only the engine's thread uses it
+        self.missing = False
+        """The queue was deleted, and should be declared again."""
+        self._set_capacity(prefetch)
+        io.mailbox.post(partial(self.worker.start, self._report_missing))
+
+    # For kombu's threads. None of these blocks.
+
+    @property
+    def has_news(self) -> bool:
+        return bool(self._queued or self.missing or self.error)
+
+    def take(self) -> Job | None:
+        with suppress(IndexError):
+            while True:
+                if self.worker.begin(job := self._queued.popleft()):
+                    return job
+                self.settle(job, None)
+        return None
+
+    def settle(self, job: Job, verdict: Verdict | None) -> None:
+        self._post(partial(self._settle, job, verdict))
+
+    def resize(self, prefetch: int) -> None:
+        self._post(partial(self._set_capacity, prefetch))
+        self._post(self.worker.advance)
+
+    def unsubscribe(self) -> None:
+        """Take no more messages. Those that kombu has keep their leases."""
+        super().stop()
+
+    def stop(self, at_once: bool = False) -> None:
+        """Also release the messages that kombu has."""
+        self.unsubscribe()
+        self._post(self._release_all)
+
+    def _post(self, function: Callable[[], object]) -> None:
+        if self.running:  # never in a forked child
+            self.io.mailbox.post(function)
+
+    # For the engine's thread.
+
+    def run(self, job: Job) -> None:
+        self._unsettled.add(job)
+        self._queued.append(job)
+        self._wake()
+
+    def withdraw(self) -> list[Job]:
+        jobs = super().withdraw()
+        self._unsettled.difference_update(jobs)
+        return jobs
+
+    def cancel(self, job: Job) -> None:
+        """A broker cannot interrupt a Celery task."""
+
+    def give_up(self, job: Job) -> None:
+        """Celery's pool has the slots."""
+
+    def abandon(self, job: Job) -> None:
+        """Celery's pool has the task."""
+
+    def ended(self, error: HoldfastError | None) -> None:
+        super().ended(error)
+        self._wake()
+
+    def _set_capacity(self, prefetch: int) -> None:
+        self.policy.concurrency = self.policy.capacity = min(prefetch or DEFAULT_PREFETCH, Limit.CREDIT)
+
+    def _settle(self, job: Job, verdict: Verdict | None) -> None:
+        if job in self._unsettled:
+            self._unsettled.remove(job)
+            self.worker.returned(job, verdict)
+
+    def _release_all(self) -> None:
+        for job in list(self._unsettled):
+            self._settle(job, (SettleKind.RELEASE, {}))
+
+    def _report_missing(self) -> None:
+        self.missing = True
+        self._wake()

@@ -1,0 +1,172 @@
+# mypy: allow-subclassing-any, allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"
+"""`celery holdfast schedule`, which turns `beat_schedule` into recurring rules."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, timedelta
+from typing import Any
+
+import click
+from celery.backends.base import DisabledBackend
+from celery.beat import BeatLazyFunc
+from celery.schedules import crontab, maybe_schedule, schedule
+from kombu import Producer
+from kombu.exceptions import KombuError
+from kombu.utils import json
+
+from .._error import HoldfastError
+from .._outgoing import Outgoing
+from ._names import escape, shorten
+from ._transport import RECURRING, TASK_QUEUE, Channel, Envelope, Transport
+
+
+@dataclass
+class Rule:
+    queue: str
+    key: str
+    message: Outgoing
+    times: dict[str, Any]
+
+
+class Recorder(Channel):
+    """Keeps a task instead of sending it, so that Celery itself routes and serializes it."""
+
+    task: Envelope
+
+    def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
+        return queue, 0, 0
+
+    def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
+        pass
+
+    def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **_: Any) -> None:
+        if "task" in message["headers"]:  # not its event
+            self._inplace_augment_message(message, exchange, routing_key)
+            self.task = message
+
+
+def _times(app: Any, when: Any) -> dict[str, Any]:
+    when = maybe_schedule(when, app=app)
+    if type(when) is schedule:
+        if when.relative or when.run_every < timedelta(seconds=1):
+            raise ValueError("an interval must be at least one second, and not relative")
+        return {"every": when.run_every}
+    if type(when) is not crontab or when.nowfun:
+        raise ValueError("only intervals and crontabs without nowfun can be converted")
+    fields = (
+        (when.minute, 60),
+        (when.hour, 24),
+        (when.day_of_month, 31),
+        (when.month_of_year, 12),
+        (when.day_of_week, 7),
+    )
+    cron = ["*" if len(values) == size else ",".join(map(str, sorted(values))) for values, size in fields]
+    if "*" not in (cron[2], cron[4]):
+        raise ValueError("it restricts both the day of the month and the weekday")
+    zone = "UTC" if app.timezone is UTC else getattr(app.timezone, "key", None)
+    if zone is None:
+        raise ValueError("a crontab needs the setting timezone, such as Europe/Berlin")
+    return {"cron": " ".join(cron), "zone": zone}
+
+
+def _rule(app: Any, recorder: Recorder, key: str, entry: dict[str, Any]) -> Rule:
+    if "task" not in entry or "schedule" not in entry:
+        raise ValueError("it needs a task and a schedule")
+    times = _times(app, entry["schedule"])
+    args, kwargs, options = entry.get("args") or (), entry.get("kwargs") or {}, dict(entry.get("options") or {})
+    if any(isinstance(value, BeatLazyFunc) for value in (*args, *kwargs.values())):
+        raise ValueError("its arguments are computed")
+    if entry.get("relative") or options.get("countdown") or options.get("eta"):
+        raise ValueError("relative, countdown and eta cannot be converted")
+    task = app.tasks.get(entry["task"])
+    expires = options.get("expires", task and task.expires)
+    options["headers"] = {**options.get("headers", {}), "celery_beat_task": True}
+    options.update(producer=Producer(recorder), task_id="recurring")
+    if task:
+        task.apply_async(args, kwargs, **options)
+    else:
+        app.send_task(entry["task"], args, kwargs, **options)
+    envelope = recorder.task
+    route = envelope["properties"]["delivery_info"]
+    if route["exchange"]:
+        raise ValueError(f"it is routed through the exchange {route['exchange']}, but a rule belongs to one queue")
+    # Remove what differs between runs, so that an unchanged entry gives an identical rule.
+    envelope["headers"]["origin"] = "holdfast"
+    envelope["properties"].update(reply_to="", delivery_tag="")
+    envelope[RECURRING] = {"expires": None}
+    if isinstance(expires, int | float):
+        envelope[RECURRING]["expires"], envelope["headers"]["expires"] = expires, None
+        envelope["properties"].pop("expiration", None)
+    send_options = recorder.send_options(envelope)
+    send_options["key"] = None
+    message = Outgoing(json.dumps(envelope, sort_keys=True), **send_options)
+    return Rule(recorder.broker.queue(route["routing_key"]), key, message, times)
+
+
+def _entries(app: Any) -> dict[str, Any]:
+    """Like beat, this adds the daily removal of results if the backend cannot expire them."""
+    entries = dict(app.conf.beat_schedule)
+    if app.conf.result_expires and not (app.backend.supports_autoexpire or isinstance(app.backend, DisabledBackend)):
+        cleanup = {"task": "celery.backend_cleanup", "schedule": crontab("0", "4"), "options": {"expires": 12 * 3600}}
+        entries.setdefault("celery.backend_cleanup", cleanup)
+    return entries
+
+
+def _existing(channel: Channel, owner: str) -> Iterator[tuple[str, str]]:
+    for info in channel.task_queues():
+        after, more = None, True
+        while more:
+            page = channel.client.ops.recur_list(queue=info.name, after=after)
+            yield from ((info.name, rule.key) for rule in page.recurs if rule.key.startswith(owner))
+            after, more = page.recurs[-1].key if page.recurs else None, page.more
+
+
+def _synchronize(app: Any, recorder: Recorder, dry_run: bool) -> None:
+    owner = f"beat:{shorten(escape(app.main or ''), 48)}/"
+    rules, problems = [], []
+    for name, entry in _entries(app).items():
+        try:
+            rules.append(_rule(app, recorder, shorten(owner + name), entry))
+        except (KombuError, TypeError, ValueError) as error:
+            problems.append(f"  {name}: {error}")
+    if problems:
+        raise click.ClickException(
+            "\n".join(["nothing was changed, because these entries cannot be converted:", *problems])
+        )
+    obsolete = set(_existing(recorder, owner)) - {(rule.queue, rule.key) for rule in rules}
+    for rule in rules:
+        if not dry_run:
+            queue = recorder.client.queue(rule.queue)
+            queue.ensure(**TASK_QUEUE)
+            queue.recur(rule.message, key=rule.key, catch_up="one", **rule.times)
+        times = ", ".join(f"{name} {value}" for name, value in rule.times.items())
+        click.echo(f"{'would set' if dry_run else 'set'} {rule.key} in {rule.queue}: {times}")
+    for name, key in sorted(obsolete):
+        if not dry_run:
+            recorder.client.queue(name).remove_recurring(key=key)
+        click.echo(f"{'would remove' if dry_run else 'removed'} {key} from {name}")
+
+
+@click.group()
+def holdfast() -> None:
+    """Commands for the Holdfast broker."""
+
+
+@holdfast.command("schedule")
+@click.option("--dry-run", is_flag=True, help="Print the rules, and change nothing.")
+@click.pass_context
+def schedule_command(context: Any, dry_run: bool) -> None:
+    """Make the cluster's recurring rules match beat_schedule."""
+    app = context.obj.app
+    app.loader.import_default_modules()
+    app.finalize()
+    app.conf.update(task_always_eager=False, task_protocol=2)
+    with app.connection_for_write() as connection:
+        if not isinstance(connection.transport, Transport):
+            raise click.ClickException(f"the broker is {connection.as_uri()}, not a holdfast:// URL")
+        try:
+            connection.connect()
+            with Recorder(connection.transport) as recorder:
+                _synchronize(app, recorder, dry_run)
+        except (HoldfastError, KombuError) as error:
+            raise click.ClickException(str(error)) from error

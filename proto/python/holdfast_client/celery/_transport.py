@@ -1,0 +1,434 @@
+# mypy: allow-subclassing-any, allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"
+"""The kombu transport. A message's body is kombu's usual JSON envelope.
+
+The client retries calls and follows the leader, so kombu sees an error only after the client's time limit.
+"""
+
+import os
+import time
+import uuid
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from functools import cached_property, partial
+from typing import Any
+
+from amqp.protocol import queue_declare_ok_t
+from kombu.exceptions import ChannelError
+from kombu.transport import virtual
+from kombu.utils import json
+
+from .._calls import Named, modify
+from .._error import HoldfastError
+from .._message import BaseMessage, _settle
+from .._outgoing import SendOptions
+from .._plan import Plan, blocking
+from .._settings import ClientOptions
+from .._spec import Field, Limit, Op
+from .._sync import Client, Queue
+from .._verdict import Later, Reject, Retry, verdict
+from ..errors import AuthFailed, InFlight, InvalidArgument, MessageNotFound, QueueNotFound
+from ..records import ModifyKind, QueueAttributes, QueueInfo
+from ._exchanges import Exchanges, binding
+from ._feed import Feed, Wakeup
+from ._names import Broker, mask_login, shorten
+
+Envelope = dict[str, Any]
+Settle = Callable[[Exception | None], None]
+"""Acks a message, or applies a `Retry` or `Reject`."""
+
+RECURRING = "holdfast_recurring"
+"""Marks the envelope of a recurring rule. Its value has the task's `expires` in seconds."""
+
+TASK_QUEUE: QueueAttributes = {
+    "max_message_bytes": 4 << 20,
+    "max_failures": 20,
+    "max_delay": timedelta(milliseconds=Limit.DELAY_HARD_MS),
+}
+LONGEST_RETENTION = 365 * 86400
+
+
+def _temporary_queue(expires: float | None, message_ttl: float | None) -> QueueAttributes:
+    """For control commands, replies and events. A consumer that is gone must not block their publishers."""
+    return {
+        **TASK_QUEUE,
+        "max_failures": 0,  # rpc:// requeues a result each time that it reads it
+        "max_messages": 100_000,
+        "on_full": "delete_oldest",
+        "retention": min(max(message_ttl, 60), LONGEST_RETENTION) if message_ttl else 0,
+        "delete_unused": "with_messages",
+        "delete_unused_after": min(max(expires or 60, 1), LONGEST_RETENTION),
+    }
+
+
+@blocking
+def _cancel_waiting(queue: Named, key: str) -> Plan[int]:
+    fields = {Field.QUEUE: queue.name, Field.INCLUDE_READY: True, Field.INCLUDE_RETURNED: True}
+    return modify(Op.MODIFY, ModifyKind.CANCEL, key, None, fields)
+
+
+def _eta(headers: dict[str, Any]) -> datetime | None:
+    """Like Celery, this takes a time without a zone for UTC. The worker reports an invalid one."""
+    try:
+        eta = datetime.fromisoformat(headers["eta"]) if "task" in headers else None
+    except (KeyError, TypeError, ValueError):
+        return None
+    return eta.replace(tzinfo=UTC) if eta and eta.tzinfo is None else eta
+
+
+class Message(virtual.Message):
+    def __init__(self, envelope: Envelope, channel: "Channel", received: BaseMessage) -> None:
+        headers, properties = envelope.get("headers") or {}, envelope["properties"]
+        properties["delivery_tag"] = received.receipt.hex()
+        properties["delivery_info"]["redelivered"] = received.deliveries > 1
+        if (rule := envelope.get(RECURRING)) is not None:
+            headers["id"] = headers["root_id"] = properties["correlation_id"] = str(uuid.UUID(received.id))
+            if rule["expires"] is not None:
+                headers["expires"] = (received.sent_at + timedelta(seconds=rule["expires"])).isoformat()
+        # The task is due. If the worker saw its eta, it would raise its prefetch count, and take a whole burst.
+        self.eta: str | None = headers.pop("eta") if _eta(headers) else None
+        self._decode_error: Exception | None = None
+        super().__init__(envelope, channel=channel)
+
+    def decode(self) -> Any:
+        try:
+            return super().decode()
+        except Exception as error:
+            self._decode_error = error
+            raise
+
+    def ack(self, multiple: bool = False) -> None:
+        """Celery acks a task that it cannot decode. Keep it as a failed job instead."""
+        if error := self.errors[0][1] if self.errors else self._decode_error:
+            self.channel.settle(self.delivery_tag, Reject(f"cannot decode the message: {error!r}"))
+        super().ack(multiple)
+
+
+@dataclass(eq=False)
+class Consumer:
+    channel: "Channel"
+    queue: str
+    feed: Feed
+    no_ack: bool
+    callback: Callable[[Message], object]
+
+
+@dataclass
+class Declaration:
+    """What is needed to create a queue again."""
+
+    attributes: QueueAttributes
+    exclusive: bool = False
+    bindings: set[tuple[str, str]] = field(default_factory=set)
+
+
+class Channel(virtual.Channel):
+    """It keeps its own unacked messages, because kombu's `QoS` would requeue them by publishing copies."""
+
+    supports_fanout = True
+    from_transport_options = (*virtual.Channel.from_transport_options, "priority_order")
+    priority_order = "rabbitmq"
+
+    def __init__(self, connection: "Transport", **options: Any) -> None:
+        super().__init__(connection, **options)
+        if self.priority_order not in ("rabbitmq", "redis"):
+            raise ValueError(f"priority_order is 'rabbitmq' or 'redis', not {self.priority_order!r}")
+        self._transport, self.client, self.broker = connection, connection.holdfast, connection.broker
+        self._exchanges = Exchanges(self.client, self.broker)
+        self._by_tag: dict[str, Consumer] = {}
+        self._feeds: list[Feed] = []  # also those of cancelled consumers that still hold messages
+        self._unacked: dict[str, Settle] = {}
+        self._prefetch = 0
+
+    # Queues and bindings.
+
+    def prepare_queue_arguments(self, arguments: dict[str, Any], **options: Any) -> dict[str, Any]:
+        return {**arguments, **options}
+
+    def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
+        queue = queue or f"amq.gen-{uuid.uuid4()}"
+        if not passive:
+            arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))
+            declaration = self._transport.declared.setdefault(queue, Declaration(TASK_QUEUE, exclusive))
+            if exclusive or options.get("auto_delete") or arguments.get("expires"):
+                declaration.attributes = _temporary_queue(arguments.get("expires"), arguments.get("message_ttl"))
+            self._queue(queue).ensure(**declaration.attributes)
+        try:
+            return queue_declare_ok_t(queue, self._queue(queue).stats().ready, 0)
+        except QueueNotFound as error:
+            raise ChannelError(f"NOT_FOUND - {error}", (50, 10), "Channel.queue_declare", "404") from error
+
+    def redeclare(self, queue: str) -> None:
+        declaration = self._transport.declared.get(queue) or Declaration(TASK_QUEUE)
+        self._queue(queue).ensure(**declaration.attributes)
+        for exchange, key in declaration.bindings:
+            self._exchanges.bind(exchange, self.broker.queue(queue), key)
+
+    def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
+        if exchange:
+            key = binding(self.typeof(exchange).type, routing_key or "")
+            self._exchanges.bind(exchange, self.broker.queue(queue), key)
+            self._transport.declared.setdefault(queue, Declaration(TASK_QUEUE)).bindings.add((exchange, key))
+
+    def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
+        if exchange:
+            key = binding(self.typeof(exchange).type, routing_key or "")
+            self._exchanges.unbind(exchange, self.broker.queue(queue), key)
+            if declaration := self._transport.declared.get(queue):
+                declaration.bindings.discard((exchange, key))
+
+    def exchange_delete(self, exchange: str, **_: Any) -> None:
+        self._exchanges.delete(exchange)
+        self.state.exchanges.pop(exchange, None)
+
+    def queue_delete(self, queue: str, if_unused: bool = False, if_empty: bool = False, **_: Any) -> None:
+        with suppress(QueueNotFound):
+            if if_empty and ((stats := self._queue(queue).stats()).ready or stats.scheduled or stats.leased):
+                return
+            self.client.ops.queue_delete(queue=self.broker.queue(queue), force=True)
+        self._transport.declared.pop(queue, None)
+
+    def _purge(self, queue: str) -> int:
+        try:
+            return self.client.ops.queue_purge(queue=self.broker.queue(queue)).count
+        except QueueNotFound:
+            return 0
+
+    def _queue(self, queue: str) -> Queue:
+        return self.client.queue(self.broker.queue(queue))
+
+    def task_queues(self) -> Iterator[QueueInfo]:
+        """All queues of the prefix, except for temporary ones and those of a longer prefix."""
+        after = None
+        while True:
+            page = self.client.ops.queue_list(prefix=self.broker.prefix, after=after)
+            for info in page.queue_infos:
+                if "/" not in info.name.removeprefix(self.broker.prefix) and not info.attributes["delete_unused_after"]:
+                    yield info
+            if not page.more:
+                return
+            after = page.queue_infos[-1].name
+
+    # Publishing.
+
+    def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **_: Any) -> None:
+        if exchange and exchange.endswith(".pidbox") and not exchange.startswith("reply."):
+            self._apply_revoke(message)
+        self._inplace_augment_message(message, exchange, routing_key)
+        body, options = json.dumps(message), self.send_options(message)
+        if exchange:
+            return self._exchanges.publish(exchange, routing_key or "", body, **options)
+        try:
+            self._queue(routing_key).send(body, **options)
+        except QueueNotFound:
+            # Anything else is a reply to a client that is gone.
+            if "task" in message["headers"] or routing_key in self._transport.declared:
+                self.redeclare(routing_key)
+                self._queue(routing_key).send(body, **options)
+
+    def send_options(self, message: Envelope) -> SendOptions:
+        """A task's id is no dedup id, because a retry reuses it. Its `expires` is no ttl: the worker records that."""
+        headers = message["headers"]
+        options: SendOptions = {"priority": 1 + self._get_message_priority(message, self.priority_order != "redis")}
+        if "task" in headers and "id" in headers:
+            options["key"] = self.broker.key(headers["id"])
+            options["attributes"] = {"task": shorten(str(headers["task"]))}
+            options["deliver_at"] = _eta(headers)
+        return options
+
+    def _apply_revoke(self, message: Envelope) -> None:
+        if message["content-type"] != "application/json":
+            return
+        command = json.loads(message["body"])
+        if command.get("method") != "revoke" or command.get("destination") or command.get("pattern"):
+            return
+        ids = command["arguments"]["task_id"]
+        for info in self.task_queues():
+            for task_id in ids if isinstance(ids, list) else [ids]:
+                with suppress(MessageNotFound, InFlight, InvalidArgument, QueueNotFound):
+                    _cancel_waiting(self.client.queue(info.name), self.broker.key(task_id))
+
+    # Consuming.
+
+    def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0, apply_global: bool = False) -> None:
+        self._prefetch = prefetch_count
+        for consumer in self._by_tag.values():
+            if not consumer.no_ack:
+                consumer.feed.resize(prefetch_count)
+
+    def basic_consume(
+        self, queue: str, no_ack: bool, callback: Callable[[Message], object], consumer_tag: str, **_: Any
+    ) -> None:
+        io, wake = self.client._runner.thread(), self._transport.wakeup.set
+        feed = Feed(io, self.broker.queue(queue), 0 if no_ack else self._prefetch, wake)
+        self._feeds = [other for other in self._feeds if other.running] + [feed]
+        self._by_tag[consumer_tag] = Consumer(self, queue, feed, no_ack, callback)
+        self._transport.consumers.append(self._by_tag[consumer_tag])
+
+    def basic_cancel(self, consumer_tag: str) -> None:
+        if consumer := self._by_tag.pop(consumer_tag, None):
+            self._transport.consumers.remove(consumer)
+            consumer.feed.unsubscribe()
+
+    def deliver(self, consumer: Consumer) -> bool:
+        """Give the consumer its next message, if there is one."""
+        feed = consumer.feed
+        if feed.error:
+            raise feed.error
+        if feed.missing:
+            feed.missing = False
+            self.redeclare(consumer.queue)
+        if (job := feed.take()) is None:
+            return False
+        received = BaseMessage(self.client._runner, job.fields)
+        message = self._open(received, consumer.no_ack, lambda request: feed.settle(job, verdict(received, request)))
+        if message:
+            consumer.callback(message)
+        return message is not None
+
+    def basic_get(self, queue: str, no_ack: bool = False, **_: Any) -> Any:
+        """The lease of this message is not renewed."""
+        while batch := self._queue(queue).receive():
+            if message := self._open(batch[0], no_ack, partial(_settle_now, batch[0])):
+                return message
+        return None
+
+    def _open(self, received: BaseMessage, no_ack: bool, settle: Settle) -> Any:
+        """None if the message is not for the consumer. It is then settled."""
+        try:
+            message = Message(json.loads(received.body), self, received)
+            exchange, routing_key = (str(message.delivery_info.get(name) or "") for name in ("exchange", "routing_key"))
+        except (AttributeError, KeyError, TypeError, ValueError) as error:
+            return settle(Reject(f"this is not a kombu message: {error!r}"))
+        if exchange and not self._exchanges.is_routed(exchange, received.queue, routing_key):
+            return settle(None)
+        if no_ack:
+            settle(None)
+        else:
+            self._unacked[message.delivery_tag] = settle
+        return message
+
+    def settle(self, delivery_tag: str, request: Exception | None) -> None:
+        if settle := self._unacked.pop(delivery_tag, None):
+            settle(request)
+
+    def basic_ack(self, delivery_tag: str, multiple: bool = False) -> None:
+        tags = list(self._unacked) if multiple and delivery_tag in self._unacked else [delivery_tag]
+        for tag in tags[: tags.index(delivery_tag) + 1]:
+            self.settle(tag, None)
+
+    def basic_reject(self, delivery_tag: str, requeue: bool = False) -> None:
+        reason = "rejected by the Celery worker; its log has the cause"
+        self.settle(delivery_tag, Retry(0, reason) if requeue else Reject(reason))
+
+    def basic_recover(self, requeue: bool = False) -> None:
+        for tag in list(self._unacked):
+            self.settle(tag, Later(0))
+
+    def close(self) -> None:
+        for consumer_tag in list(self._by_tag):
+            self.basic_cancel(consumer_tag)
+        if not self._transport.inherited:
+            with suppress(HoldfastError):  # the leases will expire
+                self.basic_recover()
+        for feed in self._feeds:
+            feed.stop()
+        for feed in self._feeds:
+            feed.join()
+        super().close()
+
+
+def _settle_now(message: BaseMessage, request: Exception | None) -> None:
+    kind, entry = verdict(message, request)
+    blocking(_settle)(message, kind, 0 if Field.DELAY in entry else None, entry.get(Field.REASON, ""))
+
+
+class Transport(virtual.Transport):
+    """The transport of `holdfast://` URLs."""
+
+    Channel = Channel
+    driver_type = driver_name = "holdfast"
+    can_parse_url = True
+    implements = virtual.Transport.implements.extend(
+        asynchronous=True, exchange_type=frozenset(["direct", "topic", "fanout"])
+    )
+    connection_errors = (
+        *virtual.Transport.connection_errors,
+        AuthFailed,
+        *(kind for kind in HoldfastError._by_code.values() if kind.category != "client"),
+    )
+    channel_errors = (*virtual.Transport.channel_errors, HoldfastError)
+
+    def __init__(self, client: Any, **options: Any) -> None:
+        super().__init__(client, **options)
+        self.consumers: deque[Consumer] = deque()
+        self.declared: dict[str, Declaration] = {}
+        self._pid = os.getpid()
+        self._loop: Any = None
+
+    @property
+    def inherited(self) -> bool:
+        """This is a forked child, which must leave its parent's messages and queues alone."""
+        return os.getpid() != self._pid
+
+    @cached_property
+    def wakeup(self) -> Wakeup:
+        return Wakeup()
+
+    def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:
+        return uri if include_password else mask_login(uri, mask)
+
+    def establish_connection(self) -> "Transport":
+        self.broker, self._pid = Broker.parse(self.client.hostname or ""), os.getpid()
+        given = self.client.transport_options
+        options: Any = {name: given[name] for name in ClientOptions.__optional_keys__ if name in given}
+        if self.client.ssl:
+            raise ValueError("broker_use_ssl does not apply; use tls=true in the URL, or the HOLDFAST_TLS variables")
+        self.holdfast = Client(self.broker.cluster, **{**self.broker.options, **options})
+        try:
+            self.holdfast.ops.queue_list(prefix=self.broker.prefix, limit=1)  # fails without a cluster or a login
+            super().establish_connection()
+        except BaseException:
+            self.holdfast.close()
+            raise
+        return self
+
+    def close_connection(self, connection: object) -> None:
+        if self._loop and not self.inherited:
+            self.unregister_from_event_loop(connection, self._loop)
+        super().close_connection(connection)
+        with suppress(HoldfastError):  # the cluster deletes unused ones too
+            for queue, declaration in self.declared.items():
+                if declaration.exclusive and not self.inherited:
+                    self.holdfast.ops.queue_delete(queue=self.broker.queue(queue), force=True)
+        self.declared.clear()
+        self.holdfast.close()
+
+    def register_with_event_loop(self, connection: object, loop: Any) -> None:
+        self._loop = loop
+        loop.add_reader(self.wakeup.fd, self._deliver_one)
+
+    def unregister_from_event_loop(self, connection: object, loop: Any) -> None:
+        self._loop = None
+        loop.remove(self.wakeup.fd)
+
+    def drain_events(self, connection: object, timeout: float | None = None) -> None:
+        deadline = None if timeout is None else time.monotonic() + timeout
+        while not self._deliver_one():
+            if deadline is not None and time.monotonic() >= deadline:
+                raise TimeoutError
+            self.wakeup.wait(None if deadline is None else deadline - time.monotonic())
+
+    def _deliver_one(self) -> bool:
+        """Only one, so that Celery's loop sends its acks between the tasks of the solo pool. Queues take turns."""
+        for _ in range(len(self.consumers)):
+            consumer = self.consumers[0]
+            self.consumers.rotate(-1)
+            if consumer.channel.deliver(consumer):
+                return True
+        self.wakeup.clear()
+        if any(consumer.feed.has_news for consumer in self.consumers):
+            self.wakeup.set()
+        return False

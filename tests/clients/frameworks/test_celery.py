@@ -1,0 +1,199 @@
+"""Celery with real workers."""
+
+import os
+import shutil
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+from celery import Celery
+from conftest import await_stats, blocks, kill_leader
+from holdfast_client.celery import Transport
+from support import PATIENCE, until
+
+CELERY = "-m", "celery", "-A", "celery_app"
+
+
+@pytest.fixture
+def app(programs, prefix):
+    url = programs.variables["BROKER"] = f"holdfast://{os.environ['HOLDFAST_CLUSTER']}/{prefix}"
+    shutil.copy(Path(__file__).with_name("celery_app.py"), programs.folder)
+    with Celery(broker=url, backend="rpc://") as app:
+        assert isinstance(app.connection().transport, Transport)
+        yield app
+
+
+@pytest.fixture
+def queue(client, prefix):
+    return client.queue(f"{prefix}/celery")
+
+
+def start_workers(programs, *pools, options=("--without-mingle",)):
+    workers = [
+        programs.start(*CELERY, "worker", "-lINFO", "-c2", "-P", pool, f"-nw{len(programs.started)}@h", *options)
+        for pool in pools
+    ]
+    for worker in workers:
+        programs.await_log(worker, " ready.")
+    return workers
+
+
+def test_the_page(programs, client):
+    module, calls = blocks("celery.md", "python")
+    (programs.folder / "shop.py").write_text(module.replace("127.0.0.1:7400", os.environ["HOLDFAST_CLUSTER"]))
+    work, ping, dry_run, schedule = (["-m", *line.split()] for line in "".join(blocks("celery.md", "sh")).splitlines())
+    programs.run("-c", calls)
+    await_stats(client.queue("shop/celery"), sent=2, ready=1, scheduled=0)
+    worker = programs.start(*work)
+    programs.await_log(worker, "reminder for order 16")
+    assert "pong" in programs.run(*ping, "--timeout", str(PATIENCE), "-d", f"celery@{os.uname().nodename}")
+    programs.stop(worker)
+    assert "would set beat:shop/morning" in programs.run(*dry_run)
+    assert not client.ops.recur_list(queue="shop/celery").recurs
+    programs.run(*schedule)
+    assert [rule.cron for rule in client.ops.recur_list(queue="shop/celery").recurs] == ["30 8 * * *"]
+
+
+def test_long_tasks_and_countdowns_outlast_the_lease_in_each_pool(app, programs, client, prefix):
+    queues = {pool: client.queue(f"{prefix}/{pool}") for pool in ("prefork", "threads", "solo")}
+    for pool, queue in queues.items():
+        queue.create(lease=1)
+        programs.start(*CELERY, "worker", "-c2", "-P", pool, "-n", pool, "-Q", pool, "--without-mingle")
+        app.send_task("note", [f"long {pool}", 5], queue=pool)
+        app.send_task("note", [f"delayed {pool}"], queue=pool, countdown=5)
+        assert queue.stats().scheduled == 1
+    for queue in queues.values():
+        await_stats(queue, acked_total=2)
+        assert queue.stats().received == 2
+    assert len(programs.notes()) == 6
+
+
+def test_rejected_tasks_become_failed_jobs_and_a_retry_waits_in_the_cluster(app, programs, queue):
+    queue.create(max_failures=2)
+    for name in "reject", "unknown", "crash":
+        app.send_task(name, ignore_result=True)
+    queue.send("not an envelope")
+    with app.producer_or_acquire() as producer:
+        headers = {"task": "note", "id": "1"}
+        producer.publish("{", routing_key="celery", content_type="application/json", headers=headers)
+    start_workers(programs, "prefork", options=("--without-mingle", "--max-tasks-per-child=1"))
+    assert app.send_task("second_try").get(timeout=PATIENCE) == [1, True]
+    await_stats(queue, parked=5, acked_total=2, sent=7, leased=0)
+
+
+def test_a_task_that_is_revoked_without_a_worker_is_gone(app, queue):
+    ready, delayed, _ = app.send_task("note"), app.send_task("note", countdown=60), app.send_task("note")
+    app.control.revoke([ready.id, delayed.id, "unknown"])
+    stats = queue.stats()
+    assert (stats.ready, stats.scheduled) == (1, 0)
+
+
+def test_a_failover_is_invisible(app, programs, queue, client, prefix):
+    (programs.folder / "settings").write_text(
+        'app.conf.beat_schedule = {"tick": {"task": "note", "args": ["tick {request.id}"], "schedule": 1,'
+        ' "options": {"expires": 600}}}'
+    )
+    programs.run(*CELERY, "holdfast", "schedule")
+    [worker] = start_workers(programs, "prefork", options=["-E"])
+    events = programs.start(*CELERY, "events", "--dump")
+    programs.await_log(events, "heartbeat")
+    for number in range(20):
+        app.send_task("note", [f"task {number}"], {"gate": "open"})
+    until(lambda: any(note.startswith("task") for note in programs.notes()))
+    kill_leader()
+    (programs.folder / "open").touch()
+    last = app.send_task("note", ["last"])
+    programs.await_log(events, last.id)
+    assert app.control.ping(timeout=PATIENCE, limit=1)
+    until(lambda: client.ops.recur_list(queue=queue.name).recurs[0].fired >= 3)
+    (programs.folder / "settings").unlink()
+    assert "removed beat:jobs/tick" in programs.run(*CELERY, "holdfast", "schedule")
+    await_stats(queue, ready=0, leased=0)
+    notes = programs.notes()
+    assert len(notes) == len(set(notes)) == queue.stats().sent >= 24
+    assert "mingle: all alone" in worker.log() and "re-establish" not in worker.log()
+
+
+@pytest.mark.slow
+def test_a_dead_worker_leaves_no_queue(app, programs, client, prefix):
+    [worker] = start_workers(programs, "solo", options=())
+    assert len(client.ops.queue_list(prefix=prefix).queue_infos) > 1
+    programs.kill(worker)
+    until(lambda: [info.name for info in client.ops.queue_list(prefix=prefix).queue_infos] == [f"{prefix}/celery"])
+
+
+def test_sigterm_repeats_nothing_and_sigkill_only_the_running_tasks(app, programs, queue):
+    queue.create(lease=2)
+    for number in range(8):
+        app.send_task("note", [str(number)], {"gate": "first" if number < 2 else "second"})
+    [worker] = start_workers(programs, "prefork")
+    # Celery forgets a task whose start its main process has not yet seen, and never acks it.
+    until(lambda: len((app.control.inspect(timeout=PATIENCE, limit=1).active() or {}).get("w0@h", ())) == 2)
+    worker.terminate()
+    programs.await_log(worker, "Warm shutdown")
+    (programs.folder / "first").touch()
+    assert worker.wait(PATIENCE) == 0
+    await_stats(queue, ready=6, acked_total=2, failed=0, sent=8)
+    [worker] = start_workers(programs, "prefork")
+    running = programs.notes(4)[2:]
+    programs.kill(worker)
+    (programs.folder / "second").touch()
+    start_workers(programs, "solo")
+    await_stats(queue, acked_total=8)
+    assert Counter(programs.notes()) == Counter([*map(str, range(8)), *running])
+
+
+def test_schedule_names_the_entries_that_need_beat_and_keeps_foreign_rules(app, programs, queue, client):
+    settings = """
+from celery.beat import BeatLazyFunc
+from celery.schedules import crontab
+app.conf.beat_schedule = {"weekly": {"task": "note", "args": ["x"], "schedule": crontab(0, 9, day_of_week="sun,mon")}}
+"""
+    wrong = """
+app.conf.beat_schedule["friday13"] = {"task": "note", "schedule": crontab(day_of_week=5, day_of_month=13)}
+app.conf.beat_schedule["lazy"] = {"task": "note", "schedule": 5, "args": [BeatLazyFunc(time.time)]}
+"""
+    queue.create()
+    queue.recur("x", key="foreign", every=3600)
+    (programs.folder / "settings").write_text(settings + wrong)
+    output = programs.run(*CELERY, "holdfast", "schedule", code=1)
+    assert "friday13: it restricts both" in output and "lazy: its arguments" in output and "weekly" not in output
+    assert len(client.ops.recur_list(queue=queue.name).recurs) == 1
+    (programs.folder / "settings").write_text(settings)
+    programs.run(*CELERY, "holdfast", "schedule")
+    rules = [(rule.key, rule.cron, rule.zone) for rule in client.ops.recur_list(queue=queue.name).recurs]
+    assert rules == [("beat:jobs/weekly", "0 9 * * 0,1", "Europe/Berlin"), ("foreign", "", "")]
+
+
+def send_many(app, count, **options):
+    with ThreadPoolExecutor(8) as pool:
+        for _ in pool.map(lambda _: app.send_task("note", ["x"], ignore_result=True, **options), range(count)):
+            pass
+
+
+@pytest.mark.slow
+def test_delayed_tasks_do_not_reach_a_worker(app, programs, queue):
+    [worker] = start_workers(programs, "solo")
+
+    def resident_bytes():
+        return int(Path(f"/proc/{worker.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+
+    before = resident_bytes()
+    send_many(app, 100_000, countdown=86400)
+    await_stats(queue, scheduled=100_000, received=0)
+    assert resident_bytes() - before < 2 << 20
+
+
+@pytest.mark.parametrize("count", [200, pytest.param(10_000, marks=pytest.mark.slow)])
+def test_tasks_that_are_due_together_are_shared(app, programs, queue, client, count):
+    """The first worker is stuck in its tasks, and must leave the burst to the second."""
+    due = datetime.now(UTC) - timedelta(seconds=1)
+    for _ in range(2):
+        app.send_task("note", ["stuck"], {"gate": "never"}, eta=due)
+    start_workers(programs, "prefork")
+    programs.notes(2)
+    send_many(app, count, eta=due)
+    start_workers(programs, "solo")
+    await_stats(queue, acked_total=count - 2, leased=4)
