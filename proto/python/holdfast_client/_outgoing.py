@@ -35,11 +35,19 @@ class SendOptions(TypedDict, total=False):
     """A label that receivers can filter by."""
     priority: int | None
     """From 1, which is delivered first, to 16."""
+    rank: int | None
+    """A 32-bit priority, instead of `priority`. The lowest is delivered first."""
     ttl: Duration | None
     """The time until the message expires, counted from when it first becomes ready."""
 
 
-_PLAIN = {"group": Field.GROUP, "dedup_id": Field.DEDUP_ID, "tag": Field.TAG, "priority": Field.PRIORITY}
+_PLAIN = {
+    "group": Field.GROUP,
+    "dedup_id": Field.DEDUP_ID,
+    "tag": Field.TAG,
+    "priority": Field.PRIORITY,
+    "rank": Field.RANK,
+}
 _DURATIONS = {"delay": Field.DELAY, "ttl": Field.TTL}
 _encode_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 

@@ -1,0 +1,168 @@
+"""Django Tasks with real workers: Django 5.2 with the backport, and Django 6 if there is a Python for it."""
+
+import os
+import shutil
+import subprocess
+import sysconfig
+import tempfile
+from pathlib import Path
+
+import pytest
+from conftest import await_stats, blocks
+from holdfast_client.records import MessageState
+
+MANAGE = """
+import os, sys
+from django.core.management import execute_from_command_line
+os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
+execute_from_command_line(sys.argv)
+"""
+SETTINGS = """
+INSTALLED_APPS = []
+DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}
+"""
+TASKS = """
+import os
+from django.db import connection
+from django.tasks.signals import task_enqueued, task_finished, task_started
+
+def write(*words):
+    with open("notes", "a") as notes:
+        notes.write(" ".join(map(str, words)) + "\\n")
+
+def report(task_result, **_):
+    if task_result.task.name == "flaky":
+        write(task_result.status, task_result.id, len(task_result.errors))
+
+for signal in task_enqueued, task_started, task_finished:
+    signal.connect(report)
+
+@task
+async def note(text):
+    write(text)
+
+@task(takes_context=True)
+def flaky(context, succeeds_at=None):
+    if context.attempt != succeeds_at and not os.path.exists("fixed"):
+        raise ValueError("out of stock")
+
+@task(takes_context=True)
+def crash(context):
+    if context.attempt == 1:
+        os._exit(1)
+
+@task
+def query():
+    connection.cursor().execute("SELECT 1")
+"""
+
+
+class Project:
+    def __init__(self, programs, prefix, package):
+        self.programs, self.prefix = programs, prefix
+        self.settings, tasks, self.enqueue = blocks("django.md", "python")
+        (programs.folder / "shop").mkdir()
+        (programs.folder / "shop/tasks.py").write_text((tasks + TASKS).replace("django.tasks", package))
+        (programs.folder / "manage.py").write_text(MANAGE)
+        self.configure()
+
+    def configure(self, more="", **options):
+        text = SETTINGS + self.settings.replace("shop/", f"{self.prefix}/")
+        text += f"TASKS['default']['OPTIONS'].update({options})\n{more}"
+        (self.programs.folder / "settings.py").write_text(text)
+
+    def shell(self, code):
+        return self.programs.run("manage.py", "shell", "-v0", "-c", "from shop.tasks import *\n" + code)
+
+    def worker(self, *options):
+        return self.programs.start("manage.py", "holdfast_worker", *options)
+
+
+@pytest.fixture(params=["django_tasks", "django.tasks"])
+def project(request, programs, prefix):
+    if request.param == "django.tasks":
+        if not os.environ.get("HOLDFAST_DJANGO_6"):
+            pytest.skip("Django 6 needs python3.13")
+        # The other packages are pure Python, and msgpack falls back to it.
+        programs.python = os.environ["HOLDFAST_DJANGO_PYTHON"]
+        path = os.environ["HOLDFAST_DJANGO_6"], os.environ["PYTHONPATH"], sysconfig.get_path("purelib")
+        programs.variables["PYTHONPATH"] = ":".join(path)
+        programs.variables.update(PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=str(programs.folder.parent / "pyc"))
+    return Project(programs, prefix, request.param)
+
+
+@pytest.fixture
+def queue(client, prefix):
+    return client.queue(f"{prefix}/default")
+
+
+def test_the_page(project, programs, queue):
+    project.shell(project.enqueue)
+    [command] = blocks("django.md", "sh")
+    worker = programs.start(*command.split()[1:])
+    programs.await_log(worker, "confirmed order 17")
+    programs.stop(worker)
+    await_stats(queue, acked_total=1, sent=1)
+
+
+def test_priorities_delays_and_failures(project, programs, queue, client):
+    flaky = project.shell(
+        "import asyncio, datetime\n"
+        "for priority in 0, -100, 100, 1: asyncio.run(note.using(priority=priority).aenqueue(priority))\n"
+        "note.using(run_after=datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=400)).enqueue('late')\n"
+        "print(flaky.using(priority=-100).enqueue().id)"
+    ).strip()
+    queue.send(json={"task": "shop.tasks.write", "args": ["not a task"]})
+    queue.send("not JSON")
+    project.worker()
+    await_stats(queue, acked_total=4, parked=3, scheduled=1)
+    assert programs.notes() == [f"READY {flaky} 0", "100", "1", "0", "-100", f"RUNNING {flaky} 0", f"FAILED {flaky} 1"]
+    errors = {m.id: m.last_error for m in client.ops.peek(queue=queue.name, state=MessageState.PARKED).messages}
+    assert errors[flaky].startswith("ValueError: out of stock") and "in flaky" in errors[flaky]
+    (programs.folder / "fixed").touch()
+    client.ops.failed_retry(queue=queue.name, all=True)  # what the console's button calls
+    assert programs.notes(9)[-1] == f"SUCCESSFUL {flaky} 0"
+
+
+def test_retries_and_crashes_in_child_processes(project, queue):
+    project.configure(retries=1)
+    project.shell("flaky.enqueue(succeeds_at=2); flaky.enqueue(succeeds_at=3); crash.enqueue()")
+    project.worker("--processes", "2")
+    await_stats(queue, acked_total=2, parked=1, received=6)
+
+
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_wrong_settings_are_named(project, programs):
+    assert "do not include mail" in programs.run("manage.py", "holdfast_worker", "--queue", "mail", code=1)
+    project.configure(prefix="my shop/", retries="3", clutser="x")
+    output = programs.run("manage.py", "holdfast_worker", code=1)
+    assert all(text in output for text in ("unknown option: clutser", "retries must be", "'my shop/default' is not"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_a_worker_survives_a_restart_of_postgresql(project, queue):
+    control = max(Path("/usr/lib/postgresql").glob("*/bin/pg_ctl"), default=None)
+    if control is None:
+        pytest.skip("PostgreSQL is not installed")
+    user = "nobody" if os.getuid() == 0 else None
+    with tempfile.TemporaryDirectory() as folder:
+
+        def pg_ctl(*words):
+            subprocess.run([control, "-D", folder, "-l", f"{folder}/log", *words], user=user, cwd="/", check=True)
+
+        shutil.chown(folder, user or os.getuid())
+        pg_ctl("initdb", "-o", "--no-sync -U test")
+        pg_ctl("start", "-o", f"-h '' -k {folder}")
+        try:
+            database = {"ENGINE": "django.db.backends.postgresql", "HOST": folder, "NAME": "postgres", "USER": "test"}
+            database |= {"CONN_MAX_AGE": None, "CONN_HEALTH_CHECKS": True}
+            project.configure(f"DATABASES['default'] = {database}")
+            project.shell("query.enqueue()")
+            project.worker()
+            await_stats(queue, acked_total=1)
+            pg_ctl("restart")
+            project.shell("query.enqueue()")
+            await_stats(queue, acked_total=2, failed=0)
+        finally:
+            pg_ctl("stop", "-m", "immediate")
