@@ -47,6 +47,15 @@ def test_the_url_has_nodes_a_login_and_a_prefix():
             Broker.parse(wrong)
 
 
+def test_alternative_urls_are_nodes_of_one_cluster(client):
+    nodes = os.environ["HOLDFAST_CLUSTER"]
+    with Connection(";".join(f"holdfast://{node}/shop" for node in nodes.split(","))) as connection:
+        connection.maybe_switch_next()
+        assert connection.connect().broker == Broker(nodes, "shop/", {})
+    with pytest.raises(ValueError, match="differ"):
+        Broker.merge(["holdfast://a/shop", "holdfast://b/mail"])
+
+
 @pytest.mark.parametrize("order, expected", [("rabbitmq", [9, 5, 0]), ("redis", [0, 5, 9])])
 def test_priorities(connect, order, expected):
     connection, queue = connect(priority_order=order), Queue("a name with @, ü and " + "x" * 200)
@@ -69,6 +78,13 @@ def test_bindings_of_other_connections_route_messages(connect):
     for key in "z", "a.b":
         producer.publish(key, exchange="news", routing_key=key)
     assert receive(connect(), exact, 1) == ["a.b"]
+
+
+def test_a_message_expires_unless_it_is_a_task(connect, client, prefix):
+    producer = connect().Producer()
+    for headers in {"task": "note", "id": "1"}, {}:
+        producer.publish("x", routing_key="q", headers=headers, expiration=0.01, declare=[Queue("q")])
+    await_stats(client.queue(f"{prefix}/q"), ready=1, expired=1)
 
 
 def test_requeue_and_close_publish_no_copy(connect, client, prefix):

@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import parse_qsl, unquote
 
 from .._settings import ClientOptions
@@ -64,6 +64,14 @@ class Broker:
         if not re.fullmatch(r"(\w[\w.:/-]{0,63})?", prefix, re.ASCII):
             raise ValueError(f"the prefix {prefix!r} must be a queue name of at most 64 characters")
         return cls(match["hosts"] or None, prefix and prefix + "/", options)
+
+    @classmethod
+    def merge(cls, urls: list[str]) -> "Broker":
+        """kombu's alternative URLs, which semicolons separate, name the nodes of one cluster."""
+        brokers = list(map(cls.parse, urls))
+        if any((other.prefix, other.options) != (brokers[0].prefix, brokers[0].options) for other in brokers):
+            raise ValueError("the broker URLs differ in their login or prefix; use one, with commas between its nodes")
+        return replace(brokers[0], cluster=",".join(filter(None, (other.cluster for other in brokers))) or None)
 
     def queue(self, name: str) -> str:
         return shorten(self.prefix + escape(name))

@@ -236,6 +236,8 @@ class Channel(virtual.Channel):
             options["key"] = self.broker.key(headers["id"])
             options["attributes"] = {"task": shorten(str(headers["task"]))}
             options["deliver_at"] = _eta(headers)
+        elif "task" not in headers and (expiration := message["properties"].get("expiration")):
+            options["ttl"] = timedelta(milliseconds=max(int(expiration), 1))
         return options
 
     def _apply_revoke(self, message: Envelope) -> None:
@@ -381,7 +383,7 @@ class Transport(virtual.Transport):
         return uri if include_password else mask_login(uri, mask)
 
     def establish_connection(self) -> "Transport":
-        self.broker, self._pid = Broker.parse(self.client.hostname or ""), os.getpid()
+        self.broker, self._pid = Broker.merge(self.client.alt or [self.client.hostname or ""]), os.getpid()
         given = self.client.transport_options
         options: Any = {name: given[name] for name in ClientOptions.__optional_keys__ if name in given}
         if self.client.ssl:
