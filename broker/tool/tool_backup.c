@@ -207,7 +207,7 @@ static int check_former(const struct tool *t)
     }
     rc = old_cluster_check(client, former.cluster_id, former.of_archive, &error);
     hf_client_close(client);
-    refuses = rc == HF_E_CONFLICT && (former.of_archive || isatty(STDIN_FILENO));
+    refuses = rc == HF_E_CONFLICT && (former.of_archive || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)));
     if (rc == HF_E_CONFLICT || (rc != HF_OK && former.of_archive)) {
         format_print(stderr, "holdfast: cluster restore: %s%s\n", refuses ? "" : "warning: ", error.text);
     }

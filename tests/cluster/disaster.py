@@ -17,7 +17,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from sites import Site, cluster_ms, now_ms, outcome, restored, rfc3339, rows, run, tool
+from sites import Site, cluster_ms, crc32c, now_ms, outcome, restored, rfc3339, rows, run, tool
 from support import BUILD, PATIENCE, api, local_cluster, node_metrics, until
 
 LONG = "HOLDFAST_LONG" in os.environ
@@ -179,6 +179,10 @@ class Recover(Site):
         self.assertTrue({m["body"]: m["next_visible_at"] for m in after} == before)
         self.assertEqual(messages("other", "scheduled"), other)
         self.assertEqual(list(Path("archive").glob("*/.holdfast-*")), [])
+
+        forgotten = early[4:28] + bytes(16) + early[44:]  # A session that the cluster does not know.
+        progress.write_bytes(crc32c(forgotten).to_bytes(4) + forgotten)
+        self.assertIn("up to 256 messages may be stored twice", tool(recover).stderr)
 
 
 class Follow(Site):

@@ -86,8 +86,8 @@ class Examples(unittest.TestCase):
         with subprocess.Popen(["bash", "-c", f"exec {line}"], env=env, stderr=subprocess.DEVNULL) as archiver:
             try:
                 until(lambda: any(Path("archive").glob("*/*.base")), "the archive has a base")
-                fill("purged", 1)
-                tool("queue purge purged")
+                fill("archived", 1)
+                tool("queue purge archived")
                 until(lambda: tool("archive events archive").stdout, "the purge is archived")
             finally:
                 archiver.terminate()
@@ -325,7 +325,11 @@ class Progress(unittest.TestCase):
         amount = r": [\d.]+ \w*B of [\d.]+ \w*B \(\d+%\), "
         self.check("cluster backup saved", r"\rbackup: [\d.]+ \w*B", "saved: ")
         self.check("cluster check-backup saved", "check-backup" + amount, "saved ")
-        self.check("cluster restore saved --data fresh", "restore" + amount, "fresh ")
+        pid, screen = at_terminal("cluster restore saved --data fresh")
+        with screen:
+            self.assertIn(b"restore: the old cluster still has a leader", screen.readline())
+            self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), 1)
+        self.check("cluster restore saved --data fresh --force", "restore" + amount, "fresh ")
 
     def test_redrive_and_move(self):
         fill("slow-target", 0)

@@ -4,6 +4,7 @@ import datetime
 import json
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
@@ -40,6 +41,15 @@ def restored(source: object, *flags: object, **how) -> subprocess.CompletedProce
 
 def outcome(source: object, *flags: object) -> dict:
     return json.loads(restored(source, *flags).stdout)
+
+
+def crc32c(data: bytes) -> int:
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc ^ 0xFFFFFFFF
 
 
 def now_ms() -> int:
@@ -125,6 +135,8 @@ class Site(unittest.TestCase):
         return archiver
 
     def destroy(self) -> None:
+        for node in self.nodes:  # All at once, so that the archiver gets no time to catch up.
+            os.kill(int(Path(f"cluster/n{node}/pid").read_text()), signal.SIGSTOP)
         for node in self.nodes:
             local_cluster("kill", str(node))
         for node in self.nodes:

@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from sites import Site, outcome, restored, rows, run, tool
+from sites import Site, crc32c, outcome, restored, rows, run, tool
 from support import ROOT
 
 STORED = sorted((ROOT / "tests/upgrade/stored/archives").glob("*.tar.xz"))
@@ -61,15 +61,6 @@ def make(earlier: Path, out: Path) -> None:
         run("tar", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "-cJf", out, "archive", "facts.json")
     finally:
         site.doCleanups()
-
-
-def crc32c(data: bytes) -> int:
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc ^ 0xFFFFFFFF
 
 
 def with_header(data: bytes, offset: int, value: bytes) -> bytes:

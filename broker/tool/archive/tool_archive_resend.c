@@ -25,7 +25,8 @@ int resend_ask(struct tool *t, const struct op_request *request,
     struct client_call *call = client_call_new(request->op);
 
     if (call == NULL) {
-        return client_out_of_memory(error);
+        (void)client_out_of_memory(error);
+        return HF_E_MEMORY_LOW;
     }
     call->request = *request;
     call->read = !op_is_logged(request->op);
