@@ -124,6 +124,9 @@ def test_priorities_delays_and_failures(project, programs, queue, client):
     assert programs.notes(9)[-1] == f"SUCCESSFUL {flaky} 0"
 
 
+@pytest.mark.parametrize(
+    "project", ["django_tasks", pytest.param("django.tasks", marks=pytest.mark.slow)], indirect=True
+)
 def test_retries_and_crashes_in_child_processes(project, queue):
     project.configure(retries=1)
     project.shell("flaky.enqueue(succeeds_at=2); flaky.enqueue(succeeds_at=3); crash.enqueue()")

@@ -97,6 +97,19 @@ def test_requeue_and_close_publish_no_copy(connect, client, prefix):
     await_stats(stored, ready=1, sent=1, failed=1)
 
 
+def test_a_dropped_connection_releases_its_messages_and_lets_the_program_exit(programs, client, prefix):
+    source = f"""
+import gc, holdfast_client.celery, kombu
+simple = kombu.Connection("holdfast:///{prefix}").SimpleQueue("q")
+simple.put("x")
+simple.get()
+del simple
+gc.collect(), gc.collect()
+"""
+    programs.run("-c", source)
+    await_stats(client.queue(f"{prefix}/q"), ready=1, failed=0)
+
+
 def test_a_deleted_control_queue_is_created_and_bound_again(connect, client, prefix):
     connection, bodies = connect(), []
     queue = Queue("control", Exchange("all", "fanout"), auto_delete=True)

@@ -11,7 +11,7 @@ from .._core.job import Job, Policy
 from .._core.worker import Verdict
 from .._error import HoldfastError
 from .._executor import Executor
-from .._runners import EngineThread
+from .._runners import ThreadRunner
 from .._spec import Limit
 from ..records import SettleKind
 
@@ -45,7 +45,8 @@ class Wakeup:
 class Feed(Executor):
     """One consumer of one queue. To the worker, a job runs from its arrival until kombu acks or rejects it."""
 
-    def __init__(self, io: EngineThread, queue: str, prefetch: int, wake: Callable[[], None]) -> None:
+    def __init__(self, runner: ThreadRunner, queue: str, prefetch: int, wake: Callable[[], None]) -> None:
+        self._runner, io = runner, runner.thread()  # a runner that is collected ends its engine, which a stop needs
         # Suspects cannot run alone, because Celery decides when a prefetched task starts.
         super().__init__(io, Policy(queue, {"grace": LONGEST_TASK, "isolate_suspects": False}), Limit.CREDIT)
         self._wake = wake

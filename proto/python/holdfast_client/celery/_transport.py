@@ -7,6 +7,7 @@ The client retries calls and follows the leader, so kombu sees an error only aft
 import os
 import time
 import uuid
+import weakref
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -141,6 +142,7 @@ class Channel(virtual.Channel):
         self._feeds: list[Feed] = []  # also those of cancelled consumers that still hold messages
         self._unacked: dict[str, Settle] = {}
         self._prefetch = 0
+        weakref.finalize(self, _stop, self._feeds).atexit = False  # rpc:// drops connections without closing them
 
     # Queues and bindings.
 
@@ -263,9 +265,9 @@ class Channel(virtual.Channel):
     def basic_consume(
         self, queue: str, no_ack: bool, callback: Callable[[Message], object], consumer_tag: str, **_: Any
     ) -> None:
-        io, wake = self.client._runner.thread(), self._transport.wakeup.set
-        feed = Feed(io, self.broker.queue(queue), 0 if no_ack else self._prefetch, wake)
-        self._feeds = [other for other in self._feeds if other.running] + [feed]
+        prefetch = 0 if no_ack else self._prefetch
+        feed = Feed(self.client._runner, self.broker.queue(queue), prefetch, self._transport.wakeup.set)
+        self._feeds[:] = [other for other in self._feeds if other.running] + [feed]
         self._by_tag[consumer_tag] = Consumer(self, queue, feed, no_ack, callback)
         self._transport.consumers.append(self._by_tag[consumer_tag])
 
@@ -335,11 +337,15 @@ class Channel(virtual.Channel):
         if not self._transport.inherited:
             with suppress(HoldfastError):  # the leases will expire
                 self.basic_recover()
-        for feed in self._feeds:
-            feed.stop()
+        _stop(self._feeds)
         for feed in self._feeds:
             feed.join()
         super().close()
+
+
+def _stop(feeds: list[Feed]) -> None:
+    for feed in feeds:
+        feed.stop()
 
 
 def _settle_now(message: BaseMessage, request: Exception | None) -> None:
