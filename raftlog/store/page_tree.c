@@ -5,6 +5,7 @@
 #include "raftlog/store/store.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define PAGE_BRANCH    1U
 #define PAGE_LEAF      2U
@@ -118,6 +119,16 @@ static uint32_t search(const uint8_t *page, uint32_t low, struct slice key, int 
     return low;
 }
 
+/* The start of the map is derived from this number, and LMDB does not check it. */
+static bool has_true_number(int fd, const uint8_t *page)
+{
+    uint8_t copy[STORE_PAGE];
+
+    return pread(fd, copy, sizeof copy, (off_t)(header_of(page).number * STORE_PAGE)) ==
+               (ssize_t)sizeof copy &&
+           memcmp(copy, page, sizeof copy) == 0;
+}
+
 bool page_tree_open(struct page_tree *t, int fd, struct slice record)
 {
     const uint8_t *page = record.data - (uintptr_t)record.data % STORE_PAGE;
@@ -130,7 +141,7 @@ bool page_tree_open(struct page_tree *t, int fd, struct slice record)
     }
     memcpy(&r, record.data, sizeof r);
     pages = (uint64_t)st.st_size / STORE_PAGE;
-    if (header_of(page).number >= pages) {
+    if (header_of(page).number >= pages || !has_true_number(fd, page)) {
         return false;
     }
     *t = (struct page_tree){

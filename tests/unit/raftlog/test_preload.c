@@ -3,6 +3,7 @@
  * Each case fills a state, drops its file from the page cache and counts major page faults. Those
  * of the preloads themselves do not count, because a node runs them on other threads. */
 #include "raftlog/machine/preload/plan.h"
+#include "raftlog/store/page_tree.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 
@@ -377,6 +378,31 @@ static void a_preload_outlives_its_store(void **state)
     rig_reopen(r);
 }
 
+/* Page 1 of a file holds the record of a tree with one level, and claims to be page `number`. */
+static bool opens_with_page_number(uint64_t number)
+{
+    _Alignas(STORE_PAGE) static uint8_t map[3][STORE_PAGE];
+    const uint16_t depth = 1;
+    FILE *file = tmpfile();
+    struct page_tree tree;
+    bool opens;
+
+    memcpy(map[1], &number, sizeof number);
+    memcpy(map[1] + 106, &depth, sizeof depth);
+    assert_int_equal(write(fileno(file), map, sizeof map), sizeof map);
+    opens = page_tree_open(&tree, fileno(file), slice_of(map[1] + 100, 48));
+    assert_int_equal(fclose(file), 0);
+    return opens;
+}
+
+static void a_damaged_page_number_does_not_shift_the_map(void **state)
+{
+    (void)state;
+    assert_true(opens_with_page_number(1));
+    assert_false(opens_with_page_number(0));
+    assert_false(opens_with_page_number(2));
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -396,6 +422,7 @@ int main(void)
         T(statistics_read_no_index_after_sends_and_receives),
         T(a_walk_reads_in_large_pieces_and_leaves_the_cache_as_it_was),
         T(a_preload_outlives_its_store),
+        T(a_damaged_page_number_does_not_shift_the_map),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
