@@ -50,6 +50,9 @@ struct command {
     /* For whoever proposes, not logged: about how many records applying it touches.
      * Entries are kept short by it. 0 counts as 1. */
     uint32_t records;
+    /* Not logged either. Receives that share a bit here are logged in the order of their
+     * proposal, even if one must wait for the disk. */
+    uint64_t order_bits;
 };
 
 /* COMMAND_MAP, generated from proto/spec, lists the logged operations as X(name, member, records, needs_room):

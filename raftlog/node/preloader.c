@@ -16,6 +16,7 @@ struct delayed_receive {
     void *ctx;
     uint64_t term;
     struct preload_wait wait;
+    int status;
     uint8_t bytes[]; /* The actor and the body of the command. */
 };
 
@@ -47,6 +48,7 @@ static void append_delayed(struct preloader *p, struct delayed_receive *d)
     *(p->delayed != NULL ? &p->last_delayed->next : &p->delayed) = d;
     p->last_delayed = d;
     p->delayed_count++;
+    p->delayed_order_bits |= d->command.order_bits;
 }
 
 static struct delayed_receive *take_delayed(struct preloader *p)
@@ -68,28 +70,59 @@ static int propose_delayed(struct raftlog *r, const struct delayed_receive *d)
     return rc == HF_OK ? propose_add(&r->propose, &d->command, d->done, d->ctx) : rc;
 }
 
-/* `done` may propose again, so each receive leaves the list before it is handled. */
+static bool follows_delayed(const struct preloader *p, const struct command *c)
+{
+    return p->delayed != NULL && (p->delayed_order_bits & c->order_bits) != 0;
+}
+
+/* `done` may propose again, so it runs only when the list is in order again. */
 static void release_delayed(struct raftlog *r)
 {
     struct preloader *p = &r->preloader;
+    struct delayed_receive *rest = p->delayed;
+    struct delayed_receive *rejected = NULL;
+    struct delayed_receive **rejected_end = &rejected;
 
-    for (uint32_t n = p->delayed_count; n > 0 && p->delayed != NULL; n--) {
-        struct delayed_receive *d = take_delayed(p);
-        int rc;
+    p->delayed = NULL;
+    p->delayed_count = 0;
+    p->delayed_order_bits = 0;
+    while (rest != NULL) {
+        struct delayed_receive *d = rest;
 
+        rest = d->next;
+        d->next = NULL;
         if (!is_waiting(p, &d->wait) && takes_round(r, &d->wait)) {
             d->wait.ticket = preload_plan_command(&p->plan, r->machine, &d->command, 0);
             start_workers(r);
         }
-        if (is_waiting(p, &d->wait)) {
+        if (is_waiting(p, &d->wait) || follows_delayed(p, &d->command)) {
             append_delayed(p, d);
             continue;
         }
-        rc = propose_delayed(r, d);
-        if (rc != HF_OK) {
-            d->done(d->ctx, rc, NULL);
+        d->status = propose_delayed(r, d);
+        if (d->status == HF_OK) {
+            free(d);
+        } else {
+            *rejected_end = d;
+            rejected_end = &d->next;
         }
+    }
+    while (rejected != NULL) {
+        struct delayed_receive *d = rejected;
+
+        rejected = d->next;
+        d->done(d->ctx, d->status, NULL);
         free(d);
+    }
+}
+
+/* One that cannot be proposed stays until release_delayed. */
+static void propose_all_delayed(struct raftlog *r)
+{
+    struct preloader *p = &r->preloader;
+
+    while (p->delayed != NULL && propose_delayed(r, p->delayed) == HF_OK) {
+        free(take_delayed(p));
     }
 }
 
@@ -129,9 +162,7 @@ bool preloader_delays(struct raftlog *r, const struct command *command,
     uint64_t ticket;
 
     if (!may_overtake(command)) {
-        while (p->delayed != NULL && propose_delayed(r, p->delayed) == HF_OK) {
-            free(take_delayed(p));
-        }
+        propose_all_delayed(r);
     }
     if (command->type != OP_RECEIVE && command->type != COMMAND_FIRE) {
         return false;
@@ -141,8 +172,14 @@ bool preloader_delays(struct raftlog *r, const struct command *command,
         preload_plan_command(&p->plan, r->machine, command,
                              command->type == COMMAND_FIRE ? raftlog_now_ms(r) : 0);
     start_workers(r);
-    return ticket != 0 && command->type == OP_RECEIVE &&
-           p->delayed_count < DELAYED_MAX && delay(r, command, ticket, done, ctx);
+    if (command->type != OP_RECEIVE || (ticket == 0 && !follows_delayed(p, command))) {
+        return false;
+    }
+    if (p->delayed_count < DELAYED_MAX && delay(r, command, ticket, done, ctx)) {
+        return true;
+    }
+    propose_all_delayed(r);
+    return false;
 }
 
 /* ---- before apply ---- */

@@ -4,7 +4,7 @@
  * command can wait for them in two places:
  *
  * - Before the log. The leader puts a receive aside until its messages are in memory. Sends, acks
- *   and other receives overtake it, so they do not wait for the disk.
+ *   and receives from other queues overtake it, so they do not wait for the disk.
  * - Before it is applied, on every node. Later entries wait too, but the loop keeps serving
  *   heartbeats, the log and reads. Their records are requested meanwhile.
  *
@@ -38,7 +38,8 @@ struct preloader {
     struct delayed_receive *delayed; /* In the order of their arrival. */
     struct delayed_receive *last_delayed;
     uint32_t delayed_count;
-    uint64_t entry_index; /* The entry that is applied next. */
+    uint64_t delayed_order_bits; /* Of all their commands. */
+    uint64_t entry_index;        /* The entry that is applied next. */
     struct preload_wait entry_wait;
     uint64_t requested_index; /* The last entry whose records were requested ahead. */
     uint64_t disk_reads;      /* Of the process, at the last tick. */

@@ -5,6 +5,9 @@ usage: HOLDFAST_BUILD=build tests/cluster/cold_backlog.py [TEST...]
 """
 
 import json
+import os
+import re
+import socket
 import subprocess
 import sys
 import unittest
@@ -16,6 +19,7 @@ from support import PATIENCE, enter_temporary_folder, local_cluster, start_clust
 
 MESSAGES = 6000
 STATE_MIB = MESSAGES * 3 * 4096 // MIB
+HELLO = 1, b"\x82\x25\x01\x26\x01"
 
 
 def setUpModule():
@@ -34,6 +38,18 @@ def restart_cold():
         empty_page_cache(state)
     start_cluster()
     return [int(file.read_text()) for file in sorted(Path("cluster").glob("n?/pid"))]
+
+
+def pipeline(connection, *requests):
+    """Send pairs of an operation and its encoded fields at once. Returns the responses in the same order."""
+    frames = [bytes([0x93, number, op]) + fields for number, (op, fields) in enumerate(requests, 1)]
+    connection.write(b"".join(len(frame).to_bytes(4, "big") + frame for frame in frames))
+    connection.flush()
+    return sorted(connection.read(int.from_bytes(connection.read(4), "big")) for _ in frames)
+
+
+def receive(most):
+    return 22, b"\x82\x11\x91\xa4line\x12" + bytes([most])
 
 
 class ColdBacklog(unittest.TestCase):
@@ -64,6 +80,18 @@ class ColdBacklog(unittest.TestCase):
             # Without preloads the leader has 300 for 100 messages. Some are for the program's own pages.
             self.assertLess(major_faults(pid, main_thread_only=True) - old, 5 * MESSAGES // 100)
         self.assertEqual(bench.wait(PATIENCE), 0)
+
+    def test_a_small_receive_does_not_overtake_one_that_waits_for_the_disk(self):
+        lines = "".join(f"<<{number:03}>>{'x' * 9000}\n" for number in range(400))
+        subprocess.run(holdfast("queue create line"), check=True, capture_output=True)
+        subprocess.run(holdfast("send line --lines"), input=lines, text=True, check=True, capture_output=True)
+        restart_cold()
+        host, port = os.environ["HOLDFAST_CLUSTER"].split(",")[int(local_cluster("leader")) - 1].split(":")
+        with socket.create_connection((host, int(port)), PATIENCE) as link, link.makefile("rwb") as connection:
+            pipeline(connection, HELLO)
+            responses = [pipeline(connection, receive(1))[0] for _ in range(5)]  # now a few are read ahead
+            responses += pipeline(connection, receive(100), receive(1))
+        self.assertEqual(list(map(int, re.findall(rb"<<(\d{3})>>", b"".join(responses)))), list(range(106)))
 
 
 if __name__ == "__main__":

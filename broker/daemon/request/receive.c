@@ -201,6 +201,9 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
         command = command_for_consumer(d, r->request.session, r->request.op, fields,
                                        r->consumer);
         command.records = max;
+        for (uint32_t i = 0; i < w->want_count; i++) {
+            command.order_bits |= UINT64_C(1) << w->wants[i].queue % 64;
+        }
         rc = raftlog_propose(d->log, &command, receive_on_claimed, r);
     }
     if (rc != HF_OK) {
