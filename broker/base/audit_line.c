@@ -15,6 +15,8 @@ bool audit_covers(const struct op_request *request)
         return true;
     case OP_PUSH_CONTROL:
         return request->push_control.kind >= PUSH_CONTROL_STOP;
+    case OP_SEND:
+        return request->send.park;
     case OP_TX:
         for (uint32_t i = 0; i < request->tx.count; i++) {
             if (request->tx.items[i].cancel != NULL) {
