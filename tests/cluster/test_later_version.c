@@ -484,7 +484,7 @@ static void a_later_backup_is_not_restored(void **state)
         }
         run_done(&r);
         assert_int_not_equal(access(target, F_OK), 0);
-        raised(i == 0 ? "raftlog/image/backup.c" : "raftlog/image/stream.h");
+        raised(i == 0 ? "raftlog/rules/backup_label.h" : "raftlog/image/stream.h");
     }
 }
 
@@ -650,7 +650,10 @@ static void every_format_has_been_raised(void **state)
     assert_int_equal(r.exit_code, 0);
     rest = r.out;
     while ((source = strsep(&rest, "\n")) != NULL && source[0] != '\0') {
-        if (!was_raised(source) && !has_none(source)) {
+        /* tests/upgrade/archives.py raises the version of an archive. No node reads these files. */
+        bool of_archive = strstr(source, "/archive/") != NULL;
+
+        if (!was_raised(source) && !has_none(source) && !of_archive) {
             fail_msg("no test raises the version of the format in %s", source);
         }
         count++;
