@@ -174,19 +174,13 @@ static void entry_forget(struct wal *w, struct entry *e)
     }
 }
 
-/* Room for one more at the end: move to the front when the front half is free, grow
- * otherwise. */
+/* Room for one more at the end. */
 static int entries_reserve(struct wal *w)
 {
     size_t capacity = w->capacity > 0 ? w->capacity * 2 : 256;
     struct entry *entries;
 
     if (w->head + w->count < w->capacity) {
-        return HF_OK;
-    }
-    if (w->head > 0 && w->head >= w->capacity / 2) {
-        memmove(w->entries, w->entries + w->head, w->count * sizeof *w->entries);
-        w->head = 0;
         return HF_OK;
     }
     entries = realloc(w->entries, capacity * sizeof *entries);
@@ -780,6 +774,11 @@ void wal_cut(struct wal *w, uint64_t index)
         w->head++;
         w->count--;
         w->first++;
+    }
+    /* Otherwise the entries would travel through the whole array, and make all of it resident. */
+    if (w->head > 0 && w->head >= w->count) {
+        memmove(w->entries, w->entries + w->head, w->count * sizeof *w->entries);
+        w->head = 0;
     }
     w->config.disk.ops->segments_drop(w->config.disk.ctx, wal_segment_of(w, w->first));
 }
