@@ -960,8 +960,8 @@ struct op_log_read {
     /* maximum number of bytes of entries; the first entry is returned even if it is
      * larger; 1..LIMIT_BACKUP_PIECE; default LIMIT_BACKUP_PIECE */
     uint32_t max;
-    /* cluster time up to which the caller's archive is complete; the node only
-     * reports it; 0..LIMIT_TIME_MAX_MS */
+    /* cluster time (Unix ms) up to which the caller's archive is complete; the node
+     * only reports it; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms archived_at;
 };
 

@@ -940,7 +940,7 @@ static const struct field op_log_read_fields[] = {
      .meaning = "maximum number of bytes of entries; the first entry is returned even if it is larger"},
     {.number = FIELD_ARCHIVED_AT, .kind = KIND_OPTIONAL_MS,
      .offset = offsetof(struct op_log_read, archived_at), .high = LIMIT_TIME_MAX_MS,
-     .meaning = "cluster time up to which the caller's archive is complete; the node only reports it"},
+     .meaning = "cluster time (Unix ms) up to which the caller's archive is complete; the node only reports it"},
 };
 
 static const struct field op_topic_create_fields[] = {

@@ -2410,7 +2410,7 @@ type LogReadRequest struct {
 	LogIndex uint64
 	// Max: maximum number of bytes of entries; the first entry is returned even if it is larger. Default: 1048576.
 	Max uint32
-	// ArchivedAt: cluster time up to which the caller's archive is complete; the node only reports it.
+	// ArchivedAt: cluster time (Unix ms) up to which the caller's archive is complete; the node only reports it.
 	ArchivedAt time.Time
 }
 

@@ -611,7 +611,7 @@ export interface LogReadInput {
   logIndex: number | bigint;
   /** maximum number of bytes of entries; the first entry is returned even if it is larger */
   max?: number | bigint;
-  /** cluster time up to which the caller's archive is complete; the node only reports it */
+  /** cluster time (Unix ms) up to which the caller's archive is complete; the node only reports it */
   archivedAt?: Date;
 }
 

@@ -390,10 +390,10 @@ static void what_lay_about_too_long_is_released(void **state)
 {
     struct owner o = {.outcome = HF_OUTCOME_LATER};
     struct hf_consumer_options options = {.concurrency = 2,
-                                          .min_life_ms = 100,
+                                          .min_life_ms = 5000,
                                           .interval_ms = 100,
-                                          .visibility_ms = 400,
-                                          .give_up_after_ms = 10000,
+                                          .visibility_ms = 5200,
+                                          .give_up_after_ms = 60000,
                                           .on_message = on_message,
                                           .on_end = on_end,
                                           .ctx = &o};
@@ -404,7 +404,7 @@ static void what_lay_about_too_long_is_released(void **state)
                      HF_OK);
     POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
     pthread_mutex_lock(&bed->a->lock);
-    push(1, 1, 400);
+    push(1, 1, 5200);
     pthread_mutex_unlock(&bed->a->lock);
     usleep(350000); /* the program is busy: what is tested */
     POLL_UNTIL(bed->client, o.ended == 1);

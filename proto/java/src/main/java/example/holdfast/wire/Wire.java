@@ -3406,7 +3406,10 @@ public final class Wire {
         public LogReadRequest max(long value) { max = value; return this; }
 
         Instant archivedAt;
-        /** Cluster time up to which the caller's archive is complete; the node only reports it. Null if absent. */
+        /**
+         * Cluster time (Unix ms) up to which the caller's archive is complete; the node only reports it. Null if
+         * absent.
+         */
         public Instant archivedAt() { return archivedAt; }
         public LogReadRequest archivedAt(Instant value) { archivedAt = value; return this; }
 
