@@ -148,6 +148,22 @@ class Recover(Site):
         self.assertEqual([int(m["body"]) for m in messages("small", "scheduled")], list(range(2500)))
         self.assertEqual([rows("queue show q")[0][state] for state in ("ready", "scheduled")], [2, 3])
 
+    def test_a_purge_whose_client_repeated_a_step_returns_whole(self):
+        self.start()
+        archiver = self.archiver()
+        archiver.catch_up()
+        tool("queue create q")
+        send("q", range(4500), "--delay 1h")
+        purge = {"queue": "q", "states": ["scheduled"]}
+        step = api("queue-purge", **purge)
+        api("queue-purge", **purge, cursor=step["cursor"])  # Its answer is lost.
+        while step.get("more"):
+            step = api("queue-purge", **purge, cursor=step["cursor"])
+        self.assertEqual(rows("queue show q")[0]["scheduled"], 0)
+        archiver.catch_up()
+        (about,) = rows(f"archive recover archive --entry {last_entry('q')}")
+        self.assertEqual((about["messages"], about["unfinished"]), (4500, False))
+
     def test_an_interrupted_recovery_returns_each_message_once_and_none_early(self):
         count = 100_000 if LONG else 10_000
         self.start()

@@ -3,7 +3,8 @@
  * The state before the entry is built in a temporary directory. Then the entry is applied as the cluster
  * applied it, and the machine reports each message that the chosen commands remove. So the selection is
  * exact, also for a send that shares the entry. A purge with a filter works in steps: its cursor leads
- * from each to the next, until the last one or until its client gave up. */
+ * from each to the next, until the last one or until its client gave up. A client that lost an answer
+ * repeats the step, which then removes further messages and gives another cursor. */
 #include "broker/archive/plan.h"
 #include "broker/daemon/archive/command.h"
 #include "broker/daemon/archive/replay.h"
@@ -18,6 +19,11 @@
     (10 * 60 * 1000)        /* A purge without a step for this long has ended. */
 #define STEP_RECENT_MS 5000 /* With a step so close to the end, it may still run. */
 
+struct cursor {
+    uint8_t bytes[LIMIT_CURSOR];
+    uint32_t len;
+};
+
 struct extraction {
     struct archive_job *job;
     struct replay replay;
@@ -30,8 +36,8 @@ struct extraction {
     bool deletes;
     bool chosen[LIMIT_ENTRY_COMMANDS + 1]; /* The commands of the entry at hand. */
     bool any_chosen;
-    uint8_t cursor[LIMIT_CURSOR];
-    uint32_t cursor_len; /* 0: no step is to come. */
+    struct cursor next;     /* Empty: no step is to come. */
+    struct cursor repeated; /* Of the latest step. */
     int64_t step_ms;
 };
 
@@ -98,18 +104,33 @@ static int find_command(struct extraction *x)
 
 /* ---- what it removes ---- */
 
+static void cursor_keep(struct cursor *kept, struct slice cursor)
+{
+    kept->len = cursor.len;
+    if (cursor.len > 0) {
+        memcpy(kept->bytes, cursor.data, cursor.len);
+    }
+}
+
+static bool cursor_is(const struct cursor *kept, struct slice cursor)
+{
+    return kept->len > 0 && slice_equal(cursor, slice_of(kept->bytes, kept->len));
+}
+
 static void choose(void *ctx, const struct replay_command *c)
 {
     struct extraction *x = ctx;
-    bool wanted = replay_is_later_step(&c->request)
-                      ? slice_equal(c->request.queue_purge.cursor,
-                                    slice_of(x->cursor, x->cursor_len))
+    bool is_later = replay_is_later_step(&c->request);
+    struct slice cursor = is_later ? c->request.queue_purge.cursor : slice_of(NULL, 0);
+    bool wanted = is_later
+                      ? cursor_is(&x->next, cursor) || cursor_is(&x->repeated, cursor)
                       : c->entry == x->job->entry;
 
     if (wanted && c->number < LIMIT_ENTRY_COMMANDS &&
         slice_equal(replay_queue_of(&c->request), slice_text(x->queue))) {
         x->chosen[c->number] = x->any_chosen = true;
         x->step_ms = c->time_ms;
+        cursor_keep(&x->repeated, cursor);
     }
 }
 
@@ -126,13 +147,9 @@ static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply
     struct extraction *x = ctx;
 
     if (command < LIMIT_ENTRY_COMMANDS && x->chosen[command]) {
-        bool more = reply->error.status == HF_OK && reply->count.more &&
-                    reply->count.cursor.data != NULL;
+        bool more = reply->error.status == HF_OK && reply->count.more;
 
-        x->cursor_len = more ? reply->count.cursor.len : 0;
-        if (more) {
-            memcpy(x->cursor, reply->count.cursor.data, x->cursor_len);
-        }
+        cursor_keep(&x->next, more ? reply->count.cursor : slice_of(NULL, 0));
     }
     observe(x, command + 1);
 }
@@ -156,7 +173,7 @@ static int visit_step(void *ctx, const struct archive_record *record)
                             &x->job->error)
              : rc;
     return rc == HF_OK &&
-                   (x->cursor_len == 0 ||
+                   (x->next.len == 0 ||
                     machine_cluster_ms(x->machine) - x->step_ms > STEP_PATIENCE_MS)
                ? ARCHIVE_STOP
                : rc;
@@ -170,7 +187,7 @@ static int follow_steps(struct extraction *x)
                                 &job->error);
 
     machine_observe_purges(x->machine, NULL, NULL);
-    if (rc == HF_OK && x->cursor_len != 0 && route->log_end == job->catalog.log_count &&
+    if (rc == HF_OK && x->next.len != 0 && route->log_end == job->catalog.log_count &&
         route->to_ms - x->step_ms < STEP_RECENT_MS) {
         return archive_fail(&job->error, HF_E_UNAVAILABLE,
                             "the purge may still be running at the end of the archive: "
@@ -192,7 +209,7 @@ static bool write_summary(const struct extraction *x, json_t *summary, uint64_t 
                            "into", x->into, "messages", (json_int_t)x->removed.messages,
                            "scheduled", (json_int_t)x->removed.scheduled, "parked",
                            (json_int_t)x->removed.parked, "rules", (json_int_t)rules,
-                           "unfinished", x->cursor_len != 0));
+                           "unfinished", x->next.len != 0));
     text = json_dumps(summary, JSON_COMPACT);
     ok = text != NULL && plan_write(stdout, PLAN_SUMMARY, slice_text(text));
     free(text);
