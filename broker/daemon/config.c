@@ -148,6 +148,20 @@ static int take_command(struct config *c, const struct option_arg *arg,
     return HF_OK;
 }
 
+/* Ignoring one of these would give another moment than was asked for, or deliver messages. */
+static int check_restore_flags(const struct config *c, enum config_action action, struct config_error *error)
+{
+    bool has_target = c->has_until || c->entry != 0;
+
+    if (action == CONFIG_RESTORE || (!has_target && (!c->paused || action == CONFIG_RESCUE))) {
+        return HF_OK;
+    }
+    SAY(error->what, "argument --%s", c->has_until ? "until" : has_target ? "entry" : "paused");
+    SAY(error->why, "it applies only to --restore%s", has_target ? "" : " and --rescue");
+    SAY(error->remedy, "see holdfastd --help");
+    return HF_E_INVALID_ARGUMENT;
+}
+
 int config_args(struct config *c, int argc, char **argv, enum config_action *action,
                 struct config_error *error)
 {
@@ -182,7 +196,7 @@ int config_args(struct config *c, int argc, char **argv, enum config_action *act
             return HF_E_INVALID_ARGUMENT;
         }
     }
-    return HF_OK;
+    return check_restore_flags(c, *action, error);
 }
 
 /* ---- what follows from other options ---- */

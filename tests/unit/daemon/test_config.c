@@ -149,6 +149,13 @@ static void what_is_done_offline_needs_only_the_data(void **state)
     assert_int_equal(config_offline(&config, &error), HF_E_INVALID_ARGUMENT);
     assert_non_null(strstr(error.remedy, "--data"));
     assert_int_equal(args(&action, 1, "--restore"), HF_E_INVALID_ARGUMENT);
+    config_init(&config);
+    assert_int_equal(args(&action, 2, "--rescue", "--paused"), HF_OK);
+    assert_int_equal(args(&action, 2, "--rescue", "--entry=7"), HF_E_INVALID_ARGUMENT);
+    assert_string_equal(error.what, "argument --entry");
+    config_init(&config);
+    assert_int_equal(args(&action, 1, "--paused"), HF_E_INVALID_ARGUMENT);
+    assert_string_equal(error.what, "argument --paused");
 }
 
 /* File, line, option, value, bounds and the way out are all in the sentence. */
