@@ -34,7 +34,7 @@ static void take_member(struct hf_client *client, struct archiver_view *v,
     }
 }
 
-/* The position comes first: if the cluster is replaced between the two, its id shows that. */
+/* The position and the id must be of one cluster. A replaced one would answer in another term. */
 int archiver_ask_leader(struct archiver *a, struct hf_error *error)
 {
     struct hf_client *client = a->tool->client;
@@ -55,6 +55,10 @@ int archiver_ask_leader(struct archiver *a, struct hf_error *error)
     rc = client_ask(client, call, NULL, &answer, error);
     if (rc != HF_OK) {
         return rc;
+    }
+    if (answer->reply.stamp.term != v.position.term) {
+        client_answer_free(answer);
+        return client_error(error, HF_E_UNAVAILABLE, "%s", "the leader has changed");
     }
     status = &answer->reply.node_status;
     v.cluster_id = status->cluster_id;
@@ -156,7 +160,7 @@ static enum reading read_from(struct archiver *a, int node, struct hf_error *tro
 }
 
 /* Try each node in turn, from the present source on. READ_TOO_OLD: none has the entry, and the leader
- * has said so. */
+ * has said so. A follower that still lacks it then will never get it. */
 static enum reading read_from_any(struct archiver *a, struct hf_error *trouble)
 {
     enum reading of_leader = READ_FAILED;
@@ -166,7 +170,8 @@ static enum reading read_from_any(struct archiver *a, struct hf_error *trouble)
         struct hf_error error = {0};
         enum reading result = read_from(a, node, &error);
 
-        if (result != READ_FAILED && result != READ_TOO_OLD) {
+        if (result == READ_ENTRIES || result == READ_FATAL ||
+            (result == READ_NOTHING_YET && of_leader != READ_TOO_OLD)) {
             return result;
         }
         if (node < 0) {
