@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -102,6 +103,22 @@ bool archive_write_all(int fd, const void *data, size_t len)
         at += n > 0 ? (size_t)n : 0;
     }
     return true;
+}
+
+bool archive_sync_parent(const char *path)
+{
+    char *copy = strdup(path);
+    int fd =
+        copy != NULL ? open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    bool ok = fd >= 0 && fsync(fd) == 0;
+    int saved = errno;
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    free(copy);
+    errno = saved;
+    return ok;
 }
 
 /* The archiver must be able to read what root has written. */

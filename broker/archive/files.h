@@ -44,6 +44,8 @@ enum archive_kind archive_name_read(const char *name, uint64_t *first,
 /* These return false with errno set. A read past the end of the file is EIO. */
 bool archive_read_at(int fd, void *data, size_t len, uint64_t offset);
 bool archive_write_all(int fd, const void *data, size_t len);
+/* Make the name of a new or renamed file or folder durable. */
+bool archive_sync_parent(const char *path);
 /* Create or replace a small file, durably. It gets the owner of the folder. */
 bool archive_put_file(int folder_fd, const char *name, const void *data, size_t len);
 

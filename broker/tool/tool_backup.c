@@ -36,32 +36,6 @@ static int write_piece(void *ctx, const void *data, size_t len)
     return o->error;
 }
 
-/* The name itself is durable when the folder is. */
-static bool sync_folder(const char *file)
-{
-    char folder[PATH_BYTES];
-    const char *slash = strrchr(file, '/');
-    size_t len = slash == NULL ? 0 : (size_t)(slash - file);
-    bool ok;
-    int fd;
-
-    if (len >= sizeof folder) {
-        return false;
-    }
-    memcpy(folder,
-           slash == NULL   ? "."
-           : slash == file ? "/"
-                           : file,
-           len == 0 ? 1 : len);
-    folder[len == 0 ? 1 : len] = '\0';
-    fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    ok = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) {
-        (void)close(fd); /* read only */
-    }
-    return ok;
-}
-
 static int failed_file(struct tool *t, const char *file, int error)
 {
     char why[PATH_BYTES + 256];
@@ -107,7 +81,7 @@ static int finish(struct tool *t, struct out *o, const char *file,
     bool replaced = access(file, F_OK) == 0;
     bool ok = fsync(o->fd) == 0;
 
-    if (close(o->fd) != 0 || !ok || rename(o->aside, file) != 0 || !sync_folder(file)) {
+    if (close(o->fd) != 0 || !ok || rename(o->aside, file) != 0 || !archive_sync_parent(file)) {
         int error = errno;
 
         (void)unlink(o->aside);

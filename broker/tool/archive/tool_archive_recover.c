@@ -209,6 +209,17 @@ static void name_progress_file(struct recovery *r)
                    crc32c(crc32c(0, queue, strlen(queue) + 1), into, strlen(into)));
 }
 
+/* A leader of an older release would skip `park`, and deliver the parked messages. */
+static int check_level(struct recovery *r)
+{
+    struct hf_error error;
+
+    return number_of(r, "parked") == 0 ||
+                   client_require_level(r->tool->client, 5, &error) == HF_OK
+               ? TOOL_DONE
+               : tool_refused(r->tool, NULL, &error);
+}
+
 static int carry_out(struct recovery *r)
 {
     struct resend *resend = &r->resend;
@@ -342,6 +353,7 @@ int tool_archive_recover(struct tool *t)
     code = find_folder(&r);
     code = code == TOOL_DONE && !dry_run ? check_cluster(t) : code;
     code = code == TOOL_DONE ? make_plan(&r) : code;
+    code = code == TOOL_DONE && !dry_run ? check_level(&r) : code;
     code = code == TOOL_DONE && !dry_run ? carry_out(&r) : code;
     if (code == TOOL_DONE) {
         print_result(&r, dry_run);

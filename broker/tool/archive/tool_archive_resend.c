@@ -93,7 +93,7 @@ int resend_open(struct resend *r, bool again)
 {
     arena_init(&r->arena, BATCH_ARENA);
     r->fd = open(r->path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (r->fd < 0) {
+    if (r->fd < 0 || !archive_sync_parent(r->path)) {
         return fail_file(r, strerror(errno),
                          "name a directory that you can write to with --work");
     }
@@ -249,7 +249,8 @@ static int send_batch(struct resend *r)
     p->next += r->batch.count;
     memset(p->stored, 0, sizeof p->stored);
     progress_report(r->tool->progress, p->next, r->total);
-    return TOOL_DONE;
+    /* Otherwise the next batch saves it. A rule that fails must not leave this one in doubt. */
+    return p->next == r->total ? save(r) : TOOL_DONE;
 }
 
 int resend_flush(struct resend *r)

@@ -113,19 +113,7 @@ static void leave_folder(struct archiver *a)
 
 static bool make_folder(const char *path)
 {
-    int fd;
-    int parent;
-    bool ok;
-
-    if (mkdir(path, 0700) != 0) {
-        return errno == EEXIST;
-    }
-    fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    parent = openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    ok = fsync(parent) == 0;
-    (void)close(parent);
-    (void)close(fd);
-    return ok;
+    return mkdir(path, 0700) == 0 ? archive_sync_parent(path) : errno == EEXIST;
 }
 
 /* Room is made first, because a full disk may be why the last run ended. */
