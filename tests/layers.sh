@@ -8,7 +8,8 @@
 # part of broker/daemon/request.
 #
 # - broker sees of raftlog only raftlog.h and command.h (and machine.h, which raftlog.h brings); broker/tool is a client
-#   like any other, and sees only raftlog/rules: the state machine's checks that need no state.
+#   like any other, and sees only raftlog/rules: the state machine's checks that need no state. It may
+#   also include raftlog/store/page_cache.h, which is the room "page_cache".
 # - Of the client library, the gateway sees only holdfast.h and proto/client/embed.h, which is the room "embed".
 # - holdfast.h, which is installed, includes nothing of ours.
 # - The doors of the gateway (broker/gateway/doors/*/) stand on its floor and never on each other; its main.c opens them.
@@ -42,13 +43,14 @@ embed:              proto
 proto/client:       proto embed
 rules:              proto
 interface:          proto rules
-raftlog/store:      proto
+page_cache:
+raftlog/store:      proto page_cache
 raftlog/machine:    proto rules interface raftlog/store
-raftlog/image:      proto rules interface raftlog/store raftlog/machine
+raftlog/image:      proto rules interface page_cache raftlog/store raftlog/machine
 raftlog/log:        proto
 raftlog/consensus:  proto raftlog/log
 raftlog/peer:       proto rules interface raftlog/log
-raftlog/node:       proto rules interface raftlog/store raftlog/machine raftlog/image raftlog/log raftlog/consensus raftlog/peer
+raftlog/node:       proto rules interface page_cache raftlog/store raftlog/machine raftlog/image raftlog/log raftlog/consensus raftlog/peer
 broker/base:        proto rules
 broker/message:     proto
 broker/json:        proto broker/base broker/message
@@ -58,7 +60,7 @@ broker/definitions: proto embed proto/client rules broker/base broker/json broke
 broker/archive:     proto rules broker/base
 broker/daemon/archive: proto rules interface broker/base broker/archive broker/definitions
 broker/daemon:      proto embed proto/client rules interface broker/base broker/daemon/leader broker/daemon/request broker/archive broker/daemon/archive
-broker/tool:        proto embed proto/client rules broker/base broker/message broker/json broker/definitions broker/archive
+broker/tool:        proto embed proto/client rules page_cache broker/base broker/message broker/json broker/definitions broker/archive
 broker/tool/archive: proto embed proto/client rules broker/base broker/archive broker/tool
 broker/tool/bench:  proto embed proto/client broker/base broker/tool
 broker/gateway/codec: proto broker/message
@@ -90,6 +92,7 @@ room_of()
         raftlog/machine/explain.h) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;
         proto/client/embed.h) room=embed ;;
+        raftlog/store/page_cache.h) room=page_cache ;;
         raftlog/rules/*) room=rules ;;
         raftlog/machine/*) room=raftlog/machine ;;
         *) room=${1%/*} ;;

@@ -6,10 +6,12 @@
 #include "broker/archive/old_cluster.h"
 
 #include "broker/archive/catalog.h"
+#include "broker/tool/tool_backup.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_daemon.h"
 #include "raftlog/rules/backup_label.h"
+#include "raftlog/store/page_cache.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,16 +26,18 @@
 /* The file that is being written. */
 struct out {
     char aside[PATH_BYTES]; /* its name until it is whole */
-    int fd;
-    int error; /* errno of what failed */
+    struct tool_backup_file file;
 };
 
-static int write_piece(void *ctx, const void *data, size_t len)
+int tool_backup_write(void *file, const void *data, size_t len)
 {
-    struct out *o = ctx;
+    struct tool_backup_file *f = file;
 
-    o->error = archive_write_all(o->fd, data, len) ? 0 : errno;
-    return o->error;
+    f->error_number = archive_write_all(f->fd, data, len) ? 0 : errno;
+    if (f->error_number == 0 && page_cache_is_due(&f->cached_bytes, len)) {
+        f->error_number = page_cache_drop_written(f->fd);
+    }
+    return f->error_number;
 }
 
 static int failed_file(struct tool *t, const char *file, int error)
@@ -79,9 +83,9 @@ static int finish(struct tool *t, struct out *o, const char *file,
                   const struct hf_backup *b)
 {
     bool replaced = access(file, F_OK) == 0;
-    bool ok = fsync(o->fd) == 0;
+    bool ok = fsync(o->file.fd) == 0;
 
-    if (close(o->fd) != 0 || !ok || rename(o->aside, file) != 0 || !archive_sync_parent(file)) {
+    if (close(o->file.fd) != 0 || !ok || rename(o->aside, file) != 0 || !archive_sync_parent(file)) {
         int error = errno;
 
         (void)unlink(o->aside);
@@ -96,7 +100,7 @@ int tool_cluster_backup(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
     const char *file = t->words[0];
-    struct out o = {.fd = -1};
+    struct out o = {.file.fd = -1};
     struct hf_backup about;
     struct hf_error error;
     int64_t node = 0;
@@ -109,18 +113,18 @@ int tool_cluster_backup(struct tool *t)
         sizeof o.aside) {
         return tool_usage(t, "the file name is too long");
     }
-    o.fd = open(o.aside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (o.fd < 0) {
+    o.file.fd = open(o.aside, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (o.file.fd < 0) {
         return failed_file(t, file, errno);
     }
     progress_start(t->progress, stderr, "backup", PROGRESS_BYTES);
     hf_on_progress(client, progress_report, t->progress);
-    if (hf_backup(client, (uint64_t)node, write_piece, &o, &about, &error) == HF_OK) {
+    if (hf_backup(client, (uint64_t)node, tool_backup_write, &o.file, &about, &error) == HF_OK) {
         return finish(t, &o, file, &about);
     }
-    (void)close(o.fd);
+    (void)close(o.file.fd);
     (void)unlink(o.aside);
-    return o.error != 0 ? failed_file(t, file, o.error) : tool_refused(t, file, &error);
+    return o.file.error_number != 0 ? failed_file(t, file, o.file.error_number) : tool_refused(t, file, &error);
 }
 
 /* ---- restore ---- */

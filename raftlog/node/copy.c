@@ -9,6 +9,7 @@
 
 #include "proto/check.h"
 #include "raftlog/image/backup.h"
+#include "raftlog/store/page_cache.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -40,6 +41,7 @@ struct raftlog_copy {
     uint64_t offset;
     uint32_t len;
     uint8_t *piece;
+    uint64_t cached_bytes; /* read since pages were last dropped */
     void (*done)(void *ctx, int status, struct slice data);
     void *ctx;
 };
@@ -252,6 +254,9 @@ static void read_work(uv_work_t *work)
             return;
         }
         at += (size_t)n;
+    }
+    if (page_cache_is_due(&c->cached_bytes, c->len)) {
+        page_cache_drop_read(c->fd, c->offset + c->len);
     }
     c->work_status = HF_OK;
 }

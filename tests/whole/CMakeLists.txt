@@ -9,7 +9,7 @@ target_compile_definitions(whole PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
 target_include_directories(whole PRIVATE ${CMAKE_SOURCE_DIR})
 add_dependencies(whole daemon clients)
 target_link_libraries(whole PRIVATE $<TARGET_FILE:clients> $<TARGET_FILE:daemon> $<TARGET_FILE:base>
-                      $<TARGET_FILE:raftlog> $<TARGET_FILE:rules> $<TARGET_FILE:proto>
+                      $<TARGET_FILE:raftlog> $<TARGET_FILE:rules> $<TARGET_FILE:page_cache> $<TARGET_FILE:proto>
                       raft::archive PkgConfig::LMDB PkgConfig::MSGPACK PkgConfig::OPENSSL PkgConfig::CMOCKA
                       Threads::Threads m)
 set(wrapped read poll socket close connect setsockopt getsockopt getpeername send recv clock_gettime getrandom

@@ -2,33 +2,21 @@
 #include "broker/tool/archive/tool_archiver.h"
 
 #include "broker/base/log.h"
+#include "broker/tool/tool_backup.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <unistd.h>
 
-struct download {
-    int fd;
-    int error_number;
-};
-
-static int write_piece(void *ctx, const void *data, size_t len)
-{
-    struct download *d = ctx;
-
-    d->error_number = archive_write_all(d->fd, data, len) ? 0 : errno;
-    return d->error_number;
-}
-
-static int download(struct archiver *a, struct download *d)
+static int download(struct archiver *a, struct tool_backup_file *d)
 {
     const struct archive_writer *w = &a->writer;
     char name[ARCHIVE_NAME_BYTES];
     struct hf_backup about;
     struct hf_error error;
 
-    if (hf_backup(a->tool->client, 0, write_piece, d, &about, &error) != HF_OK) {
+    if (hf_backup(a->tool->client, 0, tool_backup_write, d, &about, &error) != HF_OK) {
         errno = d->error_number;
         return errno != 0
                    ? archive_fail_io(&a->error, "write", w->path, ARCHIVER_PARTIAL_BASE)
@@ -53,12 +41,13 @@ static int download(struct archiver *a, struct download *d)
 bool archiver_take_base(struct archiver *a)
 {
     int folder_fd = a->writer.folder_fd;
-    struct download d;
+    struct tool_backup_file d;
     int rc;
 
     (void)unlinkat(folder_fd, ARCHIVER_PARTIAL_BASE, 0);
-    d = (struct download){.fd = openat(folder_fd, ARCHIVER_PARTIAL_BASE,
-                                       O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
+    d = (struct tool_backup_file){.fd = openat(folder_fd, ARCHIVER_PARTIAL_BASE,
+                                               O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                                               0600)};
     rc = d.fd >= 0 ? download(a, &d)
                    : archive_fail_io(&a->error, "write", a->writer.path,
                                      ARCHIVER_PARTIAL_BASE);
