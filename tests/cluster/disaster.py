@@ -141,6 +141,7 @@ class Recover(Site):
         tool("queue create small max_messages=300")
         archiver.catch_up()
         self.assertEqual(len(rows("archive events archive")), 1)
+        self.assertIn("complete up to", tool("archive events archive").stderr)
         recover = f"archive recover archive --entry {last_entry('q')} --into small"
         self.assertIn("stopped after 256 of 2500", tool(recover, code=1).stderr)
         tool("queue set small max_messages=0")

@@ -138,11 +138,12 @@ int archive_events(struct archive_job *job)
             job->error = error;
         }
     }
-    if (failure == HF_OK && listing.count == 0 && !job->json && c->log_count > 0) {
+    /* If the archive is behind, the last line may be an earlier purge than the one that is sought. */
+    if (failure == HF_OK && !job->json && c->log_count > 0) {
         format_time(c->logs[c->log_count - 1].time_ms, time);
-        fprintf(stderr,
-                "no delete or purge in that time; the archive is complete up to %s\n",
-                time);
+        (void)fflush(stdout);
+        fprintf(stderr, "%sthe archive is complete up to %s\n",
+                listing.count == 0 ? "no delete or purge in that time; " : "", time);
     }
     return failure;
 }
