@@ -33,11 +33,14 @@ target_link_libraries(holdfastd_failing PRIVATE daemon testlib)
 target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 
 # A node whose state has one tree more, as one of a later release: test_later_version. All that knows how many there are.
-set(more ${CMAKE_SOURCE_DIR}/raftlog)
-add_library(more_trees OBJECT ${more}/store/store.c ${more}/store/records.c ${more}/image/stream.c
-            ${more}/image/import.c ${more}/image/delta.c
-            ${more}/image/digest.c ${more}/image/backup.c ${more}/image/shape.c ${more}/image/verify.c
-            ${more}/node/rescue.c ${more}/store/compact.c ${more}/store/write_buffer.c)
+set(more_sources)
+foreach(source ${RAFTLOG_SOURCES})
+    file(STRINGS ${source} uses REGEX "STORE_TREES|STORE_TREE_MAP|store_inside\\.h")
+    if(uses)
+        list(APPEND more_sources ${source})
+    endif()
+endforeach()
+add_library(more_trees OBJECT ${more_sources})
 target_compile_definitions(more_trees PUBLIC STORE_TREE_MORE)
 target_link_libraries(more_trees PUBLIC raftlog)
 add_executable(holdfastd_more_trees ${CMAKE_SOURCE_DIR}/broker/daemon/main.c $<TARGET_OBJECTS:more_trees>)
