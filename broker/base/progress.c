@@ -81,8 +81,7 @@ static void format_line(const struct progress *p, struct progress_amount a,
                    p->unit == PROGRESS_MESSAGES  ? " messages"
                    : p->unit == PROGRESS_ENTRIES ? " entries"
                                                  : "",
-                   percent, rate,
-                   elapsed_ms / 60000, (int)(elapsed_ms / 1000 % 60));
+                   percent, rate, elapsed_ms / 60000, (int)(elapsed_ms / 1000 % 60));
 }
 
 /* Asked for each time, because the window can be resized. */

@@ -29,11 +29,15 @@ static const struct option_command commands[] = {
      "run one node and a gateway; without --data, the data is temporary"},
     {"check-config", CONFIG_CHECK, NULL, "check the file and the flags, and exit"},
     {"restore", CONFIG_RESTORE, "FILE",
-     "create the data directory, which must be empty, from a backup or from the directory of an "
+     "create the data directory, which must be empty, from a backup or from the "
+     "directory of an "
      "archive, and exit"},
-    {"until", CONFIG_COMMAND_UNTIL, "TIME", "with --restore of an archive: stop at this time"},
-    {"entry", CONFIG_COMMAND_ENTRY, "N", "with --restore of an archive: stop after this entry"},
-    {"paused", CONFIG_COMMAND_PAUSED, NULL, "with --restore or --rescue: pause deliveries in every queue"},
+    {"until", CONFIG_COMMAND_UNTIL, "TIME",
+     "with --restore of an archive: stop at this time"},
+    {"entry", CONFIG_COMMAND_ENTRY, "N",
+     "with --restore of an archive: stop after this entry"},
+    {"paused", CONFIG_COMMAND_PAUSED, NULL,
+     "with --restore or --rescue: pause deliveries in every queue"},
     {"check-backup", CONFIG_CHECK_BACKUP, "FILE",
      "read a whole backup, report whether it can be restored, and exit"},
     {"rescue", CONFIG_RESCUE, NULL,
@@ -41,7 +45,8 @@ static const struct option_command commands[] = {
      "directory of the last surviving node, and exit; without --confirm, only show "
      "what it holds and what may be lost"},
     {"confirm", CONFIG_COMMAND_CONFIRM, NULL, "with --rescue: perform the rescue"},
-    {"force", CONFIG_COMMAND_FORCE, NULL, "with --rescue: although the old cluster still has a leader"},
+    {"force", CONFIG_COMMAND_FORCE, NULL,
+     "with --rescue: although the old cluster still has a leader"},
     {"without-log", CONFIG_COMMAND_WITHOUT_LOG, NULL,
      "with --rescue: use only the state, because the log is damaged"},
     {"json", CONFIG_COMMAND_JSON, NULL,

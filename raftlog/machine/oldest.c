@@ -91,8 +91,10 @@ int oldest_verify(struct machine *m, char *why, size_t size)
         if (q->front.priority != 0 &&
             (q->flags & (QUEUE_SWEEPING | QUEUE_DELETED)) == 0 &&
             search_plain(m, q, &ignored, &front) &&
-            (front.priority != q->front.priority || front.position_ms != q->front.position_ms)) {
-            (void)snprintf(why, size, "I29: queue %u remembers a wrong first message", q->number);
+            (front.priority != q->front.priority ||
+             front.position_ms != q->front.position_ms)) {
+            (void)snprintf(why, size, "I29: queue %u remembers a wrong first message",
+                           q->number);
             return HF_E_CORRUPT;
         }
     }

@@ -80,7 +80,8 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
     return HF_OK;
 }
 
-static int import(const char *file, int fd, const char *state, const struct raftlog_progress *progress,
+static int import(const char *file, int fd, const char *state,
+                  const struct raftlog_progress *progress,
                   const struct raftlog_backup *b, char *why, size_t size)
 {
     uint64_t index;
@@ -89,7 +90,8 @@ static int import(const char *file, int fd, const char *state, const struct raft
     int rc;
 
     if (lseek(fd, BACKUP_HEADER_BYTES, SEEK_SET) < 0) {
-        return refuse_backup(file, HF_E_IO, "it cannot be read: check the disk", why, size);
+        return refuse_backup(file, HF_E_IO, "it cannot be read: check the disk", why,
+                             size);
     }
     rc = machine_import_reporting(fd, state, progress, &index, &term, why, size);
     if (rc == HF_E_VERSION_UNSUPPORTED || rc == HF_E_CORRUPT) {
@@ -101,15 +103,15 @@ static int import(const char *file, int fd, const char *state, const struct raft
     return rc == HF_OK ? compare(file, rc, b, index, term, digest, why, size) : rc;
 }
 
-int raftlog_state_digest(const char *state, const struct raftlog_backup *like, uint64_t *digest,
-                         char *why, size_t size)
+int raftlog_state_digest(const char *state, const struct raftlog_backup *like,
+                         uint64_t *digest, char *why, size_t size)
 {
     return digest_of_dir(state, like->trees, digest, why, size);
 }
 
 /* `seed` receives the position of the result. */
-static int prepare(const char *state, const struct raftlog_preparation *preparation, struct seed *seed,
-                   char *why, size_t size)
+static int prepare(const char *state, const struct raftlog_preparation *preparation,
+                   struct seed *seed, char *why, size_t size)
 {
     struct machine *m;
     int rc = machine_open(&(struct machine_config){.dir = state}, &m, why, size);
@@ -120,7 +122,8 @@ static int prepare(const char *state, const struct raftlog_preparation *preparat
     store_set_buffer(machine_store(m), REPLAY_BUFFER_BYTES);
     rc = preparation->run(preparation->ctx, m, why, size);
     if (rc == HF_OK && (rc = machine_checkpoint_now(m)) != HF_OK) {
-        (void)snprintf(why, size, "the state in %s cannot be written: %s", state, status_text(rc));
+        (void)snprintf(why, size, "the state in %s cannot be written: %s", state,
+                       status_text(rc));
     }
     seed->index = machine_applied(m);
     seed->term = machine_applied_term(m);
@@ -128,8 +131,8 @@ static int prepare(const char *state, const struct raftlog_preparation *preparat
     return rc;
 }
 
-int raftlog_prepare(const char *state, const struct raftlog_preparation *preparation, char *why,
-                    size_t size)
+int raftlog_prepare(const char *state, const struct raftlog_preparation *preparation,
+                    char *why, size_t size)
 {
     struct seed unused;
 
@@ -139,7 +142,8 @@ int raftlog_prepare(const char *state, const struct raftlog_preparation *prepara
 static int refuse_dir(const char *dir, int rc, char *why, size_t size)
 {
     if (rc != HF_OK) {
-        (void)snprintf(why, size, "the data directory %s cannot be written: %s", dir, status_text(rc));
+        (void)snprintf(why, size, "the data directory %s cannot be written: %s", dir,
+                       status_text(rc));
     }
     return rc;
 }
@@ -228,8 +232,8 @@ int raftlog_check_backup(const char *file, const struct raftlog_progress *progre
     return compare(file, rc, about, index, term, digest, why, size);
 }
 
-int raftlog_import(const char *file, const char *state, struct raftlog_backup *about, char *why,
-                   size_t size)
+int raftlog_import(const char *file, const char *state, struct raftlog_backup *about,
+                   char *why, size_t size)
 {
     int fd;
     int rc = open_backup(file, &fd, about, why, size);

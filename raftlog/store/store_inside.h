@@ -77,7 +77,7 @@ struct store {
     struct store_pin *pin;        /* of the newest durable checkpoint */
     struct changed_keys *changed; /* NULL unless a compaction runs */
     struct preload *preloads;     /* those that may still use the store */
-    struct op_buffer freed;       /* large values deleted since the last preload began */
+    struct op_buffer freed; /* large values deleted since the last preload began */
     struct write_buffer buffer;
     struct undo undo;
     struct tree_records trees[STORE_TREES];

@@ -76,7 +76,7 @@ class ColdBacklog(unittest.TestCase):
         result = json.loads(bench.stdout.readline())
         self.assertEqual((result["acked"], result["errors"]), (MESSAGES, 0))
         self.assertGreater(read_bytes(pids) - before, STATE_MIB * MIB)  # the backup has left nothing cached
-        for pid, old in zip(pids, faults):
+        for pid, old in zip(pids, faults, strict=True):
             # Without preloads the leader has 300 for 100 messages. Some are for the program's own pages.
             self.assertLess(major_faults(pid, main_thread_only=True) - old, 5 * MESSAGES // 100)
         self.assertEqual(bench.wait(PATIENCE), 0)

@@ -72,7 +72,9 @@ def measure(system: System, backlog: Backlog) -> dict[str, float]:
             "memory_mib": max(meter.peaks.values()),
         }
         if isinstance(system, Holdfast):
-            faults = [major_faults(pid, main_thread_only=True) - old for pid, old in zip(system.groups, faults)]
+            faults = [
+                major_faults(pid, main_thread_only=True) - old for pid, old in zip(system.groups, faults, strict=True)
+            ]
             row["faults"] = max(faults) * 100 / result["acked"]
             row["other_p99_ms"] = result["other_queue_during_us"]["p99"] / 1000
             row["elections"] = int(result["leader_changed"])

@@ -27,7 +27,8 @@
 #define SECOND_US   INT64_C(1000000)
 
 struct load {
-    unsigned seconds, producers, consumers, inflight, rate, size, queues, window, backlog;
+    unsigned seconds, producers, consumers, inflight, rate, size, queues, window,
+        backlog;
     int64_t began_us;
     _Atomic uint64_t entered, sent, acked;
     atomic_bool stop_sending, stop_receiving;
@@ -228,8 +229,8 @@ static struct share share_of(const struct load *load, unsigned consumer)
 }
 
 /* The runners are numbered with the producers first. */
-static void connect_runners(struct load *load, const struct link *admin, struct runner *runners,
-                            unsigned first, unsigned end)
+static void connect_runners(struct load *load, const struct link *admin,
+                            struct runner *runners, unsigned first, unsigned end)
 {
     for (unsigned i = first; i < end; i++) {
         runners[i].load = load;
@@ -244,7 +245,8 @@ static void connect_runners(struct load *load, const struct link *admin, struct 
     }
 }
 
-static void start_runners(struct load *load, struct runner *runners, unsigned first, unsigned end)
+static void start_runners(struct load *load, struct runner *runners, unsigned first,
+                          unsigned end)
 {
     for (unsigned i = first; i < end; i++) {
         int rc = pthread_create(&runners[i].thread, NULL,
@@ -336,8 +338,8 @@ static json_t *run_backlog(struct load *load, const struct link *admin)
     load->stop_receiving = true;
     json_decref(join(runners + load->producers, load->consumers));
     free(runners);
-    return json_pack("{s:f, s:f, s:I, s:I}", "rate", rate, "fill_rate", fill_rate, "sent",
-                     (json_int_t)load->sent, "acked", (json_int_t)load->acked);
+    return json_pack("{s:f, s:f, s:I, s:I}", "rate", rate, "fill_rate", fill_rate,
+                     "sent", (json_int_t)load->sent, "acked", (json_int_t)load->acked);
 }
 
 static unsigned number_in(const char *text, unsigned min, unsigned max)
@@ -354,8 +356,8 @@ static unsigned number_in(const char *text, unsigned min, unsigned max)
 int main(int argc, char **argv)
 {
     if (argc != 10 && argc != 11) {
-        load_fail("usage",
-                  "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW [BACKLOG]");
+        load_fail("usage", "PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES "
+                           "WINDOW [BACKLOG]");
     }
     struct load load = {
         .seconds = number_in(argv[2], 1, 86400),
