@@ -251,7 +251,9 @@ static void step(struct model *m, struct model_redrive *r)
         bool full = r->limit != 0 && r->matched - r->failed >= r->limit;
 
         if (r->stage == MODEL_RULES && !full) {
-            if (!model_recur_next(m, from, &r->key)) {
+            int key = r->key; /* a rule that is set while the task waits may come before it */
+
+            if (!model_recur_next(m, from, &key)) {
                 r->stage = MODEL_SCHEDULED;
                 continue;
             }
@@ -259,6 +261,7 @@ static void step(struct model *m, struct model_redrive *r)
                 wait_for_credit(m, r);
                 return;
             }
+            r->key = key;
             bring_rule(m, r, from);
             r->credit -= paced ? 1000 : 0;
             continue;
