@@ -104,6 +104,8 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     bool given_up = false;
     struct model_message ended;
     uint64_t id = msg->id;
+    const int queue = msg->queue;
+    const int group = msg->group;
 
     msg->ended =
         m->level >= 2 && op->kind != SETTLE_EXTEND && !op->undelivered && !op->closed;
@@ -152,6 +154,9 @@ static bool end_attempt(struct model *m, struct model_message *msg,
  op->kind == SETTLE_REJECT ? MODEL_REJECTED : MODEL_USED_UP)) {
         const struct model_message *left = model_find(m, id);
 
+        if (op->undelivered && group != 0) { /* the refund of its rate may open the group */
+            model_group_review(m, queue, group);
+        }
         return expect_settle(m, got, HF_OK, late, false, false,
                              left != NULL && &m->queues[left->queue] == q
                                  ? MESSAGE_PARKED
