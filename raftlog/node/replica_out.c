@@ -123,6 +123,7 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
         return rc;
     }
     config.estimate = estimate_bytes(r, raft_id);
+    config.without_id = level_of(r, raft_id) < TRANSFER_ESTIMATE_LEVEL;
     rc = driver_mark(r->driver, export_index(config.export), &config.mark);
     if (rc == HF_OK) {
         rc = transfer_out_start(&config, &out->transfer);

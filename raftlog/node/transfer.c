@@ -25,7 +25,9 @@ size_t transfer_encode_begin(const struct transfer_begin *begin, uint8_t *out,
         bytes_write_u8(&w, (uint8_t)m->role);
         bytes_write_text(&w, m->address);
     }
-    bytes_write_u64(&w, begin->id);
+    if (begin->id != 0) {
+        bytes_write_u64(&w, begin->id);
+    }
     return w.failed ? 0 : w.len;
 }
 

@@ -83,6 +83,7 @@ struct transfer_out_config {
     uint64_t term;
     struct snapshot_mark mark; /* at the export's index */
     uint64_t estimate;         /* of its bytes; 0 = export all before sending */
+    bool without_id;           /* release 0.1.0 rejects a BEGIN that has one */
     struct export *export;     /* begun; *taken* */
     struct machine *machine;   /* stays open until `finished` */
     const uint64_t *rate;      /* bytes per second, 0 = no limit; may change at any time */

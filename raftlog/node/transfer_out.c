@@ -290,7 +290,8 @@ int transfer_out_start(const struct transfer_out_config *config,
     (void)snprintf(t->other, sizeof t->other, "%s", config->other);
     t->config.address = t->address;
     t->config.other = t->other;
-    t->id = uv_hrtime() | 1; /* it only tells the transfers of one node apart */
+    /* It only tells the transfers of one node apart. */
+    t->id = config->without_id ? 0 : uv_hrtime() | 1;
     t->begun_ms = t->budget_ms = out_now(t);
     t->work.data = t->export_work.data = t;
     if (config->estimate != 0) {

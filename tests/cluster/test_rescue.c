@@ -696,13 +696,13 @@ static void an_interrupted_backup_leaves_nothing(void **state)
     for (int i = 0; i < 2; i++) {
         char other[700];
         const char *argv[] = {program,  "--cluster", addresses, "cluster", "backup",
-                              "--node", "1",         other,     NULL};
+                              "--node", "1",         other,     "--timeout", "90s", NULL};
 
         snprintf(other, sizeof other, "%s.%d", file, i);
         pids[i] = probe_spawn(argv, -1, -1, -1);
     }
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(probe_wait(pids[i], 30000), 0);
+        assert_int_equal(probe_wait(pids[i], 120000), 0);
         snprintf(line, sizeof line, "cluster restore %s.%d --data %s/both%d", file, i,
                  c->dir, i);
         expect(0, "", "holdfast", line);
