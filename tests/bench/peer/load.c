@@ -2,7 +2,7 @@
  *
  * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW [BACKLOG]
  *
- * With a BACKLOG it sends so many messages, waits for a line of input, and then consumes them.
+ * With a BACKLOG it sends this many messages, waits for a line of input, and then consumes them.
  * With 0 consumers it only sends; a rate of 0 is full speed; a window of 0 is no --window.
  * Each message goes to a random queue, and the consumers divide the queues among them.
  * Threads, bounds and the names in the line of JSON are those of broker/tool/bench. A line on
