@@ -540,6 +540,16 @@ static bool all_reachable(const struct raftlog_status *s)
     return true;
 }
 
+void host_lift_refill_rate(void)
+{
+    hosts.options.refill_rate = 0;
+    for (unsigned i = 1; i <= hosts.options.count; i++) {
+        if (host_log(i) != NULL) {
+            raftlog_set_refill_rate(host_log(i), 0);
+        }
+    }
+}
+
 unsigned host_refilled(void)
 {
     for (unsigned i = 1; i <= hosts.options.count; i++) {

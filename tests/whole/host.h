@@ -47,6 +47,8 @@ void host_pace(unsigned host, uint64_t look_ns);
 
 /* NULL while it does not run. */
 struct raftlog *host_log(unsigned host);
+/* From now on, refills run at full speed on every host. */
+void host_lift_refill_rate(void);
 /* The one that serves in the highest term; 0 = none. */
 unsigned host_leader(void);
 /* One that has received a part of the whole state; 0 = none. */

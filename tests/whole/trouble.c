@@ -380,6 +380,7 @@ void trouble_start(const struct trouble_options *o)
 void trouble_heal(void)
 {
     trouble.healed = true;
+    host_lift_refill_rate();
     net_heal();
     fair_weather();
     for (unsigned i = 1; i <= trouble.options.nodes; i++) {
