@@ -3,7 +3,7 @@
  *   IDLE -> PREPARING -> RECEIVING -> STAGED -> finished
  *
  * The loop writes what arrives into a pipe, and a worker imports what it reads from it. When a
- * stream is given up, the pipe is closed, and the import keeps what it has: the state is IDLE
+ * stream is abandoned, the pipe is closed, and the import keeps what it has: the state is IDLE
  * again. After the next BEGIN, PREPARING waits for the worker and has it write a summary.
  *
  * While the worker runs nothing is freed: a failure closes the pipe, and the end comes with the
@@ -356,7 +356,7 @@ static int in_data(struct transfer_in *t, struct slice payload)
     }
     s->received += payload.len;
     if (t->pipe_closing || !in_fits(t, s->received)) {
-        return HF_OK; /* the import has failed, or is given up */
+        return HF_OK; /* the import has failed, or was abandoned */
     }
     w = malloc(sizeof *w + payload.len);
     if (w == NULL) {

@@ -46,7 +46,7 @@ struct event {
 /* A whole state on its way to a follower. */
 struct transfer {
     bool running;
-    uint32_t asker; /* the leader that wanted it; the sender may be another node */
+    uint32_t requester; /* the leader that wanted it; the sender may be another node */
     uint64_t to;
     uint64_t term;
     struct snapshot_mark mark;
@@ -312,7 +312,7 @@ static void on_disk_read(void *ctx)
 static void transfer_end(struct node *n)
 {
     struct world *w = n->world;
-    struct node *asker = &w->nodes[n->transfer.asker];
+    struct node *requester = &w->nodes[n->transfer.requester];
 
     if (!n->transfer.running) {
         return;
@@ -322,8 +322,8 @@ static void transfer_end(struct node *n)
     if (n->up) {
         driver_hold(n->driver, 0);
     }
-    if (asker->up) {
-        driver_transfer_done(asker->driver, n->transfer.to);
+    if (requester->up) {
+        driver_transfer_done(requester->driver, n->transfer.to);
     }
 }
 
@@ -531,7 +531,7 @@ static void on_need_transfer(void *ctx, uint64_t raft_id)
         return;
     }
     t->running = true;
-    t->asker = leader->number;
+    t->requester = leader->number;
     t->to = raft_id;
     t->term = driver_term(n->driver);
     t->state = w->options.machine->freeze(n->machine);
