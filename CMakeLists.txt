@@ -85,6 +85,7 @@ pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET gnutls>=3.6.3)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+pkg_check_modules(COMPRESSION REQUIRED IMPORTED_TARGET zlib liblz4 libzstd)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.85)
 pkg_check_modules(PROTOBUF_C REQUIRED IMPORTED_TARGET libprotobuf-c)
 find_program(PROTOC NAMES protoc REQUIRED)
@@ -241,7 +242,8 @@ ${PAGE_ARRAYS}const struct console_file console_files[] = {${PAGE_ROWS}{NULL, NU
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PAGE_FILES})
 add_library(gateway STATIC ${GATEWAY_SOURCES} ${CMAKE_BINARY_DIR}/console_files.c)
 target_link_libraries(gateway PUBLIC base definitions message_model PkgConfig::UV PkgConfig::MICROHTTPD
-                      PkgConfig::GNUTLS PkgConfig::EXPAT PkgConfig::NGHTTP2 PkgConfig::CURL rocketmq_messages)
+                      PkgConfig::GNUTLS PkgConfig::EXPAT PkgConfig::NGHTTP2 PkgConfig::CURL PkgConfig::COMPRESSION
+                      rocketmq_messages)
 add_executable(holdfast-gateway broker/gateway/main.c)
 target_link_libraries(holdfast-gateway PRIVATE gateway)
 # Its libraries allocate hundreds of small blocks for a request. Sanitizers have an allocator of their own.

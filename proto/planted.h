@@ -47,6 +47,7 @@
     X(own_clock_followed, "a leader draws cluster time to its own wall clock")          \
     X(disk_believed, "a disk that went back in time is taken for a sound one")         \
     X(read_deposed, "a leader that lost its majority goes on answering reads")         \
+    X(commit_trusted, "a remoting commit also acks what the client never got")         \
     X(client_trusts_silence, "a silent leader is waited for")                          \
     X(client_polls_for_leader, "the search for a leader does not use after_term")      \
     X(client_learns_no_members, "only the named nodes are known")                      \

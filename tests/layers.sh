@@ -70,10 +70,11 @@ broker/gateway/push: proto embed rules broker/base broker/gateway/codec broker/g
 broker/gateway/doors/api: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/json
 broker/gateway/doors/sqs: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/rocketmq: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/rocketmq/remoting: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/gateway/doors/rocketmq
 broker/gateway/doors/mns: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/console: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/definitions
 broker/gateway/doors/beanstalk: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
-broker/gateway:     proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
+broker/gateway:     proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/rocketmq/remoting broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk
 '
 declare -A may
 while IFS=: read -r room others; do

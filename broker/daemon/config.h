@@ -166,6 +166,7 @@ struct config {
     /* The other ports of the gateway of --dev; "" = its defaults. */
     char grpc_listen[LIMIT_ADDRESS + 1];
     char beanstalk_listen[LIMIT_ADDRESS + 1];
+    char remoting_listen[LIMIT_ADDRESS + 1];
     bool confirm;                    /* --rescue: do it */
     bool without_log;                /* --rescue: of the state alone */
     bool force;                      /* --rescue: although the old cluster has a leader */

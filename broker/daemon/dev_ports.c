@@ -23,6 +23,7 @@ static const struct port {
     {"gateway_listen", offsetof(struct config, gateway_listen), true},
     {"grpc_listen", offsetof(struct config, grpc_listen), true},
     {"beanstalk_listen", offsetof(struct config, beanstalk_listen), true},
+    {"remoting_listen", offsetof(struct config, remoting_listen), true},
 };
 
 #define PORTS (sizeof ports / sizeof ports[0])
@@ -40,6 +41,7 @@ int dev_ports_choose(struct config *c, struct config_error *error)
     if (address_has_port_0(c->gateway_listen)) {
         memcpy(c->grpc_listen, LOOPBACK_0, sizeof LOOPBACK_0);
         memcpy(c->beanstalk_listen, LOOPBACK_0, sizeof LOOPBACK_0);
+        memcpy(c->remoting_listen, LOOPBACK_0, sizeof LOOPBACK_0);
     }
     for (const struct port *port = ports; port < ports + PORTS; port++) {
         char *address = (char *)c + port->offset;

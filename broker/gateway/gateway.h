@@ -9,7 +9,7 @@
 #include "broker/gateway/net/visitors.h"
 #include "broker/gateway/options.h"
 
-enum port_id { PORT_HTTP, PORT_GRPC, PORT_BEANSTALK, PORTS };
+enum port_id { PORT_HTTP, PORT_GRPC, PORT_BEANSTALK, PORT_REMOTING, PORTS };
 
 struct port {
     struct gateway *gateway;
@@ -28,6 +28,7 @@ struct gateway {
     struct mns_key *mns_key; /* NULL: none */
     struct mns_call *mns_changes;
     struct console *console;
+    struct rocketmq *rocketmq; /* shared by its two ports; NULL: both are off */
     struct visitors visitors;
     struct gateway_metrics metrics;
     int64_t probed_ms; /* of the last readiness check; 0: there was none */

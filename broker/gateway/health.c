@@ -101,6 +101,7 @@ static void answer_metrics(const struct gateway *g, struct http_request *request
     const struct gateway_gauges gauges = {
         .connections = (int64_t)g->ports[PORT_HTTP].listener.connections,
         .grpc_connections = (int64_t)g->ports[PORT_GRPC].listener.connections,
+        .remoting_connections = (int64_t)g->ports[PORT_REMOTING].listener.connections,
         .beanstalk_connections = (int64_t)g->ports[PORT_BEANSTALK].listener.connections,
         .pending = (int64_t)http.pending - 1, /* without this request */
         .waiting = (int64_t)http.waiting,

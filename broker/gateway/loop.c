@@ -10,6 +10,7 @@
 #include "broker/base/service_manager.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/beanstalk/beanstalk.h"
+#include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/net/http.h"
 #include "broker/gateway/net/server_tls.h"
@@ -175,6 +176,7 @@ static void on_turn(uv_prepare_t *handle)
     int64_t cluster_ms;
     int64_t push_ms;
     int64_t checks_ms;
+    int64_t pulls_ms;
     int64_t wake_ms;
 
     advance_drain(l);
@@ -194,8 +196,10 @@ static void on_turn(uv_prepare_t *handle)
     cluster_ms = logins_watch(g->logins);
     wake_ms = http_wake_ms(g->ports[PORT_HTTP].server);
     wake_ms = push_ms < wake_ms ? push_ms : wake_ms;
-    checks_ms = rocketmq_wake_ms(g->ports[PORT_GRPC].server);
+    checks_ms = rocketmq_wake_ms(g->rocketmq);
     wake_ms = checks_ms < wake_ms ? checks_ms : wake_ms;
+    pulls_ms = remoting_wake_ms(g->ports[PORT_REMOTING].server);
+    wake_ms = pulls_ms < wake_ms ? pulls_ms : wake_ms;
     if (l->phase != LOOP_SERVING && l->phase_until_ms < wake_ms) {
         wake_ms = l->phase_until_ms;
     }

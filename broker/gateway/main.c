@@ -49,6 +49,9 @@ static void print_hints(const struct gateway *g)
     if (g->ports[PORT_GRPC].server != NULL) {
         printf("# RocketMQ 5: endpoints %s\n", o->grpc_listen);
     }
+    if (g->ports[PORT_REMOTING].server != NULL) {
+        printf("# RocketMQ remoting: name server %s\n", o->remoting_listen);
+    }
     if (g->ports[PORT_BEANSTALK].server != NULL) {
         printf("# beanstalkd: %s\n", o->beanstalk_listen);
     }
@@ -114,7 +117,8 @@ static struct pusher *open_pusher(struct gateway *g, struct config_error *error)
         .key_secret = o->push_secret_file != NULL ? o->push_secret : o->key_secret,
         .mns_key = g->mns_key,
         .has_no_login = o->auth && o->token[0] == '\0',
-        .listen = {o->http_listen, o->grpc_listen, o->beanstalk_listen},
+        .listen = {o->http_listen, o->grpc_listen, o->beanstalk_listen,
+                   o->remoting_listen},
         .requests_max = share < PUSH_REQUESTS_MAX ? share : PUSH_REQUESTS_MAX};
 
     if (o->push_allow != NULL) {
@@ -147,7 +151,8 @@ static int start(struct gateway *g, struct hf_options *login)
         log_fatal("the gateway cannot start", error.sentence, "correct --cluster");
         return EXIT_WRONG_OPTIONS;
     }
-    if ((o->tls_cert != NULL || strcmp(o->grpc_listen, "off") != 0) &&
+    if ((o->tls_cert != NULL || strcmp(o->grpc_listen, "off") != 0 ||
+         strcmp(o->remoting_listen, "off") != 0) &&
         server_tls_load(o->tls_cert, o->tls_key, &unusable) != HF_OK) {
         log_fatal(unusable.what, unusable.why, unusable.remedy);
         return EXIT_WRONG_OPTIONS;
@@ -171,11 +176,13 @@ static void announce(const struct gateway *g)
 {
     const struct gateway_options *o = &g->options;
 
-    log_line(LOG_INFO, "gateway", "ready http=%s%s grpc=%s beanstalk=%s cluster=%s",
+    log_line(LOG_INFO, "gateway",
+             "ready http=%s%s grpc=%s beanstalk=%s cluster=%s remoting=%s",
              o->http_listen, o->tls_cert != NULL ? " (TLS)" : "",
              g->ports[PORT_GRPC].server != NULL ? o->grpc_listen : "off",
              g->ports[PORT_BEANSTALK].server != NULL ? o->beanstalk_listen : "off",
-             o->cluster);
+             o->cluster,
+             g->ports[PORT_REMOTING].server != NULL ? o->remoting_listen : "off");
     if (o->hints) {
         print_hints(g);
     }

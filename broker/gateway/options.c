@@ -5,6 +5,7 @@
 #include "broker/base/log.h"
 #include "broker/base/option.h"
 #include "broker/base/text_input.h"
+#include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/net/http_cors.h"
 #include "proto/status.h"
 
@@ -207,6 +208,17 @@ static bool are_origins_safe(const struct gateway_options *o)
     return true;
 }
 
+static bool is_advertise_valid(const struct gateway_options *o)
+{
+    if (o->remoting_advertise == NULL ||
+        remoting_advertise_is_valid(o->remoting_advertise)) {
+        return true;
+    }
+    log_fatal("option remoting-advertise", "it is not a list of addresses",
+              "use the form 10.0.0.1:9876,10.0.0.2:9876");
+    return false;
+}
+
 static bool read_proxy(struct gateway_options *o)
 {
     const char *why =
@@ -248,6 +260,7 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
                    read_secret("push-secret-file", o->push_secret_file,
                                o->push_secret) &&
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
+                   is_safe(o, o->remoting_listen) && is_advertise_valid(o) &&
                    is_beanstalk_safe(o) && are_origins_safe(o) && read_proxy(o)
                ? OPTIONS_RUN
                : OPTIONS_WRONG;

@@ -11,6 +11,7 @@
 
 #define GRPC_LISTEN_USUAL      "127.0.0.1:8081"
 #define BEANSTALK_LISTEN_USUAL "127.0.0.1:11300"
+#define REMOTING_LISTEN_USUAL  "127.0.0.1:9876" /* with holdfastd --dev */
 
 #define OPTION_STRING_MAX 65535
 
@@ -27,6 +28,14 @@
     X(const char *, grpc_listen, "grpc-listen", ADDRESS,                               \
       "address for RocketMQ 5 clients, with or without TLS; off disables it",          \
       .placeholder = "HOST:PORT", .initial = GRPC_LISTEN_USUAL, .may_be_off = true)    \
+    X(const char *, remoting_listen, "remoting-listen", ADDRESS,                       \
+      "address for clients of RocketMQ's remoting protocol, with or without TLS; "     \
+      "they use it as their name server",                                              \
+      .placeholder = "HOST:PORT", .initial = "off", .may_be_off = true)                \
+    X(const char *, remoting_advertise, "remoting-advertise", TEXT,                    \
+      "the broker addresses that remoting clients are given: all gateways, or their "  \
+      "load balancer; without it, the address at which the client arrived",            \
+      .placeholder = "HOST:PORT,...", .low = 1, .high = 2048)                          \
     X(bool, reject_unknown_groups, "reject-unknown-groups", FLAG,                      \
       "reject a RocketMQ consumer whose group does not exist, instead of creating it", \
       .initial = "no")                                                                 \

@@ -5,6 +5,7 @@
 #include "broker/base/log.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/doors/beanstalk/beanstalk.h"
+#include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/health.h"
 #include "broker/gateway/routes.h"
@@ -51,11 +52,11 @@ static void check_health(void *ctx, struct grpc_call *call)
     health_handle_grpc(port->gateway, call);
 }
 
-static void *open_rocketmq(struct port *port)
+/* What both ports of RocketMQ need. False: out of memory. */
+static bool prepare_rocketmq(struct port *port, const char *address)
 {
     struct gateway *g = port->gateway;
-    const struct rocketmq_config config = {.listener = &port->listener,
-                                           .listen = g->options.grpc_listen,
+    const struct rocketmq_config config = {.listen = g->options.grpc_listen,
                                            .logins = g->logins,
                                            .visitors = &g->visitors,
                                            .key_secret = g->options.key_secret,
@@ -63,12 +64,40 @@ static void *open_rocketmq(struct port *port)
                                                g->options.reject_unknown_groups,
                                            .check_health = check_health,
                                            .answered = count_request,
-                                           .ctx = port};
+                                           .ctx = &g->ports[PORT_GRPC]};
 
     port->listener.tls = true;
-    port->listener.plain =
-        address_is_loopback(g->options.grpc_listen) || g->options.allow_insecure;
-    return rocketmq_open(&config);
+    port->listener.plain = address_is_loopback(address) || g->options.allow_insecure;
+    if (g->rocketmq == NULL) {
+        g->rocketmq = rocketmq_open(&config);
+    }
+    return g->rocketmq != NULL;
+}
+
+static void *open_rocketmq(struct port *port)
+{
+    struct gateway *g = port->gateway;
+
+    return prepare_rocketmq(port, g->options.grpc_listen) &&
+                   rocketmq_listen(g->rocketmq, &port->listener)
+               ? g->rocketmq
+               : NULL;
+}
+
+static void *open_remoting(struct port *port)
+{
+    struct gateway *g = port->gateway;
+
+    port->listener.remoting = true;
+    if (!prepare_rocketmq(port, g->options.remoting_listen)) {
+        return NULL;
+    }
+    return remoting_open(
+        &(struct remoting_config){.listener = &port->listener,
+                                  .door = g->rocketmq,
+                                  .advertise = g->options.remoting_advertise,
+                                  .answered = count_request,
+                                  .ctx = port});
 }
 
 static void *open_beanstalk(struct port *port)
@@ -94,7 +123,11 @@ static const struct port_row rows[PORTS] = {
     [PORT_BEANSTALK] = {"beanstalkd", "beanstalk-listen",
                         offsetof(struct gateway_options, beanstalk_listen),
                         BEANSTALK_LISTEN_USUAL, 8192, DOOR_beanstalk, open_beanstalk,
-                        beanstalk_turn, beanstalk_is_busy, beanstalk_close}};
+                        beanstalk_turn, beanstalk_is_busy, beanstalk_close},
+    [PORT_REMOTING] = {"RocketMQ remoting", "remoting-listen",
+                       offsetof(struct gateway_options, remoting_listen),
+                       REMOTING_LISTEN_USUAL, 8192, DOOR_remoting, open_remoting,
+                       remoting_turn, remoting_is_busy, remoting_close}};
 
 static void count_request(void *ctx, unsigned code, bool waited, bool gone, uint64_t us)
 {
@@ -150,6 +183,7 @@ void ports_close(struct gateway *g)
             rows[i].close(g->ports[i].server);
         }
     }
+    rocketmq_free(g->rocketmq);
 }
 
 int64_t ports_turn(struct gateway *g)

@@ -139,6 +139,9 @@ add_cluster_test(rocketmq_crashes ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crash
 add_cluster_test(rocketmq_crashes_long ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py "cluster;slow" 1200
                  HOLDFAST_LONG=1)
 add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh "cluster;full" 600)
+add_cluster_test(remoting_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_rules.py "cluster;full" 300)
+add_cluster_test(remoting_losses ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_losses.py "cluster;slow" 1500)
+add_cluster_test(remoting_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh "cluster;slow" 1500)
 # Push delivery, to endpoints on loopback.
 add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_responses.py cluster 300)
 add_cluster_test(push_guards ${CMAKE_SOURCE_DIR}/tests/push/guards.py cluster 300)

@@ -119,8 +119,9 @@ static uint16_t reported_port(const char *report, const char *name)
 /* The second start finds data with the addresses of the first. */
 static void port_0_is_reported_when_ready(void **state)
 {
-    static const char *const names[] = {"listen", "peer_listen", "gateway_listen",
-                                        "grpc_listen", "beanstalk_listen"};
+    static const char *const names[] = {"listen",           "peer_listen",
+                                        "gateway_listen",   "grpc_listen",
+                                        "beanstalk_listen", "remoting_listen"};
     char *dir = probe_dir("dev");
     const char *argv[] = {cluster_program("holdfastd"),
                           "--data",

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 /* The value of the label `door`. */
-#define GATEWAY_DOORS(X) X(api) X(sqs) X(mns) X(rocketmq) X(beanstalk)
+#define GATEWAY_DOORS(X) X(api) X(sqs) X(mns) X(rocketmq) X(beanstalk) X(remoting)
 
 enum gateway_door {
     DOOR_NONE, /* health, metrics: not counted */
@@ -22,6 +22,8 @@ enum gateway_door {
 #define GATEWAY_GAUGES(X)                                                              \
     X(connections, "gateway_connections", "Connections of HTTP clients")               \
     X(grpc_connections, "gateway_grpc_connections", "Connections of RocketMQ clients") \
+    X(remoting_connections, "gateway_remoting_connections",                            \
+      "Connections of RocketMQ remoting clients")                                      \
     X(beanstalk_connections, "gateway_beanstalk_connections",                          \
       "Connections of beanstalkd clients")                                             \
     X(pending, "gateway_requests_pending", "Requests in progress")                     \

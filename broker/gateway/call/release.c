@@ -64,7 +64,9 @@ static void send_batch(struct batch *b)
     struct release *r = b->release;
     struct op_request request = {.op = OP_SETTLE, .settle = b->settle};
 
-    request.settle.kind = b->mode == RELEASE_ACK ? SETTLE_ACK : SETTLE_RELEASE;
+    request.settle.kind = b->mode == RELEASE_ACK     ? SETTLE_ACK
+                          : b->mode == RELEASE_RENEW ? SETTLE_EXTEND
+                                                     : SETTLE_RELEASE;
     request.settle.untouched = b->mode == RELEASE_UNSEEN || b->mode == RELEASE_FORCED;
     r->references++;
     if (client_forward(r->cluster, &request, on_settled, b, NULL) != HF_OK) {
@@ -115,6 +117,10 @@ void release_add(struct release *r, struct slice queue, struct slice receipt,
     }
     b->entries[b->settle.count].receipt = slice_of(
         memcpy(b->receipts[b->settle.count], receipt.data, receipt.len), receipt.len);
+    if (mode == RELEASE_RENEW) {
+        b->entries[b->settle.count].delay =
+            (struct optional_ms){true, RELEASE_RENEW_MS};
+    }
     b->settle.count++;
 }
 

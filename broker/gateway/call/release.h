@@ -17,8 +17,11 @@ enum release_mode {
      * the repeat may have given the message to a client. */
     RELEASE_UNSEEN,
     RELEASE_FORCED, /* RELEASE_UNSEEN, and RELEASE_SEEN if that is rejected */
-    RELEASE_ACK     /* delete the message */
+    RELEASE_ACK,    /* delete the message */
+    RELEASE_RENEW   /* keep it leased for RELEASE_RENEW_MS from now */
 };
+
+#define RELEASE_RENEW_MS 60000
 
 /* HF_OK: no receipt still holds its message. HF_E_IN_FLIGHT: the cluster kept a lease.
  * Otherwise the status of a request that failed. */

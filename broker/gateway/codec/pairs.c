@@ -83,3 +83,11 @@ int64_t pairs_find_number(struct slice map, const char *name)
                ? (int64_t)value.number.value
                : 0;
 }
+
+bool pairs_has_text(struct slice map, const char *name, const char *text)
+{
+    struct pack_scalar value;
+
+    return pairs_find(map, name, &value) && value.type == PACK_TEXT &&
+           slice_equal(value.bytes, slice_text(text));
+}

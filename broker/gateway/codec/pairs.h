@@ -27,6 +27,8 @@ struct slice pairs_close(struct pairs *p, struct arena *arena, bool *failed);
 
 /* Find a value. False: the map has none of this name. */
 bool pairs_find(struct slice map, const char *name, struct pack_scalar *out);
+/* Is the value of this name that text? */
+bool pairs_has_text(struct slice map, const char *name, const char *text);
 /* A whole number; 0 if there is none. */
 int64_t pairs_find_number(struct slice map, const char *name);
 

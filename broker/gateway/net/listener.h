@@ -35,8 +35,9 @@ struct listener {
     /* Set by the caller before listener_open. */
     const char *name; /* for log lines */
     size_t connections_max;
-    bool tls;   /* streams accept TLS, with the certificate of server_tls.h */
-    bool plain; /* streams accept plain text */
+    bool tls;      /* streams accept TLS, with the certificate of server_tls.h */
+    bool plain;    /* streams accept plain text */
+    bool remoting; /* it serves RocketMQ's remoting protocol, which the others reject */
 
     struct net *net;
     struct listener *next;

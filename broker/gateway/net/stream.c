@@ -11,11 +11,13 @@
 #include "proto/clock.h"
 #include "proto/tls.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -135,7 +137,7 @@ static bool take_input(struct net_stream *s, const uint8_t *data, size_t len)
     if (s->events == NULL) {
         return true;
     }
-    if (!s->heard &&
+    if (!s->heard && !s->listener->remoting &&
         net_unserved(slice_of(data, len), s->listener->name, s->client.host, &s->out)) {
         s->ended = true;
         fail(s); /* the rejection is still written */
@@ -548,6 +550,34 @@ bool net_stream_is_writable(const struct net_stream *s)
 {
     return !s->undecided && (s->tls == NULL || tls_established(s->tls)) &&
            unsent(s) < NET_UNSENT_BYTES;
+}
+
+size_t net_stream_unsent_bytes(const struct net_stream *s)
+{
+    return unsent(s);
+}
+
+void net_stream_local_address(const struct net_stream *s, struct net_address *out)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } a = {.v6 = {0}};
+    socklen_t len = sizeof a;
+    char host[INET6_ADDRSTRLEN] = "";
+
+    (void)getsockname(s->fd, &a.any, &len); /* it stays all zeros */
+    *out = (struct net_address){.ip_len = 4, .port = ntohs(a.v4.sin_port)};
+    if (a.any.sa_family != AF_INET6) {
+        memcpy(out->ip, &a.v4.sin_addr, 4);
+    } else {
+        out->ip_len = IN6_IS_ADDR_V4MAPPED(&a.v6.sin6_addr) ? 4 : 16;
+        memcpy(out->ip, a.v6.sin6_addr.s6_addr + 16 - out->ip_len, out->ip_len);
+    }
+    (void)inet_ntop(out->ip_len == 4 ? AF_INET : AF_INET6, out->ip, host, sizeof host);
+    (void)snprintf(out->text, sizeof out->text, out->ip_len == 4 ? "%s:%u" : "[%s]:%u",
+                   host, out->port);
 }
 
 struct visitor_socket *net_stream_client(struct net_stream *s)

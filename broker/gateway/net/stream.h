@@ -64,6 +64,16 @@ void net_stream_limit_buffer(struct net_stream *s, int bytes);
 
 /* Can output be added? Not before the TLS handshake is over, and not while it is full. */
 bool net_stream_is_writable(const struct net_stream *s);
+size_t net_stream_unsent_bytes(const struct net_stream *s);
+
+struct net_address {
+    uint8_t ip[16];
+    uint8_t ip_len; /* 4 or 16 */
+    uint16_t port;
+    char text[VISITOR_ADDRESS + 2]; /* HOST:PORT or [HOST]:PORT */
+};
+/* The address of this machine at which the client arrived. */
+void net_stream_local_address(const struct net_stream *s, struct net_address *out);
 /* Address and traffic of the client. Borrowed until net_stream_finish. */
 struct visitor_socket *net_stream_client(struct net_stream *s);
 

@@ -17,8 +17,8 @@
 #define BINARY_OPAQUE_AT    5u
 #define BINARY_HEADER_BYTES 21u /* at least */
 #define REMOTING_CAUSE                                                                 \
-    "Holdfast does not serve RocketMQ's remoting protocol: use a RocketMQ 5 gRPC "     \
-    "client, such as rocketmq-client-java"
+    "this port does not serve RocketMQ's remoting protocol: connect to the gateway's " \
+    "remoting-listen address, or use a gRPC client"
 
 /* False: this does not begin with the whole header of a request. */
 static bool read_opaque(struct slice first, int32_t *out)

@@ -21,7 +21,7 @@ struct pusher_config {
     bool shows_secrets;      /* tell the cluster the signing secrets, for development */
     bool has_no_login;       /* the cluster would reject the gateway's own requests */
     const char
-        *listen[3];      /* the gateway's addresses, the HTTP port's first; or "off" */
+        *listen[4];      /* the gateway's addresses, the HTTP port's first; or "off" */
     size_t requests_max; /* open at once; each needs a file descriptor */
 };
 

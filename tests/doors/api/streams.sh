@@ -17,7 +17,7 @@ export CLUSTER_DIR=$work/cluster HOLDFAST=$build/holdfast PROXY_URL="" HOLDFAST_
 start_cluster --dir "$CLUSTER_DIR" --build "$build" ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$CLUSTER_DIR")
 URL=$(deploy/local-cluster gateway --dir "$CLUSTER_DIR")
-port=$((${URL##*:} + 3)) # the cluster leaves this one and the next free
+port=$((${URL##*:} + 4)) # the cluster leaves this one and the next free
 
 SECOND_URL=http://127.0.0.1:$port
 "$build/holdfast-gateway" --http-listen "127.0.0.1:$port" --grpc-listen off --beanstalk-listen off \

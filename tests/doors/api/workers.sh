@@ -14,7 +14,7 @@ trap 'stop_nginx; deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&
 start_cluster --dir "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
     ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 URL=$(deploy/local-cluster gateway --dir "$work/cluster")
-port=$((${URL##*:} + 3)) # the cluster leaves it free
+port=$((${URL##*:} + 4)) # the cluster leaves it free
 start_nginx "$work/nginx" $port "$URL"
 
 python3 -B tests/doors/api/page.py "$work"

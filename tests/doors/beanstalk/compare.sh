@@ -20,12 +20,12 @@ HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 "$build/holdfast" cluster upgrade >/dev/null
 "$build/holdfast" policy set 'few-*' --max-queues 1 >/dev/null
-port=$((${gateway##*:} + 2)) # of the gateway's door; the next one is free, as the harness leaves gaps
+port=$((${gateway##*:} + 2)) # of the gateway's door; the one after the next is free, as the harness leaves gaps
 if can_use beanstalkd; then
-    beanstalkd -z 1048576 -l 127.0.0.1 -p $((port + 1)) &
+    beanstalkd -z 1048576 -l 127.0.0.1 -p $((port + 2)) &
     theirs=$!
-    wait_started $theirs beanstalkd listening $((port + 1))
-    python3 tests/doors/beanstalk/compare.py "127.0.0.1:$((port + 1))" "127.0.0.1:$port" "$@"
+    wait_started $theirs beanstalkd listening $((port + 2))
+    python3 tests/doors/beanstalk/compare.py "127.0.0.1:$((port + 2))" "127.0.0.1:$port" "$@"
 fi
 
 # The commands of the page, typed.

@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import support
-from protocols import BOUND_S, PROTOCOLS, Beanstalk, Http, Https, RocketMq
+from protocols import BOUND_S, PROTOCOLS, Beanstalk, Http, Https, Remoting, RocketMq
 from support import until
 
 BUILD, CONTROL_PORT, WORK = Path(sys.argv[1]), int(sys.argv[2]), Path(sys.argv[3])
@@ -49,13 +49,14 @@ class Gateway(support.Gateway):
     """Must exit with 0 at the end of the `with` block."""
 
     def __init__(self, protocol, *flags, files=None):
-        first = CONTROL_PORT + 40 + 3 * PROTOCOLS.index(protocol)
+        first = CONTROL_PORT + 40 + 4 * PROTOCOLS.index(protocol)
         self.protocol = protocol
-        self.clients = (Https if protocol.tls else Http, RocketMq, Beanstalk)
+        self.clients = (Https if protocol.tls else Http, RocketMq, Beanstalk, Remoting)
         self.ports = {client.option: first + i for i, client in enumerate(self.clients)}
         if protocol.tls:
             flags += ("--tls-cert", WORK / "cert", "--tls-key", WORK / "key")
-        listen = [f"127.0.0.1:{port}" for port in self.ports.values()]
+        *listen, remoting = (f"127.0.0.1:{port}" for port in self.ports.values())
+        flags += (Remoting.option, remoting)
         super().__init__(*flags, listen=listen, files=files, program=BUILD / "holdfast-gateway")
 
     def __exit__(self, error, *_):

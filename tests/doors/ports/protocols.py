@@ -17,6 +17,7 @@ import ssl
 import struct
 
 import frames
+import remoting
 
 LEASE_S = 600
 WAIT_S = 60
@@ -175,4 +176,42 @@ class RocketMqTls(RocketMq):
     tls = True
 
 
-PROTOCOLS = (Http, Https, RocketMq, RocketMqTls, Beanstalk)
+class Remoting(Client, remoting.Connection):
+    option, gauge, label = "--remoting-listen", "remoting_connections", "RocketMQ remoting"
+    concurrent = True
+    FILLER = remoting.frame({"code": 0, "flag": remoting.RESPONSE}, bytes(16000))  # a response is skipped
+    consumed = None
+
+    def greet(self):
+        super().greet()
+        self.responses, self.requests, self.pulls, self.offset = {}, [], [], 0
+        return self
+
+    def ping(self):
+        assert self.call(remoting.ROUTE, {"topic": "TBW102"}).code == remoting.NO_TOPIC
+
+    def prepare(self, name):
+        self.consumed = name
+        self.heartbeat({"readers": {name: "*"}})  # creates the group
+        return name + ":readers"
+
+    def send(self, name, body):
+        return self.produce(name, body.encode()).code == 0
+
+    def begin_receive(self, name):
+        """Pulls that overlap use further queues, because a later one would replace the first."""
+        if self.consumed != name:
+            self.prepare(name)
+        self.pulls.append(self.begin_pull("readers", name, len(self.pulls), self.offset, self.offset, 1, WAIT_S))
+
+    def end_receive(self):
+        response = self.response(self.pulls.pop())
+        self.offset = int(response.fields.get("nextBeginOffset", self.offset))
+        return [record.body.decode() for record in remoting.records(response.body)]
+
+
+class RemotingTls(Remoting):
+    tls = True
+
+
+PROTOCOLS = (Http, Https, RocketMq, RocketMqTls, Beanstalk, Remoting, RemotingTls)

@@ -261,7 +261,7 @@ def settings_have_all_that_clients_need():
 def the_commands_of_the_page_work():
     lines = re.findall(r"```sh\n(.*?)```", open("docs/rocketmq.md").read(), re.S)
     lines = [text for text in lines if "user grant" not in text]  # keys.py types those
-    assert len(lines) == 5, lines
+    assert len(lines) == 6, lines
     typed = {
         "shell": True,
         "check": True,
@@ -285,7 +285,7 @@ def the_commands_of_the_page_work():
         ]
     assert settings["retry"]["attempts"] == 5 and settings["retry"]["exponential"]["initial"]["seconds"] == 10, settings
     assert settings["subscription"]["fifo"] == 1, settings
-    subprocess.run("set -e\n" + lines[3] + lines[4], stdout=subprocess.DEVNULL, **typed)
+    subprocess.run("set -e\n" + "".join(lines[3:]), stdout=subprocess.DEVNULL, **typed)
 
 
 # ---- messages ----

@@ -35,7 +35,7 @@ class Servers:
 
     def address(self, number):
         """Of gateway 0 or 1."""
-        return f"127.0.0.1:{self.port + 4 + 2 * number}"
+        return f"127.0.0.1:{self.port + 41 + 2 * number}"
 
     def kill_gateway(self, number):
         if gateway := self.gateways.pop(number, None):
@@ -44,5 +44,5 @@ class Servers:
 
     def replace_gateway(self, number, programs=BUILD):
         self.kill_gateway(number)
-        listen = (f"127.0.0.1:{self.port + 3 + 2 * number}", self.address(number), "off")
+        listen = (f"127.0.0.1:{self.port + 40 + 2 * number}", self.address(number), "off")
         self.gateways[number] = Gateway(listen=listen, program=programs / "holdfast-gateway")

@@ -33,14 +33,23 @@ void rocketmq_end(struct rocketmq_call *c)
     }
 }
 
+static void respond(struct rocketmq_call *c, const ProtobufCMessage *answer)
+{
+    if (c->respond != NULL) {
+        c->respond(c, answer);
+    } else {
+        rocketmq_add(c, answer);
+        rocketmq_end(c);
+    }
+}
+
 void rocketmq_answer(struct rocketmq_call *c, const ProtobufCMessage *answer)
 {
     if (c->call.arena->failed) { /* a text in it may be missing */
         call_refuse_memory(&c->call);
         return;
     }
-    rocketmq_add(c, answer);
-    rocketmq_end(c);
+    respond(c, answer);
 }
 
 static void refuse(struct rocketmq_call *c, enum code code, char *message)
@@ -66,8 +75,7 @@ static void refuse(struct rocketmq_call *c, enum code code, char *message)
                       slice_text(c->log_topic->name), slice_text(c->log_group->name));
     }
     c->code = code;
-    rocketmq_add(c, &answer.base);
-    rocketmq_end(c);
+    respond(c, &answer.base);
 }
 
 void rocketmq_refuse(struct rocketmq_call *c, enum code code, const char *format, ...)

@@ -12,7 +12,11 @@ struct rocketmq;
 
 struct rocketmq_call {
     struct call call;
-    struct grpc_call *grpc;
+    struct grpc_call *grpc; /* NULL: it is not a gRPC call */
+    /* The remoting protocol takes responses and rejections here, and ends the call itself. */
+    void (*respond)(struct rocketmq_call *c, const ProtobufCMessage *answer);
+    const char *client; /* identifies the client; may be NULL */
+    const char *space;  /* the namespace of names that have none; may be NULL */
     struct rocketmq *door;
     struct visitor visitor;
     bool stream;    /* the client may send further messages */

@@ -18,9 +18,6 @@
 #define REJECTED_MS 30000
 #define ARENA_BYTES (64u << 20)
 
-#define CHECK_TIMES    "TRANSACTION_CHECK_TIMES"
-#define TRANSACTION_ID "__transactionId__"
-
 struct poll {
     struct rocketmq_call c; /* first; it has no gRPC call */
     struct arena arena;
@@ -55,32 +52,20 @@ static void on_error(void *ctx, const struct op_error *error)
 static void ask(struct poll *p, const struct op_message *m, Rmq__Resource *topic)
 {
     struct rocketmq_call *c = &p->c;
-    Rmq__Command command = RMQ__COMMAND__INIT;
     Rmq__Check check = RMQ__CHECK__INIT;
-    struct grpc_call *stream;
-    uint8_t *room;
 
     check.message = rocketmq_message_show(c, m, topic);
     check.transaction = rocketmq_transaction_id(c, m->id);
     if (check.message == NULL ||
         !rocketmq_message_add_property(
-            c, check.message, CHECK_TIMES,
+            c, check.message, MESSAGE_CHECK_TIMES,
             arena_print(&p->arena, "%" PRIu32, m->deliveries)) ||
-        !rocketmq_message_add_property(c, check.message, TRANSACTION_ID,
+        !rocketmq_message_add_property(c, check.message, MESSAGE_TRANSACTION_ID,
                                        check.transaction)) {
         return;
     }
-    stream = rocketmq_team_choose(p->team, rocketmq_message_sender(c, m),
-                                  m->id.low + m->deliveries);
-    if (stream == NULL || p->arena.failed) {
-        return;
-    }
-    command.status = rocketmq_status_of(c, &(struct op_error){.status = HF_OK});
-    command.check = &check;
-    room = grpc_push(stream, protobuf_c_message_get_packed_size(&command.base));
-    if (room != NULL) {
-        (void)protobuf_c_message_pack(&command.base, room); /* exactly these bytes */
-    }
+    rocketmq_team_ask(p->team, c, &check, rocketmq_message_sender(c, m),
+                      m->id.low + m->deliveries);
 }
 
 static void on_checks(void *ctx, const struct op_reply *reply)
@@ -104,7 +89,7 @@ static void on_checks(void *ctx, const struct op_reply *reply)
 
 static bool has_listener(const struct team *team)
 {
-    return !*team->stopping && rocketmq_team_choose(team, 0, 0) != NULL;
+    return !*team->stopping && rocketmq_team_listens(team);
 }
 
 static void take_checks(struct poll *p)

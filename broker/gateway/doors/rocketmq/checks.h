@@ -1,7 +1,7 @@
 /* checks.h: ask connected producers what became of undecided transactions.
  *
  * The cluster keeps the time and the count of the checks. The gateway takes a check only while
- * it has a producer to ask, and writes it to that producer's Telemetry stream. The answer is
+ * it has a producer to ask, and writes it to that producer's connection. The answer is
  * an ordinary EndTransaction. Without one, the cluster offers the message again.
  *
  * A team (producers.h) with a member that sends transactions always has a poll waiting, so it

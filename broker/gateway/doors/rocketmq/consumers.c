@@ -17,9 +17,7 @@ struct consumer {
 
 static uint32_t client_of(const struct rocketmq_call *c)
 {
-    const char *id = c->grpc->headers[GRPC_CLIENT_ID];
-
-    return rocketmq_names_hash(slice_text(id != NULL ? id : ""));
+    return rocketmq_names_hash(slice_text(c->client != NULL ? c->client : ""));
 }
 
 static struct consumer **list_of(const struct rocketmq_call *c, struct slice group)

@@ -106,6 +106,8 @@ void rocketmq_dispatch(void *ctx, struct grpc_call *grpc)
                  .on_gone = &grpc->on_gone,
                  .stopping = grpc->stopping},
         .grpc = grpc,
+        .client = grpc->headers[GRPC_CLIENT_ID],
+        .space = grpc->headers[GRPC_NAMESPACE],
         .door = ctx,
         .stream = operations[i].stream,
         .code = CODE_OK,

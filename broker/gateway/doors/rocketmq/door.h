@@ -16,7 +16,7 @@ struct known_group {
     char queue[LIMIT_QUEUE_NAME + 1];
     uint32_t
         group; /* Its hash: the name of a dead-letter queue does not say who reads. */
-    bool fifo, held, keeps;
+    bool fifo, held, keeps, single;
     int64_t created_ms;
     int64_t until_ms;
 };
@@ -24,7 +24,8 @@ struct known_group {
 struct settled_topic {
     uint8_t topic[LIMIT_QUEUE_NAME];
     uint32_t len;
-    bool denied; /* the queue could not be created, and other queues subscribe */
+    bool ordered; /* it has HOLD_LABEL_ORDERED */
+    bool denied;  /* the queue could not be created, and other queues subscribe */
     int64_t seen_ms;
 };
 

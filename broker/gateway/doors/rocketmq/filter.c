@@ -11,7 +11,6 @@
 
 #define EXPRESSION_BYTES 65536u
 
-enum { BY_SQL = 2 };
 enum { PROPERTIES_KEYS = 2 }; /* the field of Properties in rocketmq.proto */
 
 /* ---- reading ---- */
@@ -64,7 +63,7 @@ static bool read_sql(struct rocketmq_call *c, struct slice sql,
     int rc;
 
     *out = (struct rocketmq_filter){.sql = sql,
-                                    .digest = crc32c(BY_SQL, sql.data, sql.len)};
+                                    .digest = crc32c(FILTER_BY_SQL, sql.data, sql.len)};
     where_cache_trim(&c->door->filters);
     rc = where_cache_get(&c->door->filters, sql, &where, &error);
     if (rc == HF_E_INVALID_ARGUMENT) {
@@ -83,10 +82,10 @@ bool rocketmq_filter_read(struct rocketmq_call *c, const Rmq__Filter *in,
     uint8_t *room;
 
     *out = (struct rocketmq_filter){.cluster_takes = true};
-    if (in != NULL && in->type == BY_SQL) {
+    if (in != NULL && in->type == FILTER_BY_SQL) {
         return read_sql(c, slice_text(in->expression), out);
     }
-    if (in != NULL && in->type > BY_SQL) {
+    if (in != NULL && in->type > FILTER_BY_SQL) {
         rocketmq_refuse(c, CODE_ILLEGAL_FILTER, "a filter has the type TAG or SQL");
         return false;
     }

@@ -11,6 +11,8 @@
 
 #include "broker/gateway/doors/rocketmq/call.h"
 
+enum { FILTER_BY_TAG = 1, FILTER_BY_SQL = 2 };
+
 /* With neither `tags` nor `sql`, it takes every message. */
 struct rocketmq_filter {
     struct slice tags; /* joined by `||` */

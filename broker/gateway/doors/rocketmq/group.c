@@ -52,6 +52,7 @@ static void remember(const struct rocketmq_call *c, const struct group *group)
     k->fifo = group->fifo;
     k->held = group->held;
     k->keeps = group->keeps;
+    k->single = group->single;
     k->created_ms = group->created_ms;
     k->group = rocketmq_names_hash(group->names.group);
     k->until_ms = clock_wall_ms() + KNOWN_MS;
@@ -70,6 +71,7 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
                           .fifo = k->fifo,
                           .held = k->held,
                           .keeps = k->keeps,
+                          .single = k->single,
                           .created_ms = k->created_ms};
 
     if (k->until_ms > clock_wall_ms() &&
@@ -361,14 +363,6 @@ static void check_reader(struct rocketmq_call *c, struct slice queue_labels)
 
 /* ---- one round ---- */
 
-static bool label_is(struct slice labels, const char *name, const char *text)
-{
-    struct pack_scalar value;
-
-    return pairs_find(labels, name, &value) && value.type == PACK_TEXT &&
-           slice_equal(value.bytes, slice_text(text));
-}
-
 static void on_queue(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
@@ -393,9 +387,11 @@ static void on_queue(void *ctx, const struct op_reply *reply)
         if (!call_keep(&c->call, &f->group.attributes)) {
             return;
         }
+        f->group.single = pairs_find(queue->attributes, GROUP_SINGLE, &value) &&
+                          value.type == PACK_BOOL && value.boolean;
         f->group.held = pairs_find(queue->labels, GROUP_LABEL_HELD, &value);
-        f->group.fifo = label_is(queue->labels, GROUP_LABEL_FIFO, "yes");
-        f->group.keeps = label_is(queue->labels, GROUP_LABEL_UNMATCHED, "keep");
+        f->group.fifo = pairs_has_text(queue->labels, GROUP_LABEL_FIFO, "yes");
+        f->group.keeps = pairs_has_text(queue->labels, GROUP_LABEL_UNMATCHED, "keep");
         if (f->group.names.topic.data == NULL) {
             f->group.keeps = true; /* operators can still look at the others */
             check_reader(c, queue->labels);

@@ -16,10 +16,13 @@
 /* Of a dead-letter queue: the group that reads it. */
 #define GROUP_LABEL_READER "rocketmq.reader"
 
+#define GROUP_SINGLE "single_active_consumer" /* the attribute */
+
 struct group {
     struct names names;
     bool fifo;
     bool held;
+    bool single;        /* its queue has GROUP_SINGLE */
     int64_t created_ms; /* of its queue */
     bool keeps;         /* messages that a filter does not take */
     bool

@@ -18,7 +18,8 @@ struct holding {
     bool subscribed; /* by this call */
     bool others;     /* queues that are not groups subscribe */
     bool denied;     /* it goes on without holding */
-    bool fallback;   /* one of them gets only what no ordinary subscription takes */
+    bool ordered;
+    bool fallback; /* one of them gets only what no ordinary subscription takes */
 };
 
 /* ---- topics that need nothing ---- */
@@ -42,14 +43,20 @@ bool rocketmq_hold_is_fresh(const struct rocketmq_call *c, const struct names *n
            clock_mono_ms() - slot_of(c, names)->seen_ms < FRESH_MS;
 }
 
+bool rocketmq_hold_is_ordered(const struct rocketmq_call *c, const struct names *names)
+{
+    return rocketmq_hold_is_settled(c, names) && slot_of(c, names)->ordered;
+}
+
 static void settle(const struct rocketmq_call *c, const struct names *names,
-                   bool denied)
+                   bool denied, bool ordered)
 {
     struct settled_topic *s = slot_of(c, names);
 
     memcpy(s->topic, names->topic.data, names->topic.len);
     s->len = names->topic.len;
     s->denied = denied;
+    s->ordered = ordered;
     s->seen_ms = clock_mono_ms();
 }
 
@@ -78,7 +85,8 @@ void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names
     struct subscribers found = subscribers_of(names, topic);
 
     if (found.group || found.held) {
-        settle(c, names, false);
+        settle(c, names, false,
+               pairs_has_text(topic->labels, HOLD_LABEL_ORDERED, "yes"));
     } else if (rocketmq_hold_is_settled(c, names)) {
         slot_of(c, names)->len = 0;
     }
@@ -94,7 +102,7 @@ static void finish(void *ctx, const struct op_reply *reply)
     const struct holding *h = c->group;
 
     (void)reply;
-    settle(c, h->names, h->denied);
+    settle(c, h->names, h->denied, h->ordered);
     h->done(c);
 }
 
@@ -158,6 +166,7 @@ static void on_topic(void *ctx, const struct op_reply *reply)
         .topic_unsubscribe = {h->names->topic, h->names->held}};
     struct pairs attributes = {0}, labels = {0};
 
+    h->ordered = pairs_has_text(topic->labels, HOLD_LABEL_ORDERED, "yes");
     /* Each commit looks at the topic, and must not repeat a rejected request. */
     h->denied = topic->subscription_count > 0 &&
                 rocketmq_hold_is_settled(c, h->names) && slot_of(c, h->names)->denied;

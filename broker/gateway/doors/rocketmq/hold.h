@@ -9,11 +9,16 @@
 
 #include "broker/gateway/doors/rocketmq/names.h"
 
+/* A topic's label. "yes": the queue id of a remoting send is its message group. */
+#define HOLD_LABEL_ORDERED "rocketmq.ordered"
+
 /* Did the topic have a group, or a queue that holds, when it was last seen? */
 bool rocketmq_hold_is_settled(const struct rocketmq_call *c, const struct names *names);
 /* The same, and that was within the last second. A timer needs this: its publish does not
  * tell whether any queue subscribes. */
 bool rocketmq_hold_is_fresh(const struct rocketmq_call *c, const struct names *names);
+/* Did the topic have that label? Only for one that is settled. */
+bool rocketmq_hold_is_ordered(const struct rocketmq_call *c, const struct names *names);
 /* The topic was seen. Clients ask for its route when they start and every 30 s. */
 void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names,
                         const struct op_topic_info *topic);

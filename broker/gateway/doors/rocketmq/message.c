@@ -18,7 +18,6 @@
 /* RocketMQ's limit for the tag, keys and properties of a message together. */
 #define PROPERTIES_BYTES (16u << 10)
 
-enum { IDENTITY = 1, GZIP = 2 }; /* encodings of the body */
 enum { MD5 = 2 };
 
 static bool refuse(struct message_refusal *refusal, enum code code, const char *why)
@@ -40,8 +39,7 @@ static bool has_control(const char *text)
     return false;
 }
 
-/* The names of properties that RocketMQ's broker sets itself. */
-static bool is_system_name(const char *name)
+bool rocketmq_message_is_system_name(const char *name)
 {
     static const char *const names[] = {"1ST_POP_TIME",
                                         "ARRIVE_TIME",
@@ -116,7 +114,7 @@ static bool check_user(struct rocketmq_call *c, const Rmq__Message *m,
         if (name[0] == '\0') {
             return refuse(refusal, CODE_ILLEGAL_PROPERTY, "a property needs a name");
         }
-        if (is_system_name(name)) {
+        if (rocketmq_message_is_system_name(name)) {
             return refuse(refusal, CODE_ILLEGAL_PROPERTY,
                           arena_print(c->call.arena,
                                       "the property name %s is reserved by RocketMQ",
@@ -439,7 +437,7 @@ static Rmq__Properties *make_up(struct rocketmq_call *c,
         keys[p->n_keys] = rocketmq_text(c, view->keys[p->n_keys]);
     }
     p->type = view->group.len > 0 ? MESSAGE_TYPE_FIFO : MESSAGE_TYPE_NORMAL;
-    p->encoding = view->gzip ? GZIP : IDENTITY;
+    p->encoding = view->gzip ? MESSAGE_GZIP : MESSAGE_IDENTITY;
     return p;
 }
 
@@ -555,10 +553,10 @@ Rmq__Message *rocketmq_message_show(struct rocketmq_call *c, const struct op_mes
             c, m->topic_message_id.high != 0 ? m->topic_message_id : m->id);
     }
     p->sender = 0;
-    p->encoding = p->encoding != 0 ? p->encoding : IDENTITY;
+    p->encoding = p->encoding != 0 ? p->encoding : MESSAGE_IDENTITY;
     p->tag = rocketmq_text(c, view.tag);
     p->group = rocketmq_text(c, view.group);
-    p->digest = digest_of(c, m->body);
+    p->digest = c->respond == NULL ? digest_of(c, m->body) : NULL;
     p->stored = rocketmq_time(c, m->sent_at);
     p->born = p->born != NULL ? p->born : p->stored;
     p->attempt = (int32_t)m->deliveries;

@@ -10,6 +10,9 @@
 
 #define MESSAGE_SHARDING_KEY                                                           \
     "__SHARDINGKEY" /* the property that repeats the message group */
+/* Properties of a message in a check. */
+#define MESSAGE_CHECK_TIMES    "TRANSACTION_CHECK_TIMES"
+#define MESSAGE_TRANSACTION_ID "__transactionId__"
 
 enum {
     MESSAGE_TYPE_NORMAL = 1,
@@ -17,6 +20,11 @@ enum {
     MESSAGE_TYPE_DELAY = 3,
     MESSAGE_TYPE_TRANSACTION = 4
 };
+
+enum { MESSAGE_IDENTITY = 1, MESSAGE_GZIP = 2 }; /* encodings of the body */
+
+/* Is it the name of a property that RocketMQ sets itself? */
+bool rocketmq_message_is_system_name(const char *name);
 
 /* What of it cannot be, and why. */
 struct message_refusal {

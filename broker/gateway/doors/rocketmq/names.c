@@ -33,12 +33,10 @@ static struct slice join(struct rocketmq_call *c, const char *space, const char 
 /* The client for Node names it in some calls only by the header. */
 static const char *space_of(const struct rocketmq_call *c, const Rmq__Resource *topic)
 {
-    const char *header = c->grpc->headers[GRPC_NAMESPACE];
-
     if (topic != NULL && topic->space[0] != '\0') {
         return topic->space;
     }
-    return header != NULL ? header : "";
+    return c->space != NULL ? c->space : "";
 }
 
 struct slice rocketmq_names_topic(struct rocketmq_call *c, const Rmq__Resource *topic)

@@ -21,7 +21,11 @@
 struct producer {
     struct producer *prev, *next;
     struct rocketmq *door;
-    struct grpc_call *stream;
+    struct grpc_call *stream; /* NULL: it uses the remoting protocol */
+    const struct producer_link *link;
+    void *ctx;
+    const char *group;
+    const bool *stopping;
     uint32_t id;
     uint32_t topics;
     struct team_member *memberships;
@@ -65,7 +69,7 @@ static struct team *team_of(const struct producer *p, struct slice topic)
     memcpy(team->key.topic, topic.data, topic.len);
     memcpy(team->key.token, p->token, strlen(p->token));
     team->all = &p->door->producers;
-    team->stopping = p->stream->stopping;
+    team->stopping = p->stopping;
     HASH_FIND(hh, team->all->teams, &team->key, sizeof team->key, found);
     if (found == NULL) {
         HASH_ADD(hh, team->all->teams, key, sizeof team->key, team);
@@ -85,29 +89,55 @@ static void drop_if_unused(struct team *team)
     }
 }
 
-static bool reads(const struct team_member *m)
+static bool reads(const struct producer *p)
 {
-    return grpc_unsent_bytes(m->producer->stream) < UNREAD_BYTES;
+    return p->link->unsent_bytes(p->ctx) < UNREAD_BYTES;
 }
 
-struct grpc_call *rocketmq_team_choose(const struct team *team, uint32_t sender,
-                                       uint64_t turn)
+bool rocketmq_team_listens(const struct team *team)
+{
+    const struct team_member *m = team->members;
+
+    while (m != NULL && !reads(m->producer)) {
+        m = m->next;
+    }
+    return m != NULL;
+}
+
+static bool may_ask(const struct producer *p, const char *group)
+{
+    return strcmp(p->group, group) == 0 && reads(p);
+}
+
+static const struct producer *choose(const struct team *team, const char *group,
+                                     uint32_t sender, uint64_t turn)
 {
     uint32_t count = 0;
 
     for (const struct team_member *m = team->members; m != NULL; m = m->next) {
-        if (reads(m) && sender != 0 && m->producer->id == sender) {
-            return m->producer->stream;
+        if (may_ask(m->producer, group) && sender != 0 && m->producer->id == sender) {
+            return m->producer;
         }
-        count += reads(m);
+        count += may_ask(m->producer, group);
     }
     turn = count > 0 ? turn % count : 0;
     for (const struct team_member *m = team->members; m != NULL; m = m->next) {
-        if (reads(m) && turn-- == 0) {
-            return m->producer->stream;
+        if (may_ask(m->producer, group) && turn-- == 0) {
+            return m->producer;
         }
     }
     return NULL;
+}
+
+void rocketmq_team_ask(const struct team *team, struct rocketmq_call *c,
+                       Rmq__Check *check, uint32_t sender, uint64_t turn)
+{
+    const struct producer *p =
+        choose(team, check->message->properties->producer_group, sender, turn);
+
+    if (p != NULL && !c->call.arena->failed) {
+        p->link->ask(p->ctx, c, check);
+    }
 }
 
 void rocketmq_teams_poll(struct rocketmq *door,
@@ -195,41 +225,74 @@ void rocketmq_producers_closed(void *producer)
 
 uint32_t rocketmq_producer_id(const struct rocketmq_call *c)
 {
-    const char *id = c->grpc->headers[GRPC_CLIENT_ID];
-
-    return id != NULL ? rocketmq_names_hash(slice_text(id)) : 0;
+    return c->client != NULL ? rocketmq_names_hash(slice_text(c->client)) : 0;
 }
 
 /* The newest stream of this call's client, or NULL. */
 static struct producer *find(const struct rocketmq_call *c)
 {
-    uint32_t id = rocketmq_producer_id(c);
+    uint32_t id = c->grpc != NULL ? rocketmq_producer_id(c) : 0;
     struct producer *p = id != 0 ? c->door->producers.lists[id % DOOR_SLOTS] : NULL;
 
-    while (p != NULL &&
-           (p->id != id || strcmp(p->stream->headers[GRPC_CLIENT_ID],
-                                  c->grpc->headers[GRPC_CLIENT_ID]) != 0)) {
+    while (p != NULL && (p->id != id || p->stream == NULL ||
+                         strcmp(p->stream->headers[GRPC_CLIENT_ID], c->client) != 0)) {
         p = p->next;
     }
     return p;
 }
 
+struct producer *rocketmq_producers_open(const struct rocketmq_call *c,
+                                         const struct producer_link *link, void *ctx,
+                                         const char *token, const char *group)
+{
+    struct producer *p = calloc(1, sizeof *p);
+
+    if (p != NULL) {
+        *p = (struct producer){.door = c->door,
+                               .stream = c->grpc,
+                               .link = link,
+                               .ctx = ctx,
+                               .group = group,
+                               .stopping = c->call.stopping,
+                               .id = rocketmq_producer_id(c)};
+        memcpy(p->token, token, strlen(token) + 1);
+        DL_PREPEND(c->door->producers.lists[p->id % DOOR_SLOTS], p);
+    }
+    return p;
+}
+
+static size_t unsent_in_stream(const void *stream)
+{
+    return grpc_unsent_bytes(stream);
+}
+
+static void ask_in_stream(void *stream, struct rocketmq_call *c, Rmq__Check *check)
+{
+    Rmq__Command command = RMQ__COMMAND__INIT;
+    uint8_t *room;
+
+    command.status = rocketmq_status_of(c, &(struct op_error){.status = HF_OK});
+    command.check = check;
+    room = grpc_push(stream, protobuf_c_message_get_packed_size(&command.base));
+    if (room != NULL) {
+        (void)protobuf_c_message_pack(&command.base, room); /* exactly these bytes */
+    }
+}
+
 void rocketmq_producers_add(struct rocketmq_call *c, const Rmq__Publishing *publishing)
 {
+    static const struct producer_link link = {unsent_in_stream, ask_in_stream};
     struct producer *p = c->grpc->kept;
+    char token[ACCESS_KEY_SECRET_BYTES];
 
     if (p == NULL) {
-        p = calloc(1, sizeof *p);
+        /* The call has passed this check; only its token is needed. */
+        (void)rocketmq_signature_check(c, c->door->config.key_secret, token);
+        p = rocketmq_producers_open(c, &link, c->grpc, token, "");
         if (p == NULL) {
             c->call.arena->failed = true; /* the client is told to try again */
             return;
         }
-        p->door = c->door;
-        p->stream = c->grpc;
-        p->id = rocketmq_producer_id(c);
-        /* The call has passed this check; only its token is needed. */
-        (void)rocketmq_signature_check(c, c->door->config.key_secret, p->token);
-        DL_PREPEND(c->door->producers.lists[p->id % DOOR_SLOTS], p);
         c->grpc->kept = p;
     }
     for (size_t i = 0; i < publishing->n_topics && i <= TOPICS_MAX; i++) {
@@ -241,16 +304,24 @@ void rocketmq_producers_add(struct rocketmq_call *c, const Rmq__Publishing *publ
     }
 }
 
-void rocketmq_producers_sent(const struct rocketmq_call *c, struct slice topic,
-                             bool transactional)
+void rocketmq_producer_sent(struct producer *p, struct slice topic, bool transactional)
 {
-    struct producer *p = find(c);
-    struct team_member *m = p != NULL ? join(p, topic) : NULL;
+    struct team_member *m = join(p, topic);
 
     if (m != NULL && transactional) {
         m->team->senders += !m->sender;
         m->sender = true;
         poll_at(m->team, 0); /* also ends the pause after a rejected poll */
+    }
+}
+
+void rocketmq_producers_sent(const struct rocketmq_call *c, struct slice topic,
+                             bool transactional)
+{
+    struct producer *p = find(c);
+
+    if (p != NULL) {
+        rocketmq_producer_sent(p, topic, transactional);
     }
 }
 

@@ -1,4 +1,5 @@
-/* producers.h: the producers that have a Telemetry stream open to this gateway, by topic.
+/* producers.h: the producers that this gateway can ask, by topic: those with a Telemetry stream,
+ * and those of the remoting protocol that have sent a transactional message.
  *
  * A producer belongs to a topic if its settings name the topic or it has sent to it. The
  * producers of one topic that use one login are a team. The gateway takes checks for a team
@@ -15,7 +16,15 @@
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
+struct producer;
 struct team_member;
+
+/* How to reach a producer. */
+struct producer_link {
+    size_t (*unsent_bytes)(const void *ctx);
+    /* `c` only lends its arena. Without memory, the check is left out. */
+    void (*ask)(void *ctx, struct rocketmq_call *c, Rmq__Check *check);
+};
 
 struct team {
     struct producers *all;
@@ -41,13 +50,22 @@ void rocketmq_producers_sent(const struct rocketmq_call *c, struct slice topic,
                              bool transactional);
 /* The client of this call terminates. */
 void rocketmq_producers_forget(const struct rocketmq_call *c);
-/* For grpc_config.closed. */
+/* Add the client of this call as a producer of the remoting protocol. `group` is borrowed until
+ * rocketmq_producers_closed. NULL: out of memory. */
+struct producer *rocketmq_producers_open(const struct rocketmq_call *c,
+                                         const struct producer_link *link, void *ctx,
+                                         const char *token, const char *group);
+/* Like rocketmq_producers_sent. */
+void rocketmq_producer_sent(struct producer *p, struct slice topic, bool transactional);
+/* Frees a producer; also for grpc_config.closed. */
 void rocketmq_producers_closed(void *producer);
 
-/* The stream of `sender` if it is a member, else that of the member whose `turn` it is.
- * Members that do not read their stream are left out. NULL: there is nobody to ask. */
-struct grpc_call *rocketmq_team_choose(const struct team *team, uint32_t sender,
-                                       uint64_t turn);
+/* Is there a member that reads what it is sent? */
+bool rocketmq_team_listens(const struct team *team);
+/* Ask `sender` if it is such a member, else the one whose `turn` it is. Only members of the
+ * message's producer group count; gRPC producers and their messages have none. */
+void rocketmq_team_ask(const struct team *team, struct rocketmq_call *c,
+                       Rmq__Check *check, uint32_t sender, uint64_t turn);
 /* Call `start` for each team whose time has come, with `polling` set. */
 void rocketmq_teams_poll(struct rocketmq *door,
                          void (*start)(struct rocketmq *door, struct team *team));

@@ -17,13 +17,14 @@
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/session.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
+#include "proto/check.h"
+#include "proto/client/embed.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 
 #include <stdlib.h>
 
-#define RECEIVE_MAX 32    /* messages in one response, as in RocketMQ */
-#define WAIT_MS     20000 /* of a request that does not say */
+#define WAIT_MS 20000 /* of a request that does not say */
 /* An answer has to be there before the client gives up. */
 #define ANSWER_MS 500
 /* The same for a request that names no wait, if the client's request timeout is unknown. */
@@ -45,6 +46,8 @@ struct receiving {
     struct group group;
     struct op_receive receive;
     struct rocketmq_filter filter;
+    deliver_fn deliver;
+    bool in_order; /* without gRPC; there the group says so */
     uint32_t max;  /* of the response; more may be received, to pass over them faster */
     bool last;     /* the time is up: the cluster filters, and nothing more is asked */
     bool no_whole; /* the cluster is below level 3 */
@@ -75,12 +78,14 @@ static Rmq__Message *show(struct rocketmq_call *c, const struct op_message *m)
 }
 
 /* Send the whole response, or an error if a part of it found no memory. */
-static void respond(struct rocketmq_call *c, Rmq__Message **messages, uint32_t count)
+static void respond(struct rocketmq_call *c, const struct op_message *const *received,
+                    uint32_t count)
 {
     const struct receiving *r = c->state;
+    Rmq__Message *messages[RECEIVE_MAX];
     Rmq__ReceiveAnswer part = RMQ__RECEIVE_ANSWER__INIT;
     Rmq__Time *now = rocketmq_time(c, clock_wall_ms());
-    bool whole;
+    bool whole = true;
 
     c->code = count > 0 ? CODE_OK : CODE_MESSAGE_NOT_FOUND;
     part.content_case = RMQ__RECEIVE_ANSWER__CONTENT_STATUS;
@@ -89,11 +94,11 @@ static void respond(struct rocketmq_call *c, Rmq__Message **messages, uint32_t c
                         slice_text(count > 0 ? "OK"
                                              : "no message arrived before the "
                                                "timeout"));
-    whole = !c->call.arena->failed;
     for (uint32_t i = 0; i < count; i++) {
+        messages[i] = show(c, received[i]);
         whole = whole && messages[i] != NULL;
     }
-    if (!whole) {
+    if (!whole || c->call.arena->failed) {
         rocketmq_session_abandon(c->door,
                                  r->receive.session); /* so that the leases expire */
         call_refuse_memory(&c->call);
@@ -148,6 +153,7 @@ static uint32_t choose(const struct rocketmq_call *c,
 {
     const struct receiving *r = c->state;
     bool keeps = keeps_unmatched(c); /* a consumer may have come during the wait */
+    bool in_order = c->grpc != NULL ? r->group.fifo : r->in_order;
     bool run_has_one = false, undecided = false;
     uint32_t sent = 0;
 
@@ -160,8 +166,8 @@ static uint32_t choose(const struct rocketmq_call *c,
         if (verdict == FILTER_SKIPS) {
             outcomes[i] =
                 keeps && m->group.len == 0 ? OUTCOME_RELEASED : OUTCOME_PASSED_OVER;
-        } else if (undecided || c->grpc->gone || sent == r->max ||
-                   (run_has_one && !r->group.fifo)) {
+        } else if (undecided || *c->call.gone || sent == r->max ||
+                   (run_has_one && !in_order)) {
             outcomes[i] = OUTCOME_RELEASED;
         } else {
             outcomes[i] = OUTCOME_SENT;
@@ -208,7 +214,7 @@ static struct release *settle_unsent(const struct rocketmq_call *c,
     for (uint32_t i = 0; i < received->count; i++) {
         if (outcomes[i] == OUTCOME_RELEASED) {
             release_add(r, m[i].queue, m[i].receipt,
-                        c->grpc->gone ? RELEASE_UNSEEN : RELEASE_FORCED);
+                        *c->call.gone ? RELEASE_UNSEEN : RELEASE_FORCED);
         }
     }
     return r;
@@ -244,9 +250,9 @@ static void on_passed_over(void *ctx, int status)
         call_refuse(&c->call, &(struct op_error){.status = status});
         return;
     }
-    if (c->grpc->gone || *c->call.stopping || r->last ||
+    if (*c->call.gone || *c->call.stopping || r->last ||
         (late && !r->filter.cluster_takes)) {
-        respond(c, NULL, 0);
+        r->deliver(c, NULL, 0);
         return;
     }
     r->last = late;
@@ -258,11 +264,11 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
 {
     struct receiving *r = c->state;
     enum outcome outcomes[LIMIT_BATCH];
-    Rmq__Message *messages[LIMIT_BATCH];
+    const struct op_message *messages[RECEIVE_MAX];
     uint32_t sent = choose(c, received, outcomes);
 
     if (received->count == 0) {
-        respond(c, NULL, 0);
+        r->deliver(c, NULL, 0);
         return;
     }
     if (sent == 0) {
@@ -279,10 +285,10 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
     }
     for (uint32_t i = 0, shown = 0; i < received->count; i++) {
         if (outcomes[i] == OUTCOME_SENT) {
-            messages[shown++] = show(c, &received->messages[i]);
+            messages[shown++] = &received->messages[i];
         }
     }
-    respond(c, messages, sent);
+    r->deliver(c, messages, sent);
 }
 
 /* A queue is gone: look for the group once more; and without the one that held its first
@@ -339,7 +345,7 @@ static void ask(struct rocketmq_call *c, const struct group *group)
 
     r->group = *group;
     if (group->moving) {
-        respond(c, NULL, 0);
+        r->deliver(c, NULL, 0);
         return;
     }
     cluster_filters = r->filter.tags.data != NULL && (r->last || keeps_unmatched(c));
@@ -363,6 +369,38 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     request.receive = r->receive;
     c->call.door_releases = true; /* see choose */
     call_try(&c->call, &request, on_received, c);
+}
+
+static void begin(struct rocketmq_call *c, const struct names *names)
+{
+    struct receiving *r = c->state;
+
+    rocketmq_consumers_note(c, names, &r->filter, r->receive.wait_ms, 0);
+    r->until_ms = clock_mono_ms() + r->receive.wait_ms;
+    rocketmq_group_recall(c, names, r->until_ms + MOVE_MS, ask);
+}
+
+void rocketmq_receive(struct rocketmq_call *c, const struct names *names,
+                      const struct receive_plan *plan)
+{
+    struct receiving *r = call_alloc(&c->call, sizeof *r);
+
+    CHECK(plan->max >= 1 && plan->max <= RECEIVE_MAX);
+    if (r != NULL) {
+        *r = (struct receiving){.receive = {.max = plan->max,
+                                            .wait_ms = plan->wait_ms,
+                                            .lease = {true, plan->lease_ms}},
+                                .filter = plan->filter,
+                                .deliver = plan->deliver,
+                                .in_order = plan->in_order,
+                                .max = plan->max};
+        if (!plan->in_order && client_known_level(c->call.cluster) >= 5) {
+            r->receive.max_run = 1; /* spares `choose` releasing the rest of each run */
+        }
+        c->state = r;
+        c->waits = plan->wait_ms > 0;
+        begin(c, names);
+    }
 }
 
 /* A UUID. Other texts stand for themselves. */
@@ -462,8 +500,7 @@ void rocketmq_receive_message(struct rocketmq_call *c)
     c->log_group = in->group;
     if (rocketmq_names_read(c, in->queue->topic, in->group, &names) &&
         read_request(c, &names, r)) {
-        rocketmq_consumers_note(c, &names, &r->filter, r->receive.wait_ms, 0);
-        r->until_ms = clock_mono_ms() + r->receive.wait_ms;
-        rocketmq_group_recall(c, &names, r->until_ms + MOVE_MS, ask);
+        r->deliver = respond;
+        begin(c, &names);
     }
 }

@@ -21,16 +21,26 @@ struct rocketmq *rocketmq_open(const struct rocketmq_config *config)
     }
     r->config = *config;
     rocketmq_consumers_start(&r->consumers);
-    r->grpc = grpc_open(&(struct grpc_config){.listener = config->listener,
+    return r;
+}
+
+void rocketmq_free(struct rocketmq *r)
+{
+    if (r != NULL) {
+        rocketmq_consumers_done(&r->consumers);
+        where_cache_done(&r->filters);
+        free(r);
+    }
+}
+
+bool rocketmq_listen(struct rocketmq *r, struct listener *listener)
+{
+    r->grpc = grpc_open(&(struct grpc_config){.listener = listener,
                                               .handle = rocketmq_dispatch,
                                               .lost = rocketmq_session_abandon,
                                               .closed = rocketmq_producers_closed,
                                               .ctx = r});
-    if (r->grpc == NULL) {
-        free(r);
-        return NULL;
-    }
-    return r;
+    return r->grpc != NULL;
 }
 
 int64_t rocketmq_turn(void *server)
@@ -57,7 +67,4 @@ void rocketmq_close(void *server)
     struct rocketmq *r = server;
 
     grpc_close(r->grpc);
-    rocketmq_consumers_done(&r->consumers);
-    where_cache_done(&r->filters);
-    free(r);
 }

@@ -1,4 +1,4 @@
-/* rocketmq.h: the door for RocketMQ 5 clients: their gRPC calls as calls to the cluster. */
+/* rocketmq.h: the door for RocketMQ clients, and its gRPC port. Its other port is in remoting/. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_ROCKETMQ_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_ROCKETMQ_H
 
@@ -12,8 +12,7 @@ struct rocketmq;
 struct visitors;
 
 struct rocketmq_config {
-    struct listener *listener;
-    const char *listen; /* its HOST:PORT */
+    const char *listen; /* HOST:PORT of the gRPC port */
     struct logins *logins;
     struct visitors *visitors;
     const char *key_secret; /* "": signatures are not checked */
@@ -27,11 +26,15 @@ struct rocketmq_config {
 
 /* Borrows what the configuration points to. NULL: out of memory. */
 struct rocketmq *rocketmq_open(const struct rocketmq_config *config);
+/* After both ports are closed. Accepts NULL. */
+void rocketmq_free(struct rocketmq *r);
+/* Serve gRPC. False: out of memory. */
+bool rocketmq_listen(struct rocketmq *r, struct listener *listener);
 
 /* The monotonic time by which rocketmq_turn is due; INT64_MAX: never. Accepts NULL. */
 int64_t rocketmq_wake_ms(const struct rocketmq *r);
 
-/* The door's row in the table of ports; `server` is the struct rocketmq. */
+/* The gRPC port's row in the table of ports; `server` is the struct rocketmq. */
 int64_t rocketmq_turn(void *server);
 bool rocketmq_is_busy(const void *server);
 void rocketmq_close(void *server);

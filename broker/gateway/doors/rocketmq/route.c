@@ -99,9 +99,8 @@ static void on_looked(void *ctx, const struct op_reply *reply)
     }
 }
 
-/* Is there such a topic? Then `found` runs. */
-static void look(struct rocketmq_call *c, const Rmq__Resource *topic,
-                 call_reply_fn found)
+void rocketmq_find_topic(struct rocketmq_call *c, const Rmq__Resource *topic,
+                         call_reply_fn found)
 {
     struct op_request request = {.op = OP_TOPIC_SHOW};
     struct looking *l = call_alloc(&c->call, sizeof *l);
@@ -140,7 +139,7 @@ static void answer_route(void *ctx, const struct op_reply *reply)
 
 void rocketmq_query_route(struct rocketmq_call *c)
 {
-    look(c, ((const Rmq__RouteRequest *)c->input)->topic, answer_route);
+    rocketmq_find_topic(c, ((const Rmq__RouteRequest *)c->input)->topic, answer_route);
 }
 
 static void answer_assignment(void *ctx, const struct op_reply *reply)
@@ -161,5 +160,6 @@ static void answer_assignment(void *ctx, const struct op_reply *reply)
 
 void rocketmq_query_assignment(struct rocketmq_call *c)
 {
-    look(c, ((const Rmq__AssignmentRequest *)c->input)->topic, answer_assignment);
+    rocketmq_find_topic(c, ((const Rmq__AssignmentRequest *)c->input)->topic,
+                        answer_assignment);
 }

@@ -190,16 +190,24 @@ static void on_published(void *ctx, const struct op_error *error,
     }
 }
 
-/* A request has only timers or none, so a mixed send takes several. */
+static size_t bytes_of(const struct op_send_entry *e)
+{
+    return (size_t)e->body.len + e->attributes.len;
+}
+
+/* A request has only timers or none, so a mixed send takes several. So does a large one. */
 static void publish(struct rocketmq_call *c)
 {
     struct sending *s = c->state;
     struct op_send_entry *next = &s->entries[s->done];
+    size_t bytes = bytes_of(next);
     struct op_request request;
 
     s->run = 1;
-    while (s->done + s->run < s->count && is_timer(&next[s->run]) == is_timer(next)) {
-        s->run++;
+    while (s->done + s->run < s->count && is_timer(&next[s->run]) == is_timer(next) &&
+           s->run < LIMIT_BATCH &&
+           bytes + bytes_of(&next[s->run]) <= LIMIT_BATCH_BYTES) {
+        bytes += bytes_of(&next[s->run++]);
     }
     request = request_of(s->names.topic, next, s->run);
     call_try(&c->call, &request, on_published, c);
@@ -234,7 +242,7 @@ static void count_visit(const struct rocketmq_call *c)
     const struct op_request own = {.op = OP_PUBLISH,
                                    .publish = {.topic = topic_of(c), .count = 1}};
 
-    if (c->visitor.all != NULL && !c->grpc->gone) {
+    if (c->visitor.all != NULL && !*c->call.gone) {
         visitor_note(&c->visitor, client_user(c->call.cluster), &own, NULL);
     }
 }
@@ -249,7 +257,7 @@ static void end_together(struct rocketmq_call *const *of, uint32_t count,
 
     memcpy(calls, of, count * sizeof calls[0]); /* `of` goes with the first answer */
     for (uint32_t i = 0; i < count; i++) {
-        if (i + 2 < count) {
+        if (i + 2 < count && calls[i + 1]->grpc != NULL) {
             warm(calls[i + 2], GRPC_USUAL_BYTES); /* its arena begins with it */
             grpc_warm(calls[i + 1]->grpc);
         }
@@ -319,7 +327,7 @@ void rocketmq_send_gathered(struct rocketmq *door)
 static void gather(struct rocketmq_call *c)
 {
     struct gathered_sends *g = &c->door->gathered;
-    size_t bytes = (size_t)entry_of(c)->body.len + entry_of(c)->attributes.len;
+    size_t bytes = bytes_of(entry_of(c));
 
     if (g->count > 0 && (g->count == LIMIT_BATCH || g->bytes + bytes > TOGETHER_BYTES ||
                          g->calls[0]->call.cluster != c->call.cluster ||
@@ -381,7 +389,7 @@ void rocketmq_send_message(struct rocketmq_call *c)
     const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
     struct sending *s;
 
-    if (in->n_messages == 0 || in->n_messages > LIMIT_BATCH) {
+    if (in->n_messages == 0 || (in->n_messages > LIMIT_BATCH && c->grpc != NULL)) {
         rocketmq_refuse(c, CODE_BAD_REQUEST, "a send must have 1 to %u messages",
                         LIMIT_BATCH);
         return;

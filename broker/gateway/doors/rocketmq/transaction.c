@@ -10,8 +10,6 @@
 
 #define FIRST_CHECK_MAX_MS 3600000 /* as in RocketMQ */
 
-enum { COMMIT = 1, ROLLBACK = 2 };
-
 struct transaction {
     struct names names;
     struct op_request request;
@@ -149,7 +147,7 @@ void rocketmq_end_transaction(struct rocketmq_call *c)
                         "message");
         return;
     }
-    if (in->resolution != COMMIT && in->resolution != ROLLBACK) {
+    if (in->resolution != RESOLUTION_COMMIT && in->resolution != RESOLUTION_ROLLBACK) {
         rocketmq_refuse(c, CODE_BAD_REQUEST,
                         "the resolution must be COMMIT or ROLLBACK");
         return;
@@ -163,15 +161,16 @@ void rocketmq_end_transaction(struct rocketmq_call *c)
                         "a dead-letter topic has no transactions");
         return;
     }
-    t->request = (struct op_request){.op = OP_TOPIC_DECIDE,
-                                     .topic_decide = {.topic = t->names.topic,
-                                                      .has_id = true,
-                                                      .id = id,
-                                                      .kind = in->resolution == COMMIT
-                                                                  ? DECISION_COMMIT
-                                                                  : DECISION_ROLLBACK}};
+    t->request =
+        (struct op_request){.op = OP_TOPIC_DECIDE,
+                            .topic_decide = {.topic = t->names.topic,
+                                             .has_id = true,
+                                             .id = id,
+                                             .kind = in->resolution == RESOLUTION_COMMIT
+                                                         ? DECISION_COMMIT
+                                                         : DECISION_ROLLBACK}};
     c->state = t;
-    if (in->resolution == COMMIT) {
+    if (in->resolution == RESOLUTION_COMMIT) {
         /* Unlike a publish, a commit that reached no queue cannot be done again. */
         rocketmq_hold(c, &t->names, decide);
     } else {

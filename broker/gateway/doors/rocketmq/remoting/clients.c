@@ -1,0 +1,485 @@
+/* clients.c: what a client says about its consumers, and the requests that depend on it.
+ *
+ * Only a heartbeat has a consumer's filters and kind, so a connection consumes nothing before its
+ * first one. Each consumer is told that it is alone in its group. It then pulls every queue,
+ * and leases share the work: nothing is rebalanced, and gateways share no state. */
+#include "broker/base/log.h"
+#include "broker/gateway/codec/json_read.h"
+#include "broker/gateway/doors/rocketmq/consumers.h"
+#include "broker/gateway/doors/rocketmq/group.h"
+#include "broker/gateway/doors/rocketmq/hold.h"
+#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+
+#include <strings.h>
+
+#define SUBSCRIPTIONS_MAX 1024u /* of one connection */
+#define BODY_BYTES        (1u << 20)
+
+enum { REQUEST_CONSUMERS_CHANGED = 40 };
+
+/* Some versions of the Go client begin names with a capital. */
+static json_t *member(json_t *object, const char *name)
+{
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(object, key, value)
+    {
+        if (strcasecmp(key, name) == 0) {
+            return value;
+        }
+    }
+    return NULL;
+}
+
+/* A copy in the arena; "" if it is absent. */
+static char *text_of(struct arena *arena, json_t *object, const char *name)
+{
+    const char *text = json_string_value(member(object, name));
+    char *copy = text != NULL ? arena_copy(arena, text, strlen(text) + 1) : NULL;
+
+    return copy != NULL ? copy : "";
+}
+
+/* Gives the object. NULL: the request was rejected. */
+static json_t *read_body(struct remoting_request *r)
+{
+    json_t *json = r->frame.body.len > 0 && r->frame.body.len <= BODY_BYTES
+                       ? json_read(r->frame.body, 0, NULL)
+                       : NULL;
+
+    if (!json_is_object(json)) {
+        json_decref(json);
+        rocketmq_refuse(&r->c, CODE_BAD_REQUEST,
+                        "the body must be a JSON object of at most 1 MiB");
+        return NULL;
+    }
+    return json;
+}
+
+static Rmq__Filter read_filter(struct arena *arena, json_t *subscription)
+{
+    const char *type = json_string_value(member(subscription, "expressionType"));
+    Rmq__Filter filter = RMQ__FILTER__INIT;
+
+    filter.type =
+        type != NULL && strcmp(type, "SQL92") == 0 ? FILTER_BY_SQL : FILTER_BY_TAG;
+    filter.expression = text_of(arena, subscription, "subString");
+    return filter;
+}
+
+/* ---- subscriptions ---- */
+
+static const struct remoting_subscription *find(const struct remoting_subscription *all,
+                                                uint32_t count, const char *group,
+                                                const char *topic)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (strcmp(all[i].group, group) == 0 &&
+            (topic == NULL || strcmp(all[i].topic, topic) == 0)) {
+            return &all[i];
+        }
+    }
+    return NULL;
+}
+
+const struct remoting_subscription *
+remoting_subscription(struct remoting_request *r, const char *group, const char *topic)
+{
+    const struct remoting_connection *c = r->connection;
+    const struct remoting_subscription *s =
+        find(c->subscriptions, c->subscription_count, group, topic);
+
+    if (s == NULL) {
+        rocketmq_refuse(
+            &r->c, CODE_SERVER_ERROR,
+            "no heartbeat on this connection has named the subscription yet; "
+            "only push consumers are supported");
+    } else if (s->rejection != NULL) {
+        remoting_log_rejection(r, s->topic, group);
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "%s", s->rejection);
+        return NULL;
+    }
+    return s;
+}
+
+/* Both need offsets that last, and would lose or skip messages without a sign. */
+static const char *rejection_of(struct arena *arena, json_t *consumer)
+{
+    if (strcasecmp(text_of(arena, consumer, "messageModel"), "BROADCASTING") == 0) {
+        return "broadcasting is not supported: give each consumer a group of its own";
+    }
+    if (strcmp(text_of(arena, consumer, "consumeType"), "CONSUME_ACTIVELY") == 0) {
+        return "pull consumers are not supported: use a push consumer";
+    }
+    return NULL;
+}
+
+struct heartbeat {
+    struct remoting_subscription *subscriptions;
+    uint32_t count;
+    uint32_t next;         /* whose group is looked at */
+    const char *rejection; /* of any of them */
+};
+
+/* False: there are too many. A consumer without topics counts as one subscription. */
+static bool read_subscriptions(struct arena *arena, json_t *body, struct heartbeat *out)
+{
+    json_t *consumers = member(body, "consumerDataSet");
+    size_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(consumers); i++) {
+        size_t n = json_array_size(
+            member(json_array_get(consumers, i), "subscriptionDataSet"));
+
+        count += n > 0 ? n : 1;
+    }
+    if (count > SUBSCRIPTIONS_MAX) {
+        return false;
+    }
+    out->subscriptions = arena_get(arena, (count + 1) * sizeof *out->subscriptions);
+    for (size_t i = 0; out->subscriptions != NULL && i < json_array_size(consumers);
+         i++) {
+        json_t *consumer = json_array_get(consumers, i);
+        json_t *topics = member(consumer, "subscriptionDataSet");
+        struct remoting_subscription s = {.group =
+                                              text_of(arena, consumer, "groupName"),
+                                          .rejection = rejection_of(arena, consumer)};
+
+        for (size_t k = 0; k == 0 || k < json_array_size(topics); k++) {
+            s.topic = text_of(arena, json_array_get(topics, k), "topic");
+            s.filter = read_filter(arena, json_array_get(topics, k));
+            out->subscriptions[out->count++] = s;
+        }
+    }
+    return true;
+}
+
+/* Without this, a consumer whose request 38 came too early would wait 20 s. */
+static void ask_for_rebalance(struct remoting_connection *c, const char *group)
+{
+    struct frame_field field = remoting_field("consumerGroup", group);
+
+    remoting_write(c, &(struct frame){.code = REQUEST_CONSUMERS_CHANGED,
+                                      .flags = FRAME_ONE_WAY,
+                                      .fields = &field,
+                                      .field_count = 1});
+}
+
+/* Close the lanes that have no subscription any more. */
+static void close_lanes(struct remoting_connection *c)
+{
+    struct lane *next;
+
+    for (struct lane *lane = c->lanes; lane != NULL; lane = next) {
+        next = lane->next;
+        if (find(c->subscriptions, c->subscription_count, lane->group, lane->topic) ==
+            NULL) {
+            lane_close(lane, true);
+        }
+    }
+}
+
+/* Replace the connection's subscriptions. Without memory, the request's arena has failed. */
+static void keep_heartbeat(struct remoting_request *r, json_t *body)
+{
+    struct remoting_connection *c = r->connection;
+    struct heartbeat h = {0};
+    struct arena arena;
+    const char *id;
+
+    arena_init(&arena, 4 * (size_t)BODY_BYTES);
+    id = text_of(&arena, body, "clientID");
+    if (!read_subscriptions(&arena, body, &h) || arena.failed) {
+        r->arena.failed = true;
+        arena_done(&arena);
+        return;
+    }
+    for (uint32_t i = 0; i < h.count; i++) {
+        const struct remoting_subscription *s = &h.subscriptions[i];
+
+        if (s->rejection == NULL && find(h.subscriptions, i, s->group, NULL) == NULL &&
+            find(c->subscriptions, c->subscription_count, s->group, NULL) == NULL) {
+            ask_for_rebalance(c, s->group);
+        }
+    }
+    arena_done(&c->heartbeat);
+    c->heartbeat = arena;
+    c->client_id = id;
+    c->subscriptions = h.subscriptions;
+    c->subscription_count = h.count;
+    if (c->stream != NULL) {
+        visitor_init(&c->visitor, c->visitor.all, c->visitor.door, c->visitor.socket,
+                     id);
+    }
+    close_lanes(c);
+}
+
+/* ---- heartbeat: create the groups, so that they exist when start() returns ---- */
+
+static void look_at_next(struct remoting_request *r);
+
+static void on_group(struct rocketmq_call *c, const struct group *group)
+{
+    (void)group;
+    look_at_next((struct remoting_request *)c);
+}
+
+/* It was logged. One topic must not keep the client from its others. */
+static void on_group_rejected(struct remoting_request *r, const Rmq__Status *status)
+{
+    (void)status;
+    look_at_next(r);
+}
+
+static void look_at_next(struct remoting_request *r)
+{
+    struct heartbeat *h = r->state;
+
+    while (h->next < h->count && !r->arena.failed && !r->gone && !*r->c.call.stopping) {
+        const struct remoting_subscription *s = &h->subscriptions[h->next++];
+
+        if (s->rejection != NULL && !remoting_is_retry_topic(s->topic)) {
+            h->rejection = s->rejection;
+            remoting_log_rejection(r, s->topic, s->group);
+            rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "%s", s->rejection);
+            return;
+        }
+        if (s->topic[0] != '\0' && !remoting_is_retry_topic(s->topic)) {
+            if (remoting_read_names(r, s->topic, s->group)) {
+                rocketmq_group_recall(&r->c, &r->names, 0, on_group);
+            }
+            return;
+        }
+    }
+    remoting_respond(r,
+                     &(struct frame){.code = h->rejection != NULL ? REMOTING_UNSUPPORTED
+                                                                  : REMOTING_OK,
+                                     .remark = h->rejection});
+}
+
+void remoting_heartbeat(struct remoting_request *r)
+{
+    struct heartbeat *h = call_alloc(&r->c.call, sizeof *h);
+    json_t *body = h != NULL ? read_body(r) : NULL;
+    bool fits;
+
+    if (body == NULL) {
+        return;
+    }
+    fits = read_subscriptions(&r->arena, body, h);
+    if (fits) {
+        keep_heartbeat(r, body);
+    }
+    json_decref(body);
+    if (!fits) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
+                        "a client can have at most %u subscriptions",
+                        SUBSCRIPTIONS_MAX);
+        return;
+    }
+    r->state = h;
+    r->rejected = on_group_rejected;
+    look_at_next(r);
+}
+
+/* The client has stopped its listeners and sent its last commit. */
+void remoting_unregister(struct remoting_request *r)
+{
+    struct remoting_connection *c = r->connection;
+    const char *group = frame_text(&r->frame, "consumerGroup");
+    const char *name = strchr(group, '%');
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < c->subscription_count; i++) {
+        if (strcmp(c->subscriptions[i].group, group) != 0) {
+            c->subscriptions[kept++] = c->subscriptions[i];
+        }
+    }
+    c->subscription_count = kept;
+    close_lanes(c);
+    rocketmq_consumers_forget(&r->c, slice_text(name != NULL ? name + 1 : group));
+    remoting_forget_producers(c, frame_text(&r->frame, "producerGroup"));
+    remoting_ok(r);
+}
+
+/* An empty list would make the client drop its queues, and an error does not. */
+void remoting_list_consumers(struct remoting_request *r)
+{
+    if (remoting_subscription(r, frame_text(&r->frame, "consumerGroup"), NULL) !=
+        NULL) {
+        remoting_respond_json(
+            r, json_pack("{s:[s]}", "consumerIdList", r->connection->client_id));
+    }
+}
+
+void remoting_check_filter(struct remoting_request *r)
+{
+    json_t *body = read_body(r);
+    struct rocketmq_filter parsed;
+    Rmq__Filter filter;
+
+    if (body == NULL) {
+        return;
+    }
+    filter = read_filter(&r->arena, member(body, "subscriptionData"));
+    json_decref(body);
+    if (rocketmq_filter_read(&r->c, &filter, &parsed)) {
+        remoting_ok(r);
+    }
+}
+
+/* ---- locks ----
+ *
+ * Every consumer gets every lock, because the cluster keeps the order. On an ordered topic,
+ * message groups do that. On another topic the messages have no groups, so the group's queue
+ * must deliver to one receive at a time. If that cannot be arranged, the lock is refused. */
+
+struct lock {
+    const char *topic, *broker;
+    int64_t queue_id;
+    bool granted;
+};
+
+struct locking {
+    const char *group;
+    uint32_t count;
+    uint32_t done; /* the lock in progress is the one before */
+    struct lock locks[];
+};
+
+static void lock_next(struct remoting_request *r);
+
+static void grant(struct remoting_request *r)
+{
+    struct locking *l = r->state;
+    struct lock *lock = &l->locks[l->done - 1];
+    struct lane *lane = lane_open(r, l->group, lock->topic, lock->queue_id);
+
+    if (lane != NULL) {
+        lane->in_order = true;
+        lock->granted = true;
+        lock_next(r);
+    }
+}
+
+static void on_made_single(void *ctx, const struct op_error *error,
+                           const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    const struct slice why = reply == NULL ? error_message(error) : (struct slice){0};
+
+    if (reply == NULL) {
+        rocketmq_refuse(&r->c, rocketmq_code_of(error),
+                        "an orderly consumer needs the topic label " HOLD_LABEL_ORDERED
+                        "=yes, or " GROUP_SINGLE " on its group's queue: %.*s",
+                        (int)why.len, (const char *)why.data);
+        return;
+    }
+    log_line(LOG_INFO, "rocketmq",
+             "set " GROUP_SINGLE
+             " for an orderly consumer, because its topic lacks the "
+             "label " HOLD_LABEL_ORDERED "=yes: queue=%.*s",
+             (int)r->names.queue.len, (const char *)r->names.queue.data);
+    rocketmq_group_forget(&r->c, &r->names);
+    grant(r);
+}
+
+static void on_group_to_lock(struct rocketmq_call *c, const struct group *group)
+{
+    struct remoting_request *r = (struct remoting_request *)c;
+    struct op_request request = {.op = OP_QUEUE_SET, .queue_set.queue = r->names.queue};
+    struct pairs attributes = {0};
+
+    if (group->single) {
+        grant(r);
+        return;
+    }
+    pairs_flag(&attributes, GROUP_SINGLE, true);
+    if (call_keep_pairs(&c->call, &attributes, &request.queue_set.attributes)) {
+        call_try(&c->call, &request, on_made_single, r);
+    }
+}
+
+static void on_topic_to_lock(void *ctx, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+
+    if (reply->op == OP_TOPIC_SHOW &&
+        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes")) {
+        grant(r);
+    } else {
+        rocketmq_group_recall(&r->c, &r->names, 0, on_group_to_lock);
+    }
+}
+
+static void on_lock_rejected(struct remoting_request *r, const Rmq__Status *status)
+{
+    (void)status; /* it was logged */
+    lock_next(r);
+}
+
+static void answer_locks(struct remoting_request *r)
+{
+    const struct locking *l = r->state;
+    json_t *granted = json_array();
+
+    for (const struct lock *lock = l->locks; lock < l->locks + l->count; lock++) {
+        if (lock->granted) { /* remoting_respond_json notices a failed allocation */
+            (void)json_array_append_new(granted,
+                                        json_pack("{s:s,s:s,s:I}", "topic", lock->topic,
+                                                  "brokerName", lock->broker, "queueId",
+                                                  (json_int_t)lock->queue_id));
+        }
+    }
+    remoting_respond_json(r, json_pack("{s:o}", "lockOKMQSet", granted));
+}
+
+static void lock_next(struct remoting_request *r)
+{
+    struct locking *l = r->state;
+    const struct lock *lock = &l->locks[l->done];
+    const struct lane *lane;
+
+    if (l->done == l->count || r->arena.failed || *r->c.call.stopping) {
+        answer_locks(r);
+        return;
+    }
+    l->done++;
+    lane = lane_find(r->connection, l->group, lock->topic, lock->queue_id);
+    if (remoting_is_retry_topic(lock->topic) || (lane != NULL && lane->in_order)) {
+        grant(r); /* a renewal must not fail while the cluster has no leader */
+    } else if (remoting_read_names(r, lock->topic, l->group)) {
+        rocketmq_find_topic(&r->c, &r->topic, on_topic_to_lock);
+    }
+}
+
+void remoting_lock(struct remoting_request *r)
+{
+    json_t *body = read_body(r);
+    json_t *queues = member(body, "mqSet");
+    const size_t count = json_array_size(queues) < SUBSCRIPTIONS_MAX
+                             ? json_array_size(queues)
+                             : SUBSCRIPTIONS_MAX;
+    struct locking *l =
+        body != NULL ? call_alloc(&r->c.call, sizeof *l + count * sizeof l->locks[0])
+                     : NULL;
+
+    for (size_t i = 0; l != NULL && i < count; i++) {
+        json_t *queue = json_array_get(queues, i);
+
+        l->locks[l->count++] =
+            (struct lock){.topic = text_of(&r->arena, queue, "topic"),
+                          .broker = text_of(&r->arena, queue, "brokerName"),
+                          .queue_id = json_integer_value(member(queue, "queueId"))};
+    }
+    if (l != NULL) {
+        l->group = text_of(&r->arena, body, "consumerGroup");
+    }
+    json_decref(body);
+    if (l != NULL && remoting_subscription(r, l->group, NULL) != NULL) {
+        r->state = l;
+        r->rejected = on_lock_rejected;
+        lock_next(r);
+    }
+}

@@ -1,0 +1,375 @@
+/* connection.c: the remoting port and its connections.
+ *
+ * Input is buffered, and each whole frame becomes a request with an arena of its own. Responses
+ * go out in any order. A connection at one of its limits begins nothing new and is not read.
+ *
+ * A client that leaves may have written one-way sends and its last commit just before. So its
+ * buffered input is still carried out, and only remoting_turn frees a connection, once its last
+ * request has ended. */
+#include "broker/base/log.h"
+#include "broker/gateway/doors/rocketmq/door.h"
+#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+#include "proto/check.h"
+#include "proto/clock.h"
+#include "proto/secret.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+#define WORKING_MAX   1024u
+#define WORKING_BYTES (16u << 20)
+#define ARENA_BYTES   (64u << 20)
+#define KEPT_BYTES    (64u << 10) /* a larger input buffer is freed when it is empty */
+#define STOP_MS       2000 /* a stop waits this long for the commits of consumers */
+
+static void make_due(struct remoting_connection *c)
+{
+    if (c->due_prev == NULL) {
+        DL_APPEND2(c->server->due, c, due_prev, due_next);
+    }
+}
+
+/* ---- requests ---- */
+
+void remoting_write(struct remoting_connection *c, const struct frame *f)
+{
+    struct op_buffer header = {0};
+
+    if (c->stream == NULL) {
+        return;
+    }
+    frame_write_header(&header, f);
+    if (header.failed) {
+        net_stream_abort(c->stream);
+    } else {
+        net_stream_add(c->stream, header.data, header.len);
+        net_stream_add(c->stream, f->body.data, f->body.len);
+    }
+    op_buffer_done(&header);
+}
+
+void remoting_count_memory(struct remoting_request *r)
+{
+    r->connection->working += !r->counted;
+    r->connection->working_bytes += r->arena.used_bytes - r->counted_bytes;
+    r->counted = true;
+    r->counted_bytes = r->arena.used_bytes;
+}
+
+void remoting_set_barrier(struct remoting_request *r, bool set)
+{
+    if (set) {
+        r->connection->barrier = r;
+    } else if (r->connection->barrier == r) {
+        r->connection->barrier = NULL;
+        make_due(r->connection);
+    }
+}
+
+void remoting_abandon(struct remoting_request *r)
+{
+    r->gone = true;
+    remoting_count_memory(r); /* no lane limits it any more */
+    r->connection->server->paused_until_ms = 0;
+    gone_hook_run(&r->on_gone);
+}
+
+void remoting_end(struct remoting_request *r)
+{
+    struct remoting_connection *c = r->connection;
+
+    if (r->lane != NULL) {
+        r->lane->pull = NULL;
+    }
+    remoting_set_barrier(r, false);
+    c->working -= r->counted;
+    c->working_bytes -= r->counted_bytes;
+    DL_DELETE(c->requests, r);
+    if (c->input.len > 0 || c->stream == NULL || c->close_at_ms != 0) {
+        make_due(c);
+    }
+    arena_done(&r->arena);
+    secret_wipe(r->token, sizeof r->token);
+    free(r);
+}
+
+/* ---- input ---- */
+
+static void leave(struct remoting_connection *c)
+{
+    net_stream_finish(c->stream);
+    c->stream = NULL;
+    c->visitor.socket = NULL;
+    for (struct remoting_request *r = c->requests; r != NULL; r = r->next) {
+        remoting_abandon(r);
+    }
+    make_due(c);
+}
+
+/* False: the header cannot be read. */
+static bool begin_request(struct remoting_connection *c, const uint8_t *data,
+                          struct frame_sizes sizes, bool too_large)
+{
+    struct remoting_request *r = calloc(1, sizeof *r);
+
+    if (r == NULL) {
+        return false;
+    }
+    arena_init(&r->arena, ARENA_BYTES);
+    r->connection = c;
+    r->gone = c->stream == NULL;
+    DL_APPEND(c->requests, r);
+    if (!frame_read_header(data, &r->arena, &r->frame)) {
+        remoting_end(r);
+        return false;
+    }
+    if ((r->frame.flags & FRAME_RESPONSE) != 0) { /* the gateway asks only one-way */
+        remoting_end(r);
+        return true;
+    }
+    if (!too_large && sizes.body > 0) {
+        r->frame.body.data =
+            arena_copy(&r->arena, data + FRAME_PREFIX_BYTES + sizes.header, sizes.body);
+        r->frame.body.len = r->frame.body.data != NULL ? sizes.body : 0;
+    }
+    remoting_dispatch(r, too_large);
+    return true;
+}
+
+static bool may_begin(const struct remoting_connection *c)
+{
+    return c->barrier == NULL && c->working < WORKING_MAX &&
+           c->working_bytes < WORKING_BYTES;
+}
+
+/* Returns the bytes that were used; 0: more are needed. */
+static size_t take_frame(struct remoting_connection *c, const uint8_t *data, size_t len)
+{
+    struct frame_sizes sizes;
+
+    if (c->skip_bytes > 0) {
+        len = len < c->skip_bytes ? len : c->skip_bytes;
+        c->skip_bytes -= (uint32_t)len;
+        return len;
+    }
+    if (len < FRAME_PREFIX_BYTES) {
+        return 0;
+    }
+    if (frame_measure(data, &sizes)) {
+        bool too_large = sizes.body > LIMIT_FRAME_BYTES;
+        size_t bytes = FRAME_PREFIX_BYTES + sizes.header + (too_large ? 0 : sizes.body);
+
+        if (len < bytes) {
+            return 0;
+        }
+        c->active_ms = clock_mono_ms();
+        c->skip_bytes = too_large ? sizes.body : 0;
+        if (begin_request(c, data, sizes, too_large)) {
+            return bytes;
+        }
+    }
+    log_line(LOG_WARN, "rocketmq",
+             "closed a connection: its input is not a frame of the remoting protocol "
+             "from=%s",
+             c->name);
+    leave(c);
+    return len;
+}
+
+static void take_input(struct remoting_connection *c)
+{
+    struct op_buffer *in = &c->input;
+    size_t at = 0, used = 1;
+
+    while (at < in->len && used > 0 && may_begin(c)) {
+        used = take_frame(c, in->data + at, in->len - at);
+        at += used;
+    }
+    if (at > 0) {
+        in->len -= at;
+        memmove(in->data, in->data + at, in->len);
+    }
+    if (in->len == 0 && in->capacity > KEPT_BYTES) {
+        op_buffer_done(in);
+    }
+    if (c->stream != NULL) {
+        net_stream_pause(c->stream, in->len > 0 && !may_begin(c));
+    }
+}
+
+/* ---- events of the stream ---- */
+
+static bool on_read(void *ctx, const uint8_t *data, size_t len)
+{
+    struct remoting_connection *c = ctx;
+
+    op_buffer_append(&c->input, data, len);
+    if (c->input.failed) {
+        op_buffer_done(&c->input);
+        leave(c);
+    }
+    take_input(c);
+    return may_begin(c);
+}
+
+static void on_gone(void *ctx)
+{
+    leave(ctx);
+}
+
+static void on_stop(void *ctx)
+{
+    struct remoting_connection *c = ctx;
+
+    c->close_at_ms = clock_mono_ms() + STOP_MS;
+    for (struct lane *lane = c->lanes; lane != NULL; lane = lane->next) {
+        lane_end_pull(lane);
+    }
+    make_due(c);
+}
+
+static void on_tick(void *ctx, int64_t now_ms)
+{
+    struct remoting_connection *c = ctx;
+
+    lanes_tick(c, now_ms);
+    if (c->requests != NULL) {
+        c->active_ms = now_ms;
+    } else if (now_ms - c->active_ms > c->server->config.listener->net->idle_ms) {
+        leave(c);
+    }
+    if (c->close_at_ms != 0) {
+        make_due(c);
+    }
+}
+
+static bool on_accepted(void *ctx, int fd)
+{
+    static const struct net_stream_events events = {.read = on_read,
+                                                    .ended = on_gone,
+                                                    .failed = on_gone,
+                                                    .stop = on_stop,
+                                                    .tick = on_tick};
+    struct remoting *server = ctx;
+    struct remoting_connection *c = calloc(1, sizeof *c);
+
+    if (c == NULL || (c->stream = net_stream_open(server->config.listener, fd, &events,
+                                                  c)) == NULL) {
+        free(c);
+        return false;
+    }
+    c->server = server;
+    c->active_ms = clock_mono_ms();
+    net_stream_local_address(c->stream, &c->local);
+    visitor_init(&c->visitor, server->config.door->config.visitors, "rocketmq",
+                 net_stream_client(c->stream), NULL);
+    (void)visitor_address(&c->visitor, c->name);
+    DL_APPEND(server->connections, c);
+    return true;
+}
+
+/* ---- the port ---- */
+
+static void connection_free(struct remoting_connection *c)
+{
+    CHECK(c->requests == NULL);
+    net_stream_finish(c->stream);
+    remoting_forget_producers(c, NULL);
+    if (c->due_prev != NULL) {
+        DL_DELETE2(c->server->due, c, due_prev, due_next);
+    }
+    DL_DELETE(c->server->connections, c);
+    op_buffer_done(&c->input);
+    arena_done(&c->heartbeat);
+    free(c);
+}
+
+static bool is_done(const struct remoting_connection *c)
+{
+    if (c->stream == NULL) {
+        return c->requests == NULL;
+    }
+    return c->close_at_ms != 0 && c->working == 0 &&
+           (!lanes_have_messages(c) || clock_mono_ms() >= c->close_at_ms);
+}
+
+static void go_on(struct remoting_connection *c)
+{
+    take_input(c);
+    if (c->stream != NULL && is_done(c)) {
+        leave(c);
+    } else if (is_done(c)) {
+        while (c->lanes != NULL) {
+            /* The client may still work on them, and trusts its lock for 30 s. */
+            lane_close(c->lanes, !c->lanes->in_order);
+        }
+        connection_free(c);
+    }
+}
+
+struct remoting *remoting_open(const struct remoting_config *config)
+{
+    struct remoting *server = calloc(1, sizeof *server);
+
+    if (server == NULL ||
+        !secret_random((uint8_t *)&server->deliveries, sizeof server->deliveries)) {
+        free(server);
+        return NULL;
+    }
+    server->deliveries >>= 2; /* clients read it as a signed number */
+    server->config = *config;
+    server->paused_until_ms = INT64_MAX;
+    listener_start(config->listener, on_accepted, server);
+    return server;
+}
+
+int64_t remoting_turn(void *ctx)
+{
+    struct remoting *server = ctx;
+
+    remoting_end_pauses(server);
+    while (server->due != NULL) {
+        struct remoting_connection *c = server->due;
+
+        DL_DELETE2(server->due, c, due_prev, due_next);
+        c->due_prev = NULL;
+        go_on(c);
+    }
+    return rocketmq_turn(server->config.door);
+}
+
+int64_t remoting_wake_ms(const struct remoting *server)
+{
+    if (server == NULL) {
+        return INT64_MAX;
+    }
+    /* A stream that fails at the end of a turn still delivers its last requests. */
+    return server->due != NULL || server->config.door->gathered.count > 0
+               ? 0
+               : server->paused_until_ms;
+}
+
+bool remoting_is_busy(const void *ctx)
+{
+    const struct remoting *server = ctx;
+
+    return server->connections != NULL;
+}
+
+/* The clients of the cluster are closed, so the leases that are left expire. */
+void remoting_close(void *ctx)
+{
+    struct remoting *server = ctx;
+
+    for (struct remoting_connection *c = server->connections; c != NULL; c = c->next) {
+        while (c->lanes != NULL) {
+            lane_close(c->lanes, false);
+        }
+        leave(c);
+    }
+    remoting_end_pauses(server);
+    while (server->connections != NULL) {
+        connection_free(server->connections);
+    }
+    free(server);
+}

@@ -1,0 +1,274 @@
+/* lane.c: see lane.h. Nothing waits for an ack, release or renewal. If one fails, the lease
+ * expires and the message is delivered again. */
+#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+
+#include "broker/gateway/call/logins.h"
+#include "broker/gateway/call/release.h"
+#include "broker/gateway/doors/rocketmq/door.h"
+#include "proto/check.h"
+#include "proto/clock.h"
+#include "proto/planted.h"
+#include "proto/secret.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#define LANES_MAX 4096u /* of one connection */
+/* A lease thus outlasts its connection by 45 s or more, and a client's lock only by 30 s. */
+#define RENEW_MS 14000
+/* Clients commit every 5 s, even while they do not pull. */
+#define SILENCE_MS 120000
+/* A lane starts at the time in ms times this, which no earlier lane has reached. */
+#define OFFSETS_PER_MS (INT64_C(1) << 20)
+
+static struct lane_entry *entries_of(const struct lane *lane)
+{
+    return (struct lane_entry *)(void *)lane->entries.data;
+}
+
+uint32_t lane_count(const struct lane *lane)
+{
+    return (uint32_t)(lane->entries.len / sizeof(struct lane_entry));
+}
+
+struct slice lane_queue_of(const struct lane *lane, const struct lane_entry *entry)
+{
+    return slice_text(entry->from_held ? lane->held_queue : lane->queue);
+}
+
+/* The index of the first entry at or above this offset. */
+static uint32_t index_of(const struct lane *lane, int64_t offset)
+{
+    uint32_t at = 0;
+
+    while (at < lane_count(lane) && entries_of(lane)[at].offset < offset) {
+        at++;
+    }
+    return at;
+}
+
+static void settle(const struct lane *lane, uint32_t from, uint32_t to,
+                   enum release_mode mode)
+{
+    struct logins *logins = lane->connection->server->config.door->config.logins;
+    struct hf_client *cluster;
+    struct hf_error error;
+    struct release *r;
+
+    if (from == to) {
+        return;
+    }
+    cluster = logins_find(logins, lane->token[0] != '\0' ? lane->token : NULL, &error);
+    r = cluster != NULL ? release_open(cluster) : NULL;
+    for (uint32_t i = from; i < to; i++) {
+        const struct lane_entry *e = &entries_of(lane)[i];
+
+        release_add(r, lane_queue_of(lane, e), slice_of(e->receipt, e->receipt_len),
+                    mode);
+    }
+    release_close(r, NULL, NULL);
+}
+
+static void remove_entries(struct lane *lane, uint32_t from, uint32_t to)
+{
+    if (from < to) {
+        memmove(entries_of(lane) + from, entries_of(lane) + to,
+                (lane_count(lane) - to) * sizeof(struct lane_entry));
+        lane->entries.len -= (to - from) * sizeof(struct lane_entry);
+        lane->pause_ms = 0;
+    }
+    if (lane->entries.len == 0) {
+        op_buffer_done(&lane->entries);
+    }
+}
+
+static void release_from(struct lane *lane, uint32_t from, enum release_mode mode)
+{
+    settle(lane, from, lane_count(lane), mode);
+    remove_entries(lane, from, lane_count(lane));
+}
+
+/* ---- offsets ---- */
+
+void lane_end_pull(struct lane *lane)
+{
+    struct remoting_request *pull = lane->pull;
+
+    if (pull != NULL) {
+        lane->pull = NULL;
+        pull->lane = NULL;
+        remoting_abandon(pull);
+    }
+}
+
+void lane_restart(struct lane *lane, int64_t offset)
+{
+    const int64_t by_clock = clock_wall_ms() * OFFSETS_PER_MS;
+
+    CHECK(offset <= LANE_OFFSET_MAX);
+    lane_end_pull(lane);
+    release_from(lane, 0, RELEASE_SEEN);
+    offset = (offset > lane->next_offset ? offset : lane->next_offset) + OFFSETS_PER_MS;
+    lane->start_offset = lane->next_offset = offset > by_clock ? offset : by_clock;
+}
+
+void lane_commit(struct lane *lane, int64_t offset)
+{
+    lane->heard_ms = clock_mono_ms();
+    if (offset <= lane->next_offset || PLANTED(commit_trusted)) {
+        uint32_t count = index_of(lane, offset);
+
+        settle(lane, 0, count, RELEASE_ACK);
+        remove_entries(lane, 0, count);
+    }
+}
+
+void lane_resume(struct lane *lane, int64_t offset, int64_t commit)
+{
+    lane_end_pull(lane); /* the client has given up on it */
+    if (offset > lane->next_offset || commit > lane->next_offset) {
+        lane_restart(lane, offset > commit ? offset : commit);
+        return;
+    }
+    /* Acks go first: a release takes the later messages of its group with it. */
+    lane_commit(lane, commit < offset ? commit : offset);
+    if (!PLANTED(commit_trusted)) {
+        release_from(lane, index_of(lane, offset), RELEASE_FORCED);
+    }
+}
+
+bool lane_reserve(struct lane *lane, uint32_t count)
+{
+    if (op_buffer_reserve(&lane->entries, count * sizeof(struct lane_entry)) == NULL) {
+        lane->entries.failed = false; /* the entries that it has are intact */
+        return false;
+    }
+    return true;
+}
+
+const struct lane_entry *lane_add(struct lane *lane, const struct op_message *m)
+{
+    struct lane_entry *e = entries_of(lane) + lane_count(lane);
+
+    CHECK(lane->entries.capacity - lane->entries.len >= sizeof *e);
+    *e = (struct lane_entry){
+        .offset = lane->next_offset++,
+        .physical_offset = lane->connection->server->deliveries++,
+        .renewed_ms = clock_mono_ms(),
+        .failures = m->failures,
+        .from_held = slice_equal(m->queue, slice_text(lane->held_queue)),
+        .receipt_len = (uint8_t)(m->receipt.len <= LIMIT_RECEIPT ? m->receipt.len : 0)};
+    memcpy(e->receipt, m->receipt.data, e->receipt_len);
+    lane->entries.len += sizeof *e;
+    lane->pause_ms = 0;
+    return e;
+}
+
+bool lane_take(struct lane *lane, uint64_t physical_offset, struct lane_entry *out)
+{
+    for (uint32_t i = 0; i < lane_count(lane); i++) {
+        if (entries_of(lane)[i].physical_offset == physical_offset) {
+            *out = entries_of(lane)[i];
+            remove_entries(lane, i, i + 1);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the lanes of a connection ---- */
+
+struct lane *lane_find(const struct remoting_connection *connection, const char *group,
+                       const char *topic, int64_t queue_id)
+{
+    struct lane *lane = connection->lanes;
+
+    while (lane != NULL &&
+           (lane->queue_id != queue_id || strcmp(lane->topic, topic) != 0 ||
+            strcmp(lane->group, group) != 0)) {
+        lane = lane->next;
+    }
+    return lane;
+}
+
+struct lane *lane_open(struct remoting_request *r, const char *group, const char *topic,
+                       int64_t queue_id)
+{
+    struct remoting_connection *connection = r->connection;
+    struct lane *lane = lane_find(connection, group, topic, queue_id);
+
+    if (lane == NULL &&
+        (connection->lane_count == LANES_MAX || strlen(group) >= sizeof lane->group ||
+         strlen(topic) >= sizeof lane->topic)) {
+        rocketmq_refuse(
+            &r->c, CODE_BAD_REQUEST,
+            "a connection can consume %u queues, with names of up to 255 bytes",
+            LANES_MAX);
+        return NULL;
+    }
+    if (lane == NULL) {
+        lane = calloc(1, sizeof *lane);
+        if (lane == NULL) {
+            call_refuse_memory(&r->c.call);
+            return NULL;
+        }
+        lane->connection = connection;
+        lane->queue_id = queue_id;
+        (void)snprintf(lane->group, sizeof lane->group, "%s", group);
+        (void)snprintf(lane->topic, sizeof lane->topic, "%s", topic);
+        DL_APPEND(connection->lanes, lane);
+        connection->lane_count++;
+        lane_restart(lane, 0);
+    }
+    lane->heard_ms = clock_mono_ms();
+    return lane;
+}
+
+void lane_close(struct lane *lane, bool release)
+{
+    lane_end_pull(lane);
+    if (release) {
+        release_from(lane, 0, RELEASE_SEEN);
+    }
+    DL_DELETE(lane->connection->lanes, lane);
+    lane->connection->lane_count--;
+    op_buffer_done(&lane->entries);
+    secret_wipe(lane->token, sizeof lane->token);
+    free(lane);
+}
+
+/* All are renewed together, in one request. */
+static void renew(struct lane *lane, int64_t now_ms)
+{
+    if (lane_count(lane) > 0 && now_ms - entries_of(lane)[0].renewed_ms >= RENEW_MS) {
+        settle(lane, 0, lane_count(lane), RELEASE_RENEW);
+        for (uint32_t i = 0; i < lane_count(lane); i++) {
+            entries_of(lane)[i].renewed_ms = now_ms;
+        }
+    }
+}
+
+void lanes_tick(struct remoting_connection *connection, int64_t now_ms)
+{
+    struct lane *next;
+
+    for (struct lane *lane = connection->lanes; lane != NULL; lane = next) {
+        next = lane->next;
+        if (now_ms - lane->heard_ms > SILENCE_MS) {
+            lane_close(lane, true);
+        } else {
+            renew(lane, now_ms);
+        }
+    }
+}
+
+bool lanes_have_messages(const struct remoting_connection *connection)
+{
+    for (const struct lane *lane = connection->lanes; lane != NULL; lane = lane->next) {
+        if (lane_count(lane) > 0) {
+            return true;
+        }
+    }
+    return false;
+}

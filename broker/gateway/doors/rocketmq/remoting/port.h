@@ -1,0 +1,175 @@
+/* port.h: the state of the remoting port, its connections and their requests. */
+#ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_REMOTING_PORT_H
+#define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_REMOTING_PORT_H
+
+#include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/remoting/frame.h"
+#include "broker/gateway/doors/rocketmq/remoting/remoting.h"
+#include "broker/gateway/net/stream.h"
+#include "proto/access_key.h"
+
+#include <jansson.h>
+
+#define REMOTING_RETRY_TOPIC "%RETRY%"
+#define REMOTING_NAME_BYTES  256u
+
+/* Of responses. 21, "offset moved", must never be sent: clients commit the offset in it. */
+enum remoting_code {
+    REMOTING_OK = 0,
+    REMOTING_ERROR = 1,
+    REMOTING_BUSY = 2,
+    REMOTING_UNSUPPORTED = 3,
+    REMOTING_ILLEGAL_MESSAGE = 13,
+    REMOTING_UNAVAILABLE = 14,
+    REMOTING_NO_PERMISSION = 16,
+    REMOTING_NO_TOPIC = 17,
+    REMOTING_NO_MESSAGE = 19,
+    REMOTING_ILLEGAL_FILTER = 23,
+    REMOTING_NO_GROUP = 26
+};
+
+struct remoting {
+    struct remoting_config config;
+    struct remoting_connection *connections;
+    struct remoting_connection
+        *due; /* have input to go on with, or may have to close */
+    struct remoting_request *paused; /* pulls that end empty in a moment */
+    int64_t paused_until_ms;         /* none of them ends sooner */
+    uint64_t deliveries;             /* the next physical offset; it starts at random */
+};
+
+/* What a heartbeat says about one topic of one group. */
+struct remoting_subscription {
+    const char *group, *topic; /* as the client writes them */
+    Rmq__Filter filter;
+    const char *rejection; /* why the group cannot be served; NULL: it can */
+};
+
+struct remoting_connection {
+    struct remoting *server;
+    struct remoting_connection *prev, *next;
+    struct remoting_connection *due_prev,
+        *due_next; /* due_prev is NULL unless it is due */
+    struct net_stream
+        *stream; /* NULL: the client has left; its input is still carried out */
+    struct net_address local;
+    struct visitor visitor;
+    char name[VISITOR_ADDRESS]; /* HOST:PORT of the client */
+    int64_t active_ms;
+    int64_t close_at_ms; /* while the gateway stops: lanes await commits until then */
+
+    struct op_buffer input;
+    uint32_t skip_bytes; /* the rest of a frame that was too large */
+    struct remoting_request *requests;
+    uint32_t working;                 /* requests other than waiting pulls */
+    size_t working_bytes;             /* their memory */
+    struct remoting_request *barrier; /* later requests wait for this one */
+
+    /* clients.c: the latest heartbeat. */
+    struct arena heartbeat;
+    const char *client_id;
+    struct remoting_subscription *subscriptions;
+    uint32_t subscription_count;
+
+    struct lane *lanes; /* lane.c */
+    uint32_t lane_count;
+    struct remoting_producer *producers; /* produce.c */
+};
+
+struct remoting_request {
+    struct rocketmq_call c;                 /* first */
+    struct remoting_connection *connection; /* outlives its requests */
+    struct remoting_request *prev, *next;
+    struct arena arena;
+    struct frame frame;
+    char token[ACCESS_KEY_SECRET_BYTES];
+    bool gone; /* the client has left, or a later pull has replaced this one */
+    struct gone_hook on_gone;
+    bool counted; /* in `working` */
+    size_t counted_bytes;
+    /* Gets the response of an operation of the gRPC side, unless that is a rejection. */
+    void (*succeeded)(struct remoting_request *r, const ProtobufCMessage *answer);
+    /* If set, gets rejections too, which then do not end the request. */
+    void (*rejected)(struct remoting_request *r, const Rmq__Status *status);
+    void *state; /* of the operation; c.state belongs to the gRPC side */
+
+    Rmq__Resource topic, group;
+    struct names names;
+
+    /* Of a pull. */
+    struct lane *lane; /* NULL: the lane no longer waits for it */
+    int64_t paused_until_ms;
+    struct remoting_request *paused_prev, *paused_next;
+};
+
+/* ---- connection.c ---- */
+
+/* Send a frame, unless the client has left. */
+void remoting_write(struct remoting_connection *connection, const struct frame *f);
+/* Free a request that has had its response. */
+void remoting_end(struct remoting_request *r);
+/* Count the request's memory as it is now towards the limit of its connection. */
+void remoting_count_memory(struct remoting_request *r);
+/* While it is set, the connection begins no later request. */
+void remoting_set_barrier(struct remoting_request *r, bool set);
+/* Mark the request as gone, and withdraw its wait for messages. */
+void remoting_abandon(struct remoting_request *r);
+
+/* ---- request.c ---- */
+
+/* `too_large`: its body was left out. */
+void remoting_dispatch(struct remoting_request *r, bool too_large);
+/* These respond and end the request. `response` needs no `opaque` or `flags`. */
+void remoting_respond(struct remoting_request *r, struct frame *response);
+void remoting_ok(struct remoting_request *r);
+/* Takes `body`, which may be NULL for lack of memory. */
+void remoting_respond_json(struct remoting_request *r, json_t *body);
+/* A field of a response; the second is in the arena. */
+struct frame_field remoting_field(const char *name, const char *value);
+struct frame_field remoting_number(struct remoting_request *r, const char *name,
+                                   int64_t value);
+
+/* Set r->topic, r->group and r->names. `group` may be NULL. False: the request was rejected. */
+bool remoting_read_names(struct remoting_request *r, const char *topic,
+                         const char *group);
+/* Log a rejection of this request as that of a consumer. */
+void remoting_log_rejection(struct remoting_request *r, const char *topic,
+                            const char *group);
+bool remoting_is_retry_topic(const char *topic);
+
+/* ---- topics.c ---- */
+
+void remoting_route(struct remoting_request *r);
+void remoting_create_topic(struct remoting_request *r);
+void remoting_topic_statistics(struct remoting_request *r);
+
+/* ---- produce.c ---- */
+
+void remoting_send(struct remoting_request *r);
+void remoting_end_transaction(struct remoting_request *r);
+/* NULL stands for every group. */
+void remoting_forget_producers(struct remoting_connection *connection,
+                               const char *group);
+
+/* ---- clients.c ---- */
+
+void remoting_heartbeat(struct remoting_request *r);
+void remoting_unregister(struct remoting_request *r);
+void remoting_list_consumers(struct remoting_request *r);
+void remoting_check_filter(struct remoting_request *r);
+void remoting_lock(struct remoting_request *r);
+/* From the latest heartbeat; valid until the next one. With a NULL `topic`, any of the group.
+ * NULL: the request was rejected. */
+const struct remoting_subscription *
+remoting_subscription(struct remoting_request *r, const char *group, const char *topic);
+
+/* ---- pull.c ---- */
+
+void remoting_pull(struct remoting_request *r);
+void remoting_query_offset(struct remoting_request *r);
+void remoting_update_offset(struct remoting_request *r);
+void remoting_send_back(struct remoting_request *r);
+/* End the paused pulls whose time has come, or that were abandoned. */
+void remoting_end_pauses(struct remoting *server);
+
+#endif

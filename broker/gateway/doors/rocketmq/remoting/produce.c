@@ -1,0 +1,433 @@
+/* produce.c: sends and transactions, as the gRPC side's SendMessage and EndTransaction.
+ *
+ * A send names no message group, only a queue id. On a topic with HOLD_LABEL_ORDERED, that id
+ * becomes the group. While a send looks at its topic, the later requests of its connection wait,
+ * so that they do not overtake it.
+ *
+ * The end of a transaction names no topic, so the transaction id is ID@TOPIC. */
+#include "broker/gateway/doors/rocketmq/hold.h"
+#include "broker/gateway/doors/rocketmq/producers.h"
+#include "broker/gateway/doors/rocketmq/remoting/inflate.h"
+#include "broker/gateway/doors/rocketmq/remoting/port.h"
+#include "broker/gateway/doors/rocketmq/remoting/record.h"
+#include "proto/bytes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#define BATCH_MAX     16384u
+#define PRODUCERS_MAX 256u /* of one connection */
+#define ID_TEXT       33u
+
+enum { REQUEST_CHECK = 39, REQUEST_SEND_BATCH = 320 };
+enum { FLAG_COMPRESSED = 1, FLAG_COMMIT = 8, FLAG_ROLLBACK = 12 };
+
+/* ---- checks ---- */
+
+struct remoting_producer {
+    struct remoting_producer *next;
+    struct producer *shared;
+    char group[REMOTING_NAME_BYTES];
+};
+
+static size_t unsent_bytes(const void *ctx)
+{
+    const struct remoting_connection *connection = ctx;
+
+    return connection->stream != NULL ? net_stream_unsent_bytes(connection->stream)
+                                      : SIZE_MAX;
+}
+
+static const char *topic_text(struct arena *arena, const Rmq__Resource *topic)
+{
+    return arena_print(arena, "%s%s%s", topic->space,
+                       topic->space[0] != '\0' ? "%" : "", topic->name);
+}
+
+static void ask(void *ctx, struct rocketmq_call *c, Rmq__Check *check)
+{
+    struct remoting_connection *connection = ctx;
+    Rmq__Message *m = check->message;
+    const char *topic = topic_text(c->call.arena, m->topic);
+    const char *id = arena_print(c->call.arena, "%s@%s", check->transaction, topic);
+    struct frame_field fields[] = {remoting_field("transactionId", id),
+                                   remoting_field("msgId", m->properties->message_id),
+                                   remoting_field("topic", topic),
+                                   remoting_field("commitLogOffset", "0"),
+                                   remoting_field("tranStateTableOffset", "0")};
+    struct op_buffer record = {0};
+
+    for (size_t i = 0; i < m->n_user; i++) { /* the Go client takes the id from here */
+        if (strcmp(m->user[i]->key, MESSAGE_TRANSACTION_ID) == 0) {
+            m->user[i]->value = rocketmq_text(c, slice_text(id));
+        }
+    }
+    record_write(c, m,
+                 &(struct record_delivery){
+                     .topic = topic, .gateway = &connection->local, .is_check = true},
+                 &record);
+    if (!record.failed && !c->call.arena->failed) {
+        remoting_write(connection,
+                       &(struct frame){.code = REQUEST_CHECK,
+                                       .flags = FRAME_ONE_WAY,
+                                       .fields = fields,
+                                       .field_count = sizeof fields / sizeof fields[0],
+                                       .body = slice_of(record.data, record.len)});
+    }
+    op_buffer_done(&record);
+}
+
+/* Without room for it, the producer gets no checks. */
+static void note_producer(struct remoting_request *r, const char *group)
+{
+    static const struct producer_link link = {unsent_bytes, ask};
+    struct remoting_producer *p = r->connection->producers;
+    unsigned count = 0;
+
+    for (; p != NULL && strcmp(p->group, group) != 0; p = p->next) {
+        count++;
+    }
+    if (p == NULL) {
+        p = count < PRODUCERS_MAX ? calloc(1, sizeof *p) : NULL;
+        if (p == NULL) {
+            return;
+        }
+        (void)snprintf(p->group, sizeof p->group, "%s", group);
+        p->shared =
+            rocketmq_producers_open(&r->c, &link, r->connection, r->token, p->group);
+        if (p->shared == NULL) {
+            free(p);
+            return;
+        }
+        LL_PREPEND(r->connection->producers, p);
+    }
+    rocketmq_producer_sent(p->shared, r->names.topic, true);
+}
+
+void remoting_forget_producers(struct remoting_connection *connection,
+                               const char *group)
+{
+    for (struct remoting_producer **at = &connection->producers; *at != NULL;) {
+        struct remoting_producer *p = *at;
+
+        if (group == NULL || strcmp(p->group, group) == 0) {
+            *at = p->next;
+            rocketmq_producers_closed(p->shared);
+            free(p);
+        } else {
+            at = &p->next;
+        }
+    }
+}
+
+/* ---- reading a send ---- */
+
+/* Request 10 has long names for its fields, and the later ones have letters. */
+static const char *name_of(const struct remoting_request *r, const char *name,
+                           const char *letter)
+{
+    return frame_find(&r->frame, letter) != NULL ? letter : name;
+}
+
+static const char *text_of(const struct remoting_request *r, const char *name,
+                           const char *letter)
+{
+    return frame_text(&r->frame, name_of(r, name, letter));
+}
+
+static int64_t number_of(const struct remoting_request *r, const char *name,
+                         const char *letter)
+{
+    return frame_number(&r->frame, name_of(r, name, letter), 0);
+}
+
+/* False: the request was rejected. */
+static bool add_message(struct remoting_request *r, Rmq__SendRequest *send,
+                        struct slice properties, struct slice body, int64_t flag)
+{
+    Rmq__Message *m = record_read(&r->c, properties, body);
+    const int64_t born_ms = number_of(r, "bornTimestamp", "g");
+
+    if (m == NULL) {
+        return false;
+    }
+    m->topic = &r->topic;
+    m->properties->flag = (int32_t)flag;
+    m->properties->queue_id = (int32_t)number_of(r, "queueId", "e");
+    m->properties->born = born_ms > 0 ? rocketmq_time(&r->c, born_ms) : NULL;
+    m->properties->born_host = r->c.visitor.host;
+    send->messages[send->n_messages++] = m;
+    return true;
+}
+
+/* The next message of a batch: u32 size, magic, checksum and flag, u32 length and body, u16
+ * length and properties. False: there is none, or `in` has failed. */
+static bool next_in_batch(struct bytes_reader *in, uint32_t *flag, struct slice *body,
+                          struct slice *properties)
+{
+    if (in->at == in->len) {
+        return false;
+    }
+    (void)bytes_take(in, 12);
+    *flag = bytes_read_u32(in);
+    body->len = bytes_read_u32(in);
+    body->data = bytes_take(in, body->len);
+    properties->len = (uint32_t)bytes_read_u8(in) << 8;
+    properties->len |= bytes_read_u8(in);
+    properties->data = bytes_take(in, properties->len);
+    return !in->failed;
+}
+
+static bool read_batch(struct remoting_request *r, Rmq__SendRequest *send,
+                       struct slice batch)
+{
+    struct bytes_reader in = {.data = batch.data, .len = batch.len};
+    struct slice body, properties;
+    uint32_t count = 0, flag;
+
+    while (next_in_batch(&in, &flag, &body, &properties)) {
+        count++;
+    }
+    if (in.failed || count == 0 || count > BATCH_MAX) {
+        rocketmq_refuse(&r->c, CODE_BODY_TOO_LARGE,
+                        "a batch must consist of 1 to %u whole messages", BATCH_MAX);
+        return false;
+    }
+    send->messages = call_alloc(&r->c.call, count * sizeof *send->messages);
+    if (send->messages == NULL) {
+        return false;
+    }
+    in.at = 0;
+    while (next_in_batch(&in, &flag, &body, &properties)) {
+        if (!add_message(r, send, properties, body, flag)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Consumers of other protocols could not read a compressed body. */
+static bool decompress(struct remoting_request *r, struct slice *body)
+{
+    const int64_t flags = number_of(r, "sysFlag", "f");
+    const enum inflate_method method = (enum inflate_method)((uint64_t)flags >> 8 & 7);
+    enum inflate_result result = INFLATE_OK;
+
+    if ((flags & FLAG_COMPRESSED) != 0) {
+        result = inflate_body(method != 0 ? method : INFLATE_ZLIB, body, &r->arena);
+    }
+    if (result != INFLATE_OK) {
+        rocketmq_refuse(
+            &r->c, CODE_BODY_TOO_LARGE, "%s",
+            result == INFLATE_TOO_LARGE
+                ? "a body can have at most 4 MiB after decompression"
+                : "the body cannot be decompressed with the method of its flag");
+    }
+    return result == INFLATE_OK;
+}
+
+/* NULL: the request was rejected. */
+static Rmq__SendRequest *read_send(struct remoting_request *r)
+{
+    struct {
+        Rmq__SendRequest send;
+        Rmq__Message *one;
+    } *made = call_alloc(&r->c.call, sizeof *made);
+    struct slice body = r->frame.body;
+
+    if (made == NULL || !decompress(r, &body)) {
+        return NULL;
+    }
+    rmq__send_request__init(&made->send);
+    made->send.messages = &made->one;
+    if (r->frame.code == REQUEST_SEND_BATCH ||
+                strcmp(text_of(r, "batch", "m"), "true") == 0
+            ? !read_batch(r, &made->send, body)
+            : !add_message(r, &made->send, slice_text(text_of(r, "properties", "i")),
+                           body, number_of(r, "flag", "h"))) {
+        return NULL;
+    }
+    r->c.input = &made->send.base;
+    remoting_count_memory(r);
+    return &made->send;
+}
+
+/* ---- sending ---- */
+
+/* Clients parse each id as an IPv4 address, a port and an offset. */
+static const char *join_ids(struct remoting_request *r, Rmq__Sent *const *sent,
+                            size_t count)
+{
+    const struct net_address *local = &r->connection->local;
+    char *ids = arena_get(&r->arena, count * ID_TEXT + 1);
+
+    for (size_t i = 0; ids != NULL && i < count; i++) {
+        (void)snprintf(ids + i * ID_TEXT, ID_TEXT + 1,
+                       "%08" PRIX32 "%08X%016" PRIX64 "%s", bytes_get_u32(local->ip),
+                       local->port, (uint64_t)sent[i]->offset,
+                       i + 1 < count ? "," : "");
+    }
+    return ids != NULL ? ids : "";
+}
+
+static void answer_sent(struct remoting_request *r, Rmq__Sent *const *sent,
+                        size_t count, const char *transaction)
+{
+    struct frame_field fields[] = {
+        remoting_field("msgId", join_ids(r, sent, count)),
+        remoting_number(r, "queueId", number_of(r, "queueId", "e")),
+        remoting_number(r, "queueOffset", sent[0]->offset),
+        remoting_field("TRACE_ON", "false"),
+        remoting_field("transactionId", transaction)};
+    const uint32_t all = sizeof fields / sizeof fields[0];
+
+    remoting_respond(r, &(struct frame){.fields = fields,
+                                        .field_count = all - (transaction[0] == '\0')});
+}
+
+static void on_sent(struct remoting_request *r, const ProtobufCMessage *answer)
+{
+    const Rmq__SendAnswer *out = (const Rmq__SendAnswer *)answer;
+    const Rmq__Properties *p =
+        ((const Rmq__SendRequest *)r->c.input)->messages[0]->properties;
+    const char *transaction = "";
+
+    if (p->type == MESSAGE_TYPE_TRANSACTION) {
+        note_producer(r, p->producer_group);
+        transaction = arena_print(&r->arena, "%s@%s", out->entries[0]->transaction,
+                                  topic_text(&r->arena, &r->topic));
+    }
+    answer_sent(r, out->entries, out->n_entries, transaction);
+}
+
+static void publish(struct rocketmq_call *c)
+{
+    struct remoting_request *r = (struct remoting_request *)c;
+    const Rmq__SendRequest *send = (const Rmq__SendRequest *)c->input;
+    const bool ordered = rocketmq_hold_is_ordered(c, &r->names);
+
+    remoting_set_barrier(r, send->n_messages > 1 &&
+                                ordered); /* it may take several steps */
+    for (size_t i = 0; i < send->n_messages; i++) {
+        Rmq__Properties *p = send->messages[i]->properties;
+
+        if (p->type == MESSAGE_TYPE_TRANSACTION) {
+            p->group = "";
+            p->producer_group =
+                rocketmq_text(c, slice_text(text_of(r, "producerGroup", "a")));
+            continue;
+        }
+        if (ordered) {
+            p->group = (char *)(uintptr_t)arena_print(&r->arena, "queue-%" PRId32,
+                                                      p->queue_id);
+        }
+        p->type = p->deliver_at != NULL ? MESSAGE_TYPE_DELAY
+                  : p->group[0] != '\0' ? MESSAGE_TYPE_FIFO
+                                        : MESSAGE_TYPE_NORMAL;
+    }
+    r->succeeded = on_sent;
+    rocketmq_send_message(c);
+}
+
+static void on_dead_letter(void *ctx, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    const struct op_send_result *result = &reply->send.results[0];
+    Rmq__Sent sent = {.offset = (int64_t)(result->id.low & INT64_MAX)}, *one = &sent;
+
+    if (result->error.status != HF_OK) {
+        call_refuse(&r->c.call, &result->error);
+    } else {
+        answer_sent(r, &one, 1, "");
+    }
+}
+
+/* An orderly Java consumer sends a copy here after its last retry, through any gateway, and then
+ * commits the original. Others do so if request 36 has failed. After an error, both retry the
+ * message themselves and do not commit it. */
+static void send_dead_letter(struct remoting_request *r, const char *group)
+{
+    struct op_request request = {.op = OP_SEND, .send.count = 1};
+    struct message_refusal refusal;
+    const Rmq__SendRequest *send;
+    Rmq__Properties *p;
+
+    if (!remoting_read_names(r, arena_print(&r->arena, "%s%s", NAMES_DEAD_TOPIC, group),
+                             NULL)) {
+        return;
+    }
+    if (frame_find(&r->frame, name_of(r, "maxReconsumeTimes", "l")) == NULL ||
+        number_of(r, "reconsumeTimes", "j") < number_of(r, "maxReconsumeTimes", "l")) {
+        rocketmq_refuse(
+            &r->c, CODE_NOT_IMPLEMENTED,
+            "a retry topic takes only messages that have had their last retry");
+        return;
+    }
+    request.send.queue = r->names.queue;
+    request.send.entries = call_alloc(&r->c.call, sizeof *request.send.entries);
+    if (request.send.entries == NULL || (send = read_send(r)) == NULL) {
+        return;
+    }
+    p = send->messages[0]->properties;
+    p->type = MESSAGE_TYPE_NORMAL;
+    p->group = "";
+    p->deliver_at = NULL;
+    p->delay_level = 0;
+    if (send->n_messages > 1) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "a retry topic takes no batch");
+    } else if (!rocketmq_message_read(&r->c, send->messages[0], request.send.entries,
+                                      &refusal)) {
+        rocketmq_refuse(&r->c, refusal.code, "%s", refusal.why);
+    } else {
+        call_send(&r->c.call, &request, on_dead_letter);
+    }
+}
+
+void remoting_send(struct remoting_request *r)
+{
+    const char *topic = text_of(r, "topic", "b");
+    const size_t group_len = strlen(text_of(r, "producerGroup", "a"));
+
+    if (group_len == 0 || group_len >= REMOTING_NAME_BYTES) {
+        rocketmq_refuse(&r->c, CODE_BAD_REQUEST,
+                        "a producer group's name must have 1 to 255 characters");
+    } else if (remoting_is_retry_topic(topic)) {
+        send_dead_letter(r, topic + strlen(REMOTING_RETRY_TOPIC));
+    } else if (!remoting_read_names(r, topic, NULL) || read_send(r) == NULL) {
+        return;
+    } else if (r->names.topic.data == NULL) {
+        rocketmq_send_message(&r->c); /* it rejects a dead-letter topic */
+    } else if (rocketmq_hold_is_fresh(&r->c, &r->names)) {
+        publish(&r->c);
+    } else {
+        remoting_set_barrier(r, true);
+        rocketmq_hold(&r->c, &r->names, publish);
+    }
+}
+
+void remoting_end_transaction(struct remoting_request *r)
+{
+    const int64_t decision = frame_number(&r->frame, "commitOrRollback", 0);
+    const char *id = frame_text(&r->frame, "transactionId");
+    const size_t id_len = strcspn(id, "@");
+    Rmq__EndRequest *end;
+
+    if (decision != FLAG_COMMIT &&
+        decision != FLAG_ROLLBACK) { /* a check will follow */
+        remoting_ok(r);
+        return;
+    }
+    end = call_alloc(&r->c.call, sizeof *end);
+    if (end != NULL &&
+        remoting_read_names(r, id + id_len + (id[id_len] != '\0'), NULL)) {
+        rmq__end_request__init(end);
+        end->topic = &r->topic;
+        end->transaction = rocketmq_text(&r->c, slice_of(id, id_len));
+        end->resolution =
+            decision == FLAG_COMMIT ? RESOLUTION_COMMIT : RESOLUTION_ROLLBACK;
+        r->c.input = &end->base;
+        rocketmq_end_transaction(&r->c);
+    }
+}

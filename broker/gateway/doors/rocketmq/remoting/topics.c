@@ -1,0 +1,175 @@
+/* topics.c: the route of a topic, and the two requests with which programs create a topic and
+ * wait for it.
+ *
+ * Every gateway serves every topic. The queues of a route store nothing: a producer's queue id
+ * can be a message group, and a consumer's names a lane. */
+#include "broker/gateway/doors/rocketmq/hold.h"
+#include "broker/gateway/doors/rocketmq/remoting/port.h"
+#include "proto/host_port.h"
+
+#include <inttypes.h>
+
+/* Never change this: producers choose a queue by a key modulo the number of queues. */
+#define WRITE_QUEUES 8
+/* Each has one pull under way. An orderly listener has one thread for each, so ordered topics
+ * offer WRITE_QUEUES. */
+#define READ_QUEUES    4
+#define READ_AND_WRITE 6
+
+#define CLUSTER "DefaultCluster"
+/* Clients send to any topic if this one has a route. */
+#define AUTO_CREATE_TOPIC "TBW102"
+
+/* The first address of a list; *list moves behind it. Empty: there is none. */
+static struct slice next_address(const char **list)
+{
+    struct slice address;
+
+    *list += strspn(*list, ",; ");
+    address = slice_of(*list, strcspn(*list, ",; "));
+    *list += address.len;
+    return address;
+}
+
+bool remoting_advertise_is_valid(const char *list)
+{
+    char text[LIMIT_ADDRESS + 1], host[LIMIT_ADDRESS + 1];
+    struct slice address;
+    unsigned count = 0;
+    uint16_t port;
+
+    while ((address = next_address(&list)).len > 0) {
+        if (address.len > LIMIT_ADDRESS) {
+            return false;
+        }
+        memcpy(text, address.data, address.len);
+        text[address.len] = '\0';
+        if (!host_port_split(text, 0, host, sizeof host, &port)) {
+            return false;
+        }
+        count++;
+    }
+    return count > 0;
+}
+
+static void answer_route(struct remoting_request *r, int read_queues, int write_queues)
+{
+    const char *list = r->connection->server->config.advertise;
+    json_t *brokers = json_array(), *queues = json_array();
+    struct slice address;
+
+    list = list != NULL ? list : r->connection->local.text;
+    /* remoting_respond_json notices a failed allocation. */
+    for (unsigned i = 1; (address = next_address(&list)).len > 0; i++) {
+        const char *name = arena_print(&r->arena, "holdfast-%u", i);
+
+        (void)json_array_append_new(brokers,
+                                    json_pack("{s:s,s:s,s:{s:s#}}", "brokerName", name,
+                                              "cluster", CLUSTER, "brokerAddrs", "0",
+                                              address.data, (int)address.len));
+        (void)json_array_append_new(
+            queues, json_pack("{s:s,s:i,s:i,s:i,s:i}", "brokerName", name, "perm",
+                              READ_AND_WRITE, "readQueueNums", read_queues,
+                              "writeQueueNums", write_queues, "topicSysFlag", 0));
+    }
+    remoting_respond_json(r, json_pack("{s:o,s:o,s:{}}", "brokerDatas", brokers,
+                                       "queueDatas", queues, "filterServerTable"));
+}
+
+static void on_route(void *ctx, const struct op_reply *reply)
+{
+    bool ordered =
+        reply->op == OP_TOPIC_SHOW &&
+        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes");
+
+    answer_route(ctx, ordered ? WRITE_QUEUES : READ_QUEUES, WRITE_QUEUES);
+}
+
+void remoting_route(struct remoting_request *r)
+{
+    const char *topic = frame_text(&r->frame, "topic");
+
+    if (strcmp(topic, AUTO_CREATE_TOPIC) == 0) {
+        remoting_respond(r,
+                         &(struct frame){.code = REMOTING_NO_TOPIC,
+                                         .remark = "a send does not create its topic"});
+    } else if (remoting_is_retry_topic(topic) || strcmp(topic, CLUSTER) == 0) {
+        /* An orderly consumer sends its dead letters to the first. createTopic finds the
+         * brokers by the second. */
+        answer_route(r, 1, 1);
+    } else if (remoting_read_names(r, topic, NULL)) {
+        rocketmq_find_topic(&r->c, &r->topic, on_route);
+    }
+}
+
+/* ---- creating a topic ---- */
+
+static void on_labelled(void *ctx, const struct op_reply *reply)
+{
+    (void)reply;
+    remoting_ok(ctx);
+}
+
+static void on_created(void *ctx, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    struct op_request request = {.op = OP_TOPIC_LABEL,
+                                 .topic_label.topic = r->names.topic};
+    struct pairs labels = {0};
+
+    (void)reply;
+    if (strcmp(frame_text(&r->frame, "order"), "true") != 0) {
+        remoting_ok(r);
+        return;
+    }
+    pairs_text(&labels, HOLD_LABEL_ORDERED, slice_text("yes"));
+    if (call_keep_pairs(&r->c.call, &labels, &request.topic_label.labels)) {
+        call_send(&r->c.call, &request, on_labelled);
+    }
+}
+
+/* False: the request was rejected. */
+static bool read_own_topic(struct remoting_request *r)
+{
+    if (!remoting_read_names(r, frame_text(&r->frame, "topic"), NULL)) {
+        return false;
+    }
+    if (r->names.topic.data == NULL) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
+                        "this request is not supported for a dead-letter topic");
+        return false;
+    }
+    return true;
+}
+
+void remoting_create_topic(struct remoting_request *r)
+{
+    if (read_own_topic(r)) {
+        call_send(&r->c.call,
+                  &(struct op_request){.op = OP_TOPIC_CREATE,
+                                       .topic_create.topic = r->names.topic},
+                  on_created);
+    }
+}
+
+/* All messages count as those of one queue. The key is an object, as the Java client expects,
+ * so this is not JSON. The topic's name needs no escapes. */
+static void on_statistics(void *ctx, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    const char *text = arena_print(&r->arena,
+                                   "{\"offsetTable\":{{\"brokerName\":\"holdfast-1\","
+                                   "\"queueId\":0,\"topic\":\"%s\"}:"
+                                   "{\"minOffset\":0,\"maxOffset\":%" PRIu64 "}}}",
+                                   frame_text(&r->frame, "topic"),
+                                   reply->topic_list.topics[0].published);
+
+    remoting_respond(r, &(struct frame){.body = slice_text(text)});
+}
+
+void remoting_topic_statistics(struct remoting_request *r)
+{
+    if (read_own_topic(r)) {
+        rocketmq_find_topic(&r->c, &r->topic, on_statistics);
+    }
+}

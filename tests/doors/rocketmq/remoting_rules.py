@@ -1,0 +1,438 @@
+#!/usr/bin/env python3
+"""The rules of RocketMQ's remoting protocol, on one node and without a RocketMQ client.
+
+usage: HOLDFAST_BUILD=build tests/doors/rocketmq/remoting_rules.py [Rules.test_NAME...]
+"""
+
+import contextlib
+import gzip
+import json
+import os
+import signal
+import struct
+import subprocess
+import sys
+import time
+import unittest
+import zlib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "lib"))
+import frames
+import remoting
+import support
+from remoting import Connection, Frame, Record
+from support import api, until
+
+ROOT_TOKEN = "a-token-of-the-root-of-this-test"
+# "hello" in the frames of LZ4 and zstd, each as one uncompressed block.
+LZ4 = bytes.fromhex("04224d18604082 05000080") + b"hello" + bytes(4)
+ZSTD = bytes.fromhex("28b52ffd2005 290000") + b"hello"
+
+
+def setUpModule() -> None:
+    support.enter_temporary_folder()
+    support.start_cluster("--nodes", "1")
+    cli("cluster", "upgrade")
+
+
+def cli(*words: str) -> str:
+    return subprocess.check_output(["holdfast", *words], text=True)
+
+
+def address(offset: int = 3) -> str:
+    return f"127.0.0.1:{int(os.environ['GATEWAY'].rsplit(':', 1)[1]) + offset}"
+
+
+def logged(*words: str) -> bool:
+    lines = Path("cluster/gateway/log").read_text().splitlines()
+    return any(all(word in line for word in words) for line in lines)
+
+
+def count(queue: str, name: str) -> int:
+    return int(api("queue-show", queue=queue)["queue_infos"][0].get(name, 0))
+
+
+def bodies(records: list[Record]) -> list[str]:
+    return [record.body.decode() for record in records]
+
+
+@contextlib.contextmanager
+def other_gateway(*options: str) -> Iterator[support.Gateway]:
+    """Its remoting port is address(4)."""
+    with support.Gateway("--remoting-listen", address(4), *options) as gateway:
+        yield gateway
+
+
+class Consumer:
+    """One queue of a push consumer. It commits only when told to."""
+
+    def __init__(self, connection: Connection, topic: str, group: str = "g", wanted: str = "*") -> None:
+        self.connection, self.topic, self.group = connection, topic, group
+        self.lane = {"consumerGroup": group, "topic": topic, "queueId": 0}
+        assert connection.heartbeat({group: {topic: wanted}}).code == 0
+        self.start()
+
+    def start(self) -> None:
+        self.offset = self.commit = int(self.connection.call(remoting.QUERY_OFFSET, self.lane).fields["offset"])
+
+    def pull(self, most: int = 32, wait: float = 0) -> list[Record]:
+        number = self.connection.begin_pull(self.group, self.topic, 0, self.offset, self.commit, most, wait)
+        response = self.connection.response(number)
+        assert response.code in (0, remoting.NO_MESSAGE), response
+        self.offset = int(response.fields["nextBeginOffset"])
+        return remoting.records(response.body)
+
+    def take(self, total: int, most: int = 32) -> list[Record]:
+        got: list[Record] = []
+
+        def more() -> bool:
+            got.extend(self.pull(min(most, total - len(got)), wait=1))
+            return len(got) >= total
+
+        until(more, f"{total} messages")
+        return got
+
+    def update(self, offset: int) -> None:
+        assert self.connection.call(remoting.UPDATE_OFFSET, self.lane | {"commitOffset": offset}).code == 0
+
+    def send_back(self, record: Record, level: int, retries: int = 16) -> None:
+        fields = {"group": self.group, "offset": record.physical_offset, "delayLevel": level}
+        assert self.connection.call(remoting.SEND_BACK, fields | {"maxReconsumeTimes": retries}).code == 0
+
+
+class Rules(unittest.TestCase):
+    def setUp(self) -> None:
+        self.topic = self.id().rsplit(".test_", 1)[1][:60]
+        self.queue = self.topic + ":g"
+        api("topic-create", topic=self.topic)
+        self.producer = self.connect()
+
+    def connect(self, offset: int = 3, key: tuple[str, str] | None = None) -> Connection:
+        return self.enterContext(contextlib.closing(Connection(address(offset), key)))
+
+    def consumer(self, group: str = "g", wanted: str = "*") -> Consumer:
+        return Consumer(self.connect(), self.topic, group, wanted)
+
+    def send(self, *texts: str, queue: int = 0, **properties: object) -> None:
+        for text in texts:
+            response = self.producer.produce(self.topic, text.encode(), properties, e=queue)
+            assert response.code == 0, response
+
+    def assert_rejected(self, response: Frame, code: int, words: str) -> None:
+        self.assertEqual(response.code, code, response)
+        self.assertIn(words, response.remark)
+
+    def wait_for(self, name: str, number: int, queue: str = "") -> None:
+        until(lambda: count(queue or self.queue, name) == number, f"{name} is {number}")
+
+    def route(self, connection: Connection) -> Any:
+        return json.loads(connection.call(remoting.ROUTE, {"topic": self.topic}).body)
+
+    # ---- routes and frames ----
+
+    def test_a_route_names_this_gateway_or_the_advertised_ones(self) -> None:
+        self.assertEqual([b["brokerAddrs"] for b in self.route(self.producer)["brokerDatas"]], [{"0": address()}])
+        self.assert_rejected(self.producer.call(remoting.ROUTE, {"topic": "none"}), 17, "holdfast topic create")
+        with other_gateway("--remoting-advertise", "a.test:1, b.test:2"):
+            route = self.route(self.connect(4))
+        self.assertEqual([b["brokerAddrs"]["0"] for b in route["brokerDatas"]], ["a.test:1", "b.test:2"])
+        self.assertEqual(len({queue["brokerName"] for queue in route["queueDatas"]}), 2)
+
+    def test_a_program_creates_an_ordered_topic(self) -> None:
+        self.topic += "-2"
+        self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic, "order": "true"}).code, 0)
+        self.assertEqual(self.route(self.producer)["queueDatas"][0]["readQueueNums"], 8)
+
+    def test_a_binary_header_may_arrive_byte_by_byte(self) -> None:
+        field = struct.pack(">H5sI", 5, b"topic", len(self.topic)) + self.topic.encode()
+        header = struct.pack(">HBHIIII", remoting.ROUTE, 9, 317, 7, 0, 0, len(field)) + field
+        for byte in struct.pack(">II", len(header) + 4, 1 << 24 | len(header)) + header:
+            self.producer.socket.sendall(bytes([byte]))
+        self.assertEqual(self.producer.response(7).code, 0)
+
+    def test_limits_and_malformed_input(self) -> None:
+        send = self.producer.produce
+        self.assert_rejected(send(self.topic, bytes(7 << 20)), 13, "6 MiB")
+        self.assert_rejected(send(self.topic, zlib.compress(bytes((4 << 20) + 1)), f=1), 13, "after decompression")
+        self.assert_rejected(send(self.topic, b"plain", f=1), 13, "cannot be decompressed")
+        self.assert_rejected(send(self.topic, b"x", {"a": "\0"}), 13, "NUL")
+        self.assert_rejected(send(self.topic, b"x", {"DELAY": "soon"}), 13, "whole number")
+        self.assert_rejected(send(self.topic, remoting.batch([(b"x", {})])[:-1], m="true"), 13, "whole messages")
+        self.assertEqual(send(self.topic, zlib.compress(bytes(4 << 20)), f=1).code, 0)
+        self.producer.socket.sendall(b"GET / HTTP/1.1\r\n\r\n")
+        self.assertRaises(OSError, self.producer.read_frame)
+
+    def test_what_cannot_be_served_is_rejected_and_logged(self) -> None:
+        for group, setting, words in (
+            ("all", {"messageModel": "BROADCASTING"}, "broadcasting"),
+            ("lite", {"consumeType": "CONSUME_ACTIVELY"}, "pull consumers"),
+        ):
+            c = self.connect()
+            self.assert_rejected(c.heartbeat({group: {self.topic: "*"}}, **setting), 3, words)
+            self.assert_rejected(c.response(c.begin_pull(group, self.topic, 0, 0, 0, 1, 0)), 3, words)
+            self.assertTrue(logged(words, f"group={group}"))
+        self.assert_rejected(self.producer.call(30, {"topic": self.topic}), 3, "group reset")
+        self.assert_rejected(self.producer.produce(self.topic, b"x", {"REPLY_TO_CLIENT": "me"}), 3, "reply")
+        self.assertTrue(logged("request and reply"))
+
+    # ---- messages ----
+
+    def test_a_message_comes_back_as_it_was_sent(self) -> None:
+        properties = {"TAGS": "paid", "KEYS": "a b", "UNIQ_KEY": "ID1", "région": "é=1"}
+        self.assertEqual(self.producer.produce(self.topic, b"\0\xff", properties, e=5, g=1234, h=-7).code, 0)
+        [got] = self.consumer().take(1)  # the first group gets what was sent before
+        self.assertEqual((got.body, got.topic, got.queue, got.born, got.flag), (b"\0\xff", self.topic, 5, 1234, -7))
+        self.assertEqual(got.properties, properties | {"TRACE_ON": "false"})
+
+    def test_compressed_bodies_are_stored_plain(self) -> None:
+        self.consumer()
+        for method, body in ((0, zlib.compress(b"hello")), (1, LZ4), (2, ZSTD), (3, zlib.compress(b"hello"))):
+            self.assertEqual(self.producer.produce(self.topic, body, f=method << 8 | 1).code, 0)
+        stored = api("receive", queues=[self.queue], max=9)["messages"]
+        self.assertEqual([message["body"] for message in stored], ["hello"] * 4)
+
+    def test_a_large_batch_and_one_way_sends_keep_their_order(self) -> None:
+        cli("topic", "label", self.topic, "rocketmq.ordered=yes")
+        consumer, header = self.consumer(), {"a": "senders", "b": self.topic}
+        self.producer.begin(remoting.SEND_BATCH, header, remoting.batch((b"%d" % n, {}) for n in range(300)), 2)
+        for n in range(300, 320):
+            self.producer.begin(remoting.SEND, header, b"%d" % n, remoting.ONE_WAY)
+        self.producer.close()
+        consumer.connection.lock("g", self.topic, [0])
+        got = []
+        for _ in range(10):
+            got += consumer.take(32)
+            consumer.commit = consumer.offset
+        self.assertEqual(bodies(got), [str(n) for n in range(320)])
+
+    def test_delays_are_never_early(self) -> None:
+        consumer, start = self.consumer(), time.time()
+        self.send("level", DELAY=1)
+        self.send("ms", TIMER_DELAY_MS=1000)
+        self.send("seconds", TIMER_DELAY_SEC=1)
+        self.send("at", TIMER_DELIVER_MS=int(start * 1000) + 1001)
+        self.send("later", DELAY=99)
+        got = consumer.take(1)
+        self.assertGreaterEqual(time.time() - start, 0.99)
+        self.assertEqual(sorted(bodies(got + consumer.take(3))), ["at", "level", "ms", "seconds"])
+        self.assertEqual(api("topic-show", topic=self.topic)["topics"][0]["scheduled"], 1)
+
+    def test_both_protocols_share_topics_and_groups(self) -> None:
+        consumer, grpc = self.consumer(), frames.Connection(address(1))
+        self.addCleanup(grpc.socket.close)
+        self.addCleanup(grpc.file.close)
+        system = {"tag": "t", "keys": ["a", "b"], "message_id": "ID2", "encoding": 2}
+        message = {"topic": {"name": self.topic}, "body": gzip.compress(b"new"), "properties": system}
+        grpc.call("Send", {"messages": [message | {"user": {"k": "v", "odd": "\1"}}]})
+        [got] = consumer.take(1)
+        expected = {"TAGS": "t", "KEYS": "a b", "UNIQ_KEY": "ID2", "k": "v", "Holdfast.Omitted": "1"}
+        self.assertEqual((got.body, got.properties), (b"new", expected | {"TRACE_ON": "false"}))
+
+        self.send("old", TAGS="u", KEYS="c d", UNIQ_KEY="ID3", k="w")
+        request = {"group": {"name": "g"}, "queue": {"topic": {"name": self.topic}}, "max": 1}
+        parts = grpc.call("Receive", request | {"wait": {"seconds": 60}, "invisible": {"seconds": 60}})
+        [shown] = [part["message"] for part in parts if part["message"]]
+        system = shown["properties"]
+        self.assertEqual((shown["body"], shown["user"]), (b"old", {"k": "w"}))
+        self.assertEqual((system["tag"], system["keys"], system["message_id"]), ("u", ["c", "d"], "ID3"))
+
+    def test_an_empty_body_is_sent_compressed(self) -> None:
+        consumer = self.consumer()
+        api("publish", topic=self.topic, entries=[{"body": ""}])
+        [got] = consumer.take(1)
+        self.assertEqual((got.system_flag & 1, zlib.decompress(got.body)), (1, b""))
+
+    def test_a_namespace_begins_the_names(self) -> None:
+        api("topic-create", topic="shop/orders")
+        consumer = Consumer(self.connect(), "shop%orders", "shop%mail")
+        self.assertEqual(self.producer.produce("shop%orders", b"x").code, 0)
+        self.assertEqual(consumer.take(1)[0].topic, "shop%orders")
+        self.assertEqual(count("shop/orders:mail", "leased"), 1)
+
+    def test_filters(self) -> None:
+        by_tag, by_sql = self.consumer("g", "a || b"), self.consumer("sql", "sql:n > 2")
+        for n, tag in enumerate("axbx"):
+            self.send(str(n), TAGS=tag, n=n)
+        self.assertEqual(bodies(by_tag.take(2)), ["0", "2"])
+        self.assertEqual(bodies(by_sql.take(1)), ["3"])
+        wrong = json.dumps({"subscriptionData": {"expressionType": "SQL92", "subString": "n >"}})
+        self.assert_rejected(self.producer.call(remoting.CHECK_FILTER, {}, wrong.encode()), 23, "SQL filter")
+
+    def test_transactions(self) -> None:
+        def prepare(c: Connection, text: str, group: str) -> str:
+            return c.produce(self.topic, text.encode(), {"TRAN_MSG": "true"}, a=group).fields["transactionId"]
+
+        def end(transaction: str, decision: int) -> int:
+            fields = {"transactionId": transaction, "commitOrRollback": decision}
+            return self.connect().call(remoting.END_TRANSACTION, fields).code
+
+        cli("topic", "set", self.topic, "--check-after", "1h", "--check-interval", "1s", "--check-max", "1000")
+        consumer, bystander, successor = self.consumer(), self.connect(), self.connect()
+        self.assertEqual(end(prepare(bystander, "dropped", "others"), remoting.ROLLBACK), 0)
+        self.assertEqual(end(prepare(successor, "kept", "senders"), remoting.COMMIT), 0)
+        cli("topic", "set", self.topic, "--check-after", "1s")
+        self.assertEqual(end(prepare(self.producer, "checked", "senders"), 0), 0)
+        self.producer.close()
+        successor.read_frame()
+        [check] = successor.requests
+        [asked] = remoting.records(check.body)
+        self.assertEqual((check.code, asked.body, asked.properties["PGROUP"]), (remoting.CHECK, b"checked", "senders"))
+        self.assertEqual(count(self.queue, "sent"), 1)
+        self.assertEqual(end(check.fields["transactionId"], remoting.COMMIT), 0)
+        self.assertEqual(bodies(consumer.take(2)), ["kept", "checked"])
+        self.route(bystander)
+        self.assertEqual(bystander.requests, [])
+
+    # ---- lanes ----
+
+    def test_a_consumer_is_alone_in_its_group_after_its_heartbeat(self) -> None:
+        self.consumer()
+        c = self.connect()
+        self.assert_rejected(c.call(remoting.CONSUMERS, {"consumerGroup": "g"}), 1, "heartbeat")
+        self.assert_rejected(c.response(c.begin_pull("g", self.topic, 0, 0, 0, 1, 0)), 1, "heartbeat")
+        c.heartbeat({"g": {"missing": "*", self.topic: "*"}})
+        self.assertEqual(c.call(remoting.CONSUMERS, {"consumerGroup": "g"}).body, b'{"consumerIdList":["test@1"]}')
+
+    def test_a_commit_acks_what_is_below_it_and_in_range(self) -> None:
+        consumer = self.consumer()
+        self.send("a", "b", "c")
+        got = consumer.take(3)
+        consumer.update(consumer.offset + 1)
+        consumer.update(1)
+        consumer.update(got[1].offset)
+        consumer.connection.call(remoting.UNREGISTER, {"consumerGroup": "g"})
+        self.assertEqual(bodies(self.consumer().take(2)), ["b", "c"])
+        self.assertEqual(count(self.queue, "acked_total"), 1)
+
+    def test_the_messages_of_a_lost_response_come_again(self) -> None:
+        consumer = self.consumer()
+        self.send("lost")
+        before = consumer.offset
+        [lost] = consumer.take(1)
+        consumer.offset = before
+        self.send("next")
+        got = consumer.take(1)
+        while consumer.offset != consumer.commit or count(self.queue, "acked_total") < 2:
+            consumer.commit = consumer.offset
+            got += consumer.pull(wait=0.1)
+        self.assertEqual(sorted(bodies(got)), ["lost", "next"])
+        self.assertTrue(all(record.offset > lost.offset and record.failures == 0 for record in got))
+
+    def test_offsets_of_another_connection_ack_nothing(self) -> None:
+        consumer = self.consumer()
+        self.send("a")
+        consumer.offset = consumer.commit = foreign = consumer.offset + (1 << 50)  # a gateway whose clock is ahead
+        [got] = consumer.take(1)
+        self.assertGreater(got.offset, foreign)
+        consumer.update(foreign)
+        consumer.start()  # request 14
+        [again] = consumer.take(1)
+        self.assertGreater(again.offset, got.offset)
+        consumer.connection.close()
+        self.assertEqual(bodies(self.consumer().take(1)), ["a"])
+
+    def test_a_lane_is_bounded_and_its_pulls_end_early(self) -> None:
+        consumer = self.consumer()
+        self.send(*"abcdef")
+        consumer.take(4, most=1)
+        consumer.connection.socket.settimeout(50)
+        self.assertEqual(consumer.pull(1, wait=60), [])
+        self.assertEqual(bodies(consumer.take(2)), ["e", "f"])
+        self.assertEqual(consumer.pull(wait=60), [])
+
+    def test_retries_and_dead_letters(self) -> None:
+        consumer = self.consumer()
+        self.send("retried", "rejected", "waiting")
+        retried, rejected, waiting = consumer.take(3)
+        consumer.send_back(retried, level=1, retries=1)
+        consumer.send_back(rejected, level=-1)
+        consumer.send_back(waiting, level=18)
+        consumer.send_back(waiting, level=-1)  # unknown by now
+        consumer.commit = consumer.offset
+        [again] = consumer.take(1)
+        self.assertEqual((again.body, again.failures), (b"retried", 1))
+        consumer.send_back(again, level=0, retries=1)
+        self.assertEqual((count(self.queue, "scheduled"), count(self.queue, "acked_total")), (1, 0))
+        self.assert_rejected(self.producer.produce("%RETRY%g", b"early", j=1, l=2), 3, "last retry")
+        self.assertEqual(self.producer.produce("%RETRY%g", b"orderly", {"DELAY": 5}, j=2, l=2).code, 0)
+        dead = Consumer(self.connect(), "%DLQ%g", "undertaker").take(3)
+        self.assertEqual(bodies(dead), ["rejected", "retried", "orderly"])
+        self.assertEqual(dead[0].properties["RETRY_TOPIC"], self.topic)
+
+    def test_an_ordered_topic_gives_a_queue_to_one_consumer_at_a_time(self) -> None:
+        cli("topic", "label", self.topic, "rocketmq.ordered=yes")
+        first, second = self.consumer(), self.consumer()
+        for consumer in first, second:
+            self.assertEqual(len(consumer.connection.lock("g", self.topic, range(8))), 8)
+        self.send("a1", "a2", "a3", queue=1)
+        self.assertEqual(bodies(first.pull(2)), ["a1", "a2"])
+        self.send("b1", queue=2)
+        self.assertEqual(bodies(second.pull()), ["b1"])
+        first.update(first.offset)
+        self.assertEqual(bodies(second.take(1)), ["a3"])
+        second.connection.close()  # it may still be working
+        self.assertEqual(first.pull(wait=0.3), [])
+
+    def test_an_orderly_consumer_of_another_topic_gets_the_queue_alone(self) -> None:
+        first, second = self.consumer(), self.consumer()
+        self.send("1", "2", "3")
+        self.assertEqual(len(first.connection.lock("g", self.topic, range(4))), 4)
+        self.assertTrue(logged("single_active_consumer", self.queue))
+        self.assertEqual(bodies(first.pull(2)), ["1", "2"])
+        self.assertEqual(second.pull(), [])
+        first.update(first.offset)
+        self.assertEqual(bodies(second.take(1)), ["3"])
+
+    def test_a_draining_gateway_takes_commits_and_delivers_nothing(self) -> None:
+        with other_gateway("--drain-time", "10m") as gateway:
+            consumer = Consumer(self.connect(4), self.topic)
+            self.send("a")
+            consumer.take(1)
+            self.assertEqual(gateway.metric("remoting_connections"), 1)
+            gateway.process.send_signal(signal.SIGTERM)
+            until(lambda: "draining" in gateway.log())
+            self.send("b")
+            consumer.commit = consumer.offset
+            self.assertEqual(consumer.pull(wait=60), [])
+            self.wait_for("acked_total", 1)
+
+
+class Keys(unittest.TestCase):
+    def test_a_key_has_the_permissions_of_its_user(self) -> None:
+        saved = dict(os.environ)
+        self.addCleanup(lambda: (os.environ.clear(), os.environ.update(saved)))
+        os.environ |= {"CLUSTER_DIR": "keys", "HOLDFAST_TOKEN": ROOT_TOKEN}
+        for name, text in (("root", ROOT_TOKEN), ("secret", "the secret that keys are made with")):
+            Path(name).touch(0o600)
+            Path(name).write_text(text)
+        self.addCleanup(support.local_cluster, "stop")
+        support.start_cluster("--nodes", "1", "--", "--auth", "yes", "--root-token-file", str(Path("root").resolve()))
+        cli("cluster", "upgrade")
+        cli("topic", "create", "t")
+        cli("group", "create", "t", "g")
+        cli("user", "create", "u", "--no-password")
+        cli("user", "grant", "u", "t", "send")
+        cli("user", "grant", "u", "t:g", "receive")
+        words = cli("user", "key", "u", "k", "--key-secret-file", "secret").replace("'", "").split()
+        values = dict(word.split("=", 1) for word in words if "=" in word)
+        key = values["AWS_ACCESS_KEY_ID"], values["AWS_SECRET_ACCESS_KEY"]
+
+        with other_gateway("--auth", "--key-secret-file", "secret") as gateway:
+            for wrong in (None, (key[0], "wrong")):
+                with contextlib.closing(Connection(address(4), wrong)) as c:
+                    self.assertEqual(c.produce("t", b"x").code, remoting.NO_PERMISSION)
+                    self.assertEqual(c.heartbeat({"g": {"t": "*"}}).code, remoting.NO_PERMISSION)
+            with contextlib.closing(Connection(address(4), key)) as c:
+                self.assertEqual(c.produce("t", b"signed").code, 0)
+                self.assertEqual(c.call(remoting.CREATE_TOPIC, {"topic": "other"}).code, remoting.NO_PERMISSION)
+                consumer = Consumer(c, "t")
+                self.assertEqual(bodies(consumer.take(1)), ["signed"])
+                self.assertEqual(c.lock("g", "t", [0]), [])  # it may not change its queue
+                self.assertIn("rocketmq.ordered=yes", gateway.log())
+
+
+if __name__ == "__main__":
+    unittest.main()
