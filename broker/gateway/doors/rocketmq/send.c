@@ -405,12 +405,11 @@ void rocketmq_send_message(struct rocketmq_call *c)
         return;
     }
     s->count = (uint32_t)in->n_messages;
-    s->entries = call_alloc(&c->call, s->count * sizeof *s->entries);
-    s->places =
-        s->entries != NULL ? call_alloc(&c->call, s->count * sizeof *s->places) : NULL;
-    s->sent =
-        s->places != NULL ? call_alloc(&c->call, s->count * sizeof *s->sent) : NULL;
-    if (s->sent == NULL) {
+    s->entries = arena_get(c->call.arena, s->count * sizeof *s->entries);
+    s->places = arena_get(c->call.arena, s->count * sizeof *s->places);
+    s->sent = arena_get(c->call.arena, s->count * sizeof *s->sent);
+    if (s->entries == NULL || s->places == NULL || s->sent == NULL) {
+        call_refuse_memory(&c->call);
         return;
     }
     c->state = s;

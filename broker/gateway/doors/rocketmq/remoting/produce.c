@@ -147,8 +147,8 @@ static int64_t number_of(const struct remoting_request *r, const char *name,
 static bool add_message(struct remoting_request *r, Rmq__SendRequest *send,
                         struct slice properties, struct slice body, int64_t flag)
 {
-    Rmq__Message *m = record_read(&r->c, properties, body);
     const int64_t born_ms = number_of(r, "bornTimestamp", "g");
+    Rmq__Message *m = record_read(&r->c, properties, body);
 
     if (m == NULL) {
         return false;
@@ -195,8 +195,9 @@ static bool read_batch(struct remoting_request *r, Rmq__SendRequest *send,
                         "a batch must consist of 1 to %u whole messages", BATCH_MAX);
         return false;
     }
-    send->messages = call_alloc(&r->c.call, count * sizeof *send->messages);
+    send->messages = arena_get(&r->arena, count * sizeof *send->messages);
     if (send->messages == NULL) {
+        call_refuse_memory(&r->c.call);
         return false;
     }
     in.at = 0;
@@ -231,11 +232,11 @@ static bool decompress(struct remoting_request *r, struct slice *body)
 /* NULL: the request was rejected. */
 static Rmq__SendRequest *read_send(struct remoting_request *r)
 {
+    struct slice body = r->frame.body;
     struct {
         Rmq__SendRequest send;
         Rmq__Message *one;
     } *made = call_alloc(&r->c.call, sizeof *made);
-    struct slice body = r->frame.body;
 
     if (made == NULL || !decompress(r, &body)) {
         return NULL;
