@@ -69,7 +69,7 @@ add_test(NAME spec_generator COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/test
 set_tests_properties(spec_generated spec_generator PROPERTIES LABELS unit TIMEOUT 120
                      ENVIRONMENT CC=${CMAKE_C_COMPILER})
 
-add_test(NAME test_replica_growing COMMAND test_replica "a_follower_sends_*")
+add_test(NAME test_replica_growing COMMAND test_replica)
 set_tests_properties(test_replica_growing PROPERTIES LABELS "unit;full" TIMEOUT 180 ENVIRONMENT HOLDFAST_LONG=1)
 
 add_test(NAME test_clocks_long COMMAND test_clocks)

@@ -16,11 +16,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-#define SEED_SECONDS_MAX 60u
+#define SEED_CPU_SECONDS 60 /* not real time: on a busy machine a seed waits for long */
 #define JOBS_MAX         64u
 
 static const struct {
@@ -135,9 +136,10 @@ static void run_seeds(const struct arguments *a, struct shared *s, unsigned job)
             return;
         }
         s->running[job] = seed;
-        (void)alarm(SEED_SECONDS_MAX);
+        CHECK(setitimer(ITIMER_PROF,
+                        &(struct itimerval){.it_value.tv_sec = SEED_CPU_SECONDS},
+                        NULL) == 0);
         violation = world_run(&options, &figures);
-        (void)alarm(0);
         if (a->verbose) {
             printf("seed %" PRIu64 " %s: ", seed, modes[options.mode]);
             print_figures(&figures);

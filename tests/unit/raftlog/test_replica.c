@@ -150,9 +150,6 @@ static void a_follower_sends_while_the_state_grows(void **state)
     uint64_t sender;
     uint64_t caught_up;
 
-    if (getenv("HOLDFAST_LONG") == NULL) {
-        skip(); /* test_replica_growing runs it */
-    }
     n->config.refill_rate = 10000;
     n->config.refill_delegate_bytes = 1u << 20;
     follower = come_back_empty(n);
@@ -283,12 +280,16 @@ int main(void)
     const struct CMUnitTest tests[] = {
         t(a_large_state_is_transferred, setup_3_calm),
         t(the_export_runs_at_the_pace_of_the_transfer, setup_3_calm),
-        t(a_follower_sends_while_the_state_grows, setup_3_calm),
         t(without_room_no_state_is_sent, setup_3_calm),
         t(without_room_no_state_is_taken, setup_3_calm),
         t(m03_a_broken_transfer_goes_on, setup_3_calm),
         t(a_stopped_follower_begins_anew, setup_3_calm),
     };
+    const struct CMUnitTest long_tests[] = {
+        t(a_follower_sends_while_the_state_grows, setup_3_calm),
+    };
 
-    return cmocka_run_group_tests_name("replica", tests, NULL, NULL);
+    return getenv("HOLDFAST_LONG") != NULL
+               ? cmocka_run_group_tests_name("replica, long", long_tests, NULL, NULL)
+               : cmocka_run_group_tests_name("replica", tests, NULL, NULL);
 }
