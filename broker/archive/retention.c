@@ -48,10 +48,19 @@ static int remove_before(const struct archive_catalog *c,
     return rc;
 }
 
+static bool verification_failed(const struct archive_catalog *c)
+{
+    uint64_t note[VERIFIED_NUMBERS];
+
+    return archive_note_read(c->folder_fd, ARCHIVE_VERIFIED, note, VERIFIED_NUMBERS) &&
+           note[VERIFIED_FAILED] != 0;
+}
+
 int archive_retire(const struct archive_catalog *c, int64_t horizon_ms,
                    const uint64_t *copied, struct archive_error *error)
 {
     const struct archive_file *kept = NULL;
+    const struct archive_file *previous = NULL;
     int rc;
 
     for (size_t i = 0; i < c->base_count; i++) {
@@ -59,8 +68,12 @@ int archive_retire(const struct archive_catalog *c, int64_t horizon_ms,
 
         if (f->fault == ARCHIVE_SOUND && f->time_ms <= horizon_ms &&
             (copied == NULL || archive_is_copied(f, copied))) {
+            previous = kept;
             kept = f;
         }
+    }
+    if (verification_failed(c)) {
+        kept = previous;
     }
     if (kept == NULL ||
         (flock(c->folder_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)) {

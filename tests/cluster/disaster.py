@@ -308,6 +308,26 @@ class Follow(Site):
         self.assertEqual(outcome("archive", "--until", rows("archive status archive")[0]["since"])["queues"], 1)
         self.assertEqual({file.stat().st_mode & 0o777 for file in Path("archive").glob("*/*")}, {0o600})
 
+    def test_the_base_before_a_damaged_one_outlives_its_retention(self):
+        self.start()
+        archiver = self.archiver("--base-every", "1s", "--close-after", "1s")
+        tool("queue create q")
+        with load("q"):
+            archiver.wait_for(lambda status: status["bases"] >= 4, "four bases")
+        archiver.stop()
+        *_, previous, newest = sorted(Path("archive").glob("*/*.base"))
+        data = bytearray(newest.read_bytes())
+        data[len(data) // 2] ^= 1
+        newest.write_bytes(data)
+        self.assertIn(newest.name, tool("archive verify archive --all", code=1).stderr)
+        expired = cluster_ms() + 1000
+        until(lambda: cluster_ms() > expired, "every base is older than a second")
+        archiver = self.archiver("--keep", "1s", "--close-after", "1s")
+        with load("q"):
+            archiver.wait_for(lambda status: status["bases"] <= 2, "old bases are removed")
+        archiver.stop()
+        self.assertEqual(sorted(Path("archive").glob("*/*.base")), [previous, newest])
+
 
 class Restore(Site):
     def test_a_destroyed_cluster_returns_with_every_send_up_to_the_complete_time(self):
