@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <sys/param.h>
 
 #define NOT_SPILLED UINT64_MAX
 
@@ -25,11 +26,6 @@ struct spool {
     uv_sem_t wake; /* posted after each change that the writer may be waiting for */
     uint8_t ring[];
 };
-
-static size_t lesser(uint64_t a, uint64_t b)
-{
-    return (size_t)(a < b ? a : b);
-}
 
 int spool_open(const char *dir, struct spool **out)
 {
@@ -70,7 +66,7 @@ int spool_write(void *spool, const uint8_t *data, size_t len)
     while (len > 0 && !s->stopped && !s->spills) {
         size_t at = s->written % SPOOL_RING_BYTES;
         size_t room = SPOOL_RING_BYTES - (size_t)(s->written - s->released);
-        size_t n = lesser(len, lesser(room, SPOOL_RING_BYTES - at));
+        size_t n = MIN(len, MIN(room, SPOOL_RING_BYTES - at));
 
         if (n == 0) {
             uv_sem_wait(&s->wake);
@@ -119,7 +115,7 @@ int spool_read(struct spool *s, uint64_t offset, uint8_t *out, size_t len)
     CHECK(offset + len <= s->written);
     while (len > 0 && offset < file_from) {
         size_t at = offset % SPOOL_RING_BYTES;
-        size_t n = lesser(len, lesser(file_from - offset, SPOOL_RING_BYTES - at));
+        size_t n = MIN(len, MIN(file_from - offset, SPOOL_RING_BYTES - at));
 
         memcpy(out, s->ring + at, n);
         offset += n;

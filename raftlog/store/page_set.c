@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 
 /* By default, the kernel reads at most this many pages for one call. */
 #define REQUEST_PAGES 32U
@@ -31,11 +32,6 @@ static size_t count_of(const struct page_set *s)
 static void *address_of(const struct page_file *f, uint64_t page)
 {
     return (void *)(uintptr_t)(f->map + page * STORE_PAGE);
-}
-
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 void page_set_add(struct page_set *s, const struct page_file *f, uint64_t first,
@@ -90,7 +86,7 @@ void page_set_find_missing(struct page_set *s, const struct page_file *f,
 
     for (size_t at = 0; next_joined(s, &at, GAP_PAGES, &run);) {
         for (; run.first < run.end; run.first += MINCORE_PAGES) {
-            uint64_t count = lesser(run.end - run.first, MINCORE_PAGES);
+            uint64_t count = MIN(run.end - run.first, MINCORE_PAGES);
 
             if (mincore(address_of(f, run.first), count * STORE_PAGE, cached) != 0) {
                 return;
@@ -110,7 +106,7 @@ void page_set_request(struct page_set *s, const struct page_file *f)
 
     for (size_t at = 0; next_joined(s, &at, GAP_PAGES, &run);) {
         for (; run.first < run.end; run.first += REQUEST_PAGES) {
-            uint64_t count = lesser(run.end - run.first, REQUEST_PAGES);
+            uint64_t count = MIN(run.end - run.first, REQUEST_PAGES);
 
             (void)posix_fadvise(f->fd, (off_t)(run.first * STORE_PAGE),
                                 (off_t)(count * STORE_PAGE), POSIX_FADV_WILLNEED);

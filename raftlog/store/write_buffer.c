@@ -5,6 +5,8 @@
  * a large buffer, so store_shed drains it in steps first. */
 #include "raftlog/store/store_inside.h"
 
+#include <sys/param.h>
+
 #define TXN_WRITES 8192U /* each may cost the transaction the copy of a page */
 #define TXN_BYTES  (1U << 20)
 
@@ -19,16 +21,6 @@
  * takes longer, and all that arrives meanwhile is written twice. A higher one stalls the loop. */
 #define DRAIN_RATIO    3U
 #define DRAIN_STEP_MAX (4U << 20)
-
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 static enum store_tree largest_tree(const struct store *s)
 {
@@ -75,12 +67,12 @@ static void file_down_to(struct store *s, uint64_t records, uint64_t bytes)
 
 static uint64_t records_limit(const struct write_buffer *b)
 {
-    return greater(b->size_bytes / BYTES_PER_RECORD, STORE_YOUNG_RECORDS);
+    return MAX(b->size_bytes / BYTES_PER_RECORD, STORE_YOUNG_RECORDS);
 }
 
 static void lower_limit(struct write_buffer *b, uint64_t by_bytes)
 {
-    b->limit_bytes -= lesser(by_bytes, b->limit_bytes);
+    b->limit_bytes -= MIN(by_bytes, b->limit_bytes);
 }
 
 void store_set_buffer(struct store *s, uint64_t bytes)
@@ -101,12 +93,12 @@ uint64_t store_spilled_bytes(const struct store *s)
 int store_trim(struct store *s)
 {
     struct write_buffer *b = &s->buffer;
-    uint64_t limit_bytes = greater(b->size_bytes, STORE_YOUNG_BYTES);
+    uint64_t limit_bytes = MAX(b->size_bytes, STORE_YOUNG_BYTES);
     uint64_t before_bytes = s->young_bytes;
 
     if (b->draining) {
-        lower_limit(b, lesser(b->added_bytes * DRAIN_RATIO, DRAIN_STEP_MAX));
-        limit_bytes = lesser(limit_bytes, greater(b->limit_bytes, STORE_SHED_BYTES));
+        lower_limit(b, MIN(b->added_bytes * DRAIN_RATIO, DRAIN_STEP_MAX));
+        limit_bytes = MIN(limit_bytes, MAX(b->limit_bytes, STORE_SHED_BYTES));
     }
     b->added_bytes = 0;
     file_down_to(s, records_limit(b), limit_bytes);

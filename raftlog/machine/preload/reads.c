@@ -6,6 +6,8 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/sweep.h"
 
+#include <sys/param.h>
+
 /* The most that is requested beyond a demand. */
 #define AHEAD_MESSAGES 2048U
 #define AHEAD_BYTES    (8U << 20)
@@ -29,11 +31,6 @@ struct walk {
     bool requested; /* It has requested something. */
 };
 
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool is_needed(const struct walk *w)
 {
     return w->messages < w->needed_messages && w->bytes < w->needed_bytes;
@@ -41,11 +38,10 @@ static bool is_needed(const struct walk *w)
 
 static bool goes_on(const struct walk *w)
 {
-    return w->messages <
-               w->needed_messages +
-                   lesser(w->needed_messages * (w->window - 1), AHEAD_MESSAGES) &&
+    return w->messages < w->needed_messages + MIN(w->needed_messages * (w->window - 1),
+                                                  AHEAD_MESSAGES) &&
            w->bytes <
-               w->needed_bytes + lesser(w->needed_bytes * (w->window - 1), AHEAD_BYTES);
+               w->needed_bytes + MIN(w->needed_bytes * (w->window - 1), AHEAD_BYTES);
 }
 
 /* Can the range be read without waiting for the disk? If not, it is requested. */
@@ -202,7 +198,7 @@ static void load_further(struct walk *w, const struct preload_range *index,
 static void walk_index(struct walk *w, enum store_tree tree, struct slice from,
                        uint32_t prefix_bytes, uint64_t limit)
 {
-    const uint32_t records = 2 + 3 * (uint32_t)lesser(w->needed_messages, limit);
+    const uint32_t records = 2 + 3 * (uint32_t)MIN(w->needed_messages, limit);
     uint8_t until[DUE_KEY_BYTES];
     struct preload_range index = {
         .tree = tree, .from = from, .prefix_bytes = prefix_bytes, .records = records};
@@ -258,7 +254,7 @@ static void walk_run(struct walk *w, struct slice name, uint32_t longest)
         return;
     }
     (void)grouped_key(key, w->queue->number, g.number, 0, 0);
-    walk_index(w, TREE_READY, slice_of(key, 12), 12, lesser(g.ready, longest));
+    walk_index(w, TREE_READY, slice_of(key, 12), 12, MIN(g.ready, longest));
 }
 
 /* The open groups in the order in which they are served, and a run of each. */
@@ -364,5 +360,5 @@ uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit)
         w.kind = WALK_EXPIRED;
         walk_index(&w, TREE_READY, queue_key(from, q->number), 4, UINT64_MAX);
     }
-    return (uint32_t)lesser(w.messages, limit);
+    return (uint32_t)MIN(w.messages, limit);
 }
