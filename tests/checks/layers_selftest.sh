@@ -5,20 +5,23 @@ cd "$(dirname "$0")/../.."
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 rc=0
-for plant in 'proto/a.c "raftlog/machine/machine.h"' 'raftlog/log/wal.c "broker/daemon/request/conn.h"' 'broker/daemon/a.c "raftlog/store/store.h"' \
-    'raftlog/machine/queue.c <lmdb.h>' 'broker/daemon/request/conn.c <openssl/ssl.h>' 'broker/daemon/a.c <raft.h>' \
-    'proto/op.c <msgpack.h>' 'proto/a.c <uv.h>' 'proto/a.c "op.h"' \
-    'proto/op.c "proto/client/run.h"' 'raftlog/log/wal.c "raftlog/consensus/driver.h"' \
-    'raftlog/machine/queue.c "raftlog/image/digest.h"' 'broker/daemon/a.c "broker/tool/tool_command.h"' \
-    'broker/gateway/call/call.c "proto/client/client.h"' 'proto/client/embed.h "proto/client/finder.h"'; do
-    rm -rf "$folder/tree"
-    mkdir -p "$folder/tree"
-    cp -r proto raftlog broker "$folder/tree/"
-    printf '#include %s\n' "${plant#* }" >>"$folder/tree/${plant%% *}"
-    if tests/layers.sh "$folder/tree" >/dev/null 2>&1; then
-        echo "tests/layers.sh accepts $plant" >&2
-        rc=1
-    fi
+plants=('proto/a.c "raftlog/machine/machine.h"' 'raftlog/log/wal.c "broker/daemon/request/conn.h"' 'broker/daemon/a.c "raftlog/store/store.h"'
+    'raftlog/machine/queue.c <lmdb.h>' 'broker/daemon/request/conn.c <openssl/ssl.h>' 'broker/daemon/a.c <raft.h>'
+    'proto/op.c <msgpack.h>' 'proto/a.c <uv.h>' 'proto/a.c "op.h"'
+    'proto/op.c "proto/client/run.h"' 'raftlog/log/wal.c "raftlog/consensus/driver.h"'
+    'raftlog/machine/queue.c "raftlog/image/digest.h"' 'broker/daemon/a.c "broker/tool/tool_command.h"'
+    'broker/gateway/call/call.c "proto/client/client.h"' 'proto/client/embed.h "proto/client/finder.h"')
+mkdir "$folder/tree"
+cp -r proto raftlog broker "$folder/tree/"
+places=()
+for plant in "${plants[@]}"; do
+    file=${plant%% *}
+    printf '#include %s\n' "${plant#* }" >>"$folder/tree/$file"
+    places+=("$file:$(wc -l <"$folder/tree/$file"): ")
+done
+said=$(tests/layers.sh "$folder/tree" 2>&1) && rc=1
+for i in "${!plants[@]}"; do
+    grep -qF "${places[i]}" <<<"$said" || { echo "tests/layers.sh accepts ${plants[i]}" >&2; rc=1; }
 done
 # A door may not use sockets, TLS or a loop, even through a header that it is allowed to include.
 rm -rf "$folder/tree"

@@ -102,7 +102,7 @@ add_cluster_test(http_rejections ${CMAKE_SOURCE_DIR}/tests/doors/api/rejections.
 add_cluster_test(http_streams ${CMAKE_SOURCE_DIR}/tests/doors/api/streams.sh cluster 180)
 add_cluster_test(message_model ${CMAKE_SOURCE_DIR}/tests/doors/messages/messages.sh cluster 300)
 add_cluster_test(http_workers ${CMAKE_SOURCE_DIR}/tests/doors/api/workers.sh "cluster;full" 400)
-add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh "cluster;full" 900)
+add_cluster_test(http_openapi_long ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh "cluster;slow" 900)
 add_cluster_test(signatures ${CMAKE_SOURCE_DIR}/tests/doors/signatures.sh "cluster;full" 180)
 add_cluster_test(gateway_logins ${CMAKE_SOURCE_DIR}/tests/doors/logins.sh cluster 400)
 # 2,000 clients must find a new leader within the gateway's timeout, which takes a processor of their own.
@@ -157,6 +157,8 @@ add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     # Their time goes into other people's clients; the rules of the same doors run under sanitizers every time.
     set_tests_properties(sqs_clients mns_clients rocketmq_clients http_workers console PROPERTIES LABELS "cluster;slow")
+    # Only here, where the generated requests can also find memory errors.
+    add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh "cluster;full" 900 EXAMPLES=5)
     return()
 endif()
 
