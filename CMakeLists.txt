@@ -204,7 +204,7 @@ file(GLOB DEFINITIONS_SOURCES CONFIGURE_DEPENDS broker/definitions/*.c)
 add_library(definitions STATIC ${DEFINITIONS_SOURCES})
 target_link_libraries(definitions PUBLIC message_model)
 
-file(GLOB_RECURSE TOOL_SOURCES CONFIGURE_DEPENDS broker/tool/tool_*.c)
+file(GLOB_RECURSE TOOL_SOURCES CONFIGURE_DEPENDS broker/tool/tool_*.c broker/tool/drill/*.c)
 add_library(tool STATIC ${TOOL_SOURCES})
 target_link_libraries(tool PUBLIC base page_cache archive_files definitions message_model PkgConfig::JANSSON)
 add_executable(holdfast broker/tool/tool.c)

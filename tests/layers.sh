@@ -63,6 +63,7 @@ broker/daemon:      proto embed proto/client rules interface broker/base broker/
 broker/tool:        proto embed proto/client rules page_cache broker/base broker/message broker/json broker/definitions broker/archive
 broker/tool/archive: proto embed proto/client rules broker/base broker/archive broker/tool
 broker/tool/bench:  proto embed proto/client broker/base broker/tool
+broker/tool/drill:  proto embed proto/client broker/base broker/tool
 broker/gateway/codec: proto broker/message
 broker/gateway/net: proto broker/base
 broker/gateway/call: proto embed broker/base broker/gateway/codec broker/gateway/net

@@ -89,6 +89,18 @@ int address_reserve(char *address, char *why, size_t size)
     return HF_OK; /* the socket stays open: it is the reservation */
 }
 
+bool address_is_listening(const char *address)
+{
+    char why[128];
+    int fd;
+
+    if (address_bind(address, &fd, why, sizeof why) != HF_OK) {
+        return true;
+    }
+    (void)close(fd);
+    return false;
+}
+
 bool address_is_loopback(const char *address)
 {
     char host[LIMIT_ADDRESS + 1];

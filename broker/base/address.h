@@ -19,6 +19,9 @@ bool address_has_port_0(const char *address);
  * listen on it with SO_REUSEADDR, as address_bind does. HF_E_IO: as above. */
 int address_reserve(char *address, char *why, size_t size);
 
+/* Does a server listen there? Unlike a connection, the test leaves no trace in its metrics. */
+bool address_is_listening(const char *address);
+
 /* Can only this machine reach it? An address that is none, as `off`, nobody can. */
 bool address_is_loopback(const char *address);
 

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #define LOOPBACK_0 "127.0.0.1:0"
 
@@ -76,19 +75,6 @@ static bool is_set(const char *address)
     return address[0] != '\0' && strcmp(address, "off") != 0;
 }
 
-/* Unlike a connection, a failed bind leaves no trace in the gateway's metrics. */
-static bool is_listening(const char *address)
-{
-    char why[128];
-    int fd;
-
-    if (address_bind(address, &fd, why, sizeof why) != HF_OK) {
-        return true;
-    }
-    (void)close(fd);
-    return false;
-}
-
 static bool is_running(pid_t child)
 {
     siginfo_t info = {0};
@@ -106,7 +92,7 @@ bool dev_ports_report(const struct config *c, pid_t gateway)
         const char *address = address_of(c, port);
 
         if (port->of_gateway && has_gateway && is_set(address) &&
-            !is_listening(address)) {
+            !address_is_listening(address)) {
             return false;
         }
     }

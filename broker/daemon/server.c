@@ -23,11 +23,11 @@
 #include "broker/daemon/request/dispatch.h"
 #include "broker/daemon/leader/leader.h"
 #include "broker/base/heap.h"
+#include "broker/base/directory.h"
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "proto/check.h"
 
-#include <ftw.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -952,20 +952,10 @@ static int server_start(struct server *s)
     return HF_OK;
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type,
-                        struct FTW *ftw)
-{
-    (void)st;
-    (void)type;
-    (void)ftw;
-    return remove(path);
-}
-
 static void server_remove_temporary(const struct config *config)
 {
     if (config->temporary_data) {
-        (void)nftw(config->data, remove_entry, 16,
-                   FTW_DEPTH | FTW_PHYS); /* as far as it goes */
+        (void)directory_remove(config->data); /* as far as it goes */
     }
 }
 

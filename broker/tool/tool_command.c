@@ -364,6 +364,34 @@ static const struct tool_flag worker_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag drill_flags[] = {
+    {"watch", NULL, false, "inject nothing, and check the guarantees while you cause the faults"},
+    {"local", NULL, false, "start three temporary nodes, and inject the faults there"},
+    {"break", "COMMAND", false,
+     "a shell command that breaks the leader; it gets DRILL_NODE, DRILL_HOST and DRILL_PORT"},
+    {"repair", "COMMAND", false,
+     "a shell command that undoes --break; it also runs if the drill is interrupted"},
+    {"hold", "DURATION", false, "how long a fault lasts (default: 10s with --break, otherwise 1s)"},
+    {"yes", NULL, false, "do not ask for confirmation"},
+    {"duration", "DURATION", false, "keep sending for at least this long (default with --watch: 1m)"},
+    {"max-pause", "DURATION", false, "fail if a send waits longer than this"},
+    {"recover-within", "DURATION", false,
+     "fail if a node takes longer to return, or a worker to ack a job (default: 2m)"},
+    {"digest", NULL, false,
+     "compare the nodes' states at the end, which reads each whole store; --local always does"},
+    {"report", "FILE", false, "write the result as one HTML page"},
+    {"history", "FILE", false, "write every event, as one JSON object per line"},
+    {"fault", "NAME", true, "with --local, inject only this fault: crash, freeze, isolate, wipe or crash-all"},
+    {"seed", "N", false, "decides the messages and the order of the faults (default: random)"},
+    {"queue", "QUEUE", false, "the queue that the worker receives from"},
+    {"lines", "FILE", false, "the worker's jobs, one per line (- for stdin)"},
+    {"set", "NAME=VALUE", true, "an attribute of the worker's queue (default: lease=10s)"},
+    {"grace", "DURATION", false, "how long the worker may take to exit after SIGTERM (default: 30s)"},
+    {"check", "COMMAND", false,
+     "a shell command that runs at the end, and must succeed; use it to check the worker's side effects"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag bench_flags[] = {
     {"scenario", "NAME", false,
      "latency, send, lifecycle, delayed, ceiling, backlog, samedue, timers, schedule "
@@ -1004,6 +1032,17 @@ const struct tool_command tool_commands[] = {
      "for 'holdfast apply'. If the command is interrupted, run it again: it continues without duplicates. It "
      "needs holdfastd, and the permission manage on the queue.",
      archive_recover_flags, tool_archive_recover},
+    {"drill", "[-- COMMAND ARG...]", 0, TOOL_WORDS_ANY, "test failover, and check the guarantees",
+     "Sends 100 messages per second to its own queues, injects faults, and checks that no message is lost, "
+     "duplicated, early or out of order. The verdict is PASS (exit code 0), FAIL (1) or INCONCLUSIVE (3). With "
+     "--json, it is one object on stdout, and the timeline goes to stderr.\n"
+     "Without flags, the drill transfers leadership to another node and back. With --break, it runs your command "
+     "against the leader. Both ask for confirmation. With --watch, it injects nothing. With --local, it needs no "
+     "cluster: it starts three temporary nodes, and crashes, freezes, isolates and wipes them.\n"
+     "With --local, --queue, --lines and a COMMAND, it tests that worker through failovers, SIGTERM, SIGKILL and "
+     "redeliveries. The worker gets HOLDFAST_CLUSTER and AWS_ENDPOINT_URL_SQS, and really runs every job at least "
+     "twice.",
+     drill_flags, tool_drill},
     {"bench", "", 0, 0, "measure throughput and latency",
      "Creates its own queues and deletes them afterwards. Prints a summary on a "
      "terminal. Otherwise, or with --json, prints one JSON object with rates, counts "

@@ -143,6 +143,9 @@ int tool_archive_recover(struct tool *t);
 /* tool_bench.c */
 int tool_bench(struct tool *t);
 
+/* drill/ */
+int tool_drill(struct tool *t);
+
 /* definitions/ */
 int tool_apply(struct tool *t);
 int tool_export(struct tool *t);

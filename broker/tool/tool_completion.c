@@ -96,7 +96,19 @@ static void bash_cases(void)
     fputs("    esac\n", stdout);
 }
 
-/* Every flag with a value, once, as a pattern. */
+static bool is_switch_somewhere(const char *name)
+{
+    for (const struct tool_command *c = tool_commands; c->name != NULL; c++) {
+        for (const struct tool_flag *f = c->flags; f != NULL && f->name != NULL; f++) {
+            if (f->value == NULL && strcmp(f->name, name) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Every flag that always has a value, as a pattern. */
 static void bash_takers(void)
 {
     const struct tool_command *c;
@@ -111,7 +123,7 @@ static void bash_takers(void)
     }
     for (c = tool_commands; c->name != NULL; c++) {
         for (f = c->flags; f != NULL && f->name != NULL; f++) {
-            if (f->value != NULL) {
+            if (!is_switch_somewhere(f->name)) {
                 printf("|--%s", f->name);
             }
         }

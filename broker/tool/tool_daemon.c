@@ -36,12 +36,16 @@ static void call_done(struct tool_daemon_call *call)
     }
 }
 
-int tool_daemon_exec(struct tool *t, struct tool_daemon_call *call)
+char *tool_daemon_find(const char *name)
 {
     char path[PATH_MAX];
-    char *program = installed_program("holdfastd", path)
-                        ? strdup(path)
-                        : spawn_find_program("holdfastd");
+
+    return installed_program(name, path) ? strdup(path) : spawn_find_program(name);
+}
+
+int tool_daemon_exec(struct tool *t, struct tool_daemon_call *call)
+{
+    char *program = tool_daemon_find("holdfastd");
     int code;
 
     if (program == NULL) {

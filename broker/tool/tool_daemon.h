@@ -14,6 +14,9 @@ struct tool_daemon_call {
     bool failed; /* There was no memory for an argument. */
 };
 
+/* Gives the path of holdfastd or holdfast-gateway: free. NULL: it is not installed. */
+char *tool_daemon_find(const char *name);
+
 void tool_daemon_add(struct tool_daemon_call *call, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

@@ -112,6 +112,7 @@ static const char *const examples[] = {
     "holdfast archive verify archive",
     "holdfast archive events archive --since 2h",
     "holdfast archive recover archive --entry \"$ENTRY\"",
+    "holdfast drill --watch --duration 2s",
     "holdfast bench --scenario latency --duration 1s",
     "holdfast bench --queues 100 --duration 1s",
     "holdfast bench --connections 32 --inflight 1 --duration 1s",

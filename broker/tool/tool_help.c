@@ -133,7 +133,7 @@ static const struct {
     {"Push delivery", " push "},
     {"Policies and definitions", " policy apply export "},
     {"Users and connections", " user connection "},
-    {"Cluster", " cluster "},
+    {"Cluster", " cluster drill "},
     {"Disaster recovery", " archive "},
     {"Other commands", ""}, /* every command that is not named above */
 };

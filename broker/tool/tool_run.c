@@ -349,11 +349,18 @@ static bool find_command(struct tool *t)
     return false;
 }
 
-static bool any_with_flag(const char *name, size_t len, const struct tool_flag **out)
+/* A name can be a switch of one command and take a value in another. The command decides
+ * if it is known by now, and otherwise the first in the table that has the flag. */
+static bool any_with_flag(const struct tool *t, const char *name, size_t len,
+                          const struct tool_flag **out)
 {
+    struct tool so_far = {.words = t->words, .word_count = t->word_count};
     const struct tool_command *c;
 
     *out = find_flag(tool_global_flags, name, len);
+    if (*out == NULL && find_command(&so_far)) {
+        *out = find_flag(so_far.command->flags, name, len);
+    }
     for (c = tool_commands; c->name != NULL && *out == NULL; c++) {
         *out = find_flag(c->flags, name, len);
     }
@@ -361,7 +368,7 @@ static bool any_with_flag(const char *name, size_t len, const struct tool_flag *
 }
 
 /* Sort the arguments into words and flags. Which flags the command has is checked when
- * the command is known; whether a flag takes a value is the same for every command. */
+ * the command is known. */
 static int split_arguments(struct tool *t, int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -392,7 +399,7 @@ static int split_arguments(struct tool *t, int argc, char **argv)
             t->words[t->word_count++] = argv[i];
             continue;
         }
-        if (!any_with_flag(name, len, &flag)) {
+        if (!any_with_flag(t, name, len, &flag)) {
             char hint[NEAR_HINT];
 
             (void)find_command(t); /* whose help is of use */
@@ -431,6 +438,9 @@ static int check_flags(struct tool *t)
 
             tool_near_flag(t->command, name, hint);
             return tool_usage(t, "this command has no flag --%s%s", name, hint);
+        }
+        if ((flag->value == NULL) != (t->given[i].flag->value == NULL)) {
+            return tool_usage(t, "put --%s after the command's name", name);
         }
         t->given[i].flag = flag;
         if (!flag->many && tool_flag_at(t, name, 1) != NULL) {

@@ -184,6 +184,23 @@ int hf_node_refill(struct hf_client *c, const char *address, struct hf_refill *o
     return ask_node(c, address, 0, NULL, out, error);
 }
 
+void client_node_status_begin(struct hf_client *c, const char *address, int64_t timeout_ms,
+                              struct hf_node *out)
+{
+    int index = finder_add(&c->finder, slice_text(address), false);
+    struct client_call *call = index >= 0 ? status_call(c, index, 0, out) : NULL;
+
+    if (call != NULL) {
+        call->deadline_ms = client_now_ms() + timeout_ms;
+        client_begin(c, call);
+    } else if (index >= 0) {
+        (void)client_out_of_memory(&out->error);
+    } else {
+        (void)client_error(&out->error, HF_E_INVALID_ARGUMENT, "'%.80s' is not HOST:PORT",
+                           address);
+    }
+}
+
 /* Ask those of the finder's nodes that were not asked yet, all at once. Returns how
  * many are asked in all. */
 static size_t ask_new(struct hf_client *c, int digest, bool asked[FINDER_NODES_MAX],

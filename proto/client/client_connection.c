@@ -46,6 +46,15 @@ void hf_connections_free(struct hf_connections *connections)
     client_answer_free((struct client_answer *)connections);
 }
 
+const struct op_connection_info *
+client_connection_info(const struct hf_connections *connections, size_t which)
+{
+    const struct client_answer *kept =
+        (const struct client_answer *)(const void *)connections;
+
+    return &kept->reply.connection_list.connections[which];
+}
+
 /* A call for the node at this address, whoever leads. */
 static int begin(struct hf_client *c, enum op_code op, const char *address,
                  struct client_call **out, struct hf_error *error)

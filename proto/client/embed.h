@@ -284,6 +284,13 @@ bool client_was_rejected(const struct hf_client *c);
 
 /* ---- what is known of the cluster ---- */
 
+/* hf_node_status without waiting. out->error.status is HF_E_CLOSED until the call has ended,
+ * and `out` must live that long. */
+void client_node_status_begin(struct hf_client *c, const char *address,
+                              int64_t timeout_ms, struct hf_node *out);
+/* connections->items[which] as the node sent it, with the fields that hf_connection lacks. */
+const struct op_connection_info *
+client_connection_info(const struct hf_connections *connections, size_t which);
 /* The cluster has at least this level. */
 uint32_t client_known_level(const struct hf_client *c);
 /* The current time by the cluster's clock. */

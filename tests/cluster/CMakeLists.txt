@@ -177,6 +177,20 @@ foreach(part Recover Follow Restore)
 endforeach()
 add_cluster_test(disaster_long ${CMAKE_SOURCE_DIR}/tests/cluster/disaster.py "cluster;slow" 3000 HOLDFAST_LONG=1)
 add_cluster_test(disaster_site ${CMAKE_SOURCE_DIR}/tests/cluster/disaster_site.py "cluster;slow" 600)
+# `holdfast drill`.
+set(drill ${CMAKE_SOURCE_DIR}/tests/drill)
+foreach(part local real workers)
+    add_cluster_test(drill_${part} "${drill}/${part}.py;Quick" "cluster;full" 900)
+endforeach()
+add_cluster_test(drill_local_long "${drill}/local.py;Long" "cluster;slow" 3000)
+add_cluster_test(drill_planted "${drill}/local.py;Planted" "cluster;slow" 1800)
+add_cluster_test(drill_real_long "${drill}/real.py;Long" "cluster;slow" 1800)
+add_cluster_test(drill_memory "${drill}/real.py;Memory" "cluster;slow" 4200)
+add_cluster_test(drill_workers_long "${drill}/workers.py;Bad;Good;Manual" "cluster;slow" 1800)
+add_cluster_test(drill_beside
+                 "${CMAKE_SOURCE_DIR}/tests/upgrade/released.sh;${CMAKE_BINARY_DIR};${CMAKE_C_COMPILER};${drill}/beside.py"
+                 "cluster;slow" 3000)
+add_cluster_test(drill_hosts ${drill}/hosts.py "cluster;slow" 900)
 # Three hosts by one command on each.
 add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/install/setup.sh cluster 100)
 # The portable archive in an empty root. Sanitizers need /proc.

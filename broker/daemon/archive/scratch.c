@@ -1,33 +1,18 @@
 /* scratch.c: see scratch.h. */
 #include "broker/daemon/archive/scratch.h"
 
+#include "broker/base/directory.h"
 #include "raftlog/raftlog.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #define PREFIX ".holdfast-replay-"
-
-static int remove_one(const char *path, const struct stat *st, int type,
-                      struct FTW *where)
-{
-    (void)st;
-    (void)type;
-    (void)where;
-    return remove(path);
-}
-
-static void remove_tree(const char *path)
-{
-    (void)nftw(path, remove_one, 8,
-               FTW_DEPTH | FTW_PHYS | FTW_MOUNT); /* The next run tries again. */
-}
 
 /* An empty one may be about to be locked. */
 static void remove_leftovers(const char *parent)
@@ -49,7 +34,7 @@ static void remove_leftovers(const char *parent)
              faccessat(fd, "state.new", F_OK, 0) == 0) &&
             flock(fd, LOCK_EX | LOCK_NB) == 0) {
             (void)snprintf(path, sizeof path, "%s/%s", parent, e->d_name);
-            remove_tree(path);
+            (void)directory_remove(path); /* The next run tries again. */
         }
         (void)close(fd);
     }
@@ -85,7 +70,7 @@ int scratch_open(struct scratch *s, const char *parent, const struct archive_cat
 void scratch_close(struct scratch *s)
 {
     if (s->fd >= 0) {
-        remove_tree(s->path);
+        (void)directory_remove(s->path); /* The next run tries again. */
         (void)close(s->fd);
     }
 }

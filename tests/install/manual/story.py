@@ -93,6 +93,7 @@ def three_hosts(one, two, three, other):
     other.block("Three hosts, one command on each", 5)
     other.run("holdfast queue create without-login", code=1)
     one.run("holdfast queue create kept && holdfast send kept first")
+    assert "PASS" in one.block("Test the failover", 1)
     one.block("A backup every night", 1)
     assert "passed a test restore" in one.inline("journalctl -u holdfast-backup")
     two.run("systemctl is-active holdfast-backup.timer", code=3)
@@ -184,6 +185,7 @@ def upgrade(*hosts):
     hosts[0].block("Upgrade", 2)
     hosts[0].inline("apt install ./holdfast-gateway_*.deb")
     hosts[0].inline("systemctl restart holdfast-gateway")
+    assert "PASS" in hosts[0].inline("holdfast drill --yes")
     hosts[0].run("systemctl is-active holdfast-backup.timer && systemctl is-enabled holdfast-backup.timer")
 
 
@@ -274,6 +276,7 @@ def afternoon(one, two, three, four, five):
     for host in one, two, three, four, five:
         host.run("! command -v cc && cp /shared/now/*.deb .")
         host.block("Install from packages", 1)
+    assert "PASS" in five.run("runuser -u nobody -- holdfast drill --local")
     three_hosts(one, two, three, four)
     fourth_node(one, four)
     replaced_node(one, two, three, five)

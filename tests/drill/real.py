@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""`holdfast drill` on a cluster that it does not own: --watch, the transfer, --break and --repair.
+
+usage: HOLDFAST_BUILD=build tests/drill/real.py [TEST...]
+
+DRILL_WATCH is the duration of the test of memory (default: 1h).
+"""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import unittest
+from pathlib import Path
+
+from drills import BUILD, PATIENT, Drills, observed, reason, until
+from sites import rows, tool
+from support import local_cluster
+
+
+class Real(Drills):
+    def consumer(self, queue):
+        tool("queue create", queue, *PATIENT)
+        worker = subprocess.Popen([BUILD / "holdfast", "worker", queue, *PATIENT, "--", "true"])
+        self.addCleanup(worker.wait)
+        self.addCleanup(worker.kill)
+        until(lambda: rows("connection list", queue, *PATIENT), "the worker subscribes")
+        return worker
+
+    def breaking(self, *flags, how="kill", repair="start-node"):
+        commands = "--break", self.node_command(how), "--repair", self.node_command(repair)
+        return self.drill("--yes", *PATIENT, *commands, *flags)
+
+
+class Quick(Real):
+    def test_break_and_repair(self):
+        self.start(nodes=3, logins=True, tls=True)
+        tool("queue create other", *PATIENT)
+        tool("send other kept", *PATIENT)
+        before = rows("peek other", *PATIENT)
+        drill = self.breaking("--hold", "1s", "--digest")
+        result = drill.result("PASS")
+        self.assertEqual((observed(result), result["digests"]), (["break"], "same"))
+        self.assertRegex(drill.told(), r"(?s)DRILL_HOST=127.0.0.1 .*start-node.*break node.*repair node.*is back")
+        self.assertEqual(self.drill_queues(), [])
+        self.assertEqual(rows("peek other", *PATIENT), before)
+
+    def test_nothing_is_broken_without_consent_health_or_own_attributes(self):
+        self.start(nodes=3)
+        marks = "--break", "touch broken"
+        self.assertIn("not confirmed", reason(self.drill(*marks, *PATIENT, answer="no\n").result("INCONCLUSIVE")))
+        tool("policy set * max_failures=1 --override", *PATIENT)
+        result = self.drill(*marks, *PATIENT, answer="yes\n").result("INCONCLUSIVE")
+        self.assertIn("overrides max_failures", reason(result))
+        self.assertEqual(self.drill_queues(), [])
+        local_cluster("kill", "2")
+        self.drill(*marks, "--yes", "--timeout", "1s").result("INCONCLUSIVE")
+        self.assertFalse(Path("broken").exists())
+
+    def test_a_purged_message_is_found_lost(self):
+        self.start()
+        drill = self.drill("--watch", "--duration", "1h", *PATIENT)
+        drill.wait_for("is healthy")
+        main = next(name for name in self.drill_queues() if name.endswith("/main"))
+        until(lambda: rows("queue purge", main, "--state", "scheduled", *PATIENT)[0]["count"] > 0, "a purge")
+        drill.process.send_signal(signal.SIGINT)
+        result = drill.result("FAIL", "INCONCLUSIVE")  # An interrupted drill waits only briefly for its messages.
+        self.assertEqual(result["verdict"] == "FAIL", result["drained"])
+        self.assertEqual(result["counts"]["lost"] > 0, result["drained"])
+
+
+class Long(Real):
+    def setUp(self):
+        super().setUp()
+        self.start(nodes=3)
+
+    def test_a_transfer_names_the_client_that_does_not_follow(self):
+        self.consumer("mail")
+        stuck = self.consumer("invoices")
+        stuck.send_signal(signal.SIGSTOP)
+        leader = local_cluster("leader")
+        result = self.drill(*PATIENT, answer="y\n").result("PASS")
+        self.assertEqual((observed(result), result["digests"]), (["transfer", "transfer"], "skipped"))
+        self.assertEqual(local_cluster("leader"), leader)
+        summary = "\n".join(result["summary"])
+        self.assertIn("other clients: 1 of 2 reconnected", summary)
+        self.assertRegex(summary, rf"not seen again: \S*{stuck.pid} \(127.0.0.1\), which was receiving from invoices")
+
+    def test_a_break_without_effect_is_inconclusive(self):
+        result = self.drill("--yes", "--break", "true", "--hold", "1s").result("INCONCLUSIVE")
+        self.assertIn("had no effect", reason(result))
+
+    def test_with_a_node_down_the_reason_names_it(self):
+        local_cluster("kill", "2")
+        for flags in ["--watch"], ["--yes"]:
+            self.assertIn("node 2 does not respond", reason(self.drill(*flags).result("INCONCLUSIVE")))
+
+    def test_a_node_that_stays_down_fails(self):
+        flags = "--yes", "--break", self.node_command("kill"), "--recover-within", "5s"
+        drill = self.drill(*flags)
+        self.assertIn("did not return within 5.0 s", reason(drill.result("FAIL")))
+        self.assertIn("without a supervisor", drill.told())
+        self.assertEqual(self.drill_queues(), [])
+
+    def test_a_break_that_never_ends_is_repaired(self):
+        self.breaking("--hold", "1s", how="pause $DRILL_NODE --dir cluster; sleep 1000 #", repair="resume").result(
+            "PASS"
+        )
+
+    def test_signals_run_the_repair(self):
+        for number, how, repair in [
+            (signal.SIGINT, "kill", "start-node"),
+            (signal.SIGTERM, "pause", "resume"),
+            (signal.SIGHUP, "term", "start-node"),
+        ]:
+            drill = self.breaking("--hold", "1h", how=how, repair=repair)
+            drill.wait_for("leads; sends paused")
+            drill.process.send_signal(number)
+            self.assertEqual(reason(drill.result("INCONCLUSIVE")), "the drill was interrupted")
+            self.await_health()
+            self.assertEqual(self.drill_queues(), [])
+
+    def test_ctrl_c_in_a_transfer(self):
+        drill = self.drill("--yes", "--hold", "1h")
+        drill.wait_for("transfer leadership from")
+        drill.process.send_signal(signal.SIGINT)
+        drill.result("INCONCLUSIVE")
+        self.await_health()
+
+    def test_the_queues_of_a_killed_drill_delete_themselves(self):
+        drill = self.drill("--watch")
+        drill.wait_for("is healthy")
+        drill.kill()
+        self.assertEqual(len(self.drill_queues()), 4)
+        until(lambda: not self.drill_queues(), "the queues are gone", 240)
+
+    def test_watch_says_that_nothing_failed_or_too_little_was_sent(self):
+        self.assertIn("no node failed", "\n".join(self.drill("--watch", "--duration", "2s").result("PASS")["summary"]))
+        self.assertIn("too little", reason(self.drill("--watch", "--duration", "100ms").result("INCONCLUSIVE")))
+
+    def test_watch_measures_an_outage_that_outlasts_the_timeout(self):
+        drill = self.drill("--watch", "--duration", "15s", "--timeout", "2s", "--max-pause", "3s")
+        drill.wait_for("is healthy")
+        for node in "123":
+            local_cluster("pause", node)
+        for node in "123":
+            drill.wait_for(f"node {node} does not respond")
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            drill.process.wait(4)  # This is the outage.
+        for node in "123":
+            local_cluster("resume", node)
+        result = drill.result("FAIL")
+        self.assertRegex(reason(result), r"^sends paused for .* --max-pause is 3.0 s$")
+        self.assertGreater(result["counts"]["unknown"] + result["counts"]["rejected"], 0)
+        self.assertEqual(len(result["outages"]), 3)
+
+
+class Memory(Real):
+    def test_a_long_watch_stays_below_32_mib(self):
+        self.start(nodes=3, logins=True, tls=True)
+        drill = self.drill("--watch", "--duration", os.environ.get("DRILL_WATCH", "1h"))
+        peak_kib = 0
+        while drill.process.poll() is None:
+            status = Path(f"/proc/{drill.process.pid}/status").read_text()
+            peak_kib = max([peak_kib, *map(int, re.findall(r"VmHWM:\s*(\d+)", status))])
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                drill.process.wait(1)
+        result = drill.result("PASS")
+        print(f"{result['counts']['confirmed']} sends in {peak_kib} KiB")
+        self.assertLess(peak_kib, 32 << 10)
+
+
+if __name__ == "__main__":
+    unittest.main()
