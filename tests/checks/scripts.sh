@@ -10,7 +10,8 @@
 #
 # usage: tests/checks/scripts.sh [--write] [ROOT]      --write: format the files first
 #
-# Needs `tests/tools/install python-linters python-client biome`; without them it checks the rest and exits with 77.
+# Needs `tests/tools/install python-linters python-client fastapi biome`; without them it checks the rest and exits
+# with 77.
 set -euo pipefail
 # shellcheck source=tests/lib/harness.sh
 . "$(dirname "$0")/../lib/harness.sh"
@@ -43,7 +44,12 @@ if [ ${#new[@]} -gt 0 ] && can_use_tool python-linters; then
     # One folder at a time: scripts in different folders may have the same module name.
     for folder in $(printf '%s\n' "${typed[@]}" | xargs -r dirname | sort -u); do
         mapfile -t files < <(printf '%s\n' "${typed[@]}" | grep -x "$folder/[^/]*")
-        MYPYPATH=$folder "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary \
+        path=$folder options=()
+        if [ "$folder" = docs/examples/fastapi ]; then
+            can_use_tool fastapi || continue
+            path=proto/python options=(--python-executable "$tools/fastapi/bin/python" --follow-imports silent)
+        fi
+        MYPYPATH=$path "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary "${options[@]}" \
             --cache-dir "$tools/python-linters/cache" "${files[@]}" || refuse 'mypy found the mistakes above'
     done
     # The Python client is checked as a package, against its dependencies.

@@ -30,6 +30,15 @@ add_test(NAME java_package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/java/check)
 set_tests_properties(java_package PROPERTIES LABELS "cluster;full" TIMEOUT 900 COST 60 SKIP_RETURN_CODE 77
                      ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
 
+# The examples of docs/applications.md.
+foreach(name fastapi spring-boot nestjs)
+    string(MAKE_C_IDENTIFIER application_${name} test)
+    add_test(NAME ${test} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/applications/check ${name})
+    set_tests_properties(${test} PROPERTIES LABELS "cluster;slow" TIMEOUT 900 SKIP_RETURN_CODE 77
+                         ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+endforeach()
+set_tests_properties(application_fastapi PROPERTIES LABELS "cluster;full")
+
 # The conformance suite, once for each folder in drivers/.
 add_executable(client_driver drivers/c/driver.c drivers/c/operation.c drivers/c/values.c drivers/c/worker.c)
 target_include_directories(client_driver PRIVATE ${CMAKE_SOURCE_DIR})

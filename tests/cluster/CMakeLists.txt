@@ -196,6 +196,9 @@ add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/install/setup.sh cluster 100)
 # The portable archive in an empty root. Sanitizers need /proc.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
     add_cluster_test(archive ${CMAKE_SOURCE_DIR}/tests/install/archive.py cluster 300)
+    add_cluster_test(wheels "${CMAKE_SOURCE_DIR}/tests/install/wheels/run;${CMAKE_BINARY_DIR}" "cluster;full" 600)
+    add_cluster_test(wheels_bookworm "${CMAKE_SOURCE_DIR}/tests/install/wheels/run;${CMAKE_BINARY_DIR};bookworm"
+                     "cluster;slow" 3600)
 endif()
 # The client library from outside of this tree.
 add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh "cluster;full" 200)

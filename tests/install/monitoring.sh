@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The alarms and the dashboard in deploy/monitoring ask for metrics that a node has; each alarm has its line in
-# docs/operations/monitoring.md; and what should raise them does. The last needs `tests/tools/install promtool`.
+# docs/operations/monitoring.md; and what should raise them does. The query of deploy/kubernetes/keda.yaml counts the
+# right messages. The last two need `tests/tools/install promtool`.
 #
 # usage: HOLDFAST_BUILD=build tests/install/monitoring.sh
 set -euo pipefail
@@ -63,9 +64,48 @@ wait $worker || true
 worker=""
 expect 'queue_consumers{queue="jobs"} 0'
 
+# For KEDA, the queue mail gets a different number of messages in each state: 8 ready, 2 leased, 4 scheduled, 1 parked.
+"$build/holdfast" queue set mail lease=1h >/dev/null
+"$build/holdfast" reject mail "$("$build/holdfast" receive mail | sed -n 's/^ *receipt //p')" >/dev/null
+seq 10 | "$build/holdfast" send mail --lines >/dev/null
+"$build/holdfast" receive mail --max 2 >/dev/null
+seq 4 | "$build/holdfast" send mail --lines --delay 1h >/dev/null
+keda_ready() {
+    for node in ${HOLDFAST_CLUSTER//,/ }; do
+        curl -sS "http://${node%:*}:$((${node##*:} + 2))/metrics" |
+            sed -nE "/^holdfast_(queue_messages|leader)[{ ]/{s/^([a-z_]+) /\1{} /; s/\{/{instance=\"$node\",/p}"
+    done >"$work/series"
+    [ "$(grep -c 'queue="mail",state="scheduled"} 4$' "$work/series")" = 3 ] && grep -q '^holdfast_leader.* 1$' "$work/series"
+}
+end=$((SECONDS + 60))
+until keda_ready; do
+    [ $SECONDS -lt $end ] || fail "the nodes do not agree on the queue mail"
+    sleep 0.05
+done
+expect 'queue_messages{queue="mail",state="parked"} 1'
+
+# keda_case EXPECTED_SAMPLES SED_SCRIPT: a test for promtool, on the scraped series as the script changes them.
+keda_case() {
+    echo '  - input_series:'
+    sed -E "$2" "$work/series" | sed -E "s/(.*) (.*)/    - {series: '\1', values: '\2'}/"
+    echo "    promql_expr_test:"
+    echo "    - {eval_time: 0s, exp_samples: [$1], expr: '"
+    sed -n '/query: >-/,/#/{/query:\|#/!p}' deploy/kubernetes/keda.yaml
+    echo "      '}"
+}
+follower=$(sed -n 's/^holdfast_leader{instance="\(.*\)",} 0$/\1/p' "$work/series" | sed -n 1p)
+{
+    echo 'tests:'
+    keda_case '{labels: "{}", value: 10}' ''
+    keda_case '{labels: "{}", value: 10}' "/$follower.*ready/s/ [0-9]+$/ 500/" # a node that is cut off
+    keda_case '{labels: "{}", value: 0}' '/"mail".*(ready|leased)/s/ [0-9]+$/ 0/'
+    keda_case '' '/^holdfast_leader/s/ 1$/ 0/'
+} >"$work/keda.yml"
+
 export PATH=$PATH:$tools/promtool/usr/bin
 if can_use promtool; then
     promtool test rules deploy/monitoring/alerts_test.yml >"$work/said" 2>&1 || fail "$(cat "$work/said")"
+    promtool test rules "$work/keda.yml" >"$work/said" 2>&1 || fail "KEDA: $(cat "$work/said")"
     { # The queries of the dashboard must be PromQL too.
         echo 'groups: [{name: dashboard, rules: ['
         sed -nE 's/\$__rate_interval/1m/g; s/^ *"expr": (".*"),?$/  {record: panel, expr: \1},/p' \

@@ -2,15 +2,10 @@
 package holdfasttest
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"runtime/debug"
-	"strings"
 	"testing"
 	"time"
 
@@ -32,49 +27,15 @@ type Server struct {
 	t testing.TB
 }
 
-// Start runs the program that HOLDFASTD names, or holdfastd from the PATH, until the end of the test.
+// Start runs the program or command in HOLDFASTD, or holdfastd from the PATH, until the end of the test.
 //
 // Meanwhile every client without Options.Cluster uses this node, whenever it was created. If several nodes are
 // running, as in parallel tests, it may use any of them.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	program := os.Getenv("HOLDFASTD")
-	if program == "" {
-		program = "holdfastd"
-	}
-	node := exec.Command(program, "--dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--peer-listen", "127.0.0.1:0", "--http-listen", "off", "--gateway-listen", "off")
-	node.Env = []string{} // the settings of a real node must not apply
-	for _, variable := range os.Environ() {
-		if !strings.HasPrefix(variable, "HOLDFAST_") {
-			node.Env = append(node.Env, variable)
-		}
-	}
-	var log bytes.Buffer
-	node.Stderr = &log
-	stdout, err := node.StdoutPipe()
-	if err == nil {
-		err = node.Start()
-	}
-	if err != nil {
-		t.Fatalf("cannot run holdfastd: %v\nSet HOLDFASTD to its path, or install it from a Holdfast checkout: "+
-			"cmake -S . -B build && cmake --build build && sudo cmake --install build", err)
-	}
-	kill := func() { _ = node.Process.Kill() } // fails only if it has ended
-	stop := func() {
-		kill()
-		_ = node.Wait() // reports the signal
-	}
-	t.Cleanup(stop)
-
-	defer time.AfterFunc(patience, kill).Stop()
-	var ready struct{ Listen string }
-	if err := json.NewDecoder(stdout).Decode(&ready); err != nil {
-		stop()
-		t.Fatalf("holdfastd did not start: %v\n%s", err, &log)
-	}
-	t.Cleanup(testnode.Add(ready.Listen))
-	s := &Server{Address: ready.Listen, t: t}
+	s := &Server{Address: runNode(t), t: t}
+	t.Cleanup(testnode.Add(s.Address))
+	var err error
 	s.Client, err = holdfast.New(holdfast.Options{Cluster: s.Address, Timeout: patience})
 	s.check(err)
 	t.Cleanup(func() { s.Client.Close() })

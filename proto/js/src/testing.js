@@ -1,7 +1,9 @@
 "use strict";
 
 const { spawn } = require("node:child_process");
-const { mkdtempSync, rmSync } = require("node:fs");
+const { once } = require("node:events");
+const { existsSync, mkdtempSync, rmSync } = require("node:fs");
+const { createServer } = require("node:net");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { createInterface } = require("node:readline");
@@ -15,43 +17,74 @@ const { milliseconds } = require("./values.js");
 /** @import * as api from "../types/testing.js" */
 
 const POLL = 10;
+const STOP_TIMEOUT = 10_000;
+
+/** The words of HOLDFASTD. docs/clients/README.md has the rules, which the helpers of all languages share. */
+function findCommand() {
+  const value = process.env.HOLDFASTD ?? "";
+  if (existsSync(value)) {
+    return [value];
+  }
+  const words = value.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? ["holdfastd"];
+  return words.map((word) => word.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
+}
+
+async function freePort() {
+  const probe = createServer().listen(0, "127.0.0.1");
+  await once(probe, "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (probe.address());
+  await once(probe.close(), "close");
+  return port;
+}
 
 /** Resolves to the node's address, and the function that kills it and deletes its data. */
 async function startNode() {
-  const program = process.env.HOLDFASTD || "holdfastd";
+  const [program = "", ...words] = findCommand();
+  const port = words.some((word) => word.includes("{port}")) ? await freePort() : 0;
+  const published = `127.0.0.1:${port}`;
+  const options = [
+    ...words.map((word) => word.replaceAll("{port}", String(port))),
+    ...["--dev", port ? "--advertise" : "--listen", published],
+    ...["--peer-listen", "127.0.0.1:0", "--http-listen", "off", "--gateway-listen", "off"],
+  ];
   const folder = mkdtempSync(join(tmpdir(), "holdfast-"));
-  const options = ["--dev", "--data", join(folder, "data"), "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("HOLDFAST_")));
-  const node = spawn(program, [...options, "--http-listen", "off", "--gateway-listen", "off"], { env });
+  env.HOLDFASTD_DATA = join(folder, "data"); // unlike a flag, it does not reach a container
+  const node = spawn(program, options, { env });
   let log = "";
   node.stderr.on("data", (chunk) => {
     log = (log + chunk).slice(-4000);
   });
   node.on("error", (error) => {
-    log = `${error.message}. Build it with ./deploy/quickstart in a clone of Holdfast, and set HOLDFASTD to its path.`;
+    log = `${error.message}. Install holdfastd, or set HOLDFASTD to its path or to a command that starts it; see docs/clients/README.md in Holdfast's repository.`;
   });
   const ended = new Promise((resolve) => node.on("close", () => resolve(undefined)));
   const removeData = () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  const stopSignal = words.length > 0 ? "SIGTERM" : "SIGKILL"; // SIGKILL would leave a container running
   const onExit = () => {
-    node.kill("SIGKILL");
+    node.kill(stopSignal);
     removeData();
   };
   process.on("exit", onExit);
   const kill = async () => {
     process.off("exit", onExit);
+    node.kill(stopSignal);
+    await Promise.race([ended, sleep(STOP_TIMEOUT, undefined, { ref: false })]);
     node.kill("SIGKILL");
+    node.stdout.destroy(); // a child of the command may hold the pipes
+    node.stderr.destroy();
     await ended;
     removeData();
   };
-  const line = await Promise.race([
-    ended,
-    new Promise((resolve) => createInterface(node.stdout).once("line", resolve)),
-  ]);
+  const ready = new Promise((resolve) => {
+    createInterface(node.stdout).on("line", (text) => text.startsWith('{"listen"') && resolve(text));
+  });
+  const line = await Promise.race([ended, ready]);
   if (!line) {
     await kill();
     throw new Error(`${program} did not start: ${log}`);
   }
-  return { address: String(JSON.parse(line).listen), kill };
+  return { address: port ? published : String(JSON.parse(line).listen), kill };
 }
 
 /**

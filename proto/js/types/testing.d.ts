@@ -1,8 +1,9 @@
 import type { Client, Duration, Handler, WorkOptions } from "./index.js";
 
 /**
- * Starts a single node with an empty data directory. It runs HOLDFASTD, or else the `holdfastd` on the PATH. Every
- * client without a `cluster` option uses this node from then on, also if it was created earlier.
+ * Starts a single node with an empty data directory. It runs the program or command in HOLDFASTD, or else the
+ * `holdfastd` on the PATH. Every client without a `cluster` option uses this node from then on, also if it was created
+ * earlier.
  */
 export function startServer(): Promise<TestServer>;
 

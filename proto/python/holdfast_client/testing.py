@@ -1,16 +1,11 @@
 """A real node for your tests. With pytest, use the fixture `holdfast`."""
 
 import asyncio
-import json
 import os
-import shutil
-import subprocess
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from datetime import timedelta
-from pathlib import Path
 from typing import Self
 
 from ._async import AsyncClient
@@ -19,6 +14,7 @@ from ._executor import stop_workers
 from ._message import BaseMessage
 from ._settings import ClientOptions, Redirection, redirections
 from ._sync import Client
+from ._test_node import run_node
 from ._thread_pool import Handler
 from ._values import AttributeValue, Duration, seconds
 from ._verdict import find_verdict
@@ -87,36 +83,17 @@ class _Failures:
 
 
 class Server:
-    """Starts a single node with an empty data directory. It runs HOLDFASTD, or else the `holdfastd` on the PATH.
+    """Starts a single node with an empty data directory. Until it is closed, every client without an explicit address
+    uses it, even one that is already connected.
 
-    Until it is closed, every client without an explicit address uses it, even one that is already connected.
+    It runs the program or command in HOLDFASTD, or else the `holdfastd` of the holdfast-server wheel or of the PATH.
     """
 
     _overrules = False
 
     def __init__(self) -> None:
-        name = os.environ.get("HOLDFASTD") or "holdfastd"
-        program = shutil.which(name)
-        if program is None:
-            raise FileNotFoundError(
-                f"{name} was not found. Build it with ./deploy/quickstart in a clone of Holdfast, and set HOLDFASTD "
-                "to the path of build/holdfastd"
-            )
         with ExitStack() as stack:
-            folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-")))
-            command = [program, "--dev", "--data", str(folder / "data"), "--listen", "127.0.0.1:0"]
-            command += ["--peer-listen", "127.0.0.1:0", "--http-listen", "off", "--gateway-listen", "off"]
-            environment = {key: value for key, value in os.environ.items() if not key.startswith("HOLDFAST_")}
-            with open(folder / "log", "wb") as log:
-                process = subprocess.Popen(
-                    command, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log
-                )
-            stack.enter_context(process)
-            stack.callback(process.kill)
-            line = process.stdout.readline() if process.stdout else b""
-            if not line:
-                raise RuntimeError(f"{program} did not start:\n{(folder / 'log').read_text(errors='replace')}")
-            self.address: str = json.loads(line)["listen"]
+            self.address: str = stack.enter_context(run_node())
             """The node's HOST:PORT."""
             self.client = stack.enter_context(Client(self.address, tls=False))
             """A client of the node."""

@@ -14,13 +14,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Objects;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /** An empty single-node cluster for a test. It needs no test framework. */
@@ -29,7 +24,7 @@ public final class TestNode implements AutoCloseable {
     private static final Duration PATIENCE = Duration.ofMinutes(1);
 
     private final Path folder;
-    private Process process;
+    private NodeProcess process;
     private String address;
     private Holdfast client;
 
@@ -38,44 +33,28 @@ public final class TestNode implements AutoCloseable {
     }
 
     /**
-     * Runs the program that HOLDFASTD names, or holdfastd from the PATH. Until the node is closed, every client without
-     * an explicit cluster uses it, whenever that client was built. If several nodes are running, it may use any.
+     * Runs the program or command in HOLDFASTD, or holdfastd from the PATH. Until the node is closed, every client
+     * without an explicit cluster uses it, whenever that client was built. If several nodes are running, it may use any.
      */
     public static TestNode start() {
         TestNode node = null;
         try {
             node = new TestNode();
-            node.launch(Objects.requireNonNullElse(System.getenv("HOLDFASTD"), "holdfastd"));
+            node.launch();
             return node;
         } catch (IOException e) {
             if (node != null) {
                 node.close();
             }
             throw new UncheckedIOException("cannot run holdfastd: " + e.getMessage()
-                    + "\nSet HOLDFASTD to its path, or install it from a Holdfast checkout: "
-                    + "cmake -S . -B build && cmake --build build && sudo cmake --install build", e);
+                    + "\nInstall it, or set HOLDFASTD to its path or to a command that starts it; "
+                    + "see docs/clients/README.md in Holdfast's repository", e);
         }
     }
 
-    private void launch(String program) throws IOException {
-        Path log = folder.resolve("log");
-        ProcessBuilder builder = new ProcessBuilder(program, "--dev", "--data", folder.resolve("data").toString(),
-                "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--http-listen", "off",
-                "--gateway-listen", "off").redirectError(log.toFile());
-        builder.environment().keySet().removeIf(name -> name.startsWith("HOLDFAST_")); // the settings of a real node
-        process = builder.start();
-        CompletableFuture<Void> ready = new CompletableFuture<>();
-        ready.orTimeout(PATIENCE.toSeconds(), TimeUnit.SECONDS).exceptionally(timeout -> {
-            process.destroyForcibly();
-            return null;
-        });
-        String line = process.inputReader().readLine();
-        ready.complete(null);
-        Matcher listen = Pattern.compile("\"listen\": ?\"([^\"]+)\"").matcher(line == null ? "" : line);
-        if (!listen.find()) {
-            throw new IOException("it did not report its address\n" + Files.readString(log));
-        }
-        address = listen.group(1);
+    private void launch() throws IOException {
+        process = new NodeProcess(folder);
+        address = process.awaitAddress(PATIENCE);
         RunningNodes.ADDRESSES.add(address);
         client = Holdfast.builder().cluster(address).timeout(PATIENCE).build();
     }
@@ -158,7 +137,7 @@ public final class TestNode implements AutoCloseable {
         }
         RunningNodes.ADDRESSES.removeIf(running -> running.equals(address));
         if (process != null) {
-            process.destroyForcibly().onExit().join();
+            process.stop();
         }
         try (Stream<Path> files = Files.walk(folder)) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
