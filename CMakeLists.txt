@@ -44,7 +44,7 @@ set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
 # cannot be that long; and gcc 14 takes the poisoning of fresh memory for a use of it.
 set(CMAKE_C_FLAGS_DEBUG "-O0 -g3 -Wno-format-truncation")
 set(CMAKE_C_FLAGS_SANITIZE
-    "-O1 -g -Wno-format-truncation -Wno-maybe-uninitialized -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined")
+    "-O1 -g1 -Wno-format-truncation -Wno-maybe-uninitialized -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined")
 set(CMAKE_EXE_LINKER_FLAGS_SANITIZE "-fsanitize=address,undefined")
 set(CMAKE_SHARED_LINKER_FLAGS_SANITIZE "-fsanitize=address,undefined")
 # Three times as fast, where it is: sanitized programs are large.

@@ -20,7 +20,7 @@ servers=()
 trap 'kill -9 "${servers[@]}" 2>/dev/null || true
     deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 java=(java -Xmx2g -Duser.home="$work" -Drocketmq.home.dir="$work" -cp "$originals/rocketmq/jars/*"
-    --add-opens=java.base/{java.nio,sun.nio.ch,jdk.internal.ref}=ALL-UNNAMED)
+    "--add-opens=java.base/"{java.nio,sun.nio.ch,jdk.internal.ref}"=ALL-UNNAMED")
 load=("${2:-200000}" "${3:-64}")
 
 echo Holdfast

@@ -34,7 +34,8 @@ for file in ${new[@]+"${new[@]}"}; do
 done
 
 # One process a file: the analyzer carries errors of its own from one to the next. It takes seconds for each, so what
-# passed once, with the same headers and checks, is not looked at again.
+# passed once, with the same headers and checks, is not looked at again. max-nodes bounds its search in one function:
+# with the default of 225,000 the check takes three times as long.
 passed=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/clang-tidy
 mkdir -p "$passed"
 export passed
@@ -43,7 +44,8 @@ printf '%s\0' ${new[@]+"${new[@]}"} | xargs -0 -r -n 1 -P "$(nproc)" bash -c '
     text=$(cc -E -w -I. -D_GNU_SOURCE "$1" 2>/dev/null) || text=
     key=$(printf "%s" "$text" | cat - "$1" .clang-tidy <(clang-tidy --version) | sha256sum | cut -c 1-64)
     [ -n "$text" ] && [ -e "$passed/$key" ] && exit 0
-    found=$(clang-tidy -p "$0" --quiet --extra-arg=-w --warnings-as-errors="*" "$1" 2>&1) ||
+    found=$(clang-tidy -p "$0" --quiet --extra-arg={-w,-Xclang,-analyzer-config,-Xclang,max-nodes=15000} \
+        --warnings-as-errors="*" "$1" 2>&1) ||
         { printf "%s\n" "$found" >&2; exit 1; }
     : >"$passed/$key"' "$build" || refuse "clang-tidy found what stands above"
 

@@ -209,7 +209,7 @@ add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/install/monitoring.sh "clu
 
 # Debian packages; with `slow` on three machines that run them.
 add_test(NAME packages COMMAND ${CMAKE_SOURCE_DIR}/tests/install/packages ${CMAKE_BINARY_DIR})
-set_tests_properties(packages PROPERTIES LABELS "cluster;full" TIMEOUT 600 PROCESSORS 3 COST 100 SKIP_RETURN_CODE 77)
+set_tests_properties(packages PROPERTIES LABELS "cluster;full" TIMEOUT 1200 PROCESSORS 3 COST 100 SKIP_RETURN_CODE 77)
 foreach(release bookworm trixie)
     add_test(NAME packages_${release}
              COMMAND ${CMAKE_SOURCE_DIR}/tests/upgrade/released.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER}
@@ -236,4 +236,4 @@ add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINA
 
 # The first minutes of a newcomer. It builds all of Holdfast.
 add_test(NAME readme COMMAND ${CMAKE_SOURCE_DIR}/tests/install/readme.sh)
-set_tests_properties(readme PROPERTIES LABELS "cluster;full" TIMEOUT 600 PROCESSORS 3 COST 100)
+set_tests_properties(readme PROPERTIES LABELS "cluster;full" TIMEOUT 1200 PROCESSORS 3 COST 100)

@@ -9,7 +9,7 @@
 enum { FORM_JSON = 0, FORM_BINARY = 1 };
 
 /* That of RocketMQ 4.9.4. Clients send no SQL filter to a broker below 4.1. */
-#define BROKER_VERSION 401
+#define BROKER_RELEASE 401
 
 static uint32_t header_bytes(const uint8_t *prefix)
 {
@@ -177,7 +177,7 @@ void frame_write_header(struct op_buffer *out, const struct frame *f)
     const size_t start = out->len;
     json_t *json = json_pack("{s:i,s:i,s:s,s:i,s:i,s:{}}", "code", f->code, "flag",
                              (int)f->flags, "language", "OTHER", "opaque", f->opaque,
-                             "version", BROKER_VERSION, "extFields");
+                             "version", BROKER_RELEASE, "extFields");
     json_t *fields = json_object_get(json, "extFields");
     bool whole = f->remark == NULL || set_text(json, "remark", slice_text(f->remark));
 
