@@ -8,7 +8,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
-from celery import Celery
+from celery import Celery, chord
+from celery.exceptions import ChordError
 from conftest import await_stats, blocks, kill_leader
 from holdfast_client.celery import Transport
 from support import PATIENCE, until
@@ -84,10 +85,32 @@ def test_rejected_tasks_become_failed_jobs_and_a_retry_waits_in_the_cluster(app,
 
 
 def test_a_task_that_is_revoked_without_a_worker_is_gone(app, queue):
+    leased = app.send_task("note")
+    queue.receive(lease=600)  # by a worker that is dead
     ready, delayed, _ = app.send_task("note"), app.send_task("note", countdown=60), app.send_task("note")
-    app.control.revoke([ready.id, delayed.id, "unknown"])
+    app.control.revoke([leased.id, ready.id, delayed.id, "unknown"])
     stats = queue.stats()
-    assert (stats.ready, stats.scheduled) == (1, 0)
+    assert (stats.ready, stats.scheduled, stats.leased) == (1, 0, 0)
+
+
+def test_revoking_fails_a_chord_and_does_not_alarm_a_worker(app, programs, queue):
+    results = f"file://{programs.folder}"
+    (programs.folder / "settings").write_text(
+        f"app.conf.update(result_backend={results!r}, task_ignore_result=False, result_chord_retry_interval=0.1)"
+    )
+    with Celery(broker=app.conf.broker_url, backend=results) as app:
+        members = [app.signature("note", ["kept"]), app.signature("note", ["revoked"], countdown=600)]
+        result = chord(members)(app.signature("note", ["body"], immutable=True))
+        result.parent.results[1].revoke()
+        [worker] = start_workers(programs, "prefork")
+        until(result.ready)
+        assert isinstance(result.result, ChordError)
+        running = app.send_task("note", ["running"], {"gate": "never"})
+        programs.notes(2)
+        running.revoke(terminate=True)
+        until(lambda: running.state == "REVOKED")
+    programs.stop(worker)
+    assert programs.notes() == ["kept", "running"] and "not confirmed" not in worker.log()
 
 
 def test_a_failover_is_invisible(app, programs, queue, client, prefix):

@@ -1,6 +1,7 @@
 """The transport below Celery, in this process."""
 
 import os
+import time
 from contextlib import suppress
 
 import pytest
@@ -9,7 +10,7 @@ from holdfast_client import QueueNotFound
 from holdfast_client.celery import Transport
 from holdfast_client.celery._names import Broker
 from kombu import Connection, Exchange, Queue
-from support import PATIENCE, until
+from support import PATIENCE, local_cluster, until
 
 
 @pytest.fixture
@@ -45,6 +46,17 @@ def test_the_url_has_nodes_a_login_and_a_prefix():
     for wrong in "holdfast://a/shop?tsl=true", "holdfast://a/my shop":
         with pytest.raises(ValueError):
             Broker.parse(wrong)
+
+
+@pytest.mark.parametrize("login", ["ann:s3cret", ":s3cret"])
+def test_the_statistics_of_a_worker_have_no_secret(client, login):
+    with Connection(f"holdfast://{login}@{os.environ['HOLDFAST_CLUSTER']}/shop") as connection:
+        shown = connection.ensure_connection(max_retries=0).info()
+        del shown["password"]  # as Celery does
+        assert "s3cret" not in str(shown)
+        with connection.clone() as clone:
+            settings = clone.connect().holdfast._runner.settings
+            assert f"{settings.user}:{settings.password}{settings.token}" == login
 
 
 def test_alternative_urls_are_nodes_of_one_cluster(client):
@@ -95,6 +107,50 @@ def test_requeue_and_close_publish_no_copy(connect, client, prefix):
     assert simple.get(timeout=PATIENCE).delivery_info["redelivered"]
     connection.release()
     await_stats(stored, ready=1, sent=1, failed=1)
+
+
+def test_a_purge_keeps_running_tasks_and_failed_jobs(connect, client, prefix):
+    connection, stored = connect(), client.queue(f"{prefix}/q")
+    simple = connection.SimpleQueue("q")
+    for body in "failed", "running":
+        simple.put(body)
+    simple.get_nowait().reject()
+    simple.get_nowait()
+    stored.send_batch(["ready"] * 3000)
+    stored.send("delayed", delay=600)
+    assert simple.queue.purge() == 3001
+    await_stats(stored, ready=0, scheduled=0, leased=1, parked=1)
+
+
+def hold_one(connection):
+    simple = connection.SimpleQueue("q")
+    simple.consumer.qos(prefetch_count=1)
+    simple.put("x")
+    return simple.get(timeout=PATIENCE)
+
+
+def test_an_ack_counts_after_the_lease_has_expired(connect, client, prefix):
+    stored = client.queue(f"{prefix}/q")
+    stored.create(lease=1, max_lease_total=1)
+    message = hold_one(connect())
+    await_stats(stored, ready=1, failed=1)
+    time.sleep(0.3)  # for the worker to notice too; without that, the test is only weaker
+    message.ack()
+    await_stats(stored, ready=0, acked_total=1, received=1)
+
+
+@pytest.mark.slow
+def test_a_lease_is_renewed_after_a_long_outage(connect, client, prefix):
+    stored = client.queue(f"{prefix}/q")
+    stored.create(lease=2)
+    message = hold_one(connect(timeout=3))
+    local_cluster("stop")
+    time.sleep(2 + 5 + 2)  # beyond the lease and the grace period of a failover
+    local_cluster("start")
+    time.sleep(2 + 5 + 2)
+    await_stats(stored, leased=1, received=1)
+    message.ack()
+    await_stats(stored, acked_total=1, received=1)
 
 
 def test_a_dropped_connection_releases_its_messages_and_lets_the_program_exit(programs, client, prefix):

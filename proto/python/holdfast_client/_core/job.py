@@ -60,6 +60,8 @@ class Policy:
             raise ValueError(f"concurrency plus ahead must be at most {Limit.CREDIT}")
         self.grace = seconds(options.get("grace", 20), "grace")
         self.give_up_after = seconds(options.get("give_up_after", 12 * 3600), "give_up_after")
+        self.interruptible = True
+        """False if a framework runs the handlers, so that they cannot be cancelled."""
         self.subscription: Fields = {
             Field.QUEUE: queue,
             Field.FILTER: options.get("filter"),

@@ -16,7 +16,7 @@ from .._error import HandlersAbandoned, HoldfastError
 from .._spec import Field, Limit
 from .._values import Fields
 from ..errors import LeaseCapReached, MessageNotFound, QueueNotFound, StaleReceipt
-from ..records import MessageState, SettleKind
+from ..records import GoneReason, MessageState, SettleKind
 from .call import Outcome, Reply
 from .engine import Engine
 from .host import Timer
@@ -237,7 +237,8 @@ class Worker:
                 if untouched and leased:
                     return self._settle(job, verdict)
                 started = job.give_up_at < math.inf
-                if not isinstance(outcome, GONE) or started and not job.cancellation:
+                revoked = not self._policy.interruptible and outcome.details.gone == GoneReason.CANCELLED
+                if not isinstance(outcome, GONE) or started and not job.cancellation and not revoked:
                     log.warning("the %s of %s was not confirmed: %s", kind.name.lower(), self._name(job), outcome)
             self._settled(job, outcome)
 
@@ -285,11 +286,15 @@ class Worker:
                 self._give_up(job)
             elif job.state not in (State.WAITING, State.RUNNING) or job.result is not None:
                 continue
-            elif now >= job.expires_at + FAILOVER_GRACE * job.renewable:
+            elif now >= job.expires_at + FAILOVER_GRACE * job.renewable and not self._outlives_lease(job):
                 self._lose(job)
             elif job.renewable and not job.renewing and job.expires_at - now <= job.lease * due_share:
                 self.renew(job)
         self.advance()
+
+    def _outlives_lease(self, job: Job) -> bool:
+        """Its handler cannot be cancelled. After an outage, a late renewal or ack still prevents a second delivery."""
+        return job.state is State.RUNNING and not self._policy.interruptible
 
     def _renewed(self, job: Job, outcome: Outcome) -> None:
         job.renewing = False
@@ -302,7 +307,7 @@ class Worker:
         elif job.state in (State.WAITING, State.RUNNING):
             if not isinstance(outcome, LeaseCapReached):
                 log.warning("cannot renew the lease of %s: %s", self._name(job), outcome)
-            if outcome.category == "client":
+            if outcome.category == "client" or outcome.category == "fatal" and self._outlives_lease(job):
                 job.renewable = False
 
     def _lose(self, job: Job) -> None:
@@ -310,7 +315,8 @@ class Worker:
             self._forget_run(job)
         elif job.state is State.RUNNING and not job.self_settling:
             job.renewable = False
-            self._cancel(job, Cancellation.LEASE_LOST)
+            if not self._outlives_lease(job):
+                self._cancel(job, Cancellation.LEASE_LOST)
 
     def _cancel(self, job: Job, reason: Cancellation) -> None:
         if job.cancellation is None:

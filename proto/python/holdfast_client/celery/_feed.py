@@ -49,6 +49,7 @@ class Feed(Executor):
         self._runner, io = runner, runner.thread()  # a runner that is collected ends its engine, which a stop needs
         # Suspects cannot run alone, because Celery decides when a prefetched task starts.
         super().__init__(io, Policy(queue, {"grace": LONGEST_TASK, "isolate_suspects": False}), Limit.CREDIT)
+        self.policy.interruptible = False
         self._wake = wake
         self._unsettled: set[Job] = set()  # only the engine's thread uses it
         self.missing = False

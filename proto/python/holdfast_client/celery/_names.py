@@ -39,6 +39,17 @@ def mask_login(url: str, mask: str) -> str:
     return re.sub(r"(://[^:]*:).*@", lambda match: f"{match[1]}{mask}@", url, flags=re.DOTALL)
 
 
+def without_login(url: str) -> str:
+    return re.sub(r"://.*@", "://", url, count=1, flags=re.DOTALL)
+
+
+def login(user: str | None, secret: str | None) -> ClientOptions:
+    """A secret without a user is a token."""
+    if user:
+        return {"user": user, "password": secret or ""}
+    return {"token": secret} if secret else {}
+
+
 @dataclass(frozen=True)
 class Broker:
     cluster: str | None
@@ -50,12 +61,8 @@ class Broker:
         match = _URL.fullmatch(url)
         if match is None:
             raise ValueError("the broker URL must have the form holdfast://[USER:PASSWORD@]HOST:PORT,.../PREFIX")
-        options: ClientOptions = {}
         user, _, secret = map(unquote, (match["login"] or "").partition(":"))
-        if user:
-            options.update({"user": user, "password": secret})
-        elif secret:
-            options["token"] = secret
+        options = login(user, secret)
         for name, value in parse_qsl(match["query"] or "", keep_blank_values=True):
             if name != "tls" or value not in ("true", "false"):
                 raise ValueError(f"the broker URL takes only tls=true or tls=false, not this value of {name!r}")

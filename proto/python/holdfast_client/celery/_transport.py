@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
+from itertools import product
 from typing import Any
 
 from amqp.protocol import queue_declare_ok_t
@@ -21,20 +22,20 @@ from kombu.exceptions import ChannelError
 from kombu.transport import virtual
 from kombu.utils import json
 
-from .._calls import Named, modify
 from .._error import HoldfastError
 from .._message import BaseMessage, _settle
 from .._outgoing import SendOptions
-from .._plan import Plan, blocking
+from .._plan import blocking
 from .._settings import ClientOptions
-from .._spec import Field, Limit, Op
+from .._spec import Field, Limit
 from .._sync import Client, Queue
 from .._verdict import Later, Reject, Retry, verdict
-from ..errors import AuthFailed, InFlight, InvalidArgument, MessageNotFound, QueueNotFound
-from ..records import ModifyKind, QueueAttributes, QueueInfo
+from ..errors import AuthFailed, QueueNotFound
+from ..records import MessageState, QueueAttributes, QueueInfo
 from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
-from ._names import Broker, mask_login, shorten
+from ._names import Broker, login, mask_login, shorten, without_login
+from ._revoke import revoke, revoked_ids
 
 Envelope = dict[str, Any]
 Settle = Callable[[Exception | None], None]
@@ -62,12 +63,6 @@ def _temporary_queue(expires: float | None, message_ttl: float | None) -> QueueA
         "delete_unused": "with_messages",
         "delete_unused_after": min(max(expires or 60, 1), LONGEST_RETENTION),
     }
-
-
-@blocking
-def _cancel_waiting(queue: Named, key: str) -> Plan[int]:
-    fields = {Field.QUEUE: queue.name, Field.INCLUDE_READY: True, Field.INCLUDE_RETURNED: True}
-    return modify(Op.MODIFY, ModifyKind.CANCEL, key, None, fields)
 
 
 def _eta(headers: dict[str, Any]) -> datetime | None:
@@ -193,10 +188,14 @@ class Channel(virtual.Channel):
         self._transport.declared.pop(queue, None)
 
     def _purge(self, queue: str) -> int:
-        try:
-            return self.client.ops.queue_purge(queue=self.broker.queue(queue)).count
-        except QueueNotFound:
-            return 0
+        """Running tasks keep their leases, and failed jobs stay."""
+        states = 1 << MessageState.READY | 1 << MessageState.SCHEDULED
+        count, cursor, more = 0, None, True
+        with suppress(QueueNotFound):
+            while more:
+                step = self.client.ops.queue_purge(queue=self.broker.queue(queue), states=states, cursor=cursor)
+                count, cursor, more = count + step.count, step.cursor or None, step.more
+        return count
 
     def _queue(self, queue: str) -> Queue:
         return self.client.queue(self.broker.queue(queue))
@@ -243,16 +242,9 @@ class Channel(virtual.Channel):
         return options
 
     def _apply_revoke(self, message: Envelope) -> None:
-        if message["content-type"] != "application/json":
-            return
-        command = json.loads(message["body"])
-        if command.get("method") != "revoke" or command.get("destination") or command.get("pattern"):
-            return
-        ids = command["arguments"]["task_id"]
-        for info in self.task_queues():
-            for task_id in ids if isinstance(ids, list) else [ids]:
-                with suppress(MessageNotFound, InFlight, InvalidArgument, QueueNotFound):
-                    _cancel_waiting(self.client.queue(info.name), self.broker.key(task_id))
+        if ids := revoked_ids(message):
+            for info, task_id in product(self.task_queues(), ids):
+                revoke(self.client, info.name, self.broker.key(task_id))
 
     # Consuming.
 
@@ -394,7 +386,7 @@ class Transport(virtual.Transport):
         options: Any = {name: given[name] for name in ClientOptions.__optional_keys__ if name in given}
         if self.client.ssl:
             raise ValueError("broker_use_ssl does not apply; use tls=true in the URL, or the HOLDFAST_TLS variables")
-        self.holdfast = Client(self.broker.cluster, **{**self.broker.options, **options})
+        self.holdfast = Client(self.broker.cluster, **{**self.broker.options, **self._take_login(), **options})
         try:
             self.holdfast.ops.queue_list(prefix=self.broker.prefix, limit=1)  # fails without a cluster or a login
             super().establish_connection()
@@ -402,6 +394,14 @@ class Transport(virtual.Transport):
             self.holdfast.close()
             raise
         return self
+
+    def _take_login(self) -> ClientOptions:
+        """Move it from the URL to kombu's own fields, because `celery inspect stats` shows the URL to anybody."""
+        connection, given = self.client, self.broker.options
+        if secret := given.get("password") or given.get("token"):
+            connection.userid, connection.password = given.get("user"), secret
+            connection.hostname = without_login(connection.hostname)
+        return login(connection.userid, connection.password)
 
     def close_connection(self, connection: object) -> None:
         if self._loop and not self.inherited:
