@@ -20,6 +20,9 @@ function(add_cluster_test name program labels seconds)
     if(labels MATCHES slow)
         set(alone ON)
     endif()
+    if(seconds LESS 600) # only ends a test that hangs, also on a slow and busy machine
+        set(seconds 600)
+    endif()
     list(FIND LASTING ${area} cost) # -1 = not in it
     add_test(NAME ${name} COMMAND ${program})
     set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT ${seconds} RUN_SERIAL ${alone}

@@ -188,10 +188,15 @@ class Space(unittest.TestCase):
         self.enterContext(unittest.mock.patch.dict(os.environ, HOLDFAST_CLUSTER=address))
         self.log = Path(folder, "n1/log")
 
+    def rejection(self, line):
+        """The status with which the command is rejected, or "" if it succeeds."""
+        done = subprocess.run(["holdfast", *line.split(), "--timeout", f"{PATIENCE}s"], capture_output=True, text=True)
+        status = "".join(re.findall("DiskLow|MessageNotFound", done.stderr))
+        self.assertTrue(status or done.returncode == 0, done)
+        return status
+
     def fire(self):
-        """Returns the status of a rejection."""
-        done = subprocess.run("holdfast schedule fire t --topic --key k".split(), capture_output=True, text=True)
-        return "".join(re.findall("DiskLow|MessageNotFound", done.stderr))
+        return self.rejection("schedule fire t --topic --key k")
 
     def test_timers_wait_for_space(self):
         queues = [f"q{i}" for i in range(self.QUEUES)]
@@ -206,7 +211,7 @@ class Space(unittest.TestCase):
         for name in queues[1:]:
             tool(f"queue delete {name} --force")
         until(lambda: self.fire() == "MessageNotFound")
-        tool(f"topic commit t {prepared}")
+        until(lambda: self.rejection(f"topic commit t {prepared}") == "")  # deleted queues free their space gradually
         self.assertEqual(rows("queue show q0")[0]["ready"], self.TIMERS + 1)
 
 

@@ -188,8 +188,11 @@ static void one_transfer_outlasts_its_connection_and_its_leader(void **state)
     int sender = cluster_leader(r->c, 20000);
     int other = 6 - sender - r->node;
     struct caller k;
+    int ended;
 
     wait_received(r, sender, 0.2);
+    /* A follower that lagged during the setup was being sent a snapshot when it was wiped. */
+    ended = node_log_count(r->c, sender, "ended early");
     link_cut(r->c, sender, r->node);
     link_heal_all(r->c);
     wait_received(r, sender, 0.4);
@@ -201,7 +204,7 @@ static void one_transfer_outlasts_its_connection_and_its_leader(void **state)
     caller_done(&k);
     assert_true(finish(r) < 1.15 * STATE_BYTES);
     assert_true(sent_by(r->c, other) == 0);
-    assert_false(node_log_contains(r->c, sender, "ended early"));
+    assert_int_equal(node_log_count(r->c, sender, "ended early"), ended);
 }
 
 int main(int argc, char **argv)

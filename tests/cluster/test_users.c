@@ -72,7 +72,11 @@ static void as_nobody(void)
 /* It ends with this code, and says this (on either stream). */
 static void expect(struct cluster *c, int code, const char *says, const char *line)
 {
-    cluster_cli_expect(cluster_addresses(c), code, says, line);
+    char whole[512];
+
+    /* Just after a restart, a login can cost a key derivation for each node, several times. */
+    snprintf(whole, sizeof whole, "--timeout 50s %s", line);
+    cluster_cli_expect(cluster_addresses(c), code, says, whole);
 }
 
 static void make_user(struct cluster *c, const char *user)

@@ -241,19 +241,24 @@ bool node_ready(struct cluster *c, int node)
     return probe_http(c->node[node].http_port, "/readyz", body, sizeof body) == 200;
 }
 
-bool node_log_contains(struct cluster *c, int node, const char *text)
+int node_log_count(struct cluster *c, int node, const char *text)
 {
     FILE *f = fopen(c->node[node].log, "r");
     char line[4096];
-    bool found = false;
+    int count = 0;
 
-    while (f != NULL && !found && fgets(line, sizeof line, f) != NULL) {
-        found = strstr(line, text) != NULL;
+    while (f != NULL && fgets(line, sizeof line, f) != NULL) {
+        count += strstr(line, text) != NULL;
     }
     if (f != NULL) {
         fclose(f);
     }
-    return found;
+    return count;
+}
+
+bool node_log_contains(struct cluster *c, int node, const char *text)
+{
+    return node_log_count(c, node, text) > 0;
 }
 
 /* ---- start and stop ---- */

@@ -90,6 +90,7 @@ void node_wipe(struct cluster *c,
                int node); /* remove the data of a node that is not running */
 bool node_ready(struct cluster *c, int node); /* GET /readyz says 200 */
 bool node_log_contains(struct cluster *c, int node, const char *text);
+int node_log_count(struct cluster *c, int node, const char *text);
 
 /* Wait until a node serves as leader and return its number. `but` (0 = none) does
  * not count. */
