@@ -63,7 +63,7 @@ class Quick(Real):
         drill = self.drill("--watch", "--duration", "1h", *PATIENT)
         drill.wait_for("is healthy")
         main = next(name for name in self.drill_queues() if name.endswith("/main"))
-        until(lambda: rows("queue purge", main, "--state", "scheduled", *PATIENT)[0]["count"] > 0, "a purge")
+        until(lambda: rows("queue purge", main, "--state", "scheduled", *PATIENT)[0]["messages"] > 0, "a purge")
         drill.process.send_signal(signal.SIGINT)
         result = drill.result("FAIL", "INCONCLUSIVE")  # An interrupted drill waits only briefly for its messages.
         self.assertEqual(result["verdict"] == "FAIL", result["drained"])
