@@ -127,6 +127,12 @@ class Bad(Workers):
         result = self.worker(*"holdfast worker mail -- sh -c".split(), "! grep -q user7 || exit 65").result("FAIL")
         self.assertIn("the job of line 8 was parked", reason(result))
 
+    def test_its_queue_does_not_keep_the_jobs_for_the_replay(self):
+        Path("jobs.txt").write_text("job\n" * 400)
+        flags = "--fault", "crash", "--hold", "0", "--set", "retain_acked_bytes=1"
+        result = self.worker(*"holdfast worker mail -- true".split(), flags=flags).result("INCONCLUSIVE")
+        self.assertIn("of 400 jobs could be delivered again", reason(result))
+
     def test_it_does_not_start(self):
         drill = self.worker("sh", "-c", "echo no database >&2; exit 4")
         self.assertIn("exited with 4", reason(drill.result("INCONCLUSIVE")))

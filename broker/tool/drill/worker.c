@@ -497,6 +497,7 @@ static bool step_replay(struct drill *d)
 {
     struct worker *w = d->worker;
     struct hf_error error;
+    uint64_t replayed;
 
     while (w->jobs.sent < w->jobs.count) {
         if (!feed(d) || (w->jobs.sent % 16 == 0 && !drill_step(d))) {
@@ -508,10 +509,18 @@ static bool step_replay(struct drill *d)
     }
     begin_step(w, "replay");
     journal_note(&d->journal, "every job is acked; deliver all of them again");
-    if (hf_replay(patient_client(d), w->jobs.queue, &(struct hf_replay){0}, NULL,
+    if (hf_replay(patient_client(d), w->jobs.queue, &(struct hf_replay){0}, &replayed,
                   &error) != HF_OK) {
         return journal_doubt(&d->journal, "cannot replay the jobs: %s, %s",
                              hf_status_name(error.status), error.sentence);
+    }
+    /* A job that was not kept still counts as acked, so the wait below would pass. */
+    if (replayed < w->jobs.count) {
+        return journal_doubt(&d->journal,
+                             "only %" PRIu64 " of %zu jobs could be delivered again: "
+                             "do not change retain_acked or retain_acked_bytes of the "
+                             "queue %s",
+                             replayed, w->jobs.count, w->jobs.queue);
     }
     if (!await_sent_jobs(d)) {
         return false;
