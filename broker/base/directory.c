@@ -15,8 +15,9 @@ static int remove_entry(const char *path, const struct stat *st, int type,
     return remove(path);
 }
 
+/* Without FTW_MOUNT: on overlayfs, a file reports another device than its directory. */
 bool directory_remove(const char *path)
 {
-    return nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
+    return nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0 ||
            (access(path, F_OK) != 0 && errno == ENOENT);
 }

@@ -7,7 +7,7 @@ execute_process(COMMAND ${CMAKE_COMMAND} -E env PYENV_VERSION=3.13 python3.13 -c
                 OUTPUT_VARIABLE python_3_13 OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 if(python_3_13)
     add_test(NAME python_3_13 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python/check)
-    set_tests_properties(python_3_13 PROPERTIES LABELS "cluster;full" TIMEOUT 600 COST 60 SKIP_RETURN_CODE 77
+    set_tests_properties(python_3_13 PROPERTIES LABELS "cluster;slow" TIMEOUT 600 COST 60 SKIP_RETURN_CODE 77
                          ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR};HOLDFAST_PYTHON=${python_3_13}")
 endif()
 

@@ -117,6 +117,8 @@ add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_c
 add_cluster_test(gateway_results ${CMAKE_SOURCE_DIR}/tests/doors/results/results.sh cluster 180)
 add_cluster_test(gateway_edges ${CMAKE_SOURCE_DIR}/tests/doors/proxy/edges.sh cluster 240)
 add_cluster_test(gateway_proxies ${CMAKE_SOURCE_DIR}/tests/doors/proxy/proxy.sh cluster 300)
+# HAProxy gives the TLS handshake of a health check only one second.
+set_tests_properties(gateway_proxies PROPERTIES RUN_SERIAL ON)
 add_cluster_test(closed_polls ${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py "cluster;full" 600)
 add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh cluster 300)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.

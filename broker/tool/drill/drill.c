@@ -295,7 +295,7 @@ int tool_drill(struct tool *t)
     worker_close(d->worker);
     others_done(&d->others);
     checker_done(&d->checker);
-    journal_done(&d->journal);
+    journal_close(&d->journal);
     json_decref(d->faults);
     json_decref(d->monitor.outages);
     pthread_mutex_destroy(&d->stopwatch.lock);

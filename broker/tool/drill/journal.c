@@ -18,7 +18,7 @@ void journal_init(struct journal *j, FILE *out, FILE *history)
                           .doubts = json_array()};
 }
 
-void journal_done(struct journal *j)
+void journal_close(struct journal *j)
 {
     json_decref(j->timeline);
     json_decref(j->warnings);

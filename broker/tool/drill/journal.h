@@ -29,7 +29,7 @@ struct journal {
 
 /* Borrows both files. */
 void journal_init(struct journal *j, FILE *out, FILE *history);
-void journal_done(struct journal *j);
+void journal_close(struct journal *j);
 
 /* Real time since the drill began. */
 int64_t journal_at_ms(const struct journal *j);

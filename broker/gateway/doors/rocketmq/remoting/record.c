@@ -16,7 +16,7 @@
 #define END_OF_NAME  '\x01'
 #define END_OF_VALUE '\x02'
 
-#define RECORD_MAGIC 0xdaa320a7u
+#define RECORD_MARKER 0xdaa320a7u
 /* Their length is a signed 16-bit number. The rest is for OMITTED. */
 #define PROPERTIES_BYTES (INT16_MAX - 32u)
 #define OMITTED          "Holdfast.Omitted"
@@ -335,7 +335,7 @@ void record_write(struct rocketmq_call *c, const Rmq__Message *m,
         flags |= FLAG_BORN_HOST_V6;
     }
     put_u32(out, 0); /* the size of the record */
-    put_u32(out, RECORD_MAGIC);
+    put_u32(out, RECORD_MARKER);
     put_u32(out, (uint32_t)crc32(0, body.data, body.len) & INT32_MAX);
     put_u32(out, (uint32_t)p->queue_id);
     put_u32(out, (uint32_t)p->flag);
