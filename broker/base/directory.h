@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-/* Remove it with all that it holds, without following links or entering other file
- * systems. True: it does not exist any more. */
+/* Remove it with all that it holds, without following links. True: it does not exist
+ * any more. */
 bool directory_remove(const char *path);
 
 #endif
