@@ -220,6 +220,13 @@ class Rules(unittest.TestCase):
         self.assertEqual(sorted(bodies(got + consumer.take(3))), ["at", "level", "ms", "seconds"])
         self.assertEqual(api("topic-show", topic=self.topic)["topics"][0]["scheduled"], 1)
 
+    def test_a_message_that_is_sent_again_keeps_its_id_and_is_stored_again(self) -> None:
+        self.consumer()
+        self.send("delayed", "delayed", UNIQ_KEY="ID4", DELAY=18)
+        self.send("prepared", "prepared", UNIQ_KEY="ID5", TRAN_MSG="true")
+        [topic] = api("topic-show", topic=self.topic)["topics"]
+        self.assertEqual((topic["scheduled"], topic["undecided"]), (2, 2))
+
     def test_both_protocols_share_topics_and_groups(self) -> None:
         consumer, grpc = self.consumer(), frames.Connection(address(1))
         self.addCleanup(grpc.socket.close)

@@ -327,14 +327,17 @@ static uint32_t add_to_sum(uint32_t sum, const char *text)
 }
 
 /* Clients derive ids from the MAC address, the process id and the second, which containers on
- * different hosts can share. So a message with other content is no repeat. */
+ * different hosts can share. So a message with other content is no repeat.
+ *
+ * Remoting clients keep the id when a program sends a message again, for example to retry it
+ * later. Their id therefore identifies no send. */
 struct slice rocketmq_message_dedup_id(struct rocketmq_call *c, const Rmq__Message *m)
 {
     const Rmq__Properties *p = m->properties;
     uint32_t sum = crc32c(0, m->body.data, m->body.len);
     uint64_t number[2];
 
-    if (p->message_id[0] == '\0') {
+    if (p->message_id[0] == '\0' || c->grpc == NULL) {
         unique_number(number);
         return slice_text(arena_print(c->call.arena, "%016" PRIx64 "%016" PRIx64,
                                       number[0], number[1]));

@@ -36,7 +36,8 @@ struct message_refusal {
 bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *message,
                            struct op_send_entry *out, struct message_refusal *refusal);
 
-/* The same for each attempt to send this message, which has properties. In the arena. */
+/* With gRPC, the same for each attempt to send this message, which has properties. In the
+ * arena. */
 struct slice rocketmq_message_dedup_id(struct rocketmq_call *c, const Rmq__Message *m);
 
 /* For a consumer that asked for `topic`. Gives NULL when there is no memory. The caller adds
