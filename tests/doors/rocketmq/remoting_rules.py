@@ -369,6 +369,16 @@ class Rules(unittest.TestCase):
         self.assertEqual(bodies(dead), ["rejected", "retried", "orderly"])
         self.assertEqual(dead[0].properties["RETRY_TOPIC"], self.topic)
 
+    def test_no_commit_acks_a_message_whose_return_was_rejected(self) -> None:
+        consumer = self.consumer()
+        self.send("failed", "done")
+        failed, _ = consumer.take(2)
+        fields = {"group": "g", "offset": failed.physical_offset, "originMsgId": "\0"}
+        self.assert_rejected(consumer.connection.call(remoting.SEND_BACK, fields), 13, "NUL")
+        consumer.update(consumer.offset)  # the Go client ignores the code of that response
+        until(lambda: count(self.queue, "acked_total") > 0)
+        self.assertEqual((count(self.queue, "acked_total"), count(self.queue, "leased")), (1, 1))
+
     def test_an_ordered_topic_gives_a_queue_to_one_consumer_at_a_time(self) -> None:
         cli("topic", "label", self.topic, "rocketmq.ordered=yes")
         first, second = self.consumer(), self.consumer()

@@ -169,6 +169,8 @@ void remoting_pull(struct remoting_request *r);
 void remoting_query_offset(struct remoting_request *r);
 void remoting_update_offset(struct remoting_request *r);
 void remoting_send_back(struct remoting_request *r);
+/* For a request 36 that is rejected: keep commits from acking its message. */
+void remoting_send_back_rejected(struct remoting_request *r);
 /* End the paused pulls whose time has come, or that were abandoned. */
 void remoting_end_pauses(struct remoting *server);
 

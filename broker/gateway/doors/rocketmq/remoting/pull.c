@@ -263,6 +263,19 @@ static struct lane *take_entry(const struct remoting_request *r,
     return lane;
 }
 
+/* The Go client takes any response for success, and commits past the message. Its lease then
+ * expires. A connection's own lanes need no login for this, as nothing is settled. */
+void remoting_send_back_rejected(struct remoting_request *r)
+{
+    const uint64_t offset = (uint64_t)frame_number(&r->frame, "offset", -1);
+    struct lane *lane = r->connection->lanes;
+    struct lane_entry taken;
+
+    while (lane != NULL && !lane_take(lane, offset, &taken)) {
+        lane = lane->next;
+    }
+}
+
 /* After an error the client would send a copy. The lease brings the message back instead. */
 static void on_failed(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)

@@ -54,6 +54,20 @@ static const struct operation {
     {400, false, NULL, "POP is not supported: remove setClientRebalance(false)"},
 };
 
+static const struct operation *find_operation(int32_t code)
+{
+    static const struct operation unknown = {
+        .rejection = "this request is not supported: use the holdfast command to "
+                     "administer topics and groups"};
+
+    for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
+        if (operations[i].code == code) {
+            return &operations[i];
+        }
+    }
+    return &unknown;
+}
+
 /* ---- responses ---- */
 
 static enum remoting_code code_of(enum code code)
@@ -172,6 +186,9 @@ static void on_answer(struct rocketmq_call *c, const ProtobufCMessage *answer)
     } else if (r->rejected != NULL) {
         r->rejected(r, status);
     } else {
+        if (find_operation(r->frame.code)->run == remoting_send_back) {
+            remoting_send_back_rejected(r);
+        }
         if (needs_log_line(r, c->code)) {
             const char *topic = frame_text(&r->frame, "topic");
 
@@ -299,20 +316,6 @@ static bool has_valid_fields(const struct frame *f)
         }
     }
     return true;
-}
-
-static const struct operation *find_operation(int32_t code)
-{
-    static const struct operation unknown = {
-        .rejection = "this request is not supported: use the holdfast command to "
-                     "administer topics and groups"};
-
-    for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
-        if (operations[i].code == code) {
-            return &operations[i];
-        }
-    }
-    return &unknown;
 }
 
 void remoting_dispatch(struct remoting_request *r, bool too_large)
