@@ -188,11 +188,13 @@ void rocketmq_recall_message(struct rocketmq_call *c)
                         "messages");
         return;
     }
-    r->queues = call_alloc(&c->call, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);
-    if (r->queues != NULL) {
-        r->queues[r->count++] = names.held;
-        c->state = r;
-        r->topic = names.topic;
-        recall_by_topic(c);
+    r->queues = arena_get(c->call.arena, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);
+    if (r->queues == NULL) {
+        call_refuse_memory(&c->call);
+        return;
     }
+    r->queues[r->count++] = names.held;
+    c->state = r;
+    r->topic = names.topic;
+    recall_by_topic(c);
 }

@@ -92,8 +92,9 @@ static bool prepare(struct rocketmq_call *c, struct acking *a)
     const Rmq__AckRequest *in = (const Rmq__AckRequest *)c->input;
 
     for (size_t i = 0; i < in->n_entries; i++) {
-        a->acked[i] = call_alloc(&c->call, sizeof *a->acked[i]);
+        a->acked[i] = arena_get(c->call.arena, sizeof *a->acked[i]);
         if (a->acked[i] == NULL) {
+            call_refuse_memory(&c->call);
             return false;
         }
         rmq__acked__init(a->acked[i]);
