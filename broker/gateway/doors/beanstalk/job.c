@@ -164,8 +164,12 @@ static void on_listed(void *ctx, const struct op_reply *reply)
         return;
     }
     f->after = reply->queue_list.queues[reply->queue_list.count - 1].name;
-    f->queues = call_alloc(&c->call, reply->queue_list.count * sizeof *f->queues);
-    if (f->queues == NULL || !call_keep(&c->call, &f->after)) {
+    f->queues = arena_get(c->call.arena, reply->queue_list.count * sizeof *f->queues);
+    if (f->queues == NULL) {
+        call_refuse_memory(&c->call);
+        return;
+    }
+    if (!call_keep(&c->call, &f->after)) {
         return;
     }
     for (uint32_t i = 0; i < reply->queue_list.count; i++) {

@@ -149,11 +149,10 @@ static bool keep_messages(struct mns_call *c, const struct op_receive_reply *rep
     struct receiving *r = c->state;
 
     r->count = reply->count;
-    r->messages = call_alloc(&c->call, reply->count * sizeof *r->messages);
-    r->views = r->messages != NULL
-                   ? call_alloc(&c->call, reply->count * sizeof *r->views)
-                   : NULL;
-    if (r->views == NULL) {
+    r->messages = arena_get(c->call.arena, reply->count * sizeof *r->messages);
+    r->views = arena_get(c->call.arena, reply->count * sizeof *r->views);
+    if (r->messages == NULL || r->views == NULL) {
+        call_refuse_memory(&c->call);
         return false;
     }
     for (uint32_t i = 0; i < reply->count; i++) {

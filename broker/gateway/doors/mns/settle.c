@@ -149,8 +149,9 @@ static void on_cancelled(void *ctx, const struct op_error *error,
     struct other *one = &s->others[s->others_done++];
 
     if (reply == NULL) {
-        one->refusal = call_alloc(&c->call, sizeof *one->refusal);
+        one->refusal = arena_get(c->call.arena, sizeof *one->refusal);
         if (one->refusal == NULL) {
+            call_refuse_memory(&c->call);
             return;
         }
         mns_delayed_refusal(error, one->refusal);

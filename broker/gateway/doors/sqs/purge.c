@@ -97,8 +97,10 @@ static void purge_step(struct sqs_call *c, struct slice cursor)
 
 void sqs_purge_queue(struct sqs_call *c)
 {
-    c->state = call_alloc(&c->call, sizeof(struct purge));
-    if (c->state != NULL) {
+    struct purge *state = call_alloc(&c->call, sizeof *state);
+
+    if (state != NULL) {
+        c->state = state;
         purge_step(c, (struct slice){0});
     }
 }
