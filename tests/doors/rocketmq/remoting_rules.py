@@ -141,6 +141,11 @@ class Rules(unittest.TestCase):
         self.assertEqual([b["brokerAddrs"]["0"] for b in route["brokerDatas"]], ["a.test:1", "b.test:2"])
         self.assertEqual(len({queue["brokerName"] for queue in route["queueDatas"]}), 2)
 
+    def test_two_gateways_that_name_themselves_are_different_brokers(self) -> None:
+        with other_gateway():
+            routes = self.route(self.producer), self.route(self.connect(4))
+        self.assertEqual(len({route["brokerDatas"][0]["brokerName"] for route in routes}), 2)
+
     def test_a_program_creates_an_ordered_topic(self) -> None:
         self.topic += "-2"
         self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic, "order": "true"}).code, 0)

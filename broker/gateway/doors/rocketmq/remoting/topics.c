@@ -5,6 +5,7 @@
  * can be a message group, and a consumer's names a lane. */
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
+#include "proto/crc32c.h"
 #include "proto/host_port.h"
 
 #include <inttypes.h>
@@ -52,6 +53,19 @@ bool remoting_advertise_is_valid(const char *list)
     return count > 0;
 }
 
+/* Clients send a queue's requests to the latest address of its broker's name. If two gateways
+ * named themselves alike, one could get a failure and the other the commit that passes it. */
+static const char *broker_name(struct remoting_request *r, unsigned number)
+{
+    const char *local = r->connection->local.text;
+
+    if (r->connection->server->config.advertise == NULL) {
+        return arena_print(&r->arena, "holdfast-%08" PRIx32,
+                           crc32c(0, local, strlen(local)));
+    }
+    return arena_print(&r->arena, "holdfast-%u", number);
+}
+
 static void answer_route(struct remoting_request *r, int read_queues, int write_queues)
 {
     const char *list = r->connection->server->config.advertise;
@@ -61,7 +75,7 @@ static void answer_route(struct remoting_request *r, int read_queues, int write_
     list = list != NULL ? list : r->connection->local.text;
     /* remoting_respond_json notices a failed allocation. */
     for (unsigned i = 1; (address = next_address(&list)).len > 0; i++) {
-        const char *name = arena_print(&r->arena, "holdfast-%u", i);
+        const char *name = broker_name(r, i);
 
         (void)json_array_append_new(brokers,
                                     json_pack("{s:s,s:s,s:{s:s#}}", "brokerName", name,
@@ -158,10 +172,10 @@ static void on_statistics(void *ctx, const struct op_reply *reply)
 {
     struct remoting_request *r = ctx;
     const char *text = arena_print(&r->arena,
-                                   "{\"offsetTable\":{{\"brokerName\":\"holdfast-1\","
+                                   "{\"offsetTable\":{{\"brokerName\":\"%s\","
                                    "\"queueId\":0,\"topic\":\"%s\"}:"
                                    "{\"minOffset\":0,\"maxOffset\":%" PRIu64 "}}}",
-                                   frame_text(&r->frame, "topic"),
+                                   broker_name(r, 1), frame_text(&r->frame, "topic"),
                                    reply->topic_list.topics[0].published);
 
     remoting_respond(r, &(struct frame){.body = slice_text(text)});
