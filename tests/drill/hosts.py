@@ -4,7 +4,7 @@
 usage: HOLDFAST_BUILD=build tests/drill/hosts.py [TEST...]
 
 The hosts are network namespaces on a bridge. The test first moves into namespaces of its own, so it needs root, and
-touches no network of this machine. A script named ssh enters a host's namespace.
+touches no network of this machine. A script named ssh enters a host's namespace. Install nftables first.
 """
 
 import os
@@ -64,8 +64,8 @@ class Hosts(Drills):
             run("ssh", host, "start-node", node)
             self.addCleanup(self.stop, node)
         self.await_health()
-        tool("user create ann --password-file password")
-        tool("user grant ann drill/* send,receive,manage")
+        tool("user create ann --new-password-file password")
+        tool("user grant ann drill/* send receive manage")
         self.login = "--yes", "--user", "ann", "--password-file", "password"
 
     def stop(self, node):
@@ -92,7 +92,7 @@ class Hosts(Drills):
     def test_kills_with_permissions_on_the_drills_queues_only(self):
         commands = "--break", "ssh $DRILL_HOST kill -KILL $(cat pid$DRILL_NODE)"
         commands += "--repair", "ssh $DRILL_HOST start-node $DRILL_NODE"
-        result = self.drill(*self.login, *commands, "--hold", "3s").result("PASS")
+        result = self.drill(*self.login, *commands).result("PASS")
         self.assertEqual(observed(result), ["break"])
         self.assertIn("other clients: not checked", "\n".join(result["summary"]))
         self.assertEqual(self.drill_queues(), [])
