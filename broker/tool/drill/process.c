@@ -139,6 +139,32 @@ int process_start_shell(struct process *p, const char *command,
     return process_start(p, &setup);
 }
 
+static off_t output_size(const struct process *p)
+{
+    struct stat st;
+
+    return p->pid != 0 && fstat(p->output, &st) == 0 ? st.st_size : 0;
+}
+
+static ssize_t read_end(const struct process *p, off_t size, char text[OUTPUT_BYTES])
+{
+    return pread(p->output, text, OUTPUT_BYTES,
+                 size > OUTPUT_BYTES ? size - OUTPUT_BYTES : 0);
+}
+
+/* The process appends, so it continues at the new end. What it writes during the cut may
+ * be lost. A pipe would lose nothing, but would block the process while the drill waits. */
+static void cut_output(struct process *p)
+{
+    off_t size = output_size(p);
+    char text[OUTPUT_BYTES];
+    ssize_t len = size > PROCESS_OUTPUT_MAX ? read_end(p, size, text) : 0;
+
+    if (len > 0 && ftruncate(p->output, 0) == 0) {
+        p->cut |= write(p->output, text, (size_t)len) > 0;
+    }
+}
+
 bool process_runs(struct process *p)
 {
     siginfo_t info = {0};
@@ -150,6 +176,7 @@ bool process_runs(struct process *p)
         p->code = info.si_code == CLD_EXITED ? info.si_status : 0;
         p->signal = info.si_code == CLD_EXITED ? 0 : info.si_status;
     }
+    cut_output(p);
     return p->pid != 0 && !p->ended;
 }
 
@@ -187,18 +214,13 @@ void process_signal_group(const struct process *p, int number)
 
 void process_print_output(const struct process *p, FILE *out, const char *name)
 {
+    off_t size = output_size(p);
     char text[OUTPUT_BYTES];
-    struct stat st;
-    ssize_t len;
+    ssize_t len = size > 0 ? read_end(p, size, text) : 0;
 
-    if (p->pid == 0 || fstat(p->output, &st) != 0) {
-        return;
-    }
-    len = pread(p->output, text, sizeof text,
-                st.st_size > OUTPUT_BYTES ? st.st_size - OUTPUT_BYTES : 0);
     if (len > 0) {
         fprintf(out, "        %s of %s:",
-                st.st_size > OUTPUT_BYTES ? "end of the output" : "output", name);
+                p->cut || size > OUTPUT_BYTES ? "end of the output" : "output", name);
         format_error(out, hf_data(text, (size_t)len));
         (void)fflush(out);
     }

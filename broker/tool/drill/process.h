@@ -10,7 +10,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#define PROCESS_END_TEXT 48
+#define PROCESS_END_TEXT   48
+#define PROCESS_OUTPUT_MAX 1048576
 
 struct process_setup {
     const char *path;
@@ -26,6 +27,7 @@ struct process_setup {
 struct process {
     pid_t pid; /* 0 = not started, or closed. */
     int output;
+    bool cut; /* The output has lost its beginning. */
     bool ended;
     int code;   /* The exit code, once it has ended. */
     int signal; /* Or the signal that ended it. */
@@ -38,6 +40,7 @@ int process_start(struct process *p, const struct process_setup *setup);
 int process_start_shell(struct process *p, const char *command,
                         struct process_setup setup);
 
+/* Call it regularly: it also cuts an output beyond PROCESS_OUTPUT_MAX down to its end. */
 bool process_runs(struct process *p);
 bool process_succeeded(struct process *p);
 /* "exited with 1", "was ended by SIGKILL". */

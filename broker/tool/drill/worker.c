@@ -149,7 +149,10 @@ static bool terminate(struct drill *d)
     }
     signal_groups(w, SIGCONT);
     while (runs && drill_now_ms(d) < end_ms && drill_step(d)) {
-        runs = process_runs(&w->copies[0]) || process_runs(&w->copies[1]);
+        runs = false;
+        for (int i = 0; i < COPIES; i++) {
+            runs |= process_runs(&w->copies[i]);
+        }
     }
     return !runs;
 }

@@ -9,6 +9,9 @@
 #include <cmocka.h>
 
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
 
 #define LEASE_MS 4000
 
@@ -430,6 +433,30 @@ static void names_and_errors_stay_text_in_the_report(void **state)
     json_decref(text);
 }
 
+static void a_long_output_is_cut_down_to_its_end(void **state)
+{
+    const char *command = "head -c 4000000 /dev/zero; echo last words";
+    struct process p = {0};
+    struct stat st;
+    char *text = NULL;
+    size_t len;
+    FILE *out = open_memstream(&text, &len);
+    siginfo_t info;
+
+    (void)state;
+    assert_int_equal(process_start_shell(&p, command, (struct process_setup){0}), 0);
+    assert_int_equal(waitid(P_PID, (id_t)p.pid, &info, WEXITED | WNOWAIT), 0);
+    assert_false(process_runs(&p));
+    assert_int_equal(fstat(p.output, &st), 0);
+    assert_in_range(st.st_size, 1, PROCESS_OUTPUT_MAX);
+    process_print_output(&p, out, "it");
+    process_kill(&p);
+    fclose(out);
+    assert_non_null(strstr(text, "end of the output of it"));
+    assert_non_null(strstr(text, "last words"));
+    free(text);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -462,6 +489,7 @@ int main(void)
         TEST(an_outage_counts_in_full_although_its_sends_time_out),
         TEST(the_stopwatch_stands_still_between_late_beats),
         TEST(names_and_errors_stay_text_in_the_report),
+        TEST(a_long_output_is_cut_down_to_its_end),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
