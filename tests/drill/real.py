@@ -32,6 +32,16 @@ class Real(Drills):
         commands = "--break", self.node_command(how), "--repair", self.node_command(repair)
         return self.drill("--yes", *PATIENT, *commands, *flags)
 
+    def passes_break(self, *flags, **commands):
+        """On a busy machine, a short hold can end before the election does."""
+        for hold in "2s", "10s", "1m":
+            drill = self.breaking("--hold", hold, *flags, **commands)
+            result = drill.result("PASS", "INCONCLUSIVE")
+            if not re.search("no other node took over|not seen to fail", reason(result)):
+                break
+        self.assertEqual(result["verdict"], "PASS", drill.told())
+        return drill, result
+
 
 class Quick(Real):
     def test_break_and_repair(self):
@@ -39,10 +49,11 @@ class Quick(Real):
         tool("queue create other", *PATIENT)
         tool("send other kept", *PATIENT)
         before = rows("peek other", *PATIENT)
-        drill = self.breaking("--hold", "1s", "--digest")
-        result = drill.result("PASS")
+        drill, result = self.passes_break("--digest")
         self.assertEqual((observed(result), result["digests"]), (["break"], "same"))
-        self.assertRegex(drill.told(), r"(?s)DRILL_HOST=127.0.0.1 .*start-node.*break node.*repair node.*is back")
+        self.assertRegex(
+            drill.told(), r"(?s)DRILL_HOST=127.0.0.1 .*start-node.*break node.*leads.*repair node.*is back"
+        )
         self.assertEqual(self.drill_queues(), [])
         self.assertEqual(rows("peek other", *PATIENT), before)
 
@@ -91,6 +102,35 @@ class Long(Real):
         result = self.drill("--yes", "--break", "true", "--hold", "1s").result("INCONCLUSIVE")
         self.assertIn("had no effect", reason(result))
 
+    def test_an_election_alone_is_no_effect(self):
+        election = "holdfast cluster transfer $((DRILL_NODE % 3 + 1))"
+        result = self.drill("--yes", "--break", election, "--hold", "1s", *PATIENT).result("INCONCLUSIVE")
+        self.assertRegex(reason(result), "had no effect.*an election alone")
+        self.assertEqual(observed(result), [])
+
+    def test_a_recovery_without_a_failover_is_inconclusive(self):
+        commands = "--break", "kill -STOP $(cat cluster/n?/pid); kill -KILL $(cat cluster/n$DRILL_NODE/pid)"
+        commands += "--repair", "kill -CONT $(cat cluster/n?/pid); " + self.node_command("start-node")
+        result = self.drill("--yes", *commands, "--hold", "1s", *PATIENT).result("INCONCLUSIVE")
+        self.assertRegex(reason(result), "^no other node took over from node . before the repair")
+
+    def test_a_node_that_its_supervisor_restarts_needs_no_repair(self):
+        another_leads = f"holdfast queue list {' '.join(PATIENT)}"
+        command = "; ".join([self.node_command("kill"), another_leads, self.node_command("start-node")])
+        self.assertEqual(observed(self.drill("--yes", "--break", command, *PATIENT).result("PASS")), ["break"])
+
+    def test_no_check_holds_after_a_policy_has_changed_the_queues(self):
+        drill = self.drill("--watch", "--duration", "1h", *PATIENT)
+        drill.wait_for("is healthy")
+        main = next(name for name in self.drill_queues() if name.endswith("/main"))
+        until(lambda: rows("queue show", main, *PATIENT)[0]["acked_total"] > 0, "a message is acked")
+        tool("policy set * max_failures=1 --override", *PATIENT)
+        drill.process.send_signal(signal.SIGINT)
+        result = drill.result("INCONCLUSIVE")
+        self.assertIn("overrides max_failures", reason(result))
+        self.assertEqual({check["result"] for check in result["checks"]}, {"not checked"})
+        self.assertIn("confirmed sends: not checked", "\n".join(result["summary"]))
+
     def test_with_a_node_down_the_reason_names_it(self):
         local_cluster("kill", "2")
         for flags in ["--watch"], ["--yes"]:
@@ -104,9 +144,7 @@ class Long(Real):
         self.assertEqual(self.drill_queues(), [])
 
     def test_a_break_that_never_ends_is_repaired(self):
-        self.breaking("--hold", "1s", how="pause $DRILL_NODE --dir cluster; sleep 1000 #", repair="resume").result(
-            "PASS"
-        )
+        self.passes_break(how="pause $DRILL_NODE --dir cluster; sleep 1000 #", repair="resume")
 
     def test_signals_run_the_repair(self):
         for number, how, repair in [

@@ -51,6 +51,7 @@ struct drill {
     int64_t longest_gap_ms; /* Real time without a confirmed send. */
     bool draining;
     bool drained; /* It is known which messages are lost. */
+    bool altered; /* The queues were changed, so no check applies. */
     enum drill_digests digests;
     bool check_ran;
     bool check_passed;
@@ -89,7 +90,9 @@ bool drill_step(struct drill *d);
 bool drill_pause(struct drill *d, int64_t ms);
 /* Before a fault. If the cluster is not healthy in time, that is a doubt. */
 bool drill_await_health(struct drill *d, const char *when);
-/* Wait until a node other than `old` leads in a term after `term`, and sends work. */
+/* Whether a node other than `old` leads in a term after `term`, and sends work. */
+bool drill_has_failed_over(const struct drill *d, uint64_t old, uint64_t term);
+/* Wait for that. If it does not happen in time, that is a failure. */
 bool drill_await_failover(struct drill *d, uint64_t old, uint64_t term);
 /* After a fault: wait until the cluster is healthy, and sends work. */
 bool drill_await_recovery(struct drill *d);

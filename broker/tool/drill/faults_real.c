@@ -174,6 +174,7 @@ struct breaking {
     const struct monitor_node *node;
     uint64_t term;
     uint64_t failures;
+    bool failed_over; /* Another node has confirmed a send, before any repair. */
     char variables[3][HF_ADDRESS_BYTES + 16];
     struct process breaks;
     struct process repair;
@@ -204,9 +205,15 @@ static void collect(struct drill *d, struct process *p, const char *flag)
     process_release(p);
 }
 
-static bool has_effect(const struct drill *d, const struct breaking *b)
+/* An election alone is no effect, because it may have any cause. */
+static bool has_effect(const struct breaking *b)
 {
-    return b->node->failures != b->failures || d->monitor.term != b->term;
+    return b->node->failures != b->failures;
+}
+
+static void notice_failover(const struct drill *d, struct breaking *b)
+{
+    b->failed_over |= drill_has_failed_over(d, b->node->id, b->term);
 }
 
 static const struct monitor_node *other_down(const struct drill *d,
@@ -228,7 +235,7 @@ static void hold(struct drill *d, struct breaking *b)
 {
     int64_t from_ms = drill_now_ms(d);
 
-    while (b->breaks.pid != 0 && !has_effect(d, b) &&
+    while (b->breaks.pid != 0 && !has_effect(b) &&
            drill_now_ms(d) - from_ms < DRILL_PATIENCE_MS && drill_step(d)) {
         collect(d, &b->breaks, "--break");
     }
@@ -238,13 +245,14 @@ static void hold(struct drill *d, struct breaking *b)
         const struct monitor_node *other = other_down(d, b);
 
         collect(d, &b->breaks, "--break");
+        notice_failover(d, b);
         if (other != NULL && d->options.repair != NULL) {
             journal_warn(&d->journal,
                          "node %" PRIu64 " failed too, so the repair ran early",
                          other->id);
             return;
         }
-        if (d->options.repair == NULL && has_effect(d, b)) {
+        if (d->options.repair == NULL && has_effect(b) && b->failed_over) {
             return;
         }
         if (held_ms >= d->options.hold_ms &&
@@ -299,6 +307,30 @@ static void aim(struct drill *d, struct breaking *b)
     (void)snprintf(b->variables[2], sizeof b->variables[2], "DRILL_PORT=%u", port);
 }
 
+/* The cluster has recovered. That shows a failover only if another node took over. */
+static void judge_break(struct drill *d, struct breaking *b)
+{
+    bool repaired = d->options.repair != NULL;
+
+    if (!repaired) {
+        notice_failover(d, b);
+    }
+    if (!has_effect(b)) {
+        journal_doubt(&d->journal,
+                      "--break had no effect: node %" PRIu64 " was not seen to fail%s",
+                      b->node->id,
+                      d->monitor.term != b->term
+                          ? ", and an election alone may have another cause"
+                          : "");
+    } else if (!b->failed_over) {
+        journal_doubt(
+            &d->journal, "no other node took over from node %" PRIu64 " before %s",
+            b->node->id,
+            repaired ? "the repair: check the other nodes, or use a longer --hold"
+                     : "it returned: use a fault that lasts longer");
+    }
+}
+
 bool drill_break(struct drill *d)
 {
     struct breaking b = {0};
@@ -322,13 +354,10 @@ bool drill_break(struct drill *d)
             repair(d, &b);
         }
     }
-    if (drill_await_recovery(d) && !has_effect(d, &b)) {
-        journal_doubt(&d->journal,
-                      "--break had no effect: node %" PRIu64
-                      " kept responding and leading",
-                      b.node->id);
+    if (drill_await_recovery(d)) {
+        judge_break(d, &b);
     }
-    drill_end_fault(d, fault, has_effect(d, &b));
+    drill_end_fault(d, fault, has_effect(&b));
     (void)drill_await_others(d);
     leave(d, &b.breaks, "--break");
     leave(d, &b.repair, "--repair");

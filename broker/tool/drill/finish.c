@@ -71,6 +71,7 @@ static void judge_messages(struct drill *d)
     if (state.altered[0] != '\0') {
         journal_doubt(&d->journal, "%s", state.altered);
         checker_forget_violations(&d->checker);
+        d->altered = true;
     } else if (known && state.missing && d->queues.unused_ms > 0 &&
                d->longest_gap_ms > d->queues.unused_ms / 2) {
         journal_doubt(&d->journal, "the drill was out of contact for so long that its "

@@ -46,8 +46,9 @@ static json_t *checks(const struct drill *d)
 
     for (unsigned rule = 1; rule <= CHECKER_RULES; rule++) {
         /* Rules 1, 6 and 7 can be judged only when the queues are empty. */
-        bool judged =
-            d->checker.confirmed > 0 && (d->drained || (rule >= 2 && rule <= 5));
+        bool judged = d->checker.confirmed > 0 && !d->altered &&
+                      !d->checker.out_of_memory &&
+                      (d->drained || (rule >= 2 && rule <= 5));
         const char *result = checker_rule_violations(&d->checker, rule) > 0 ? "broken"
                              : !judged ? "not checked"
                              : rule == 7 && d->digests != DIGESTS_SAME

@@ -268,14 +268,19 @@ bool drill_await_recovery(struct drill *d)
     return drill_goes_on(d);
 }
 
+bool drill_has_failed_over(const struct drill *d, uint64_t old, uint64_t term)
+{
+    return d->monitor.leader != 0 && d->monitor.leader != old &&
+           d->monitor.term > term && d->told.elected_ms == 0;
+}
+
 bool drill_await_failover(struct drill *d, uint64_t old, uint64_t term)
 {
     int64_t end_ms = drill_now_ms(d) + d->options.recover_ms;
     char span[FORMAT_SPAN];
 
     while (drill_step(d)) {
-        if (d->monitor.leader != 0 && d->monitor.leader != old &&
-            d->monitor.term > term && d->told.elected_ms == 0) {
+        if (drill_has_failed_over(d, old, term)) {
             return true;
         }
         if (drill_now_ms(d) >= end_ms) {

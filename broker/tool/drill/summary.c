@@ -64,6 +64,18 @@ static void say_violation(json_t *lines, const json_t *violation)
     }
 }
 
+static bool has_checked(const json_t *result)
+{
+    const json_t *checks = json_object_get(result, "checks");
+
+    for (size_t i = 0; i < json_array_size(checks); i++) {
+        if (!field_is(json_array_get(checks, i), "result", "not checked")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void say_counts(json_t *lines, const json_t *result)
 {
     const json_t *c = json_object_get(result, "counts");
@@ -75,14 +87,17 @@ static void say_counts(json_t *lines, const json_t *result)
             ? "digests skipped (--digest compares them)"
             : "digests not compared";
 
-    SAY(lines,
-        "%s confirmed sends: %s%s, %s stored twice, %s delivered after an ack, %s "
-        "early, %s "
-        "out of order",
-        number(c, "confirmed").text, drained ? number(c, "lost").text : "",
-        drained ? " lost" : "losses not checked", number(c, "stored_twice").text,
-        number(c, "delivered_after_ack").text, number(c, "early").text,
-        number(c, "out_of_order").text);
+    if (has_checked(result)) {
+        SAY(lines,
+            "%s confirmed sends: %s%s, %s stored twice, %s delivered after an ack, "
+            "%s early, %s out of order",
+            number(c, "confirmed").text, drained ? number(c, "lost").text : "",
+            drained ? " lost" : "losses not checked", number(c, "stored_twice").text,
+            number(c, "delivered_after_ack").text, number(c, "early").text,
+            number(c, "out_of_order").text);
+    } else {
+        SAY(lines, "%s confirmed sends: not checked", number(c, "confirmed").text);
+    }
     SAY(lines, "longest pause %s; %s",
         span(field_number(result, "longest_pause_ms")).text, digests);
     if (field_number(c, "unknown") + field_number(c, "rejected") > 0) {
