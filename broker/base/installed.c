@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
 static bool find_beside(const char *program, const char *name, char path[PATH_MAX])
@@ -24,8 +25,11 @@ static bool find_beside(const char *program, const char *name, char path[PATH_MA
 bool installed_program(const char *name, char path[PATH_MAX])
 {
     /* In the portable archive /proc/self/exe is the dynamic loader, and the launcher
-     * passes its own path as argv[0]. A chroot may have no /proc at all. */
-    return find_beside("/proc/self/exe", name, path) ||
+     * passes its own path as argv[0]. The files beside the loader have the programs'
+     * names, but are loaders too. A chroot may have no /proc at all. */
+    bool exe_is_loader = getauxval(AT_BASE) == 0;
+
+    return (!exe_is_loader && find_beside("/proc/self/exe", name, path)) ||
            find_beside(program_invocation_name, name, path);
 }
 
