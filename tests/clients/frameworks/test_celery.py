@@ -84,11 +84,14 @@ def test_rejected_tasks_become_failed_jobs_and_a_retry_waits_in_the_cluster(app,
     await_stats(queue, parked=5, acked_total=2, sent=7, leased=0)
 
 
-def test_a_task_that_is_revoked_without_a_worker_is_gone(app, queue):
+@pytest.mark.parametrize("serializer", ["json", "pickle", "msgpack"])
+def test_a_task_that_is_revoked_without_a_worker_is_gone(app, queue, serializer):
+    app.conf.task_serializer = serializer  # also for control commands
     leased = app.send_task("note")
     queue.receive(lease=600)  # by a worker that is dead
     ready, delayed, _ = app.send_task("note"), app.send_task("note", countdown=60), app.send_task("note")
-    app.control.revoke([leased.id, ready.id, delayed.id, "unknown"])
+    app.control.revoke((leased.id, ready.id, "unknown"))
+    delayed.revoke()
     stats = queue.stats()
     assert (stats.ready, stats.scheduled, stats.leased) == (1, 0, 0)
 

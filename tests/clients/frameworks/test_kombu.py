@@ -139,6 +139,16 @@ def test_an_ack_counts_after_the_lease_has_expired(connect, client, prefix):
     await_stats(stored, ready=0, acked_total=1, received=1)
 
 
+def test_an_ack_in_a_deleted_queue_logs_no_warning(connect, caplog):
+    """After each control command, kombu deletes the queue of the replies."""
+    connection = connect()
+    message = hold_one(connection)
+    connection.default_channel.queue_delete("q")
+    message.ack()
+    connection.release()
+    assert "not confirmed" not in caplog.text
+
+
 @pytest.mark.slow
 def test_a_lease_is_renewed_after_a_long_outage(connect, client, prefix):
     stored = client.queue(f"{prefix}/q")

@@ -237,8 +237,10 @@ class Worker:
                 if untouched and leased:
                     return self._settle(job, verdict)
                 started = job.give_up_at < math.inf
-                revoked = not self._policy.interruptible and outcome.details.gone == GoneReason.CANCELLED
-                if not isinstance(outcome, GONE) or started and not job.cancellation and not revoked:
+                # Celery itself cancels a revoked task, and deletes a reply queue without awaiting its acks.
+                removed = outcome.details.gone == GoneReason.CANCELLED or isinstance(outcome, QueueNotFound)
+                expected = removed and not self._policy.interruptible
+                if not isinstance(outcome, GONE) or started and not job.cancellation and not expected:
                     log.warning("the %s of %s was not confirmed: %s", kind.name.lower(), self._name(job), outcome)
             self._settled(job, outcome)
 

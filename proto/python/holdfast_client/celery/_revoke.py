@@ -1,9 +1,15 @@
+# mypy: disable-error-code="import-not-found,import-untyped"
 """Applies Celery's `revoke` to the stored tasks, so that it holds even if no worker hears the broadcast."""
 
 import json
+import logging
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
+
+from kombu import serialization
+from kombu.exceptions import DecodeError
+from kombu.utils.functional import maybe_list
 
 from .._sync import Client
 from ..errors import InFlight, MessageNotFound, QueueNotFound
@@ -13,12 +19,17 @@ LONG_AGO = "1970-01-01T00:00:00+00:00"
 
 
 def revoked_ids(broadcast: dict[str, Any]) -> list[object]:
-    """The tasks that a control command revokes on all workers."""
-    command = json.loads(broadcast["body"]) if broadcast["content-type"] == "application/json" else {}
+    """The tasks that a control command revokes on all workers. This process has encoded it, with `task_serializer`."""
+    try:
+        command = serialization.loads(
+            broadcast["body"], broadcast["content-type"], broadcast["content-encoding"], force=True
+        )
+    except DecodeError as error:  # the auth serializer needs the sender's own certificate
+        logging.getLogger("holdfast").warning("cannot read a control command, so no stored task is revoked: %s", error)
+        return []
     if command.get("method") != "revoke" or command.get("destination") or command.get("pattern"):
         return []
-    ids = command["arguments"]["task_id"]
-    return ids if isinstance(ids, list) else [ids]
+    return list(maybe_list(command["arguments"].get("task_id")) or ())
 
 
 def revoke(client: Client, queue: str, key: str) -> None:
