@@ -1,12 +1,13 @@
 """Celery's known faults. Each function provokes one, and returns what happened."""
 
+import sys
 import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 
-from peer.host import own_memory_mib, wait_until
+from peer.host import PATIENCE_SECONDS, Failure, own_memory_mib, wait_until
 
 from .setups import Setup
 
@@ -93,7 +94,11 @@ def broker_crash(set_up: SetUp) -> str:
         assert crash
         crash.result()
         setup.call("note.delay('last')")
-        wait_until("the worker to continue", lambda: "last" in setup.notes())
+        try:
+            wait_until("the worker to continue", lambda: "last" in setup.notes())
+        except Failure:
+            print(setup.log()[-3000:], file=sys.stderr)
+            return f"failed sends: {200 - len(confirmed)}, and the worker runs no task for {PATIENCE_SECONDS} s"
         time.sleep(SHORT)
         counts, reconnects = Counter(setup.notes()), setup.log().count("Connection to broker lost")
         missing, repeated = sum(not counts[text] for text in confirmed), sum(count > 1 for count in counts.values())
