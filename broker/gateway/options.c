@@ -210,11 +210,14 @@ static bool are_origins_safe(const struct gateway_options *o)
 
 static bool is_advertise_valid(const struct gateway_options *o)
 {
-    if (o->remoting_advertise == NULL ||
-        remoting_advertise_is_valid(o->remoting_advertise)) {
+    const char *why = o->remoting_advertise != NULL
+                          ? remoting_advertise_error(o->remoting_advertise)
+                          : NULL;
+
+    if (why == NULL) {
         return true;
     }
-    log_fatal("option remoting-advertise", "it is not a list of addresses",
+    log_fatal("option remoting-advertise", why,
               "use the form 10.0.0.1:9876,10.0.0.2:9876");
     return false;
 }

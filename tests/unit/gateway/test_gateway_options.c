@@ -58,6 +58,16 @@ static void origins_are_checked(void **state)
     assert_int_equal(read("--allow-origin ,"), OPTIONS_WRONG);
 }
 
+static void each_advertised_address_is_valid_and_named_once(void **state)
+{
+    (void)state;
+    assert_int_equal(read("--remoting-advertise a:1,a:2;b:1,[::1]:1,"), OPTIONS_RUN);
+    assert_int_equal(read("--remoting-advertise a:1,a:1"), OPTIONS_WRONG);
+    assert_int_equal(read("--remoting-advertise b:1,a:1,c:1;A:01"), OPTIONS_WRONG);
+    assert_int_equal(read("--remoting-advertise a:1,b"), OPTIONS_WRONG);
+    assert_int_equal(read("--remoting-advertise ,"), OPTIONS_WRONG);
+}
+
 static void the_public_url_is_checked_and_normalized(void **state)
 {
     static const char *const wrong[] = {"example.org",        "ftp://a",
@@ -210,6 +220,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_not_given_has_its_default),
         cmocka_unit_test(origins_are_checked),
+        cmocka_unit_test(each_advertised_address_is_valid_and_named_once),
         cmocka_unit_test(the_public_url_is_checked_and_normalized),
         cmocka_unit_test(only_trusted_proxies_name_the_client),
         cmocka_unit_test(beyond_loopback_it_wants_tls_and_logins),

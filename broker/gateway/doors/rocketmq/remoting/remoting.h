@@ -18,7 +18,8 @@ struct remoting_config {
     void *ctx;
 };
 
-bool remoting_advertise_is_valid(const char *list);
+/* What is wrong with a value of `advertise`; NULL: nothing. */
+const char *remoting_advertise_error(const char *list);
 
 /* Borrows what the configuration points to. NULL: out of memory. */
 struct remoting *remoting_open(const struct remoting_config *config);

@@ -9,6 +9,7 @@
 #include "proto/host_port.h"
 
 #include <inttypes.h>
+#include <strings.h>
 
 /* Never change this: producers choose a queue by a key modulo the number of queues. */
 #define WRITE_QUEUES 8
@@ -32,25 +33,49 @@ static struct slice next_address(const char **list)
     return address;
 }
 
-bool remoting_advertise_is_valid(const char *list)
+static bool split_address(struct slice address, char host[LIMIT_ADDRESS + 1],
+                          uint16_t *port)
 {
-    char text[LIMIT_ADDRESS + 1], host[LIMIT_ADDRESS + 1];
-    struct slice address;
-    unsigned count = 0;
+    char text[LIMIT_ADDRESS + 1];
+
+    if (address.len > LIMIT_ADDRESS) {
+        return false;
+    }
+    memcpy(text, address.data, address.len);
+    text[address.len] = '\0';
+    return host_port_split(text, 0, host, LIMIT_ADDRESS + 1, port);
+}
+
+static bool has_address(const char *list, const char *host, uint16_t port)
+{
+    char other_host[LIMIT_ADDRESS + 1];
+    uint16_t other_port;
+
+    while (split_address(next_address(&list), other_host, &other_port)) {
+        if (other_port == port && strcasecmp(other_host, host) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Two brokers at one address would share a client's connection, and thus its lanes. The commit
+ * of one queue would then ack the messages of another. */
+const char *remoting_advertise_error(const char *list)
+{
+    struct slice address = next_address(&list);
+    char host[LIMIT_ADDRESS + 1];
     uint16_t port;
 
-    while ((address = next_address(&list)).len > 0) {
-        if (address.len > LIMIT_ADDRESS) {
-            return false;
+    do {
+        if (!split_address(address, host, &port)) {
+            return "it is not a list of addresses";
         }
-        memcpy(text, address.data, address.len);
-        text[address.len] = '\0';
-        if (!host_port_split(text, 0, host, sizeof host, &port)) {
-            return false;
+        if (has_address(list, host, port)) {
+            return "it has the same address twice";
         }
-        count++;
-    }
-    return count > 0;
+    } while ((address = next_address(&list)).len > 0);
+    return NULL;
 }
 
 /* Clients send a queue's requests to the latest address of its broker's name. If two gateways
