@@ -9,6 +9,7 @@ import gzip
 import json
 import os
 import signal
+import socket
 import struct
 import subprocess
 import sys
@@ -199,6 +200,15 @@ class Rules(unittest.TestCase):
         stored = api("receive", queues=[self.queue], max=9)["messages"]
         self.assertEqual([message["body"] for message in stored], ["hello"] * 4)
 
+    def test_no_send_overtakes_a_compressed_one(self) -> None:
+        consumer, header = self.consumer(), {"a": "senders", "b": self.topic}
+        self.route(self.producer)  # a plain send need not look at the topic now
+        self.producer.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+        self.producer.begin(remoting.SEND, header | {"f": 1}, zlib.compress(b"first"), remoting.ONE_WAY)
+        self.producer.begin(remoting.SEND, header, b"second", remoting.ONE_WAY)
+        self.producer.close()
+        self.assertEqual(bodies(consumer.take(2)), ["first", "second"])
+
     def test_a_large_batch_and_one_way_sends_keep_their_order(self) -> None:
         cli("topic", "label", self.topic, "rocketmq.ordered=yes")
         consumer, header = self.consumer(), {"a": "senders", "b": self.topic}
@@ -369,7 +379,8 @@ class Rules(unittest.TestCase):
         consumer.send_back(again, level=0, retries=1)
         self.assertEqual((count(self.queue, "scheduled"), count(self.queue, "acked_total")), (1, 0))
         self.assert_rejected(self.producer.produce("%RETRY%g", b"early", j=1, l=2), 3, "last retry")
-        self.assertEqual(self.producer.produce("%RETRY%g", b"orderly", {"DELAY": 5}, j=2, l=2).code, 0)
+        copy = zlib.compress(b"orderly")
+        self.assertEqual(self.producer.produce("%RETRY%g", copy, {"DELAY": 5}, f=1, j=2, l=2).code, 0)
         dead = Consumer(self.connect(), "%DLQ%g", "undertaker").take(3)
         self.assertEqual(bodies(dead), ["rejected", "retried", "orderly"])
         self.assertEqual(dead[0].properties["RETRY_TOPIC"], self.topic)
@@ -449,6 +460,10 @@ class Keys(unittest.TestCase):
                     self.assertEqual(c.heartbeat({"g": {"t": "*"}}).code, remoting.NO_PERMISSION)
             with contextlib.closing(Connection(address(4), key)) as c:
                 self.assertEqual(c.produce("t", b"signed").code, 0)
+                # After a rejected send, permissions come before decompression, which would fail.
+                self.assertEqual(c.produce("t", b"plain", f=1).code, remoting.ILLEGAL_MESSAGE)
+                for topic in "other", "%RETRY%other", "%DLQ%other":
+                    self.assertEqual(c.produce(topic, b"plain", f=1, j=1, l=1).code, remoting.NO_PERMISSION)
                 self.assertEqual(c.call(remoting.CREATE_TOPIC, {"topic": "other"}).code, remoting.NO_PERMISSION)
                 consumer = Consumer(c, "t")
                 self.assertEqual(bodies(consumer.take(1)), ["signed"])

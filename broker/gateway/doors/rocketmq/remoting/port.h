@@ -74,6 +74,7 @@ struct remoting_connection {
     struct lane *lanes; /* lane.c */
     uint32_t lane_count;
     struct remoting_producer *producers; /* produce.c */
+    bool last_send_succeeded;            /* so its next body may be decompressed at once */
 };
 
 struct remoting_request {

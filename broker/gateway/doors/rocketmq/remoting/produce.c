@@ -4,6 +4,11 @@
  * becomes the group. While a send looks at its topic, the later requests of its connection wait,
  * so that they do not overtake it.
  *
+ * A few hundred bytes can decompress to 4 MiB, and only the cluster knows a login's permissions.
+ * So unless the connection's last send has succeeded, a compressed send first looks at its topic.
+ * A login without permissions on the topic gets nothing decompressed, and any other whose sends
+ * are rejected gets one body for each round trip to the cluster.
+ *
  * The end of a transaction names no topic, so the transaction id is ID@TOPIC. */
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
@@ -209,6 +214,11 @@ static bool read_batch(struct remoting_request *r, Rmq__SendRequest *send,
     return true;
 }
 
+static bool is_compressed(const struct remoting_request *r)
+{
+    return (number_of(r, "sysFlag", "f") & FLAG_COMPRESSED) != 0;
+}
+
 /* Consumers of other protocols could not read a compressed body. */
 static bool decompress(struct remoting_request *r, struct slice *body)
 {
@@ -216,7 +226,7 @@ static bool decompress(struct remoting_request *r, struct slice *body)
     const enum inflate_method method = (enum inflate_method)((uint64_t)flags >> 8 & 7);
     enum inflate_result result = INFLATE_OK;
 
-    if ((flags & FLAG_COMPRESSED) != 0) {
+    if (is_compressed(r)) {
         result = inflate_body(method != 0 ? method : INFLATE_ZLIB, body, &r->arena);
     }
     if (result != INFLATE_OK) {
@@ -348,17 +358,13 @@ static void on_dead_letter(void *ctx, const struct op_reply *reply)
 /* An orderly Java consumer sends a copy here after its last retry, through any gateway, and then
  * commits the original. Others do so if request 36 has failed. After an error, both retry the
  * message themselves and do not commit it. */
-static void send_dead_letter(struct remoting_request *r, const char *group)
+static void send_dead_letter(struct remoting_request *r)
 {
     struct op_request request = {.op = OP_SEND, .send.count = 1};
     struct message_refusal refusal;
     const Rmq__SendRequest *send;
     Rmq__Properties *p;
 
-    if (!remoting_read_names(r, arena_print(&r->arena, "%s%s", NAMES_DEAD_TOPIC, group),
-                             NULL)) {
-        return;
-    }
     if (frame_find(&r->frame, name_of(r, "maxReconsumeTimes", "l")) == NULL ||
         number_of(r, "reconsumeTimes", "j") < number_of(r, "maxReconsumeTimes", "l")) {
         rocketmq_refuse(
@@ -386,17 +392,11 @@ static void send_dead_letter(struct remoting_request *r, const char *group)
     }
 }
 
-void remoting_send(struct remoting_request *r)
+static void begin_send(struct remoting_request *r)
 {
-    const char *topic = text_of(r, "topic", "b");
-    const size_t group_len = strlen(text_of(r, "producerGroup", "a"));
-
-    if (group_len == 0 || group_len >= REMOTING_NAME_BYTES) {
-        rocketmq_refuse(&r->c, CODE_BAD_REQUEST,
-                        "a producer group's name must have 1 to 255 characters");
-    } else if (remoting_is_retry_topic(topic)) {
-        send_dead_letter(r, topic + strlen(REMOTING_RETRY_TOPIC));
-    } else if (!remoting_read_names(r, topic, NULL) || read_send(r) == NULL) {
+    if (remoting_is_retry_topic(text_of(r, "topic", "b"))) {
+        send_dead_letter(r);
+    } else if (read_send(r) == NULL) {
         return;
     } else if (r->names.topic.data == NULL) {
         rocketmq_send_message(&r->c); /* it rejects a dead-letter topic */
@@ -405,6 +405,35 @@ void remoting_send(struct remoting_request *r)
     } else {
         remoting_set_barrier(r, true);
         rocketmq_hold(&r->c, &r->names, publish);
+    }
+}
+
+static void on_topic_found(void *ctx, const struct op_reply *reply)
+{
+    (void)reply;
+    remoting_set_barrier(ctx, false);
+    begin_send(ctx);
+}
+
+void remoting_send(struct remoting_request *r)
+{
+    const char *topic = text_of(r, "topic", "b");
+    const size_t group_len = strlen(text_of(r, "producerGroup", "a"));
+
+    if (remoting_is_retry_topic(topic)) {
+        topic = arena_print(&r->arena, "%s%s", NAMES_DEAD_TOPIC,
+                            topic + strlen(REMOTING_RETRY_TOPIC));
+    }
+    if (group_len == 0 || group_len >= REMOTING_NAME_BYTES) {
+        rocketmq_refuse(&r->c, CODE_BAD_REQUEST,
+                        "a producer group's name must have 1 to 255 characters");
+    } else if (!remoting_read_names(r, topic, NULL)) {
+        return;
+    } else if (is_compressed(r) && !r->connection->last_send_succeeded) {
+        remoting_set_barrier(r, true);
+        rocketmq_find_topic(&r->c, &r->topic, on_topic_found);
+    } else {
+        begin_send(r);
     }
 }
 

@@ -109,6 +109,9 @@ static void finish(struct remoting_request *r, struct frame *response)
     const struct remoting_config *config = &r->connection->server->config;
 
     call_close(&r->c.call);
+    if (find_operation(r->frame.code)->run == remoting_send) {
+        r->connection->last_send_succeeded = r->c.code == CODE_OK;
+    }
     response->opaque = r->frame.opaque;
     response->flags = FRAME_RESPONSE;
     if ((r->frame.flags & FRAME_ONE_WAY) == 0) {
