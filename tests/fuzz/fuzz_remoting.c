@@ -115,7 +115,7 @@ static bool take(struct remoting_connection *c, const uint8_t *data,
     }
     check_round_trip(&r->frame);
     r->frame.body = slice_of(data + head_bytes, sizes.body);
-    remoting_dispatch(r, false);
+    remoting_dispatch(r, REMOTING_BODY_READ);
     rocketmq_send_gathered(c->server->config.door);
     return true;
 }

@@ -17,9 +17,7 @@
 #define HEADER_OVERHEAD_BYTES 32u /* that HTTP/2 counts for each header */
 #define PREFIX_BYTES          5u
 #define MESSAGE_BYTES         LIMIT_FRAME_BYTES
-/* Of all calls, in and out: above it new ones are refused. */
-#define HELD_BYTES  (256u << 20)
-#define ARENA_BYTES (64u << 20)
+#define ARENA_BYTES           (64u << 20)
 /* Ended calls that are kept for their arenas, if they used no more than these bytes. */
 #define SPARES_MAX  1024u
 #define SPARE_BYTES (8u << 10)
@@ -441,7 +439,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
     }
     op_buffer_append(&x->in, data, len);
     count_held(x);
-    if (x->in.failed || x->port->held > HELD_BYTES ||
+    if (x->in.failed || x->port->held > NET_BUFFERED_BYTES ||
         x->in.len > MESSAGE_BYTES + PREFIX_BYTES + GRPC_WINDOW_BYTES) {
         op_buffer_done(&x->in);
         x->in_read = 0;

@@ -11,8 +11,6 @@
 
 /* Base64 takes a third more. */
 #define HTTP_BODY_BYTES (LIMIT_FRAME_BYTES / 3 * 4)
-/* Bodies of all requests that are not answered yet. */
-#define HTTP_BODIES_BYTES (256u << 20)
 /* Answers that are not written yet: above it there are no further ones. */
 #define HTTP_ANSWERS_BYTES (256u << 20)
 #define HTTP_ARENA_BYTES   (64u << 20)
@@ -147,7 +145,7 @@ static bool take_body(struct exchange *x, const char *data, size_t len)
 
     x->client->heard_ms = clock_mono_ms();
     x->too_large = x->too_large || len > HTTP_BODY_BYTES - x->body.len;
-    x->too_many = x->too_many || h->body_bytes + len > HTTP_BODIES_BYTES;
+    x->too_many = x->too_many || h->body_bytes + len > NET_BUFFERED_BYTES;
     if (x->too_large || x->too_many) {
         drop_body(x);
         return true;

@@ -12,6 +12,10 @@
 #include <stdint.h>
 #include <uv.h>
 
+/* The memory that a port uses for the requests of all its connections. Above it, the port rejects
+ * those that need more. */
+#define NET_BUFFERED_BYTES (256u << 20)
+
 struct net_stream;
 
 /* State that all ports share. */

@@ -8,6 +8,7 @@ import contextlib
 import gzip
 import json
 import os
+import select
 import signal
 import socket
 import struct
@@ -170,6 +171,37 @@ class Rules(unittest.TestCase):
         self.assertEqual(send(self.topic, zlib.compress(bytes(4 << 20)), f=1).code, 0)
         self.producer.socket.sendall(b"GET / HTTP/1.1\r\n\r\n")
         self.assertRaises(OSError, self.producer.read_frame)
+
+    def test_the_incomplete_frames_of_all_connections_are_limited(self) -> None:
+        opened: list[Connection] = []
+
+        def first_rejected(start: bytes) -> Connection:
+            """Send `start` on more and more connections, until the gateway answers or closes one."""
+            mine: dict[socket.socket, Connection] = {}
+
+            def add() -> list[socket.socket]:
+                if len(mine) < 100:
+                    opened.append(self.connect(4))
+                    mine[opened[-1].socket] = opened[-1]
+                    with contextlib.suppress(ConnectionError):
+                        opened[-1].socket.sendall(start)
+                return select.select(list(mine), [], [], 0)[0]
+
+            return mine[until(add, "a frame is rejected")[0]]
+
+        large = remoting.frame({"code": remoting.SEND, "opaque": 0}, bytes(5 << 20))
+        with other_gateway("--client-timeout", "10m") as gateway:
+            c = first_rejected(large[:-1])
+            self.assert_rejected(c.response(0), remoting.BUSY, "too much data buffered")
+            c.socket.sendall(large[-1:])
+            self.assertEqual(c.produce(self.topic, b"small").code, 0)
+            long_header = remoting.frame({"code": remoting.SEND, "remark": "x" * 250_000})
+            self.assertRaises(OSError, first_rejected(long_header[:-1]).read_frame)
+            self.assertIn("too much data buffered", gateway.log())
+            for other in opened:
+                other.close()
+            c = self.connect(4)
+            until(lambda: c.produce(self.topic, bytes(1 << 20)).code == 0, "the memory is free again")
 
     def test_what_cannot_be_served_is_rejected_and_logged(self) -> None:
         for group, setting, words in (

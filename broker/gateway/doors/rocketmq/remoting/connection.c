@@ -3,6 +3,9 @@
  * Input is buffered, and each whole frame becomes a request with an arena of its own. Responses
  * go out in any order. A connection at one of its limits begins nothing new and is not read.
  *
+ * A frame's signature can be checked only when it is whole. So while the input of all connections
+ * exceeds NET_BUFFERED_BYTES, a large frame that is incomplete is rejected and skipped.
+ *
  * A client that leaves may have written one-way sends and its last commit just before. So its
  * buffered input is still carried out, and only remoting_turn frees a connection, once its last
  * request has ended. */
@@ -19,7 +22,7 @@
 #define WORKING_MAX   1024u
 #define WORKING_BYTES (16u << 20)
 #define ARENA_BYTES   (64u << 20)
-#define KEPT_BYTES    (64u << 10) /* a larger input buffer is freed when it is empty */
+#define SMALL_BYTES   (16u << 10) /* there is always room for a frame of this size */
 #define STOP_MS       2000 /* a stop waits this long for the commits of consumers */
 
 static void make_due(struct remoting_connection *c)
@@ -108,7 +111,7 @@ static void leave(struct remoting_connection *c)
 
 /* False: the header cannot be read. */
 static bool begin_request(struct remoting_connection *c, const uint8_t *data,
-                          struct frame_sizes sizes, bool too_large)
+                          struct frame_sizes sizes, enum remoting_body body)
 {
     struct remoting_request *r = calloc(1, sizeof *r);
 
@@ -127,12 +130,12 @@ static bool begin_request(struct remoting_connection *c, const uint8_t *data,
         remoting_end(r);
         return true;
     }
-    if (!too_large && sizes.body > 0) {
+    if (body == REMOTING_BODY_READ && sizes.body > 0) {
         r->frame.body.data =
             arena_copy(&r->arena, data + FRAME_PREFIX_BYTES + sizes.header, sizes.body);
         r->frame.body.len = r->frame.body.data != NULL ? sizes.body : 0;
     }
-    remoting_dispatch(r, too_large);
+    remoting_dispatch(r, body);
     return true;
 }
 
@@ -140,6 +143,31 @@ static bool may_begin(const struct remoting_connection *c)
 {
     return c->barrier == NULL && c->working < WORKING_MAX &&
            c->working_bytes < WORKING_BYTES;
+}
+
+/* Free the buffer's memory with the bytes, so that an idle connection has none. */
+static void drop_input(struct remoting_connection *c, size_t bytes)
+{
+    struct op_buffer rest = {0};
+
+    if (bytes < c->input.len) {
+        op_buffer_append(&rest, c->input.data + bytes, c->input.len - bytes);
+    }
+    c->server->input_bytes += rest.capacity - c->input.capacity;
+    op_buffer_done(&c->input);
+    c->input = rest;
+}
+
+static bool has_room(const struct remoting_connection *c, size_t bytes, size_t buffered)
+{
+    return bytes <= buffered || bytes <= SMALL_BYTES ||
+           c->server->input_bytes <= NET_BUFFERED_BYTES;
+}
+
+static void close_for(struct remoting_connection *c, const char *why)
+{
+    log_line(LOG_WARN, "rocketmq", "closed a connection: %s from=%s", why, c->name);
+    leave(c);
 }
 
 /* Returns the bytes that were used; 0: more are needed. */
@@ -156,29 +184,33 @@ static size_t take_frame(struct remoting_connection *c, const uint8_t *data, siz
         return 0;
     }
     if (frame_measure(data, &sizes)) {
-        bool too_large = sizes.body > LIMIT_FRAME_BYTES;
-        size_t bytes = FRAME_PREFIX_BYTES + sizes.header + (too_large ? 0 : sizes.body);
+        const size_t head = FRAME_PREFIX_BYTES + sizes.header;
+        const enum remoting_body body =
+            sizes.body > LIMIT_FRAME_BYTES        ? REMOTING_BODY_TOO_LARGE
+            : !has_room(c, head + sizes.body, len) ? REMOTING_BODY_NO_ROOM
+                                                  : REMOTING_BODY_READ;
+        const size_t bytes = head + (body == REMOTING_BODY_READ ? sizes.body : 0);
 
+        if (!has_room(c, head, len)) { /* a response needs the header */
+            close_for(c, "the gateway has too much data buffered");
+            return len;
+        }
         if (len < bytes) {
             return 0;
         }
         c->active_ms = clock_mono_ms();
-        c->skip_bytes = too_large ? sizes.body : 0;
-        if (begin_request(c, data, sizes, too_large)) {
+        c->skip_bytes = body == REMOTING_BODY_READ ? 0 : sizes.body;
+        if (begin_request(c, data, sizes, body)) {
             return bytes;
         }
     }
-    log_line(LOG_WARN, "rocketmq",
-             "closed a connection: its input is not a frame of the remoting protocol "
-             "from=%s",
-             c->name);
-    leave(c);
+    close_for(c, "its input is not a frame of the remoting protocol");
     return len;
 }
 
 static void take_input(struct remoting_connection *c)
 {
-    struct op_buffer *in = &c->input;
+    const struct op_buffer *in = &c->input;
     size_t at = 0, used = 1;
 
     while (at < in->len && used > 0 && may_begin(c)) {
@@ -186,11 +218,11 @@ static void take_input(struct remoting_connection *c)
         at += used;
     }
     if (at > 0) {
-        in->len -= at;
-        memmove(in->data, in->data + at, in->len);
+        drop_input(c, at);
     }
-    if (in->len == 0 && in->capacity > KEPT_BYTES) {
-        op_buffer_done(in);
+    if (in->failed) { /* the rest was lost */
+        drop_input(c, 0);
+        leave(c);
     }
     if (c->stream != NULL) {
         net_stream_pause(c->stream, in->len > 0 && !may_begin(c));
@@ -203,9 +235,11 @@ static bool on_read(void *ctx, const uint8_t *data, size_t len)
 {
     struct remoting_connection *c = ctx;
 
+    c->server->input_bytes -= c->input.capacity;
     op_buffer_append(&c->input, data, len);
+    c->server->input_bytes += c->input.capacity;
     if (c->input.failed) {
-        op_buffer_done(&c->input);
+        drop_input(c, c->input.len);
         leave(c);
     }
     take_input(c);
@@ -279,7 +313,7 @@ static void connection_free(struct remoting_connection *c)
         DL_DELETE2(c->server->due, c, due_prev, due_next);
     }
     DL_DELETE(c->server->connections, c);
-    op_buffer_done(&c->input);
+    drop_input(c, c->input.len);
     arena_done(&c->heartbeat);
     free(c);
 }
@@ -371,5 +405,6 @@ void remoting_close(void *ctx)
     while (server->connections != NULL) {
         connection_free(server->connections);
     }
+    CHECK(server->input_bytes == 0);
     free(server);
 }

@@ -35,6 +35,7 @@ struct remoting {
         *due; /* have input to go on with, or may have to close */
     struct remoting_request *paused; /* pulls that end empty in a moment */
     int64_t paused_until_ms;         /* none of them ends sooner */
+    size_t input_bytes;              /* the memory of all connections' `input` */
     uint64_t deliveries;             /* the next physical offset; it starts at random */
 };
 
@@ -59,7 +60,7 @@ struct remoting_connection {
     int64_t close_at_ms; /* while the gateway stops: lanes await commits until then */
 
     struct op_buffer input;
-    uint32_t skip_bytes; /* the rest of a frame that was too large */
+    uint32_t skip_bytes; /* the rest of a frame whose body is skipped */
     struct remoting_request *requests;
     uint32_t working;                 /* requests other than waiting pulls */
     size_t working_bytes;             /* their memory */
@@ -118,8 +119,10 @@ void remoting_abandon(struct remoting_request *r);
 
 /* ---- request.c ---- */
 
-/* `too_large`: its body was left out. */
-void remoting_dispatch(struct remoting_request *r, bool too_large);
+/* Whether a request's body was read, or why it is skipped. */
+enum remoting_body { REMOTING_BODY_READ, REMOTING_BODY_TOO_LARGE, REMOTING_BODY_NO_ROOM };
+
+void remoting_dispatch(struct remoting_request *r, enum remoting_body body);
 /* These respond and end the request. `response` needs no `opaque` or `flags`. */
 void remoting_respond(struct remoting_request *r, struct frame *response);
 void remoting_ok(struct remoting_request *r);

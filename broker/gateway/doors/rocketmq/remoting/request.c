@@ -321,7 +321,7 @@ static bool has_valid_fields(const struct frame *f)
     return true;
 }
 
-void remoting_dispatch(struct remoting_request *r, bool too_large)
+void remoting_dispatch(struct remoting_request *r, enum remoting_body body)
 {
     const struct remoting_config *config = &r->connection->server->config;
     const struct operation *op = find_operation(r->frame.code);
@@ -346,9 +346,12 @@ void remoting_dispatch(struct remoting_request *r, bool too_large)
     }
     if (r->arena.failed) {
         call_refuse_memory(&c->call);
-    } else if (too_large) {
+    } else if (body == REMOTING_BODY_TOO_LARGE) {
         rocketmq_refuse(c, CODE_BODY_TOO_LARGE, "a request can have at most %u MiB",
                         LIMIT_FRAME_BYTES >> 20);
+    } else if (body == REMOTING_BODY_NO_ROOM) {
+        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS,
+                        "the gateway has too much data buffered: try again in a moment");
     } else if (op->run == NULL) {
         rocketmq_refuse(c, CODE_NOT_IMPLEMENTED, "%s", op->rejection);
     } else if (!has_valid_fields(&r->frame)) {
