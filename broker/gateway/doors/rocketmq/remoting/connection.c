@@ -186,9 +186,9 @@ static size_t take_frame(struct remoting_connection *c, const uint8_t *data, siz
     if (frame_measure(data, &sizes)) {
         const size_t head = FRAME_PREFIX_BYTES + sizes.header;
         const enum remoting_body body =
-            sizes.body > LIMIT_FRAME_BYTES        ? REMOTING_BODY_TOO_LARGE
+            sizes.body > LIMIT_FRAME_BYTES         ? REMOTING_BODY_TOO_LARGE
             : !has_room(c, head + sizes.body, len) ? REMOTING_BODY_NO_ROOM
-                                                  : REMOTING_BODY_READ;
+                                                   : REMOTING_BODY_READ;
         const size_t bytes = head + (body == REMOTING_BODY_READ ? sizes.body : 0);
 
         if (!has_room(c, head, len)) { /* a response needs the header */

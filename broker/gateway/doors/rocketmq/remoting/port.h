@@ -75,7 +75,7 @@ struct remoting_connection {
     struct lane *lanes; /* lane.c */
     uint32_t lane_count;
     struct remoting_producer *producers; /* produce.c */
-    bool last_send_succeeded;            /* so its next body may be decompressed at once */
+    bool last_send_succeeded; /* so its next body may be decompressed at once */
 };
 
 struct remoting_request {
@@ -120,7 +120,11 @@ void remoting_abandon(struct remoting_request *r);
 /* ---- request.c ---- */
 
 /* Whether a request's body was read, or why it is skipped. */
-enum remoting_body { REMOTING_BODY_READ, REMOTING_BODY_TOO_LARGE, REMOTING_BODY_NO_ROOM };
+enum remoting_body {
+    REMOTING_BODY_READ,
+    REMOTING_BODY_TOO_LARGE,
+    REMOTING_BODY_NO_ROOM
+};
 
 void remoting_dispatch(struct remoting_request *r, enum remoting_body body);
 /* These respond and end the request. `response` needs no `opaque` or `flags`. */

@@ -350,8 +350,9 @@ void remoting_dispatch(struct remoting_request *r, enum remoting_body body)
         rocketmq_refuse(c, CODE_BODY_TOO_LARGE, "a request can have at most %u MiB",
                         LIMIT_FRAME_BYTES >> 20);
     } else if (body == REMOTING_BODY_NO_ROOM) {
-        rocketmq_refuse(c, CODE_TOO_MANY_REQUESTS,
-                        "the gateway has too much data buffered: try again in a moment");
+        rocketmq_refuse(
+            c, CODE_TOO_MANY_REQUESTS,
+            "the gateway has too much data buffered: try again in a moment");
     } else if (op->run == NULL) {
         rocketmq_refuse(c, CODE_NOT_IMPLEMENTED, "%s", op->rejection);
     } else if (!has_valid_fields(&r->frame)) {
