@@ -250,8 +250,8 @@ class Rules(unittest.TestCase):
         self.producer.close()
         consumer.connection.lock("g", self.topic, [0])
         got = []
-        for _ in range(10):
-            got += consumer.take(32)
+        for _ in range(16):
+            got += consumer.take(20)
             consumer.commit = consumer.offset
         self.assertEqual(bodies(got), [str(n) for n in range(320)])
 
@@ -396,6 +396,30 @@ class Rules(unittest.TestCase):
         self.assertEqual(consumer.pull(1, wait=60), [])
         self.assertEqual(bodies(consumer.take(2)), ["e", "f"])
         self.assertEqual(consumer.pull(wait=60), [])
+
+    def test_a_fast_consumer_gets_larger_responses_unless_it_asks_for_small_ones(self) -> None:
+        consumer, header = self.consumer(), {"a": "senders", "b": self.topic}
+        many = remoting.batch([(b"x", {})] * 1000)
+
+        def fill_lane() -> None:
+            self.assertEqual(self.producer.call(remoting.SEND_BATCH, header, many).code, 0)
+            for _ in range(4):
+                consumer.pull()
+            consumer.commit = consumer.offset
+
+        def gets_more_after_two_commits() -> bool:
+            fill_lane()
+            consumer.pull()
+            consumer.commit = consumer.offset
+            return len(consumer.pull()) > 32
+
+        until(gets_more_after_two_commits)
+        fill_lane()
+        self.assertLessEqual(len(consumer.pull(31)), 31)
+        fill_lane()
+        consumer.update(consumer.offset)
+        time.sleep(0.25)  # a commit counts for at most 0.2 s
+        self.assertLessEqual(len(consumer.pull()), 32)
 
     def test_retries_and_dead_letters(self) -> None:
         consumer = self.consumer()

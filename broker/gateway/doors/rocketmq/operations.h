@@ -39,7 +39,7 @@ void rocketmq_recall_message(struct rocketmq_call *c);
 
 /* ---- receive.c ---- */
 
-#define RECEIVE_MAX 32 /* messages in one response, as in RocketMQ */
+#define RECEIVE_MAX 32 /* messages in one gRPC response, as in RocketMQ */
 
 /* Responds. The messages are leased, and borrowed for the call. */
 typedef void (*deliver_fn)(struct rocketmq_call *c,
@@ -47,7 +47,7 @@ typedef void (*deliver_fn)(struct rocketmq_call *c,
 
 struct receive_plan {
     struct rocketmq_filter filter;
-    uint32_t max;
+    uint32_t max; /* up to LIMIT_BATCH */
     int64_t wait_ms, lease_ms;
     bool in_order; /* the client works on the messages one after another */
     deliver_fn deliver;

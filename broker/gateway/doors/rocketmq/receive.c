@@ -264,7 +264,7 @@ static void answer(struct rocketmq_call *c, const struct op_receive_reply *recei
 {
     struct receiving *r = c->state;
     enum outcome outcomes[LIMIT_BATCH];
-    const struct op_message *messages[RECEIVE_MAX];
+    const struct op_message *messages[LIMIT_BATCH];
     uint32_t sent = choose(c, received, outcomes);
 
     if (received->count == 0) {
@@ -385,7 +385,7 @@ void rocketmq_receive(struct rocketmq_call *c, const struct names *names,
 {
     struct receiving *r = call_alloc(&c->call, sizeof *r);
 
-    CHECK(plan->max >= 1 && plan->max <= RECEIVE_MAX);
+    CHECK(plan->max >= 1 && plan->max <= LIMIT_BATCH);
     if (r != NULL) {
         *r = (struct receiving){.receive = {.max = plan->max,
                                             .wait_ms = plan->wait_ms,

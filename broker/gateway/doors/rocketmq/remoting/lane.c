@@ -19,6 +19,7 @@
 #define RENEW_MS 14000
 /* Clients commit every 5 s, even while they do not pull. */
 #define SILENCE_MS 120000
+#define PACE_MS    100
 /* A lane starts at the time in ms times this, which no earlier lane has reached. */
 #define OFFSETS_PER_MS (INT64_C(1) << 20)
 
@@ -30,6 +31,18 @@ static struct lane_entry *entries_of(const struct lane *lane)
 uint32_t lane_count(const struct lane *lane)
 {
     return (uint32_t)(lane->entries.len / sizeof(struct lane_entry));
+}
+
+uint32_t lane_pace(struct lane *lane)
+{
+    const int64_t periods = (clock_mono_ms() - lane->acked_ms) / PACE_MS;
+
+    if (periods > 0) {
+        lane->acked_before = periods == 1 ? lane->acked : 0;
+        lane->acked = 0;
+        lane->acked_ms += periods * PACE_MS;
+    }
+    return lane->acked > lane->acked_before ? lane->acked : lane->acked_before;
 }
 
 struct slice lane_queue_of(const struct lane *lane, const struct lane_entry *entry)
@@ -119,6 +132,8 @@ void lane_commit(struct lane *lane, int64_t offset)
     if (offset <= lane->next_offset || PLANTED(commit_trusted)) {
         uint32_t count = index_of(lane, offset);
 
+        (void)lane_pace(lane); /* begins the current period */
+        lane->acked += count;
         settle(lane, 0, count, RELEASE_ACK);
         remove_entries(lane, 0, count);
     }

@@ -39,6 +39,9 @@ struct lane {
     bool in_order;                       /* the client has locked it */
     int64_t heard_ms;
     int64_t pause_ms; /* how long the next pull waits while there are entries */
+    uint32_t acked,
+        acked_before; /* in the period of `acked_ms`, and in the one before */
+    int64_t acked_ms;
 
     int64_t start_offset, next_offset;
     struct op_buffer entries; /* struct lane_entry, by offset */
@@ -55,6 +58,8 @@ struct lane *lane_open(struct remoting_request *r, const char *group, const char
 void lane_close(struct lane *lane, bool release);
 
 uint32_t lane_count(const struct lane *lane);
+/* How many messages the client has lately finished in a tenth of a second. */
+uint32_t lane_pace(struct lane *lane);
 /* Abandon the pull that waits, if any. It then ends without messages. */
 void lane_end_pull(struct lane *lane);
 /* Release all messages, and go on above `offset` and every earlier number. */

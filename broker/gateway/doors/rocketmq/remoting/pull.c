@@ -15,6 +15,8 @@
 #define PAUSE_LAST_MS  100
 /* A lane holds the messages of this many pulls. More would starve other consumers. */
 #define PULLS_AHEAD 4u
+/* Java pauses for 50 ms when it holds more than 1,000 messages of a queue. */
+#define FAST_PULL_MAX 192
 /* Java accepts 16 MiB. Decompression can make a response larger than its receive. */
 #define RESPONSE_BYTES (8u << 20)
 #define UNSENT_BYTES   (16u << 20) /* a client with this much to read gets no messages */
@@ -146,12 +148,23 @@ static void copy_name(char out[LIMIT_QUEUE_NAME + 1], struct slice name)
     out[name.len] = '\0';
 }
 
+/* Each pull waits for a commit of the cluster, which would limit a fast consumer. Clients take
+ * more messages than they ask for, so a lane may hold what its client finishes in 100 ms. A client
+ * that asks for less than the usual 32 gets no more than that. */
+static uint32_t pull_size(const struct remoting_request *r)
+{
+    const int64_t asked = frame_number(&r->frame, "maxMsgNums", 0);
+
+    return (uint32_t)(asked < RECEIVE_MAX ? clamp(asked, 1, RECEIVE_MAX)
+                                          : clamp(lane_pace(r->lane) / PULLS_AHEAD,
+                                                  RECEIVE_MAX, FAST_PULL_MAX));
+}
+
 static void receive(struct remoting_request *r, const Rmq__Filter *subscribed,
                     int64_t wait_ms)
 {
     struct lane *lane = r->lane;
-    const uint32_t max =
-        (uint32_t)clamp(frame_number(&r->frame, "maxMsgNums", 0), 1, RECEIVE_MAX);
+    const uint32_t max = pull_size(r);
     const int64_t room = (int64_t)(PULLS_AHEAD * max) - lane_count(lane);
     const bool draining = r->connection->server->config.listener->net->draining;
     struct receive_plan plan = {.max = (uint32_t)clamp(room, 1, max),
