@@ -171,6 +171,16 @@ static bool log_is_long(const struct raftlog *r)
                r->config.checkpoint_bytes / 4;
 }
 
+/* Freed pages can be reused only after a checkpoint. A short log can free many of them,
+ * for example by deleting queues, and fill the map before the usual checkpoint is due. */
+static bool space_needs_checkpoint(const struct raftlog *r)
+{
+    const struct store *store = machine_store(r->machine);
+
+    return machine_durable(r->machine) < r->removal_index ||
+           store_held_bytes(store) > store_room_bytes(store);
+}
+
 static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
 {
     if (r->shrink.phase == SHRINK_EXCHANGED) {
@@ -181,7 +191,7 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
         return false;
     }
     return now - r->checkpoint_ms >= (int64_t)r->config.checkpoint_ms ||
-           ((log_is_long(r) || machine_durable(r->machine) < r->removal_index) &&
+           ((log_is_long(r) || space_needs_checkpoint(r)) &&
             now - r->checkpoint_ms >= NODE_SECOND_MS / 4);
 }
 
@@ -202,9 +212,8 @@ static bool checkpoint_waits(struct raftlog *r, int64_t now)
         .checkpoint_bytes = r->config.checkpoint_bytes,
         .checkpoint_ms = r->config.checkpoint_ms,
     };
-    return r->shrink.phase != SHRINK_EXCHANGED &&
-           machine_durable(r->machine) >= r->removal_index && may_buffer(r) &&
-           checkpoint_should_wait(&facts);
+    return r->shrink.phase != SHRINK_EXCHANGED && !space_needs_checkpoint(r) &&
+           may_buffer(r) && checkpoint_should_wait(&facts);
 }
 
 /* The length of the log at which the checkpoint that begins now must hurry. */

@@ -316,6 +316,13 @@ static int add_missing(struct store *s)
     return status_from_lmdb(mdb_txn_commit(txn));
 }
 
+/* A small map has a margin, so that commands which are already logged can be applied. */
+static int env_set_map(struct store *s)
+{
+    return mdb_env_set_mapsize(s->env, s->map_bytes > MAP_BYTES_LEAST ? s->map_bytes
+                                                                      : MAP_BYTES_LEAST);
+}
+
 static int env_begin(struct store *s)
 {
     int rc = mdb_env_create(&s->env);
@@ -324,8 +331,7 @@ static int env_begin(struct store *s)
         s->env = NULL;
         return rc;
     }
-    rc = mdb_env_set_mapsize(s->env, s->map_bytes > MAP_BYTES_LEAST ? s->map_bytes
-                                                                    : MAP_BYTES_LEAST);
+    rc = env_set_map(s);
     if (rc == 0) {
         rc = mdb_env_set_maxdbs(s->env, STORE_TABLES + STRANGE_TREES);
     }
@@ -817,7 +823,7 @@ int store_evict(struct store *s)
         return s->status;
     }
     /* Mapped pages cannot be dropped, and this maps the file anew. */
-    rc = mdb_env_set_mapsize(s->env, s->map_bytes);
+    rc = env_set_map(s);
     if (rc == 0) {
         rc = mdb_env_get_fd(s->env, &fd);
     }
@@ -907,12 +913,18 @@ uint64_t store_live_bytes(const struct store *s)
 
 uint64_t store_room_bytes(const struct store *s)
 {
-    uint64_t pages = file_pages(s);
-    uint64_t map_pages = s->map_bytes / STORE_PAGE;
-    uint64_t room =
-        ((map_pages > pages ? map_pages - pages : 0) + s->usable_pages) * STORE_PAGE;
+    /* Free pages in the margin beyond the map are not room, or the state would follow the
+     * file into the margin. */
+    uint64_t room = s->map_bytes + s->usable_pages * STORE_PAGE;
+    uint64_t taken = store_file_bytes(s) + coming_bytes(s);
 
-    return room > coming_bytes(s) ? room - coming_bytes(s) : 0;
+    return room > taken ? room - taken : 0;
+}
+
+uint64_t store_held_bytes(const struct store *s)
+{
+    return s->free_pages > s->usable_pages ? (s->free_pages - s->usable_pages) * STORE_PAGE
+                                           : 0;
 }
 
 /* ---- views ---- */

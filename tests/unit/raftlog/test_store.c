@@ -612,6 +612,53 @@ static void a_small_map_has_room_for_what_is_under_way(void **state)
     store_close(s);
 }
 
+static void use_small_map(struct place_on_disk *p)
+{
+    store_close(p->store);
+    (void)snprintf(p->dir, sizeof p->dir, "%s/small", p->base);
+    assert_int_equal(mkdir(p->dir, 0700), 0);
+    assert_int_equal(store_create(p->dir, 16u << 20, &p->store, p->why, sizeof p->why),
+                     HF_OK);
+}
+
+static void put_60_mb(struct store *s)
+{
+    static uint8_t block[60000];
+
+    for (uint64_t i = 1; i <= 1000; i++) {
+        store_put(s, TREE_MSG, key_of(i), slice_of(block, sizeof block));
+    }
+}
+
+static void free_pages_beyond_a_small_map_are_not_room(void **state)
+{
+    struct place_on_disk *p = *state;
+
+    use_small_map(p);
+    put_60_mb(p->store);
+    checkpoint(p, 1);
+    for (uint64_t i = 1; i <= 1000; i++) {
+        assert_true(store_delete(p->store, TREE_MSG, key_of(i)));
+    }
+    assert_int_equal(store_commit(p->store), HF_OK);
+    assert_true(store_held_bytes(p->store) > (48u << 20));
+    store_put(p->store, TREE_META, slice_text("m"), slice_text("as machine_commit does"));
+    checkpoint(p, 2);
+    assert_true(store_held_bytes(p->store) < (1u << 20));
+    assert_in_range(store_room_bytes(p->store), 12u << 20, 16u << 20);
+}
+
+/* A refill evicts the store that it builds. */
+static void a_small_map_keeps_its_margin_after_an_eviction(void **state)
+{
+    struct place_on_disk *p = *state;
+
+    use_small_map(p);
+    assert_int_equal(store_evict(p->store), HF_OK);
+    put_60_mb(p->store);
+    assert_int_equal(store_commit(p->store), HF_OK);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -639,6 +686,8 @@ int main(void)
         T(a_small_address_space_is_enough),
 #endif
         T(a_small_map_has_room_for_what_is_under_way),
+        T(free_pages_beyond_a_small_map_are_not_room),
+        T(a_small_map_keeps_its_margin_after_an_eviction),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
