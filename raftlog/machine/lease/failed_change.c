@@ -112,9 +112,11 @@ static int open_walk(struct machine *m, const struct selection *s,
 {
     struct queue *q = queue_find(&m->queues, s->queue);
 
-    *w = (struct failed_walk){0};
-    return q == NULL ? refuse_queue(&m->arena, error, s->queue)
-                     : failed_walk_open(w, m, q, s->cursor, &m->arena, error);
+    if (q == NULL) {
+        (void)refuse_queue(&m->arena, error, s->queue);
+        return HF_E_QUEUE_NOT_FOUND;
+    }
+    return failed_walk_open(w, m, q, s->cursor, &m->arena, error);
 }
 
 static void change_all(struct machine *m, const struct selection *s, change_fn *change,
