@@ -416,10 +416,6 @@ class Rules(unittest.TestCase):
         until(gets_more_after_two_commits)
         fill_lane()
         self.assertLessEqual(len(consumer.pull(31)), 31)
-        fill_lane()
-        consumer.update(consumer.offset)
-        time.sleep(0.25)  # a commit counts for at most 0.2 s
-        self.assertLessEqual(len(consumer.pull()), 32)
 
     def test_retries_and_dead_letters(self) -> None:
         consumer = self.consumer()

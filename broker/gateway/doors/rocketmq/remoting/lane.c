@@ -33,9 +33,9 @@ uint32_t lane_count(const struct lane *lane)
     return (uint32_t)(lane->entries.len / sizeof(struct lane_entry));
 }
 
-uint32_t lane_pace(struct lane *lane)
+uint32_t lane_pace(struct lane *lane, int64_t now_ms)
 {
-    const int64_t periods = (clock_mono_ms() - lane->acked_ms) / PACE_MS;
+    const int64_t periods = (now_ms - lane->acked_ms) / PACE_MS;
 
     if (periods > 0) {
         lane->acked_before = periods == 1 ? lane->acked : 0;
@@ -132,7 +132,7 @@ void lane_commit(struct lane *lane, int64_t offset)
     if (offset <= lane->next_offset || PLANTED(commit_trusted)) {
         uint32_t count = index_of(lane, offset);
 
-        (void)lane_pace(lane); /* begins the current period */
+        (void)lane_pace(lane, clock_mono_ms()); /* begins the current period */
         lane->acked += count;
         settle(lane, 0, count, RELEASE_ACK);
         remove_entries(lane, 0, count);

@@ -59,7 +59,7 @@ void lane_close(struct lane *lane, bool release);
 
 uint32_t lane_count(const struct lane *lane);
 /* How many messages the client has lately finished in a tenth of a second. */
-uint32_t lane_pace(struct lane *lane);
+uint32_t lane_pace(struct lane *lane, int64_t now_ms);
 /* Abandon the pull that waits, if any. It then ends without messages. */
 void lane_end_pull(struct lane *lane);
 /* Release all messages, and go on above `offset` and every earlier number. */

@@ -154,10 +154,11 @@ static void copy_name(char out[LIMIT_QUEUE_NAME + 1], struct slice name)
 static uint32_t pull_size(const struct remoting_request *r)
 {
     const int64_t asked = frame_number(&r->frame, "maxMsgNums", 0);
+    const uint32_t pace = lane_pace(r->lane, clock_mono_ms());
 
-    return (uint32_t)(asked < RECEIVE_MAX ? clamp(asked, 1, RECEIVE_MAX)
-                                          : clamp(lane_pace(r->lane) / PULLS_AHEAD,
-                                                  RECEIVE_MAX, FAST_PULL_MAX));
+    return (uint32_t)(asked < RECEIVE_MAX
+                          ? clamp(asked, 1, RECEIVE_MAX)
+                          : clamp(pace / PULLS_AHEAD, RECEIVE_MAX, FAST_PULL_MAX));
 }
 
 static void receive(struct remoting_request *r, const Rmq__Filter *subscribed,
