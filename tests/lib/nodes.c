@@ -459,6 +459,23 @@ void nodes_fill(struct nodes *n, uint64_t bytes)
                 &made);
 }
 
+static int propose_purge(struct nodes *n, uint64_t number, void *name)
+{
+    struct op_request request = {.op = OP_QUEUE_PURGE};
+
+    request.queue_purge.queue = slice_text(name);
+    /* Without a filter, the messages would be deleted later, by the daemon's timer. */
+    request.queue_purge.states = 1u << MESSAGE_READY;
+    return propose(n, number, &request);
+}
+
+void nodes_purge(struct nodes *n, int steps)
+{
+    char name[] = "fill";
+
+    propose_all(n, steps, 1, propose_purge, name);
+}
+
 int nodes_role(struct nodes *n, uint64_t at, uint64_t number)
 {
     struct raftlog_status s;

@@ -77,6 +77,8 @@ int nodes_propose(struct nodes *n, uint64_t number, size_t bytes);
 void nodes_propose_all(struct nodes *n, int count, size_t bytes);
 /* Grow the state by about so many bytes: messages of 64 KiB in queue "fill". */
 void nodes_fill(struct nodes *n, uint64_t bytes);
+/* Purge that queue, in this many requests. Each removes a bounded amount. */
+void nodes_purge(struct nodes *n, int steps);
 
 /* Did the node ever note something with this text? */
 bool nodes_noted(const struct nodes *n, uint64_t number, const char *text);

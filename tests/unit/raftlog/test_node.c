@@ -802,6 +802,26 @@ static void the_write_buffer_is_drained_before_a_periodic_digest(void **state)
     }
 }
 
+static void freed_pages_bring_a_checkpoint_when_the_map_needs_them(void **state)
+{
+    struct nodes *n = *state;
+    struct machine *m;
+    uint64_t durable;
+
+    n->config.map_bytes = 40u << 20;
+    n->config.checkpoint_bytes = 1u << 30;
+    n->config.checkpoint_ms = 3600000;
+    nodes_start_all(n, 1);
+    nodes_fill(n, 24u << 20);
+    nodes_stop(n, 1); /* takes a checkpoint, which holds these pages */
+    nodes_start_all(n, 1);
+    m = raftlog_machine(n->node[nodes_leader(n)].r);
+    durable = machine_durable(m);
+    nodes_purge(n, 10);
+    assert_int_equal(machine_commit(m), HF_OK); /* counts the free pages */
+    nodes_wait(n, machine_durable(m) > durable);
+}
+
 #define t(f, s) cmocka_unit_test_setup_teardown(f, s, teardown)
 
 /* An argument is a pattern: only tests of such names run. */
@@ -834,6 +854,7 @@ int main(void)
         t(a_failed_log_write_stops_the_node, setup_1),
         t(names_are_resolved, setup_3_named),
         t(the_write_buffer_is_drained_before_a_periodic_digest, setup_3_calm),
+        t(freed_pages_bring_a_checkpoint_when_the_map_needs_them, setup_1),
     };
 
     return cmocka_run_group_tests_name("node", tests, NULL, NULL);
