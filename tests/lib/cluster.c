@@ -552,7 +552,8 @@ uint64_t cluster_term(struct cluster *c)
 
 void node_wait_log_cut(struct cluster *c, int node, uint64_t index)
 {
-    int64_t end = probe_mono_ms() + 60000;
+    /* A node keeps its log for 60 s for a peer that stopped at the end of a refill. */
+    int64_t end = probe_mono_ms() + 120000;
     struct answer a = {0};
 
     while (node_status(c, node, false, &a) != HF_OK ||
