@@ -4,10 +4,13 @@
 #include "proto/check.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 
 #define DELAYED_MAX   4096U
 #define AHEAD_ENTRIES 32U
 #define READS_DISK_MS 10000
+#define FAULTED_MS    1000
 
 struct delayed_receive {
     struct delayed_receive *next;
@@ -225,9 +228,24 @@ bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry)
 
 /* ---- workers ---- */
 
+static struct rusage thread_usage(void)
+{
+    struct rusage usage = {0};
+
+    (void)getrusage(RUSAGE_THREAD, &usage);
+    return usage;
+}
+
 static void on_work(uv_work_t *work)
 {
-    preload_run(((struct preload_worker *)(void *)work)->preload);
+    struct preload_worker *worker = (struct preload_worker *)(void *)work;
+    const struct rusage before = thread_usage();
+    struct rusage after;
+
+    preload_run(worker->preload);
+    after = thread_usage();
+    worker->read_disk =
+        after.ru_inblock != before.ru_inblock || after.ru_majflt != before.ru_majflt;
 }
 
 static void on_work_done(uv_work_t *work, int status)
@@ -246,6 +264,9 @@ static void on_work_done(uv_work_t *work, int status)
         if (w->preload != NULL && w->ticket <= requests->loaded) {
             requests->loaded = w->ticket - 1;
         }
+    }
+    if (worker->read_disk) {
+        p->reads_disk_until_ms = node_mono(r) + READS_DISK_MS;
     }
     preloader_tick(r, node_mono(r));
     start_workers(r);
@@ -271,15 +292,17 @@ static void start_workers(struct raftlog *r)
     }
 }
 
+/* Needless preloads halve the speed of applying, so reads of the log or by the file system do not
+ * start them. A page fault of the loop may be in the program itself, and starts them only for a
+ * moment. If they then read from disk, they continue. */
 void preloader_tick(struct raftlog *r, int64_t now_ms)
 {
     struct preloader *p = &r->preloader;
-    uv_rusage_t usage;
+    const long faults = thread_usage().ru_majflt;
 
-    if (uv_getrusage(&usage) == 0 &&
-        usage.ru_inblock + usage.ru_majflt != p->disk_reads) {
-        p->disk_reads = usage.ru_inblock + usage.ru_majflt;
-        p->reads_disk_until_ms = now_ms + READS_DISK_MS;
+    if (faults != p->loop_faults) {
+        p->loop_faults = faults;
+        p->reads_disk_until_ms = MAX(p->reads_disk_until_ms, now_ms + FAULTED_MS);
     }
     p->plan.reads_disk = now_ms < p->reads_disk_until_ms;
     requests_tick(&p->plan.requests, now_ms);

@@ -29,6 +29,7 @@ struct preload_worker {
     uv_work_t work;
     struct preload *preload; /* NULL while the worker is idle. */
     uint64_t ticket;
+    bool read_disk; /* In its last preload. */
 };
 
 /* A zeroed struct is ready for use. */
@@ -42,7 +43,7 @@ struct preloader {
     uint64_t entry_index;        /* The entry that is applied next. */
     struct preload_wait entry_wait;
     uint64_t requested_index; /* The last entry whose records were requested ahead. */
-    uint64_t disk_reads;      /* Of the process, at the last tick. */
+    long loop_faults;         /* Major page faults, at the last tick. */
     int64_t reads_disk_until_ms;
 };
 

@@ -13,7 +13,7 @@ target_link_libraries(whole PRIVATE $<TARGET_FILE:clients> $<TARGET_FILE:daemon>
                       raft::archive PkgConfig::LMDB PkgConfig::MSGPACK PkgConfig::OPENSSL PkgConfig::CMOCKA
                       Threads::Threads m)
 set(wrapped read poll socket close connect setsockopt getsockopt getpeername send recv clock_gettime getrandom
-    pthread_create pthread_timedjoin_np requests_take)
+    getrusage pthread_create pthread_timedjoin_np requests_take)
 list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
 target_link_options(whole PRIVATE ${wrapped})
 

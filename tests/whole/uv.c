@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 struct post {
     struct post *next;
@@ -504,10 +505,14 @@ int uv_cancel(uv_req_t *request)
     return UV_EBUSY;
 }
 
+int __wrap_getrusage(int who, struct rusage *usage);
+
 /* Every other node claims to read from disk all the time, so it preloads what it applies. */
-int uv_getrusage(uv_rusage_t *usage)
+int __wrap_getrusage(int who, struct rusage *usage)
 {
-    *usage = (uv_rusage_t){.ru_inblock = running->host % 2 == 0 ? (uint64_t)running->now_ms : 0};
+    (void)who;
+    *usage = (struct rusage){
+        .ru_majflt = running != NULL && running->host % 2 == 0 ? (long)running->now_ms : 0};
     return 0;
 }
 

@@ -36,7 +36,7 @@ struct cached_queue {
 /* A zeroed struct is ready for use. */
 struct preload_plan {
     struct preload_requests requests;
-    bool reads_disk; /* Set by the owner: the process has read from disk lately. */
+    bool reads_disk; /* Set by the owner: the state was read from disk lately. */
     struct preload_stream streams[PLAN_STREAMS];
     struct cached_queue cached[PLAN_CACHED_QUEUES];
 };
