@@ -294,15 +294,19 @@ static void start_workers(struct raftlog *r)
 
 /* Needless preloads halve the speed of applying, so reads of the log or by the file system do not
  * start them. A page fault of the loop may be in the program itself, and starts them only for a
- * moment. If they then read from disk, they continue. */
+ * moment, unless they have just stopped. They continue while they read from disk. */
 void preloader_tick(struct raftlog *r, int64_t now_ms)
 {
     struct preloader *p = &r->preloader;
     const long faults = thread_usage().ru_majflt;
 
     if (faults != p->loop_faults) {
+        const int64_t stopped_ms = now_ms - p->reads_disk_until_ms;
+        const bool too_soon = stopped_ms >= 0 && stopped_ms < READS_DISK_MS;
+
         p->loop_faults = faults;
-        p->reads_disk_until_ms = MAX(p->reads_disk_until_ms, now_ms + FAULTED_MS);
+        p->reads_disk_until_ms = MAX(p->reads_disk_until_ms,
+                                     now_ms + (too_soon ? READS_DISK_MS : FAULTED_MS));
     }
     p->plan.reads_disk = now_ms < p->reads_disk_until_ms;
     requests_tick(&p->plan.requests, now_ms);
