@@ -76,6 +76,14 @@ def search_waits_for_a_new_term(t):
     t.create()
     client = t.driver()
     client.do("stats", queue=t.queue)
-    t.cluster.kill(t.cluster.leader())
-    client.do("send", queue=t.queue, message=message("x"))
-    assert any(request.fields.get("after_term") for request in t.network.requests("NODE_STATUS"))
+    # Without a majority, no election can end before the client searches.
+    for node in t.cluster.leader(), t.cluster.followers()[0]:
+        t.cluster.kill(node)
+    send = client.start("send", queue=t.queue, message=message("x"))
+    until(
+        lambda: any(request.fields.get("after_term") for request in t.network.requests("NODE_STATUS")),
+        "the client to wait for a new term",
+    )
+    t.cluster.heal()
+    client.result(send)
+    assert t.bodies() == ["x"]
