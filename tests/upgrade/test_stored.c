@@ -6,8 +6,8 @@
  *
  * make_stored.sh made the file and says what is in it. `shown` has what the tool of that
  * release showed; all of it must be shown today, whatever has been added since. The nodes
- * that lead live in the minute in which the file was made, else all that is in it would
- * have expired by now. */
+ * live in the minute in which the file was made, else all that is in it would have
+ * expired by now. */
 #include "tests/lib/cases.h"
 #include "tests/upgrade/stored.h"
 
@@ -95,6 +95,8 @@ static bool back_in_time(const struct stored *s)
     char offset[32];
 
     if (SANITIZED || access(FAKETIME, R_OK) != 0) {
+        print_message("skipped: comparing what the tool shows needs libfaketime: "
+                      "deploy/packages --tests\n");
         return false;
     }
     snprintf(offset, sizeof offset, "%+" PRId64 "s",
@@ -228,11 +230,15 @@ static void wait_answers(struct cluster *c, int node)
 static void a_member_holds_what_it_held(void **state)
 {
     const struct stored *s = *state;
+    const bool is_then = back_in_time(s);
     struct cluster *c = open_node(s, 2, "ended");
 
+    back_to_now();
     wait_answers(c, 2);
     compare_digest(s, c, 2);
-    compare_all(s, c, 2, true);
+    if (is_then) {
+        compare_all(s, c, 2, true);
+    }
     assert_int_equal(node_term(c, 2), 0);
     cluster_stop(c);
 }
@@ -300,8 +306,6 @@ static void serve(const struct stored *s, int node, const char *data)
     struct cluster *c;
 
     if (!back_in_time(s)) {
-        print_message("skipped: a node that leads needs libfaketime: "
-                      "deploy/packages --tests\n");
         return;
     }
     c = open_node(s, node, data);
