@@ -13,6 +13,8 @@
 
 #include <stdio.h>
 
+#define STALL_WARN_MS 60000
+
 static const char *applier_remedy(int rc)
 {
     switch (rc) {
@@ -72,6 +74,39 @@ void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
     r->due.applied = true;
     compare_applied(r, before_ms);
     space_applied(r, data.len);
+}
+
+/* ---- write stalls ---- */
+
+/* Every write copies pages, and the old ones can be reused only after a checkpoint. If syncs are
+ * slow, acks and deletes alone would overflow the map, which stops the node. So entries wait once
+ * such pages take half of the space that the state leaves. A checkpoint always ends the wait. */
+static bool must_stall(const struct raftlog *r)
+{
+    const struct store *store = machine_store(r->machine);
+
+    return machine_applied(r->machine) > machine_durable(r->machine) &&
+           store_held_bytes(store) > store_writable_bytes(store);
+}
+
+bool applier_admits(struct raftlog *r)
+{
+    r->apply_stalled = !r->failed && must_stall(r);
+    if (r->apply_stalled && node_mono(r) >= r->stall_warn_ms) {
+        r->stall_warn_ms = node_mono(r) + STALL_WARN_MS;
+        node_note(r, RAFTLOG_WARN,
+                  "writes wait for a checkpoint because the map is nearly full: raise "
+                  "map-bytes");
+    }
+    return !r->apply_stalled;
+}
+
+static void resume_after_stall(struct raftlog *r)
+{
+    if (r->apply_stalled && r->driver != NULL && !r->failed && !must_stall(r)) {
+        r->apply_stalled = false;
+        driver_go_on(r->driver);
+    }
 }
 
 /* ---- the write buffer ---- */
@@ -153,12 +188,12 @@ static void checkpoint_after(uv_work_t *work, int status)
     space_cut_log(r);
 }
 
-/* Before the checkpoint is there the log cannot be cut, and a received state not be put
- * in place. */
+/* A checkpoint may hold up stalled entries, a received state, or the truncation of the log. */
 static void hurry_when_awaited(struct raftlog *r)
 {
     if (r->checkpoint != NULL && r->driver != NULL &&
-        (replica_staged(r) || driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
+        (r->apply_stalled || replica_staged(r) ||
+         driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
         r->checkpoint_hurry = true;
     }
 }
@@ -190,7 +225,8 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
         machine_applied(r->machine) <= machine_durable(r->machine)) {
         return false;
     }
-    return now - r->checkpoint_ms >= (int64_t)r->config.checkpoint_ms ||
+    return r->apply_stalled ||
+           now - r->checkpoint_ms >= (int64_t)r->config.checkpoint_ms ||
            ((log_is_long(r) || space_needs_checkpoint(r)) &&
             now - r->checkpoint_ms >= NODE_SECOND_MS / 4);
 }
@@ -230,6 +266,7 @@ void applier_tick(struct raftlog *r)
     int64_t now = node_mono(r);
     int rc;
 
+    resume_after_stall(r);
     hurry_when_awaited(r);
     if (r->driver == NULL || r->failed) {
         return;

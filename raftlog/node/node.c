@@ -96,7 +96,7 @@ static bool node_on_enough(void *ctx)
 
 static bool node_on_admits(void *ctx, uint64_t index, struct slice data)
 {
-    return preloader_admits(ctx, index, data);
+    return applier_admits(ctx) && preloader_admits(ctx, index, data);
 }
 
 static void node_on_role(void *ctx)

@@ -237,6 +237,8 @@ struct raftlog {
     bool checkpoint_due; /* the next one, since checkpoint_due_ms */
     int64_t checkpoint_due_ms;
     uint64_t checkpoint_hurry_bytes; /* of the log */
+    bool apply_stalled;              /* A committed entry waits for a checkpoint. */
+    int64_t stall_warn_ms;           /* The earliest time of the next warning about that. */
 
     /* compare.c */
     bool damaged; /* the state is not that of the others */
@@ -386,6 +388,8 @@ void stop_tick(struct raftlog *r, int64_t now);
 /* For the state in `dir`, which is borrowed. */
 struct machine_config applier_machine_config(struct raftlog *r, const char *dir);
 void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data);
+/* False: the next entry must wait until a checkpoint has freed pages. applier_tick resumes. */
+bool applier_admits(struct raftlog *r);
 /* Begin a checkpoint when one is due. */
 void applier_tick(struct raftlog *r);
 /* A digest or an export first writes the whole write buffer, which can stall the loop. Call this

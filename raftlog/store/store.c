@@ -911,14 +911,27 @@ uint64_t store_live_bytes(const struct store *s)
     return pages * STORE_PAGE + coming_bytes(s);
 }
 
+static uint64_t room_within(const struct store *s, uint64_t limit_bytes)
+{
+    uint64_t room = limit_bytes + s->usable_pages * STORE_PAGE;
+    uint64_t taken = store_file_bytes(s) + coming_bytes(s);
+
+    return room > taken ? room - taken : 0;
+}
+
 uint64_t store_room_bytes(const struct store *s)
 {
     /* Free pages in the margin beyond the map are not room, or the state would follow the
      * file into the margin. */
-    uint64_t room = s->map_bytes + s->usable_pages * STORE_PAGE;
-    uint64_t taken = store_file_bytes(s) + coming_bytes(s);
+    return room_within(s, s->map_bytes);
+}
 
-    return room > taken ? room - taken : 0;
+uint64_t store_writable_bytes(const struct store *s)
+{
+    MDB_envinfo info;
+
+    (void)mdb_env_info(s->env, &info); /* fails only for a NULL environment */
+    return room_within(s, info.me_mapsize);
 }
 
 uint64_t store_held_bytes(const struct store *s)

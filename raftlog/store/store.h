@@ -236,6 +236,8 @@ uint64_t store_file_bytes(const struct store *s);
 uint64_t store_live_bytes(const struct store *s);
 /* Bytes of the map that writes may still take before it is full. */
 uint64_t store_room_bytes(const struct store *s);
+/* The same, including the margin of a small map. A write beyond this fails. */
+uint64_t store_writable_bytes(const struct store *s);
 /* Free pages that cannot be reused before the next checkpoint. Counted as in store_used_bytes. */
 uint64_t store_held_bytes(const struct store *s);
 
