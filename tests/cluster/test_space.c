@@ -2,6 +2,9 @@
  * through it, only on what is there. */
 #include "tests/lib/cases.h"
 
+#include "raftlog/node/statedir.h"
+#include "raftlog/store/roots.h"
+
 #include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -141,30 +144,59 @@ static void take_some(struct caller *k)
     answer_done(&a);
 }
 
+static uint64_t checkpoint_of(const struct cluster *c, int node)
+{
+    char dir[STATEDIR_PATH_BYTES];
+    uint8_t roots[ROOTS_BYTES];
+    uint64_t index, term;
+
+    statedir_path(c->node[node].data, 1, dir);
+    return roots_load(dir, roots, &index, &term) == HF_OK ? index : 0;
+}
+
+/* Replace the oldest 5 MiB of messages, and wait for the checkpoints that this causes. Otherwise
+ * the speed of the disk would decide how many freed pages can be reused. */
+static void replace_batch(struct cluster *c, struct caller *k, const uint8_t *body)
+{
+    struct answer a = {0};
+    int64_t end;
+
+    assert_status(node_status(c, cluster_leader(c, 15000), false, &a), HF_OK);
+    for (int i = 0; i < 20; i++) {
+        put_some(k, body);
+        take_some(k);
+    }
+    end = probe_mono_ms() + 120000;
+    for (int node = 1; node <= c->count; node++) {
+        while (checkpoint_of(c, node) <= a.reply.node_status.applied) {
+            assert_true(probe_mono_ms() < end);
+            probe_pause(20);
+        }
+    }
+    answer_done(&a);
+}
+
 struct churn {
-    int64_t cpu_ms; /* of the leader */
-    uint64_t store_bytes;
+    int64_t cpu_ms;       /* of the leader */
+    uint64_t store_bytes; /* The largest on any node after any batch. */
 };
 
-/* As many come as go: the oldest ones. */
 static struct churn churn(struct cluster *c, struct caller *k, const uint8_t *body,
-                          int rounds)
+                          int batches)
 {
     pid_t leader = c->node[cluster_leader(c, 15000)].pid;
     int64_t before = cpu_ms(leader);
     struct churn out = {0};
-    int i;
 
-    for (i = 0; i < rounds; i++) {
-        put_some(k, body);
-        take_some(k);
+    while (batches-- > 0) {
+        replace_batch(c, k, body);
+        for (int node = 1; node <= c->count; node++) {
+            uint64_t bytes = folder_bytes(c, node, "state-1");
+
+            out.store_bytes = bytes > out.store_bytes ? bytes : out.store_bytes;
+        }
     }
     out.cpu_ms = cpu_ms(leader) - before;
-    for (i = 1; i <= c->count; i++) {
-        uint64_t bytes = folder_bytes(c, i, "") - folder_bytes(c, i, "log");
-
-        out.store_bytes = bytes > out.store_bytes ? bytes : out.store_bytes;
-    }
     return out;
 }
 
@@ -172,12 +204,12 @@ static struct churn churn(struct cluster *c, struct caller *k, const uint8_t *bo
  * that large bodies leave are used again, and finding them does not become dearer. */
 static void x14_churn_keeps_size_and_cost(void **state)
 {
-    static const char *const flags[] = {"--checkpoint-bytes", "16MiB",
-                                        "--trailing-bytes", "8MiB", NULL};
+    static const char *const flags[] = {"--checkpoint-bytes", "1MiB",
+                                        "--trailing-bytes", "32MiB", NULL};
     struct cluster_options o = {.flags = flags};
     struct cluster *c = cluster_start(&o);
     uint8_t *body = calloc(1, LARGE_BYTES);
-    int rounds = cluster_long() ? 1500 : 30, i;
+    int batches = cluster_long() ? 75 : 3, i;
     struct churn first, last = {0};
     struct caller k;
 
@@ -188,17 +220,18 @@ static void x14_churn_keeps_size_and_cost(void **state)
     for (i = 0; i < 50; i++) {
         put_some(&k, body);
     }
-    (void)churn(c, &k, body, rounds + 180); /* checkpoints have let pages go */
-    first = churn(c, &k, body, rounds);
+    (void)churn(c, &k, body, batches); /* checkpoints have let pages go */
+    first = churn(c, &k, body, batches);
     for (i = 0; i < 3; i++) {
-        last = churn(c, &k, body, rounds);
+        last = churn(c, &k, body, batches);
         print_message("x14: %" PRIu64 " MiB, %lld ms of processor; at first %" PRIu64
                       " and %lld\n",
                       last.store_bytes / MIB, (long long)last.cpu_ms,
                       first.store_bytes / MIB, (long long)first.cpu_ms);
     }
     assert_int_equal(queue_stats(&k, "x14", NULL).ready, 50 * 101);
-    assert_true(last.store_bytes <= first.store_bytes * 3 / 2);
+    /* Three times the backlog. Without reuse, the short run would need over 90 MiB. */
+    assert_true(last.store_bytes <= 48 * MIB);
     assert_true(last.cpu_ms <= first.cpu_ms * 2 + 200);
     free(body);
     caller_done(&k);
