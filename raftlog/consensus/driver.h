@@ -134,6 +134,9 @@ bool driver_writing(const struct driver *d); /* some entry is not on the own dis
 /* Entries wait to be applied because `enough` said so; apply more of them. */
 bool driver_behind(const struct driver *d);
 void driver_go_on(struct driver *d);
+/* While `admits` refuses for long: keep the waiting entries within cache_bytes. The others are read
+ * from disk when their turn comes. */
+void driver_trim_waiting(struct driver *d);
 /* An entry of the log, committed or not; empty unless it holds commands. Borrowed until the
  * next call of the driver. False: it is not in memory. */
 bool driver_peek(const struct driver *d, uint64_t index, struct slice *data);

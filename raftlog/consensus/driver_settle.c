@@ -142,6 +142,13 @@ static uint64_t apply_limit(const struct driver *d)
     return commit < stored ? commit : stored;
 }
 
+void driver_trim_waiting(struct driver *d)
+{
+    wal_trim(d->journal.wal, d->applied);
+    /* The next entry stays, because settle_apply would read it again at once. */
+    wal_trim_newest(d->journal.wal, d->applied + 2, apply_limit(d));
+}
+
 static bool settle_apply(struct driver *d)
 {
     const struct driver_callbacks *callbacks = d->config.callbacks;

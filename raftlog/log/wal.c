@@ -765,6 +765,21 @@ void wal_trim(struct wal *w, uint64_t applied)
     }
 }
 
+void wal_trim_newest(struct wal *w, uint64_t first, uint64_t last)
+{
+    CHECK(last <= w->stored);
+    for (; last >= first && w->cached_bytes > w->config.cache_bytes; last--) {
+        struct entry *e = entry_at(w, last);
+
+        if (e == NULL || (e->len > 0 && e->payload == NULL)) {
+            return; /* An earlier call has handled the older ones. */
+        }
+        if (e->type != RECORD_CHANGE) {
+            entry_forget(w, e);
+        }
+    }
+}
+
 void wal_cut(struct wal *w, uint64_t index)
 {
     CHECK(index <= w->stored);

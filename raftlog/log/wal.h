@@ -113,6 +113,9 @@ int wal_keep(struct wal *w, uint64_t index, struct slice payload);
 
 /* Entries up to `applied` are applied: their payloads may go from memory. */
 void wal_trim(struct wal *w, uint64_t applied);
+/* The stored entries `first` to `last` will not be applied soon. While the cache is too large, the
+ * newest of them leave it. */
+void wal_trim_newest(struct wal *w, uint64_t first, uint64_t last);
 /* Forget entries up to `index` and drop the segments that hold nothing else. */
 void wal_cut(struct wal *w, uint64_t index);
 /* Forget everything; the log goes on at index + 1, in a new segment, durably on return.

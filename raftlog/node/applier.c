@@ -78,15 +78,17 @@ void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
 
 /* ---- write stalls ---- */
 
-/* Every write copies pages, and the old ones can be reused only after a checkpoint. If syncs are
- * slow, acks and deletes alone would overflow the map, which stops the node. So entries wait once
- * such pages take half of the space that the state leaves. A checkpoint always ends the wait. */
+/* Every write copies pages, and the old ones can be reused only after a checkpoint, and after any
+ * backup, digest or other view that reads them. If those are slow, acks and deletes alone would
+ * overflow the map, which stops the node. So entries wait once such pages take half of the space
+ * that the state leaves. Neither a checkpoint nor a view needs further entries to end. */
 static bool must_stall(const struct raftlog *r)
 {
     const struct store *store = machine_store(r->machine);
 
-    return machine_applied(r->machine) > machine_durable(r->machine) &&
-           store_held_bytes(store) > store_writable_bytes(store);
+    return store_held_bytes(store) > store_writable_bytes(store) &&
+           (machine_applied(r->machine) > machine_durable(r->machine) ||
+            store_has_views(store));
 }
 
 bool applier_admits(struct raftlog *r)
@@ -95,15 +97,20 @@ bool applier_admits(struct raftlog *r)
     if (r->apply_stalled && node_mono(r) >= r->stall_warn_ms) {
         r->stall_warn_ms = node_mono(r) + STALL_WARN_MS;
         node_note(r, RAFTLOG_WARN,
-                  "writes wait for a checkpoint because the map is nearly full: raise "
-                  "map-bytes");
+                  "writes wait until freed pages can be reused, because the map is "
+                  "nearly full: raise map-bytes");
     }
     return !r->apply_stalled;
 }
 
-static void resume_after_stall(struct raftlog *r)
+static void stall_tick(struct raftlog *r)
 {
-    if (r->apply_stalled && r->driver != NULL && !r->failed && !must_stall(r)) {
+    if (!r->apply_stalled || r->driver == NULL || r->failed) {
+        return;
+    }
+    if (must_stall(r)) {
+        driver_trim_waiting(r->driver); /* A follower keeps receiving entries. */
+    } else {
         r->apply_stalled = false;
         driver_go_on(r->driver);
     }
@@ -218,10 +225,12 @@ static bool space_needs_checkpoint(const struct raftlog *r)
 
 static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
 {
+    const bool clients_wait = r->apply_stalled && r->propose.in_flight > 0;
+
     if (r->shrink.phase == SHRINK_EXCHANGED) {
         return true; /* a stop waits for it too */
     }
-    if (replica_staged(r) || r->phase != NODE_RUNNING ||
+    if (replica_staged(r) || (r->phase != NODE_RUNNING && !clients_wait) ||
         machine_applied(r->machine) <= machine_durable(r->machine)) {
         return false;
     }
@@ -266,7 +275,7 @@ void applier_tick(struct raftlog *r)
     int64_t now = node_mono(r);
     int rc;
 
-    resume_after_stall(r);
+    stall_tick(r);
     hurry_when_awaited(r);
     if (r->driver == NULL || r->failed) {
         return;

@@ -237,7 +237,7 @@ struct raftlog {
     bool checkpoint_due; /* the next one, since checkpoint_due_ms */
     int64_t checkpoint_due_ms;
     uint64_t checkpoint_hurry_bytes; /* of the log */
-    bool apply_stalled;              /* A committed entry waits for a checkpoint. */
+    bool apply_stalled;              /* A committed entry waits for free pages. */
     int64_t stall_warn_ms;           /* The earliest time of the next warning about that. */
 
     /* compare.c */
@@ -388,7 +388,7 @@ void stop_tick(struct raftlog *r, int64_t now);
 /* For the state in `dir`, which is borrowed. */
 struct machine_config applier_machine_config(struct raftlog *r, const char *dir);
 void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data);
-/* False: the next entry must wait until a checkpoint has freed pages. applier_tick resumes. */
+/* False: the next entry must wait until freed pages can be reused. applier_tick resumes. */
 bool applier_admits(struct raftlog *r);
 /* Begin a checkpoint when one is due. */
 void applier_tick(struct raftlog *r);

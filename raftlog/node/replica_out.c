@@ -167,7 +167,8 @@ static void watch_transfer(struct raftlog *r)
                             HF_E_CONFLICT); /* another sender was first */
     } else if (r->disk_free < r->config.disk_refuse_bytes) {
         transfer_out_cancel(out->transfer, HF_E_DISK_LOW);
-    } else if (store_file_bytes(machine_store(r->machine)) > out->spill_bytes) {
+    } else if (r->apply_stalled ||
+               store_file_bytes(machine_store(r->machine)) > out->spill_bytes) {
         transfer_out_spill(out->transfer);
     }
     transfer_out_tick(out->transfer);

@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #define DEFAULT_MAP_BYTES (1ull << 40)
 #if defined(__SANITIZE_THREAD__) /* it leaves little of the address space */
@@ -41,6 +42,8 @@ struct store_view {
     struct store *store;
     MDB_txn *txn;
     MDB_dbi dbi[STORE_TABLES]; /* 0: a run that did not exist yet */
+    struct store_view *prev;   /* In store->views. NULL for the brief view of a preload. */
+    struct store_view *next;
 };
 
 struct view_cursor {
@@ -774,18 +777,34 @@ static int count_free(MDB_txn *txn, uint64_t oldest, uint64_t *all, uint64_t *us
 
 /* A small map must know how many of its pages can be reused, or it would be found full
  * by a failed write. */
+static bool counts_usable(const struct store *s)
+{
+    return file_pages(s) * STORE_PAGE >= s->map_bytes / 2;
+}
+
+/* The lower of `id` and the transaction of the oldest view of the current file. */
+static uint64_t oldest_reader(const struct store *s, uint64_t id)
+{
+    for (const struct store_view *v = s->views; v != NULL; v = v->next) {
+        if (mdb_txn_env(v->txn) == s->env && mdb_txn_id(v->txn) < id) {
+            id = mdb_txn_id(v->txn);
+        }
+    }
+    return id;
+}
+
 static void recount_free(struct store *s)
 {
     uint64_t oldest;
     MDB_txn *txn;
 
-    if (file_pages(s) * STORE_PAGE < s->map_bytes / 2) {
+    if (!counts_usable(s)) {
         return;
     }
     if (mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn) != 0) {
         return;
     }
-    oldest = s->pin != NULL ? mdb_txn_id(s->pin->txn) : mdb_txn_id(txn);
+    oldest = oldest_reader(s, mdb_txn_id(s->pin != NULL ? s->pin->txn : txn));
     (void)count_free(txn, oldest, &s->free_pages,
                      &s->usable_pages); /* else the old count stays */
     mdb_txn_abort(txn);
@@ -936,8 +955,14 @@ uint64_t store_writable_bytes(const struct store *s)
 
 uint64_t store_held_bytes(const struct store *s)
 {
-    return s->free_pages > s->usable_pages ? (s->free_pages - s->usable_pages) * STORE_PAGE
-                                           : 0;
+    return s->free_pages > s->usable_pages && counts_usable(s)
+               ? (s->free_pages - s->usable_pages) * STORE_PAGE
+               : 0;
+}
+
+bool store_has_views(const struct store *s)
+{
+    return s->views != NULL;
 }
 
 /* ---- views ---- */
@@ -967,6 +992,9 @@ int store_view_open(struct store *s, struct store_view **out)
     for (unsigned table = 0; rc == HF_OK && table < STORE_TABLES; table++) {
         (*out)->dbi[table] = is_committed(s, (*out)->txn, table) ? s->dbi[table] : 0;
     }
+    if (rc == HF_OK) {
+        DL_APPEND(s->views, *out);
+    }
     return rc;
 }
 
@@ -984,10 +1012,15 @@ bool filed_page_tree(struct store_view *v, unsigned table, struct page_tree *out
 
 void store_view_close(struct store_view *v)
 {
-    if (v != NULL) {
-        mdb_txn_abort(v->txn);
-        free(v);
+    if (v == NULL) {
+        return;
     }
+    mdb_txn_abort(v->txn);
+    if (v->prev != NULL) {
+        DL_DELETE(v->store->views, v);
+        recount_free(v->store); /* No commit may follow. */
+    }
+    free(v);
 }
 
 static int count_record(void *count, struct slice key, struct slice value)

@@ -238,14 +238,17 @@ uint64_t store_live_bytes(const struct store *s);
 uint64_t store_room_bytes(const struct store *s);
 /* The same, including the margin of a small map. A write beyond this fails. */
 uint64_t store_writable_bytes(const struct store *s);
-/* Free pages that cannot be reused before the next checkpoint. Counted as in store_used_bytes. */
+/* Free pages that cannot be reused before the next checkpoint, or before a view is closed. 0 while
+ * the file fills less than half of the map. */
 uint64_t store_held_bytes(const struct store *s);
+bool store_has_views(const struct store *s);
 
 /* ---- views: a committed state, readable on any one thread while the writer goes on
  * ---- */
 
 struct store_view;
 
+/* Open and close a view on the writer's thread. */
 int store_view_open(struct store *s, struct store_view **out);
 void store_view_close(struct store_view *v);
 /* Does this tree belong to the state? One of the first release always, a later one as soon

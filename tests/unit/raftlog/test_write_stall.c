@@ -1,6 +1,7 @@
-/* test_write_stall.c: nodes with a small map, whose checkpoints end only while an entry
- * waits for one. */
+/* test_write_stall.c: nodes with a small map, in which a slow checkpoint or backup keeps
+ * freed pages from being reused. */
 #include "raftlog/node/node.h"
+#include "raftlog/store/store.h"
 #include "tests/lib/nodes.h"
 #include "tests/lib/test.h"
 
@@ -8,9 +9,12 @@
 
 #define ROUNDS      8 /* Together, they write more than the smallest map holds. */
 #define ROUND_BYTES (24U << 20)
+#define CACHE_BYTES (4U << 20)
+#define PATIENCE_MS 120000
 
 static struct nodes nodes;
 static uv_check_t watcher;
+static struct store_view *view;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static const atomic_bool *blocked; /* Identifies the node whose checkpoints hang. */
@@ -43,6 +47,12 @@ static void on_turn(uv_check_t *check)
     block_checkpoints(r->apply_stalled ? NULL : r);
 }
 
+static void close_view(void)
+{
+    store_view_close(view);
+    view = NULL;
+}
+
 static void start(uint32_t count)
 {
     nodes_init(&nodes, count, count);
@@ -50,7 +60,8 @@ static void start(uint32_t count)
     nodes.config.map_bytes = 128U << 20;
     nodes.config.checkpoint_bytes = 1U << 30; /* No refill may replace the state. */
     nodes.config.write_buffer_bytes = 0;
-    nodes.config.election_ms = 2000;
+    nodes.config.cache_bytes = CACHE_BYTES;
+    nodes.config.election_ms = 4000;
     nodes_start_all(&nodes, count);
 }
 
@@ -59,44 +70,60 @@ static int teardown(void **state)
     (void)state;
     uv_close((uv_handle_t *)&watcher, NULL);
     block_checkpoints(NULL);
+    close_view();
     nodes_done(&nodes);
     return 0;
 }
 
-static void survive_slow_checkpoints(uint64_t slow)
+static void fill_and_purge(void)
 {
-    watcher.data = nodes.node[slow].r;
-    assert_int_equal(uv_check_start(&watcher, on_turn), 0);
-    for (int round = 0; round < ROUNDS; round++) {
-        nodes_fill(&nodes, ROUND_BYTES);
-        nodes_purge(&nodes, 30);
-    }
-    assert_int_not_equal(nodes_agree(&nodes), 0);
-    assert_string_equal(nodes.node[slow].fatal, "");
-    assert_true(nodes_noted(&nodes, slow, "writes wait for a checkpoint"));
+    nodes_fill(&nodes, ROUND_BYTES);
+    nodes_purge(&nodes, 30);
 }
 
-static void slow_checkpoints_do_not_overflow_the_map_of_a_leader(void **state)
+static void slow_checkpoints_do_not_overflow_the_map(void **state)
 {
     (void)state;
     start(1);
-    survive_slow_checkpoints(nodes_leader(&nodes));
+    watcher.data = nodes.node[nodes_leader(&nodes)].r;
+    assert_int_equal(uv_check_start(&watcher, on_turn), 0);
+    for (int round = 0; round < ROUNDS; round++) {
+        fill_and_purge();
+    }
+    assert_string_equal(nodes.node[1].fatal, "");
+    assert_true(nodes_noted(&nodes, 1, "writes wait until freed pages"));
 }
 
-static void slow_checkpoints_do_not_overflow_the_map_of_a_follower(void **state)
+static void a_follower_waits_for_a_slow_backup_in_bounded_memory(void **state)
 {
+    struct raftlog *r;
+    uint64_t last;
+
     (void)state;
     start(2);
-    survive_slow_checkpoints(nodes_follower(&nodes, nodes_leader(&nodes)));
+    r = nodes.node[nodes_follower(&nodes, nodes_leader(&nodes))].r;
+    assert_int_equal(store_view_open(machine_store(r->machine), &view), HF_OK);
+    for (int round = 0; round < ROUNDS; round++) {
+        fill_and_purge();
+    }
+    last = nodes_applied(&nodes, nodes_leader(&nodes));
+    nodes_wait_ms(&nodes, PATIENCE_MS,
+                  r->apply_stalled &&
+                      machine_durable(r->machine) == machine_applied(r->machine) &&
+                      driver_cached_bytes(r->driver) <= 4ULL * CACHE_BYTES);
+    assert_true(driver_bytes_above(r->driver, machine_applied(r->machine)) >
+                ROUND_BYTES);
+    close_view();
+    nodes_wait_ms(&nodes, PATIENCE_MS, machine_applied(r->machine) >= last);
+    assert_int_not_equal(nodes_agree(&nodes), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(slow_checkpoints_do_not_overflow_the_map_of_a_leader,
+        cmocka_unit_test_teardown(slow_checkpoints_do_not_overflow_the_map, teardown),
+        cmocka_unit_test_teardown(a_follower_waits_for_a_slow_backup_in_bounded_memory,
                                   teardown),
-        cmocka_unit_test_teardown(
-            slow_checkpoints_do_not_overflow_the_map_of_a_follower, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
