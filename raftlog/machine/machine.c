@@ -675,7 +675,8 @@ bool machine_store_full(const struct machine *m)
 uint64_t machine_store_excess_bytes(const struct machine *m)
 {
     uint64_t used = store_used_bytes(m->store);
-    uint64_t most = (store_room_bytes(m->store) + used) / 4 * 3;
+    /* Not the room: removing messages gains none while a reader holds their pages. */
+    uint64_t most = store_map_bytes(m->store) / 4 * 3;
     uint64_t live;
 
     most = (m->quota_bytes != 0 && m->quota_bytes < most ? m->quota_bytes : most) / 4 * 3;

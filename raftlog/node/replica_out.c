@@ -76,6 +76,7 @@ static uint64_t estimate_bytes(struct raftlog *r, uint64_t raft_id)
     uint64_t live_bytes = store_live_bytes(store);
 
     return level_of(r, raft_id) >= TRANSFER_ESTIMATE_LEVEL && !r->replica.out.exact &&
+                   !r->apply_stalled &&
                    store_room_bytes(store) > live_bytes + 2 * GROWTH_BYTES_MIN
                ? live_bytes
                : 0;

@@ -930,6 +930,11 @@ uint64_t store_live_bytes(const struct store *s)
     return pages * STORE_PAGE + coming_bytes(s);
 }
 
+uint64_t store_map_bytes(const struct store *s)
+{
+    return s->map_bytes;
+}
+
 static uint64_t room_within(const struct store *s, uint64_t limit_bytes)
 {
     uint64_t room = limit_bytes + s->usable_pages * STORE_PAGE;

@@ -234,6 +234,8 @@ uint64_t store_file_bytes(const struct store *s);
 /* As store_used_bytes, but counted now, from the sizes of all trees. A file of a few MiB counts
  * as full, and so does one that cannot be read. */
 uint64_t store_live_bytes(const struct store *s);
+/* The size of the map, without the margin of a small one. */
+uint64_t store_map_bytes(const struct store *s);
 /* Bytes of the map that writes may still take before it is full. */
 uint64_t store_room_bytes(const struct store *s);
 /* The same, including the margin of a small map. A write beyond this fails. */

@@ -3,6 +3,7 @@
 #include "raftlog/node/node.h"
 #include "raftlog/store/store.h"
 #include "tests/lib/nodes.h"
+#include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 
 #include <pthread.h>
@@ -118,12 +119,34 @@ static void a_follower_waits_for_a_slow_backup_in_bounded_memory(void **state)
     assert_int_not_equal(nodes_agree(&nodes), 0);
 }
 
+static void held_pages_are_no_reason_to_remove_acked_messages(void **state)
+{
+    static uint8_t block[60000];
+    struct rig rig;
+    struct store *store;
+
+    (void)state;
+    rig_open_sized(&rig, 16U << 20);
+    store = machine_store(rig.machine);
+    for (int pass = 0; pass < 3; pass++) { /* Each replaces the same 6 MB. */
+        for (uint64_t key = 1; key <= 100; key++) {
+            store_put(store, TREE_MSG, slice_of(&key, sizeof key),
+                      slice_of(block, sizeof block));
+        }
+        assert_int_equal(store_commit(store), HF_OK);
+    }
+    assert_true(machine_store_full(rig.machine));
+    assert_int_equal(machine_store_excess_bytes(rig.machine), 0);
+    rig_done(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(slow_checkpoints_do_not_overflow_the_map, teardown),
         cmocka_unit_test_teardown(a_follower_waits_for_a_slow_backup_in_bounded_memory,
                                   teardown),
+        cmocka_unit_test(held_pages_are_no_reason_to_remove_acked_messages),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
