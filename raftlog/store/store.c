@@ -795,6 +795,8 @@ static uint64_t oldest_reader(const struct store *s, uint64_t id)
 
 static void recount_free(struct store *s)
 {
+    /* A file that was just shrunk has no durable checkpoint yet. */
+    const struct store_pin *pin = s->pin != NULL ? s->pin : s->newest_pin;
     uint64_t oldest;
     MDB_txn *txn;
 
@@ -804,7 +806,7 @@ static void recount_free(struct store *s)
     if (mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn) != 0) {
         return;
     }
-    oldest = oldest_reader(s, mdb_txn_id(s->pin != NULL ? s->pin->txn : txn));
+    oldest = oldest_reader(s, mdb_txn_id(pin != NULL ? pin->txn : txn));
     (void)count_free(txn, oldest, &s->free_pages,
                      &s->usable_pages); /* else the old count stays */
     mdb_txn_abort(txn);
@@ -1226,7 +1228,7 @@ int store_pin(struct store *s, struct store_pin **out)
         store_pin_drop(p);
         return rc;
     }
-    *out = p;
+    *out = s->newest_pin = p;
     return HF_OK;
 }
 
@@ -1273,6 +1275,9 @@ void store_pin_keep(struct store *s, struct store_pin *p)
 void store_pin_drop(struct store_pin *p)
 {
     if (p != NULL) {
+        if (p->store->newest_pin == p) {
+            p->store->newest_pin = NULL;
+        }
         mdb_txn_abort(p->txn);
         free(p);
     }

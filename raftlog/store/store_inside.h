@@ -75,6 +75,7 @@ struct store {
     uint64_t free_pages;          /* all free pages when last counted */
     uint64_t usable_pages;        /* those no reader holds back */
     struct store_pin *pin;        /* of the newest durable checkpoint */
+    struct store_pin *newest_pin; /* Differs from `pin` during a checkpoint. */
     struct store_view *views;     /* All that store_view_open has opened. */
     struct changed_keys *changed; /* NULL unless a compaction runs */
     struct preload *preloads;     /* those that may still use the store */

@@ -648,6 +648,24 @@ static void free_pages_beyond_a_small_map_are_not_room(void **state)
     assert_in_range(store_room_bytes(p->store), 12u << 20, 16u << 20);
 }
 
+/* After a shrink, writes continue during the first checkpoint of the new file. */
+static void the_first_checkpoint_of_a_file_holds_pages_too(void **state)
+{
+    struct place_on_disk *p = *state;
+    struct store_pin *pin;
+
+    use_small_map(p);
+    put_60_mb(p->store);
+    assert_int_equal(store_commit(p->store), HF_OK);
+    assert_int_equal(store_pin(p->store, &pin), HF_OK);
+    for (uint64_t i = 1; i <= 1000; i++) {
+        assert_true(store_delete(p->store, TREE_MSG, key_of(i)));
+        assert_true(i % 100 != 0 || store_commit(p->store) == HF_OK);
+    }
+    assert_true(store_held_bytes(p->store) > (48u << 20));
+    store_pin_drop(pin);
+}
+
 /* A refill evicts the store that it builds. */
 static void a_small_map_keeps_its_margin_after_an_eviction(void **state)
 {
@@ -687,6 +705,7 @@ int main(void)
 #endif
         T(a_small_map_has_room_for_what_is_under_way),
         T(free_pages_beyond_a_small_map_are_not_room),
+        T(the_first_checkpoint_of_a_file_holds_pages_too),
         T(a_small_map_keeps_its_margin_after_an_eviction),
     };
 
