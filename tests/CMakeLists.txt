@@ -60,6 +60,7 @@ target_link_options(test_core_contract PRIVATE -Wl,--wrap=raft_step) # it simula
 target_link_options(test_gateway_openapi PRIVATE -Wl,--wrap=http_answer)
 target_link_options(test_failed_store PRIVATE ${LMDB_CALLS})
 target_link_options(test_preloader PRIVATE -Wl,--wrap=getrusage)
+target_link_options(test_client_consumer PRIVATE -Wl,--wrap=poll)
 target_link_options(test_write_stall PRIVATE -Wl,--wrap=checkpoint_write_out)
 
 # deploy/archive compiles the launcher itself. Here it gets the warnings of the other sources.

@@ -18,6 +18,7 @@
 #define TIMEOUT_MS   10000
 #define TIMEOUT_MAX  3600000
 #define POLL_FDS_MAX 64u
+#define AWAY_MS      5 /* A shorter gap between polls is not worth a system call. */
 
 /* ---- writing ---- */
 
@@ -347,7 +348,6 @@ static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
     nfds_t links = 0;
     nfds_t watched;
     int64_t begin_ms = client_now_ms();
-    int64_t now_ms;
     int n;
 
     for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
@@ -362,7 +362,12 @@ static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
         memcpy(all + links, fds, count * sizeof *fds);
     }
     watched = client_consumers_watch(c, all + links + count);
-    n = poll(all, links + count + watched, poll_ms(c, until_ms, begin_ms));
+    /* What is ready without waiting may have arrived at any time since the last poll. */
+    n = begin_ms - c->polled_ms > AWAY_MS ? poll(all, links + count + watched, 0) : 0;
+    c->late_ms = n > 0 ? begin_ms - c->polled_ms : 0;
+    if (n == 0) {
+        n = poll(all, links + count + watched, poll_ms(c, until_ms, begin_ms));
+    }
     if (n < 0 && errno != EINTR) {
         return HF_E_IO;
     }
@@ -371,14 +376,12 @@ static int wait_for_links(struct hf_client *c, struct pollfd *fds, size_t count,
             all[i].revents = 0;
         }
     }
-    now_ms = client_now_ms();
-    c->late_ms = now_ms > begin_ms ? 0 : begin_ms - c->polled_ms;
-    c->polled_ms = now_ms;
+    c->polled_ms = client_now_ms();
     for (nfds_t i = 0; i < links; i++) {
         const struct link *l = &c->finder.nodes[owner[i]].link;
 
         if (all[i].revents != 0 && l->state != LINK_CLOSED && l->fd == all[i].fd) {
-            /* Not now_ms: a login on an earlier link may have taken seconds. */
+            /* Not polled_ms: a login on an earlier link may have taken seconds. */
             on_readable(c, owner[i], all[i].revents, client_now_ms());
         }
     }

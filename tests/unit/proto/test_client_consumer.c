@@ -384,6 +384,20 @@ static void a_settling_may_have_a_delay(void **state)
                      HF_E_MESSAGE_NOT_FOUND);
 }
 
+static _Thread_local bool preempt_next_poll;
+
+int __real_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
+int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
+
+int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
+{
+    if (preempt_next_poll) {
+        preempt_next_poll = false;
+        usleep(2000);
+    }
+    return __real_poll(fds, count, timeout_ms);
+}
+
 /* While the program did something else, a lease went on: what came meanwhile has less
  * than the answer says, here too little to be begun. */
 static void what_lay_about_too_long_is_released(void **state)
@@ -407,7 +421,8 @@ static void what_lay_about_too_long_is_released(void **state)
     push(1, 1, 5200);
     pthread_mutex_unlock(&bed->a->lock);
     usleep(350000); /* the program is busy: what is tested */
-    POLL_UNTIL(bed->client, o.ended == 1);
+    preempt_next_poll = true;
+    POLL_UNTIL(bed->client, o.ended + o.begun == 1);
     assert_int_equal(o.begun, 0);
     assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).kind, SETTLE_RELEASE);
 }
