@@ -305,8 +305,15 @@ static struct tracked *open_undo(int fd)
         die(path);
     }
     if (read(t->undo, &size, sizeof size) == (ssize_t)sizeof size) {
+        off_t end = sizeof size;
+
         while (read(t->undo, &r, sizeof r) == (ssize_t)sizeof r) {
             (void)mark_seen(t, r.sector);
+            end += (off_t)sizeof r;
+        }
+        /* A kill can tear the last record. Its sector has not been written yet. */
+        if (NEXT(ftruncate)(t->undo, end) != 0) {
+            die(path);
         }
         return t; /* of an earlier process */
     }
