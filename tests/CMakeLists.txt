@@ -62,6 +62,10 @@ target_link_options(test_failed_store PRIVATE ${LMDB_CALLS})
 target_link_options(test_preloader PRIVATE -Wl,--wrap=getrusage)
 target_link_options(test_client_consumer PRIVATE -Wl,--wrap=poll)
 target_link_options(test_write_stall PRIVATE -Wl,--wrap=checkpoint_write_out)
+file(GLOB UNIT_SETTINGS CONFIGURE_DEPENDS unit/*/settings.cmake)
+foreach(settings ${UNIT_SETTINGS})
+    include(${settings})
+endforeach()
 
 # deploy/archive compiles the launcher itself. Here it gets the warnings of the other sources.
 add_library(launcher OBJECT ${CMAKE_SOURCE_DIR}/deploy/launcher.c)
