@@ -20,7 +20,7 @@ set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 set(CMAKE_LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wvla)
-# Warnings stop the builds of developers and of tests/run. A new compiler must not stop a user's build or the packages.
+# Warnings stop the builds of developers and of CI. A new compiler must not stop a user's build or the packages.
 # -DHOLDFAST_WERROR=ON or OFF decides for any build type.
 if(HOLDFAST_WERROR OR (NOT DEFINED HOLDFAST_WERROR AND CMAKE_BUILD_TYPE MATCHES "^(Debug|Sanitize|Thread)$"))
     add_compile_options(-Werror)
@@ -309,5 +309,9 @@ install(FILES proto/holdfast-config.cmake ${CMAKE_BINARY_DIR}/holdfast-config-ve
         DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/holdfast)
 
 enable_testing()
+include(tests/runner/tiers.cmake)
 add_subdirectory(docs/examples)
+if(HAVE_GOLD AND CMAKE_BUILD_TYPE STREQUAL Release)
+    add_link_options(-fuse-ld=gold) # only for the hundreds of test programs that follow
+endif()
 add_subdirectory(tests)

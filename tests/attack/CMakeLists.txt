@@ -4,18 +4,19 @@ target_compile_definitions(nemesis PRIVATE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}"
 target_link_libraries(nemesis PRIVATE clients testlib)
 add_dependencies(nemesis holdfastd holdfast-gateway)
 
-function(nemesis_test name)
-    add_test(NAME ${name} COMMAND nemesis ${ARGN})
-    set_tests_properties(${name} PROPERTIES LABELS nemesis TIMEOUT 900 RUN_SERIAL ON
-                         ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+function(nemesis_test name tier)
+    add_layer_test(nemesis ${name} "${ARGN}" ${tier})
 endfunction()
 
-nemesis_test(nemesis --duration 60s --seed 20)
+nemesis_test(nemesis full nemesis --duration 60s --seed 20)
+nemesis_test(nemesis_gateways full nemesis --gateways --duration 45s --seed 20)
 # With clocks left alone the clients' own clock is a witness, too. The first seeds are those that have found something.
-nemesis_test(nemesis_real_time --no-skew --duration 30s --seed 821)
-nemesis_test(nemesis_real_time_tight_log --no-skew --duration 30s --seed 820)
-nemesis_test(nemesis_gateways --gateways --duration 45s --seed 20)
-set_tests_properties(nemesis_real_time nemesis_real_time_tight_log nemesis_gateways PROPERTIES LABELS "nemesis;full")
+nemesis_test(nemesis_real_time slow nemesis --no-skew --duration 30s --seed 821)
+nemesis_test(nemesis_real_time_tight_log slow nemesis --no-skew --duration 30s --seed 820)
+# An hour of faults. Healing and judging take time too, so each step has ten minutes of it.
+foreach(part RANGE 1 6)
+    nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> --duration 10m --seed SEED)
+endforeach()
 
 add_executable(test_judge test_judge.c)
 target_link_libraries(test_judge PRIVATE clients testlib)

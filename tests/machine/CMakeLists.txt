@@ -1,12 +1,14 @@
 # Random commands against a small reference model; see test_model.c for its options.
 add_executable(test_model test_model.c)
 target_link_libraries(test_model PRIVATE episode testlib)
-set(episodes 420) # more than a million requests
+set(fresh_model ${SEEDED} 0 $<TARGET_FILE:test_model> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
-    set(episodes 60)
+    add_layer_test(machine test_model "${fresh_model};--episodes;20" full)
+else()
+    add_layer_test(machine test_model_short "test_model;--episodes;100" subset)
+    add_layer_test(machine test_model "test_model;--episodes;420" full) # more than a million requests
+    add_layer_test(machine test_model_fresh "${fresh_model};--episodes;2000" slow)
 endif()
-add_test(NAME test_model COMMAND test_model --episodes ${episodes})
-set_tests_properties(test_model PROPERTIES LABELS machine TIMEOUT ${HANGS} PROCESSORS 2)
 
 # Stands between LMDB and the kernel: its pwrite and friends take the place of libc's.
 add_executable(test_crash test_crash.c)

@@ -11,26 +11,24 @@ add_executable(holdfastd_small_segments ${CMAKE_SOURCE_DIR}/broker/daemon/main.c
 target_compile_definitions(holdfastd_small_segments PRIVATE DISK_SEGMENT_BYTES=262144u)
 target_link_libraries(holdfastd_small_segments PRIVATE daemon)
 
-function(power_test name many)
+foreach(name power io_errors shrink)
     add_executable(${name} test_${name}.c power.c powered.c)
+    target_compile_options(${name} PRIVATE ${ASKING})
     target_link_libraries(${name} PRIVATE testlib)
     add_dependencies(${name} holdfastd_small_segments power_shim)
-    # A sanitizer wants to be loaded first.
-    if(NOT CMAKE_BUILD_TYPE STREQUAL "Sanitize")
-        add_test(NAME ${name} COMMAND ${name})
-        set_tests_properties(${name} PROPERTIES LABELS cluster TIMEOUT 300 PROCESSORS 3
-                             ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
-        add_test(NAME ${name}_long COMMAND ${name})
-        set_tests_properties(${name}_long PROPERTIES LABELS "cluster;slow" TIMEOUT 7200 RUN_SERIAL ON
-                             ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR};HOLDFAST_CUTS=${many};HOLDFAST_LONG=1")
-    endif()
-endfunction()
-
-power_test(power 500)
-if(TEST power)
-    add_test(NAME power_refills COMMAND power "*refills*")
-    set_tests_properties(power_refills PROPERTIES LABELS "cluster;full" TIMEOUT 300 PROCESSORS 3
-                         ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+endforeach()
+if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
+    return() # a sanitizer must be loaded before the shim
 endif()
-power_test(io_errors 300)
-power_test(shrink 3)
+
+add_cluster_test(power power)
+add_cluster_test(power_refills "power;*refills*")
+add_cluster_test(io_errors io_errors)
+add_cluster_test(shrink shrink)
+add_cluster_test(shrink_long shrink slow HOLDFAST_CUTS=3 HOLDFAST_LONG=1)
+# In all, 500 cuts of each kind and 300 errors.
+foreach(part RANGE 1 5)
+    set(seeded ${SEEDED} ${part})
+    add_cluster_test(power_long_${part} "${seeded};$<TARGET_FILE:power>" slow HOLDFAST_CUTS=100 HOLDFAST_LONG=1)
+    add_cluster_test(io_errors_long_${part} "${seeded};$<TARGET_FILE:io_errors>" slow HOLDFAST_CUTS=60 HOLDFAST_LONG=1)
+endforeach()

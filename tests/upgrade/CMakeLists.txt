@@ -2,15 +2,15 @@
 # and clients. The programs of the releases are built from the repository's history when a test first needs them.
 set(released ${CMAKE_CURRENT_SOURCE_DIR}/released.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER})
 add_test(NAME upgrade_released COMMAND ${released})
-set_tests_properties(upgrade_released PROPERTIES LABELS upgrade TIMEOUT 1800 FIXTURES_SETUP released)
+set_tests_properties(upgrade_released PROPERTIES LABELS "upgrade;full" TIMEOUT 1800)
 
 # upgrade_test(NAME SECONDS PROCESSORS PROGRAM [ARGUMENT...]): a test that needs these programs. It runs against the
 # release ${version}, whose highest level is ${level}, and finds its own programs in ${programs}.
 set(programs ${CMAKE_BINARY_DIR})
 function(upgrade_test name seconds processors)
     add_test(NAME ${name} COMMAND ${released} ${ARGN})
-    set_tests_properties(${name} PROPERTIES LABELS upgrade TIMEOUT ${seconds} PROCESSORS ${processors}
-        FIXTURES_REQUIRED released SKIP_RETURN_CODE 77
+    set_tests_properties(${name} PROPERTIES LABELS "upgrade;full" TIMEOUT ${seconds} PROCESSORS ${processors}
+        SKIP_RETURN_CODE 77
         ENVIRONMENT "HOLDFAST_BUILD=${programs};HOLDFAST_RELEASE=${version};HOLDFAST_RELEASE_LEVEL=${level}")
 endfunction()
 

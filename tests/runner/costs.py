@@ -1,0 +1,24 @@
+"""The recorded wall and CPU time of each job. They decide what runs side by side, and never whether a test passes."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+RECORDED = Path(__file__).with_name("costs.txt")
+
+
+class Cost(NamedTuple):
+    wall: float
+    cpu: float
+
+
+UNKNOWN = Cost(wall=30, cpu=10)
+
+
+def read(path: Path = RECORDED) -> dict[str, Cost]:
+    rows = (line.split() for line in path.read_text().splitlines() if not line.startswith("#"))
+    return {name: Cost(float(wall), float(cpu)) for name, wall, cpu in rows}
+
+
+def write(path: Path, costs: dict[str, Cost]) -> None:
+    rows = [f"{name:52} {cost.wall:6.1f} {cost.cpu:6.1f}\n" for name, cost in sorted(costs.items())]
+    path.write_text("# Job, wall seconds, CPU seconds. Written by tests/run.\n" + "".join(rows))

@@ -1,0 +1,189 @@
+"""The program behind tests/run, which has its help text."""
+
+import argparse
+import contextlib
+import math
+import os
+import re
+import signal
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from fnmatch import fnmatch
+from pathlib import Path
+
+import catalog
+import costs
+import plan
+import schedule
+from job import ROOT, Job, Result, start
+from journal import Journal, current_commit
+from plan import Step, Tier
+from report import Report, process_cost
+
+FIXED_SEED = "20"
+EXIT_FAILED, EXIT_USAGE, EXIT_UNFINISHED = 1, 2, 3
+# What --only accepts, and the first tier that has it.
+PARTS = dict.fromkeys(plan.LAYERS, Tier.QUICK)
+PARTS.update(lint=Tier.ALL, sanitize=Tier.ALL, nemesis=Tier.ALL, mutants=Tier.LONG, threads=Tier.LONG)
+
+
+def duration(text: str) -> float:
+    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?([smh])", text.strip().lower())
+    if not match:
+        raise argparse.ArgumentTypeError(f"'{text}' is not a duration such as 90s, 45m or 2h")
+    return float(match[1]) * {"s": 1, "m": 60, "h": 3600}[match[2]]
+
+
+def parse(arguments: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser("tests/run", usage="see tests/run --help", add_help=False, allow_abbrev=False)
+    for flag in "--all", "--long", "--list", "--loaded", "--record", "--restart":
+        parser.add_argument(flag, action="store_true")
+    parser.add_argument("--only", action="append", default=[], choices=PARTS)
+    parser.add_argument("--repeat", type=int, default=1)
+    parser.add_argument("--for", dest="limit", type=duration, default=math.inf)
+    parser.add_argument("names", nargs="*")
+    options = parser.parse_intermixed_args(arguments)
+    options.tier = Tier.LONG if options.long else Tier.ALL if options.all else Tier.QUICK
+    fresh = FIXED_SEED if options.tier == Tier.QUICK else str(int(time.time()))
+    options.seed = os.environ.get("HOLDFAST_SEED") or fresh
+    if not re.fullmatch("0|[1-9][0-9]*", options.seed):
+        parser.error("HOLDFAST_SEED must be a number")
+    if options.repeat < 1:
+        parser.error("--repeat must be at least 1")
+    if not options.long and (options.restart or options.limit != math.inf):
+        parser.error("--for and --restart require --long")
+    return options
+
+
+def is_named(step: Step, pattern: str, tier: Tier) -> bool:
+    if "@" in pattern:
+        return fnmatch(step.name, pattern)
+    return fnmatch(step.test.name, pattern) and (
+        step.build is plan.RELEASE if tier == Tier.QUICK else tier in step.tiers
+    )
+
+
+def select(steps: list[Step], options: argparse.Namespace) -> list[Step]:
+    groups = {name: [step for step in steps if is_named(step, name, options.tier)] for name in options.names}
+    for part in options.only:
+        tier = max(options.tier, PARTS[part])
+        groups[f"--only {part}"] = [s for s in steps if part in (s.layer, s.build.name) and tier in s.tiers]
+    groups = groups or {"*": [step for step in steps if options.tier in step.tiers]}
+    for name, group in groups.items():
+        if not group:
+            print(f"tests/run: no test matches '{name}'; --list shows the tests", file=sys.stderr)
+            sys.exit(EXIT_USAGE)
+    return list({step.name: step for group in groups.values() for step in group}.values())
+
+
+def builds_for(options: argparse.Namespace) -> list[plan.Build]:
+    asked = {*options.only, *(name.partition("@")[2] for name in options.names)}
+    return [build for build in plan.BUILDS[Tier.LONG] if build in plan.BUILDS[options.tier] or build.name in asked]
+
+
+def installations(options: argparse.Namespace) -> list[Job]:
+    """tests/run itself has installed what the first tier needs."""
+    if options.list or (options.tier == Tier.QUICK and "lint" not in options.only):
+        return []
+    return [Job("tools", "install", ["tests/tools/install", *(["--optional"] if options.long else [])])]
+
+
+@contextlib.contextmanager
+def surroundings(options: argparse.Namespace) -> Iterator[None]:
+    # HOLDFAST_SEED would also replace the fixed seeds, and make the tests that try many seeds try only one. The quick
+    # start suggests setting HOLDFAST_CLUSTER, and no test may reach that cluster or use its login.
+    for name in list(os.environ):
+        if re.fullmatch("HOLDFAST_(SEED|CLUSTER|USER|PASSWORD|TOKEN|TLS.*)", name):
+            del os.environ[name]
+    with tempfile.TemporaryDirectory(prefix="holdfast-run-") as folder:
+        os.environ.update(
+            HOLDFAST_RUN_SEED=options.seed,
+            HOLDFAST_PORT_CLAIMS=folder,  # see deploy/local-cluster
+            ASAN_OPTIONS="detect_leaks=1:strict_string_checks=1",
+            UBSAN_OPTIONS="print_stacktrace=1",
+            TSAN_OPTIONS=f"suppressions={ROOT}/tests/threads.supp:die_after_fork=0",
+            PYTHONDONTWRITEBYTECODE="1",
+        )
+        busy = Job("busy", "", ["sh", "-c", "while :; do :; done"], timeout=24 * 3600, real_time=True)
+        supervisor = start(busy, Path(folder)) if options.loaded else None
+        try:
+            yield
+        finally:
+            if supervisor:
+                os.kill(supervisor, signal.SIGTERM)
+                os.waitpid(supervisor, 0)
+
+
+def print_list(names: list[str], recorded: dict[str, costs.Cost]) -> None:
+    for name in names:
+        cost = recorded.get(name)
+        print(f"{name:44} {cost.wall:7.1f} s {cost.cpu:7.1f} s CPU" if cost else name)
+
+
+def run(options: argparse.Namespace, report: Report) -> list[str]:
+    """Run what the options select, and return the names of the steps that are left."""
+    deadline = time.monotonic() + options.limit
+    recorded = costs.read()
+    builds = builds_for(options)
+    schedule.run(installations(options) + [build.configure(options.tier) for build in builds], recorded, report.add)
+    if report.failures():
+        return []
+    steps = select(plan.steps_of({build: catalog.read(build.folder) for build in builds}), options)
+    names = left = [step.name for step in steps]
+    journal = Journal(plan.RELEASE.folder / "long-tests.tsv", options.seed, current_commit()) if options.long else None
+    if journal and not options.names:
+        if not options.list and (options.restart or not journal.left(names)):
+            journal.forget(names)
+        left = journal.left(names)
+        print(f"tests/run: {len(left)} of {len(names)} steps are left; results are in {journal.path}")
+    if options.list:
+        print_list(left, recorded)
+        sys.exit(0)
+
+    def ended(result: Result) -> None:
+        if journal and result.job.name in names:
+            journal.record(result)
+        report.add(result)
+
+    for lint in True, False:
+        if not report.failures():
+            phase = [step for step in steps if step.name in left and (step.layer == "lint") == lint]
+            schedule.run(plan.jobs_of(phase, options.tier, options.repeat), recorded, ended, deadline)
+    if journal:
+        print("".join(f"\n{line}" for line in journal.remarks(names)))
+    if options.record:
+        costs.write(costs.RECORDED, recorded | report.measured())
+    ran = [result.job.name for result in report.results]
+    return [name for name in left if ran.count(name) < options.repeat]
+
+
+def main(arguments: list[str]) -> int:
+    options = parse(arguments)
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, lambda caught, _: sys.exit(128 + caught))
+    print(f"tests/run: HOLDFAST_SEED={options.seed}")
+    report = Report(plan.RELEASE.folder / "test-logs", skips_fail=options.tier > Tier.QUICK)
+    with surroundings(options):
+        left = run(options, report)
+        cost = process_cost()
+    report.summarize()
+    budget = f" of a budget of {plan.CPU_BUDGET[options.tier]}" if options.tier in plan.CPU_BUDGET else ""
+    skips = sum(result.verdict == "skipped" for result in report.results)
+    print(
+        f"tests/run: HOLDFAST_SEED={options.seed}, skips: {skips}, not run: {len(left)}, {cost.cpu:.0f} s CPU{budget}"
+    )
+    if report.failures():
+        print(f"tests/run: FAILED: {' '.join(report.failures())} ({cost.wall:.0f} s)")
+        return EXIT_FAILED
+    if left:
+        print(f"tests/run: the time limit is reached; run it again to continue ({cost.wall:.0f} s)")
+        return EXIT_UNFINISHED
+    print(f"tests/run: everything {'that ran ' if skips else ''}passed ({cost.wall:.0f} s)")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""The runner hides no fault. These tests run a copy of it on a small CMake project whose tests have known faults."""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parents[1]
+
+
+class Runner(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="holdfast runner ")))
+        shutil.copytree(TESTS / "runner", self.root / "tests/runner")
+        (self.root / "tests/tools").mkdir()
+        (self.root / "tests/tools/install").symlink_to(shutil.which("true"))
+        self.cmake("cmake_minimum_required(VERSION 3.22)\nproject(small NONE)\nenable_testing()")
+        self.cmake("add_custom_target(programs)\nadd_custom_target(rocketmq_messages)")
+
+    def cmake(self, text):
+        with open(self.root / "CMakeLists.txt", "a") as file:
+            print(text, file=file)
+
+    def given(self, name, script="", labels="cluster", properties=""):
+        head = f'set -e; . "{TESTS}/lib/harness.sh"; echo {name}:${{PWD##*/}} >>../started; cd ..'
+        (self.root / f"{name}.sh").write_text(f"{head}\n{script}\n")
+        self.cmake(f"add_test(NAME {name} COMMAND bash ${{CMAKE_SOURCE_DIR}}/{name}.sh)")
+        self.cmake(f'set_tests_properties({name} PROPERTIES LABELS "{labels}" {properties})')
+
+    def start(self, *arguments):
+        (self.root / "started").write_text("")
+        command = [sys.executable, self.root / "tests/runner/main.py", *arguments]
+        environment = os.environ | {"HOLDFAST_CLUSTER": "of the user", "HOLDFAST_TIMING": "", "TMPDIR": self.root}
+        return subprocess.Popen(command, env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def expect(self, code, *arguments):
+        """Run it, and return the tests that it started."""
+        process = self.start(*arguments)
+        self.output = process.communicate()[0]
+        self.assertEqual(process.returncode, code, self.output)
+        return sorted((self.root / "started").read_text().replace(":build", "").split())
+
+    def test_every_kind_of_failure_fails_the_run_without_a_retry(self):
+        scripts = [
+            "exit 1",
+            "kill -KILL $$",
+            "kill -KILL $PPID",
+            'echo "[  FAILED  ] 77 test(s)"; exit 77',
+            "skip_part absent; false; finish",
+            "true & wait; wait_started $! server false",
+        ]
+        for i, script in enumerate(scripts):
+            self.given(f"t{i}", script)
+        self.cmake("add_test(NAME absent COMMAND /absent)\nset_tests_properties(absent PROPERTIES LABELS unit)")
+        names = [f"t{i}" for i in range(len(scripts))]
+        self.assertEqual(self.expect(1), names)
+        for name in *names, "absent":
+            self.assertIn(f"FAILED: {name}:", self.output)
+
+    def test_a_test_that_hangs_fails(self):
+        self.given("hangs", "sleep 600", properties="TIMEOUT 0.1")
+        self.expect(1)
+        self.assertIn("hangs: it did not end", self.output)
+
+    def test_one_failure_among_repeats_counts(self):
+        self.given("flaky", '[ "$(wc -l <started)" != 2 ]')
+        self.assertEqual(self.expect(1, "--repeat", "3", "--loaded", "fla*"), ["flaky"] * 3)
+
+    def test_a_skip_is_listed_and_fails_the_later_tiers(self):
+        scripts = [
+            "need absent",
+            "can_use absent || true; finish",
+            'echo "[  SKIPPED ] absent"',
+            "echo skipped: absent",
+        ]
+        for i, script in enumerate(scripts):
+            self.given(f"t{i}", script)
+        self.expect(0)
+        for i in range(len(scripts)):
+            self.assertIn(f"skipped: t{i}: absent", self.output)
+        self.expect(1, "--all")
+        self.expect(1, "--long")
+        self.assertIn("t0", self.expect(1, "--long"))
+
+    def test_the_sanitizer_report_of_a_server_fails_a_passing_test(self):
+        self.given("passes", 'echo overflow >"${ASAN_OPTIONS##*log_path=}.holdfastd.1"')
+        self.expect(1, "--all")
+        self.assertIn("overflow", self.output)
+
+    def test_tiers(self):
+        self.given("quick", '[ -z "$HOLDFAST_CLUSTER" ]; echo "$HOLDFAST_RUN_SEED,$HOLDFAST_TIMING" >>settings')
+        self.given("full", labels="cluster;full")
+        self.given("costs", labels="cluster;full;unsanitized")
+        self.given("slow", '[ "$HOLDFAST_TIMING" = 1 ]', "cluster;slow")
+        self.assertEqual(self.expect(0), ["quick"])
+        self.assertEqual(self.expect(0, "--all"), ["costs", "full-sanitize", "quick-sanitize"])
+        self.assertRegex((self.root / "settings").read_text(), r"^20,\n\d{9,},\n$")
+        self.assertEqual(len(self.expect(0, "--long")), 7)
+        self.assertEqual(self.expect(2, "quick", "misspelled"), [])
+
+    def test_a_test_without_a_layer_is_an_error(self):
+        self.given("lost", labels="full")
+        self.expect(1)
+
+    def test_lint_comes_first(self):
+        self.given("other")
+        self.given("lint", "false", "lint")
+        self.assertEqual(self.expect(1, "--all"), ["lint"])
+
+    def test_only_needed_programs_are_built_and_a_failed_build_runs_no_stale_test(self):
+        self.cmake("add_custom_target(broken ALL false)")
+        self.given("needs_it", labels="unit", properties="REQUIRED_FILES ${CMAKE_BINARY_DIR}/broken")
+        self.given("other")
+        self.assertEqual(self.expect(0, "other"), ["other"])
+        self.assertEqual(self.expect(1), ["other"])
+
+    def test_the_long_run_continues_after_an_interruption_and_leaves_no_process(self):
+        os.mkfifo(self.root / "pipe")
+        self.given("a", labels="cluster;slow")
+        self.given("b", "[ -e pipe ] || exit 0; setsid sleep 600 >pipe & wait", "cluster;slow")
+        self.given("c", "[ -e repaired ]", "cluster;slow")
+        self.assertEqual(self.expect(3, "--long", "--for", "0s"), [])
+        for number in signal.SIGINT, signal.SIGKILL:
+            with self.start("--long") as process, open(self.root / "pipe") as pipe:
+                process.send_signal(number)
+                pipe.read()  # ends when the detached process does
+            self.assertNotEqual(process.returncode, 0)
+        (self.root / "pipe").unlink()
+        self.assertEqual(self.expect(1, "--long"), ["b", "c"])
+        (self.root / "repaired").touch()
+        self.assertEqual(self.expect(0, "--long"), ["c"])
+        self.assertIn("failed 1 time(s) before: c", self.output)
+        self.assertEqual(self.expect(0, "--long"), ["a", "b", "c"])
+
+
+unittest.main()
