@@ -70,7 +70,7 @@ spec:
                 matchLabels: {app: holdfast}
       containers:
         - name: holdfastd
-          image: holdfast:0.4.0
+          image: holdfast:0.5.0
           env:
             - {name: FOUNDERS, value: "3"} # never change it: the first nodes, which found the cluster
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -171,7 +171,7 @@ spec:
             matchLabels: {app: holdfast-gateway}
       containers:
         - name: gateway
-          image: holdfast:0.4.0
+          image: holdfast:0.5.0
           command: [holdfast-gateway]
           args:
             - --cluster=holdfast-0.holdfast:7400,holdfast-1.holdfast:7400,holdfast-2.holdfast:7400
@@ -225,7 +225,7 @@ spec:
           securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: backup
-              image: holdfast:0.4.0
+              image: holdfast:0.5.0
               command: [/bin/sh, -c]
               args:
                 - >-
