@@ -32,7 +32,7 @@
 #define HISTORY_MAX    6000000u
 #define MEMORY_MAX     (1024ull << 20)
 #define SKEW_LIBRARY   "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
-#define PATIENCE_MS    45000
+#define CALL_MS        45000
 #define FIRST_RESTS_MS 1500
 #define CLOCK_SET_MS   4
 
@@ -355,7 +355,7 @@ static void run(void **state)
                                                     access(SKEW_LIBRARY, R_OK) == 0
                                                 ? SKEW_LIBRARY
                                                 : NULL,
-                            .patience_ms = SANITIZED ? 3 * PATIENCE_MS : PATIENCE_MS};
+                            .patience_ms = SANITIZED ? 3 * CALL_MS : CALL_MS};
     printf("nemesis: seed %" PRIu64 ", %d nodes, %" PRId64 " s, in %s%s\n",
            options.seed, options.nodes, options.duration_ms / 1000, a->c->dir,
            a->n.skew_library != NULL ? "" : "; clocks are left alone");

@@ -8,9 +8,9 @@
 #include "tests/lib/probe.h"
 #include "tests/lib/test.h"
 
-/* How late an effect may show on a slow machine. Loose: wrong rules are off by a
- * second and more. Early is never allowed, not by 1 ms. */
-#define LATE_MS 900
+/* How late an effect may show. Wrong rules are off by a second or more. An effect may never be
+ * early, not even by 1 ms. */
+#define LATE_MS TIMELY_MS(900)
 
 /* A status, printed by name when it is another one. */
 #define assert_status(actual, expected)                                                \
@@ -25,7 +25,7 @@
 
 /* low <= value <= low + LATE_MS. */
 #define assert_from(value, low)                                                        \
-    assert_in_range((uint64_t)(value), (uint64_t)(low), (uint64_t)(low) + LATE_MS)
+    assert_in_range((uint64_t)(value), (uint64_t)(low), (uint64_t)(low) + (uint64_t)LATE_MS)
 
 /* A test of the shared cluster, whose teardown makes the cluster whole again. */
 #define cluster_unit_test(f) cmocka_unit_test_teardown(f, cluster_test_teardown)

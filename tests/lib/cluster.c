@@ -14,9 +14,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define START_MS  20000
-#define STOP_MS   20000
-#define AGREE_MS  30000
 #define FLAGS_MAX 64
 
 static bool default_election_timeout;
@@ -80,7 +77,7 @@ void cluster_cli(const char *addresses, const char *line, const char *input, siz
     char whole[4096];
 
     (void)snprintf(whole, sizeof whole, "--cluster %s %s", addresses, line);
-    run_words(cluster_program("holdfast"), whole, input, input_len, 60000, r);
+    run_words(cluster_program("holdfast"), whole, input, input_len, PATIENCE_MS, r);
 }
 
 void cluster_cli_expect(const char *addresses, int code, const char *part, const char *line)
@@ -199,7 +196,7 @@ void node_kill(struct cluster *c, int node)
 {
     assert_true(c->node[node].pid > 0);
     kill(c->node[node].pid, SIGKILL);
-    node_reap(c, node, STOP_MS);
+    node_reap(c, node, PATIENCE_MS);
 }
 
 void node_signal_term(struct cluster *c, int node)
@@ -211,7 +208,7 @@ void node_signal_term(struct cluster *c, int node)
 int node_term(struct cluster *c, int node)
 {
     node_signal_term(c, node);
-    return node_reap(c, node, STOP_MS);
+    return node_reap(c, node, PATIENCE_MS);
 }
 
 void node_pause(struct cluster *c, int node)
@@ -336,7 +333,7 @@ static bool founders_ready(struct cluster *c)
 struct cluster *cluster_start(const struct cluster_options *o)
 {
     struct cluster *c = cluster_prepare(o);
-    int64_t end = probe_mono_ms() + START_MS;
+    int64_t end = probe_deadline();
     int i;
 
     for (i = 1; i <= c->count; i++) {
@@ -344,13 +341,11 @@ struct cluster *cluster_start(const struct cluster_options *o)
     }
     while (!founders_ready(c)) {
         if (probe_mono_ms() > end) {
-            cluster_show_logs(c);
-            cluster_stop(c);
-            probe_start_timed_out("the cluster is not ready");
+            GIVE_UP(c, "the cluster is not ready");
         }
         probe_pause(5);
     }
-    cluster_leader(c, START_MS);
+    cluster_leader(c, PATIENCE_MS);
     return c;
 }
 
@@ -364,7 +359,7 @@ void cluster_stop(struct cluster *c)
     for (i = 1; i <= c->total; i++) {
         if (c->node[i].pid > 0) {
             kill(c->node[i].pid, SIGKILL);
-            probe_wait(c->node[i].pid, STOP_MS);
+            probe_wait(c->node[i].pid, PATIENCE_MS);
         }
     }
     relay_stop(c->relay);
@@ -391,6 +386,14 @@ int cluster_group_setup(void **state)
 int cluster_group_setup_relayed(void **state)
 {
     struct cluster_options o = {.relayed = true};
+
+    *state = cluster_start(&o);
+    return 0;
+}
+
+int cluster_group_setup_single(void **state)
+{
+    struct cluster_options o = {.nodes = 1};
 
     *state = cluster_start(&o);
     return 0;
@@ -430,7 +433,7 @@ int cluster_test_teardown(void **state)
             node_resume(c, i);
         }
     }
-    cluster_leader(c, START_MS);
+    cluster_leader(c, PATIENCE_MS);
     return 0;
 }
 
@@ -502,7 +505,7 @@ int cluster_leader(struct cluster *c, int timeout_ms)
 
 int cluster_follower(struct cluster *c)
 {
-    int leader = cluster_leader(c, START_MS);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int i;
 
     for (i = 1; i <= c->count; i++) {
@@ -516,12 +519,12 @@ int cluster_follower(struct cluster *c)
 
 void cluster_transfer(struct cluster *c, int node)
 {
-    int64_t end = probe_mono_ms() + START_MS;
+    int64_t end = probe_deadline();
     struct answer a = {0};
 
     while (probe_mono_ms() < end) {
         struct op_request r = {.op = OP_TRANSFER, .transfer = {.node = (uint64_t)node}};
-        int leader = cluster_leader(c, START_MS);
+        int leader = cluster_leader(c, PATIENCE_MS);
         struct wire *w;
 
         if (leader == node) {
@@ -541,7 +544,7 @@ void cluster_transfer(struct cluster *c, int node)
 uint64_t cluster_term(struct cluster *c)
 {
     struct answer a = {0};
-    int leader = cluster_leader(c, START_MS);
+    int leader = cluster_leader(c, PATIENCE_MS);
     uint64_t term;
 
     assert_int_equal(node_status(c, leader, false, &a), HF_OK);
@@ -553,7 +556,7 @@ uint64_t cluster_term(struct cluster *c)
 void node_wait_log_cut(struct cluster *c, int node, uint64_t index)
 {
     /* A node keeps its log for 60 s for a peer that stopped at the end of a refill. */
-    int64_t end = probe_mono_ms() + 120000;
+    int64_t end = probe_deadline() + 60000;
     struct answer a = {0};
 
     while (node_status(c, node, false, &a) != HF_OK ||
@@ -744,7 +747,7 @@ void cluster_agree(struct cluster *c)
             GIVE_UP(c, "node %d does not run", i);
         }
     }
-    cluster_agree_running(c, AGREE_MS);
+    cluster_agree_running(c, PATIENCE_MS);
 }
 
 /* ---- for callers ---- */

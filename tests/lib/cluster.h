@@ -75,6 +75,7 @@ void cluster_stop(struct cluster *c);
  * the logs of a test that did not reach cluster_agree. */
 int cluster_group_setup(void **state);
 int cluster_group_setup_relayed(void **state);
+int cluster_group_setup_single(void **state); /* one node, which no stall can depose */
 int cluster_group_teardown(void **state);
 int cluster_test_teardown(void **state);
 
@@ -102,7 +103,7 @@ int cluster_follower(struct cluster *c);
 void cluster_transfer(struct cluster *c, int node);
 uint64_t cluster_term(struct cluster *c);
 
-/* NODE_STATUS of one node, waiting at most 2 s; the status of the answer. */
+/* NODE_STATUS of one node; the status of the answer. */
 int node_status(struct cluster *c, int node, bool digest, struct answer *a);
 /* Wait until the node has applied at least `index`. */
 void node_wait_applied(struct cluster *c, int node, uint64_t index, int timeout_ms);

@@ -16,7 +16,6 @@
 #include <sys/un.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -45,11 +44,23 @@ void probe_pause(int ms)
     poll(NULL, 0, ms);
 }
 
-void probe_start_timed_out(const char *what)
+int probe_patience_ms(void)
 {
-    printf("start timed out: %s\n", what);
-    fflush(NULL);
-    _exit(EX_TEMPFAIL); /* not exit: LeakSanitizer would report the unfinished test */
+    const char *seconds = getenv("HOLDFAST_PATIENCE");
+
+    return 1000 * (seconds != NULL ? atoi(seconds) : 120);
+}
+
+int64_t probe_deadline(void)
+{
+    return probe_mono_ms() + PATIENCE_MS;
+}
+
+bool probe_timing(void)
+{
+    const char *timing = getenv("HOLDFAST_TIMING");
+
+    return timing != NULL && strcmp(timing, "1") == 0;
 }
 
 /* ---- ports and folders ---- */
@@ -281,10 +292,10 @@ void run_program(const char *const argv[], const char *input, size_t input_len,
     if (in[1] >= 0) {
         close(in[1]);
     }
-    status = probe_wait(pid, open_streams == 0 ? 5000 : 0);
+    status = probe_wait(pid, open_streams == 0 ? PATIENCE_MS : 0);
     if (status == -1) {
         kill(pid, SIGKILL);
-        probe_wait(pid, 5000);
+        probe_wait(pid, PATIENCE_MS);
         r->exit_code = -1;
     } else {
         r->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);

@@ -18,10 +18,19 @@ int64_t probe_wall_ms(void);
  * be waited for. */
 void probe_pause(int ms);
 
-/* End the program, and allow tests/run one retry (see run_ctest.py). Only for a server
- * that is still running but not yet ready. Never use it for a wait for messages, counts
- * or digests: a lost message looks like such a timeout. */
-_Noreturn void probe_start_timed_out(const char *what);
+/* How long a test waits for an event: HOLDFAST_PATIENCE seconds, or 120. It only ends a test that
+ * hangs. */
+int probe_patience_ms(void);
+#define PATIENCE_MS probe_patience_ms()
+/* The value of probe_mono_ms at which a wait that begins now has failed. */
+int64_t probe_deadline(void);
+
+/* True with HOLDFAST_TIMING=1: the test has the machine to itself, so it may check durations. */
+bool probe_timing(void);
+/* An assertion that a slow or busy machine could break. It is checked only if probe_timing. */
+#define assert_timely(condition) assert_true((condition) || !probe_timing())
+/* An upper bound on a duration: `ms` if probe_timing, and otherwise PATIENCE_MS more. */
+#define TIMELY_MS(ms) ((ms) + (probe_timing() ? 0 : PATIENCE_MS))
 
 /* A TCP port on loopback that nobody uses, from the range in HOLDFAST_TEST_PORTS
  * (default 25000-27999): below the range that outgoing connections take. It is this

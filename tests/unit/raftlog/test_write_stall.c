@@ -3,6 +3,7 @@
 #include "raftlog/node/node.h"
 #include "raftlog/store/store.h"
 #include "tests/lib/nodes.h"
+#include "tests/lib/probe.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 
@@ -11,7 +12,6 @@
 #define ROUNDS      8 /* Together, they write more than the smallest map holds. */
 #define ROUND_BYTES (24U << 20)
 #define CACHE_BYTES (4U << 20)
-#define PATIENCE_MS 120000
 
 static struct nodes nodes;
 static uv_check_t watcher;
