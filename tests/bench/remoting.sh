@@ -34,8 +34,8 @@ printf '%s\n' brokerName=only brokerIP1=127.0.0.1 brokerIP2=127.0.0.1 namesrvAdd
     flushDiskType=SYNC_FLUSH diskMaxUsedSpaceRatio=95 >"$work/broker.conf"
 "${java[@]}" org.apache.rocketmq.namesrv.NamesrvStartup >"$work/names.log" 2>&1 &
 servers+=($!)
-START_SECONDS=120 wait_started $! 'the name server' listening 9876
+wait_started $! 'the name server' listening 9876
 "${java[@]}" org.apache.rocketmq.broker.BrokerStartup -c "$work/broker.conf" >"$work/broker.log" 2>&1 &
 servers+=($!)
-START_SECONDS=120 wait_started $! 'the broker' grep -q 'boot success' "$work/broker.log"
+wait_started $! 'the broker' grep -q 'boot success' "$work/broker.log"
 "${java[@]}" tests/bench/Remoting.java 127.0.0.1:9876 "${load[@]}"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# door_day.sh NAME: what the tests of a gateway's doors with real clients have in common; sourced. Starts three nodes that
+# door_day.sh NAME [NODES]: what the gateway's tests with real clients have in common; sourced. Starts nodes (3) that
 # want logins, and a gateway that checks signatures: $url, $beanstalk, $endpoints (of RocketMQ), $key_id, $key_secret.
 # Defines day and fail, and includes harness.sh.
 . tests/lib/harness.sh
@@ -45,7 +45,7 @@ HOLDFAST_TOKEN=a-token-of-the-root-of-this-test
 export HOLDFAST_TOKEN
 printf '%s\n' "$HOLDFAST_TOKEN" >"$work/root"
 echo 'the secret that keys are made with' >"$work/keys"
-start_cluster --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root"
+start_cluster --dir "$work/cluster" --nodes "${2:-3}" --build "$build" -- --auth yes --root-token-file "$work/root"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
 # What test scripts share: skips, third-party tools, and waits for servers to start. Source it from a script that runs
-# with `set -e`. tests/lib/run_ctest.py reads the exit codes and lines that these functions produce.
+# with `set -e`. tests/run reads the exit codes and lines that these functions produce.
 
 source_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 export PYTHONPATH=$source_root/tests/lib${PYTHONPATH:+:$PYTHONPATH} # for support.py
+export HOLDFAST_PATIENCE=${HOLDFAST_PATIENCE:-120}                   # seconds; only ends a test that hangs
 
 # ---- skips ----
 
@@ -58,37 +59,18 @@ can_use_tool()
     have_tool "$1" || { skip_part "$1 is not installed (tests/tools/install $1)"; return 1; }
 }
 
-# ---- waits for a server to start ----
+# ---- waits ----
 
-# start_timed_out WHAT: end the test, and allow tests/run one retry. Only for a server that is still running but not yet
-# ready, when no check has failed so far. Never use it for a wait for messages, counts or digests: a lost message looks
-# like such a timeout.
-start_timed_out()
-{
-    echo "start timed out: $*" >&2
-    exit 75
-}
-
-# start_cluster --dir DIR ARGUMENT...: deploy/local-cluster start, for a new cluster.
-start_cluster()
-{
-    local program=$source_root/deploy/local-cluster errors
-    errors=$("$program" start "$@" 2>&1 >/dev/null) && return 0
-    echo "$errors" >&2
-    # The node that was waited for may be healthy, and lack a majority because others have crashed.
-    if [[ $errors == *'was not ready within'* && $("$program" status "$@" 2>&1) != *' stopped '* ]]; then
-        start_timed_out 'the cluster is not ready'
-    fi
-    exit 1
-}
+# start_cluster --dir DIR ARGUMENT...: deploy/local-cluster start. A test that needs no election passes --nodes 1.
+start_cluster() { "$source_root/deploy/local-cluster" start "$@" >/dev/null || exit 1; }
 
 # wait_started PID WHAT COMMAND...: wait until COMMAND succeeds. The test fails if the process ends first.
 wait_started()
 {
-    local end=$((SECONDS + ${START_SECONDS:-30}))
+    local end=$((SECONDS + HOLDFAST_PATIENCE))
     until "${@:3}" 2>/dev/null; do
         kill -0 "$1" 2>/dev/null || { echo "$2 ended while starting" >&2; return 1; }
-        [ $SECONDS -lt $end ] || start_timed_out "$2 is not ready"
+        [ $SECONDS -lt $end ] || { echo "$2 was not ready within $HOLDFAST_PATIENCE s" >&2; return 1; }
         sleep 0.05
     done
 }

@@ -17,7 +17,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
-PATIENCE = int(os.environ.get("HOLDFAST_PATIENCE", 120))  # seconds; only ends a test that hangs
+PATIENCE = int(os.environ.setdefault("HOLDFAST_PATIENCE", "120"))  # seconds; only ends a test that hangs
+TIMING = os.environ.get("HOLDFAST_TIMING") == "1"  # the machine is idle, so upper bounds on durations are checked
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 

@@ -4,6 +4,8 @@ usage: URL=http://HOST:PORT python3 tests/doors/api/everyday.py
 """
 
 import base64
+import calendar
+import datetime
 import http.client
 import json
 import os
@@ -83,8 +85,10 @@ class Routes(unittest.TestCase):
 
     def test_a_time_may_have_an_unescaped_plus(self):
         queue = create("plus", max_delay="3650d")
-        for time in ("2031-01-01T01:00:00+01:00", "2031-01-01T01:00:00%2B01:00", "1924992000000"):
-            self.assertEqual(self.send(queue, f"deliver_at={time}")["due"], 1924992000000)
+        year = datetime.date.today().year + 2
+        due = calendar.timegm((year, 1, 1, 0, 0, 0)) * 1000
+        for time in (f"{year}-01-01T01:00:00+01:00", f"{year}-01-01T01:00:00%2B01:00", due):
+            self.assertEqual(self.send(queue, f"deliver_at={time}")["due"], due)
 
     def test_a_duplicate_is_200(self):
         first = self.send(create("twice"), "dedup_id=1")

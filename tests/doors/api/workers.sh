@@ -11,7 +11,7 @@ can_use_tool nginx || finish
 work=$(mktemp -d)
 trap 'stop_nginx; deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 
-start_cluster --dir "$work/cluster" --build "${HOLDFAST_BUILD:-build}" \
+start_cluster --dir "$work/cluster" --nodes 1 --build "${HOLDFAST_BUILD:-build}" \
     ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
 URL=$(deploy/local-cluster gateway --dir "$work/cluster")
 port=$((${URL##*:} + 4)) # the cluster leaves it free

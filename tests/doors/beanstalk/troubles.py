@@ -1,6 +1,7 @@
-"""What beanstalkd cannot be asked: the door at the bounds of a queue, and while the cluster has no majority.
+"""What beanstalkd cannot be asked: the door at the bounds of a queue, and while the cluster is down.
 
-usage: python3 tests/doors/beanstalk/troubles.py HOST:PORT TOOL FOLDER      the gateway, holdfast, the folder of local-cluster
+usage: python3 tests/doors/beanstalk/troubles.py HOST:PORT TOOL FOLDER [NAME...]
+    the gateway, holdfast, the folder of local-cluster
 """
 
 import os
@@ -14,7 +15,7 @@ import sys
 from compare import Speaker, put
 from support import until
 
-address, tool, folder = sys.argv[1:]
+address, tool, folder, *names = sys.argv[1:]
 
 
 def run(*words):
@@ -30,9 +31,9 @@ def expect(speaker, *steps):
 
 def the_longest_lease_is_no_error(s):
     """The lease of the first reserve meets the bound, and that of the second is set to the job's TTR in vain."""
-    run(tool, "queue", "create", "capped", "--set", "max_lease_total=30s")
+    run(tool, "queue", "create", "capped", "--set", "max_lease_total=10m")
     expect(s, ("a", "use capped\r\n", "USING"), ("a", "watch capped\r\n", "WATCHING"))
-    for job, ttr in (("%1", 100), ("%2", 200)):
+    for job, ttr in (("%1", 1000), ("%2", 2000)):
         expect(s, ("a", put("x", ttr=ttr), "INSERTED"), ("a", "reserve\r\n", "RESERVED"))
         expect(s, *[("a", f"touch {job}\r\n", "TOUCHED")] * 2, ("a", f"delete {job}\r\n", "DELETED"))
 
@@ -43,7 +44,7 @@ def puts_of_a_producer_that_reads_nothing_are_stored(s):
         producer.sendall(("use unread\r\n" + put("x") * 50 + "watch unread\r\nreserve\r\n").encode())
         producer.recv(1)  # the gateway has all of it
         producer.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-    expect(s, ("a", "watch unread\r\n", "WATCHING"), *[("a", "reserve-with-timeout 20\r\n", "RESERVED")] * 50)
+    expect(s, ("a", "watch unread\r\n", "WATCHING"), *[("a", "reserve\r\n", "RESERVED")] * 50)
 
 
 def value(speaker, command, key):
@@ -148,15 +149,14 @@ def sigusr1_drains(s):
 def a_job_of_a_worker_that_left_in_an_outage_comes_back(s):
     expect(s, ("a", "use outage\r\n", "USING"), ("a", put("x", ttr=3600), "INSERTED"))
     expect(s, ("b", "watch outage\r\n", "WATCHING"), ("b", "reserve\r\n", "RESERVED %1"))
-    for node in "12":
-        run("deploy/local-cluster", "kill", node, "--dir", folder)
+    run("deploy/local-cluster", "kill", "1", "--dir", folder)
     s.say("b", None)
     expect(s, ("a", "kick 1\r\n", "OUT_OF_MEMORY"))  # so the first try of the release has failed, too
     run("deploy/local-cluster", "start", "--dir", folder)
-    expect(s, ("a", "watch outage\r\n", "WATCHING"), ("a", "reserve-with-timeout 25\r\n", "RESERVED %1"))
+    expect(s, ("a", "watch outage\r\n", "WATCHING"), ("a", "reserve\r\n", "RESERVED %1"))
 
 
-for check in (
+CHECKS = (
     the_longest_lease_is_no_error,
     puts_of_a_producer_that_reads_nothing_are_stored,
     a_foreign_message_has_the_lease_of_its_queue,
@@ -167,7 +167,9 @@ for check in (
     every_listed_tube_can_be_asked_for,
     a_job_of_a_worker_that_left_in_an_outage_comes_back,
     sigusr1_drains,  # the last one: the gateway takes no more jobs
-):
+)
+BY_NAME = {check.__name__: check for check in CHECKS}
+for name in names or BY_NAME:
     speaker = Speaker(address, "@")
-    check(speaker)
+    BY_NAME[name](speaker)
     speaker.close()

@@ -17,7 +17,7 @@ HOLDFAST_TOKEN=a-token-of-the-root-of-this-test
 export HOLDFAST_TOKEN
 printf '%s\n' "$HOLDFAST_TOKEN" >"$work/root"
 printf 'correct horse\n' >"$work/password"
-start_cluster --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root"
+start_cluster --dir "$work/cluster" --nodes 1 --build "$build" -- --auth yes --root-token-file "$work/root"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

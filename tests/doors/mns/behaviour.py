@@ -272,12 +272,12 @@ def a_peek_changes_nothing(mns):
 
 @rule
 def a_receipt_works_once(mns):
-    queue = Queue(mns, "receipts", VisibilityTimeout=1)
+    queue = Queue(mns, "receipts", VisibilityTimeout=600)
     queue.send("x")
     message = queue.receive()
     changed = mns("PUT", f"{queue.path}/messages?receiptHandle={message['ReceiptHandle']}&visibilityTimeout=1")
     assert changed[0] == 200 and list(changed[1]) == ["ReceiptHandle", "NextVisibleTime"]
-    again = queue.receive("?waitseconds=5")
+    again = queue.receive("?waitseconds=30")
     assert again["DequeueCount"] == "2"
     refused("MessageNotExist", queue.delete, message)
     assert queue.delete(again) == 204

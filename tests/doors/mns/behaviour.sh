@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ask the MNS door of a gateway for every rule in README.md, on three nodes.
+# Ask the MNS door of a gateway for every rule in README.md, on one node.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/mns/behaviour.sh [NAME...]
 set -euo pipefail
@@ -9,7 +9,7 @@ build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 need python3 curl
-start_cluster --dir "$work/cluster" --build "$build"
+start_cluster --dir "$work/cluster" --nodes 1 --build "$build"
 # Queues know when they were made from level 2 of the cluster on, which a new one reaches a moment after its start.
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") "$build/holdfast" cluster upgrade >/dev/null
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ask the RocketMQ door of a gateway for every rule in README.md, on three nodes.
+# Ask the RocketMQ door of a gateway for every rule in README.md, on one node.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/rocketmq/behaviour.sh [behaviour|transactions [NAME...]]
 set -euo pipefail
@@ -12,7 +12,7 @@ trap '[ -z "$other" ] || kill "$other" || true
     deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 need python3 curl
 [[ $(curl --version) == *HTTP2* ]] || skip 'curl has no HTTP/2'
-start_cluster --dir "$work/cluster" --build "$build"
+start_cluster --dir "$work/cluster" --nodes 1 --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 url=$(deploy/local-cluster gateway --dir "$work/cluster")

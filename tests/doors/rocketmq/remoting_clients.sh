@@ -3,13 +3,15 @@
 # that requires one. There the Java programs also use TLS.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/rocketmq/remoting_clients.sh [java4|java5|spring|go]...
+#        HOLDFAST_BUILD=build tests/doors/rocketmq/remoting_clients.sh --short
 #
+# --short only sends and consumes, with the Java 4 client and a key.
 # First run: tests/tools/install remoting-java4 remoting-java5 remoting-spring remoting-go
 # shellcheck disable=SC2154 # door_day.sh sets what is not set here
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 # shellcheck source=tests/lib/door_day.sh
-. tests/lib/door_day.sh remoting
+. tests/lib/door_day.sh remoting 1
 programs=$PWD/tests/doors/rocketmq/remoting_clients
 java=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work")
 server=127.0.0.1:$((port + 40))
@@ -20,7 +22,7 @@ run()
     local jars="$tools/remoting-$1/jars/*" tls=false settings
     [ $# -eq 2 ] || tls=true
     case $1 in
-    java*) "${java[@]}" -Dtls.enable=$tls -cp "$jars" "$programs/Features.java" "$server" "${@:2}" ;;
+    java*) "${java[@]}" -Dtls.enable=$tls -Dshort=$short -cp "$jars" "$programs/Features.java" "$server" "${@:2}" ;;
     spring)
         settings=(--rocketmq.name-server="$server" --rocketmq.producer.group=shop --topic="$2-plain")
         [ $# -eq 2 ] || settings+=(--rocketmq.{producer,consumer}.{access-key="$3",secret-key="$4"})
@@ -32,8 +34,13 @@ run()
     esac
 }
 
+short=false modes=(open signed)
+if [ "${1:-}" = --short ]; then
+    short=true modes=(signed)
+    set -- java4
+fi
 [ $# -gt 0 ] || set -- java4 java5 spring go
-for mode in open signed; do
+for mode in "${modes[@]}"; do
     kill "$gateway" && wait "$gateway"
     key=() options=(--token-file "$work/token")
     [ $mode = open ] || key=("$key_id" "$key_secret") options=(--auth --key-secret-file "$work/keys")

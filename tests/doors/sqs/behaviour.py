@@ -522,9 +522,11 @@ def a_long_poll_keeps_its_time(sqs):
 def visibility(sqs):
     queue = Queue(sqs, "visibility", VisibilityTimeout="1")
     queue.send("x")
+    began = time.monotonic()
     first = queue.receive()[0]
+    again = queue.receive(WaitTimeSeconds=20, VisibilityTimeout=600)[0]
+    assert time.monotonic() - began >= 0.99
     assert queue.receive() == []
-    again = queue.receive(WaitTimeSeconds=10)[0]
     assert again["ReceiptHandle"] != first["ReceiptHandle"]
 
     def change(message, seconds):

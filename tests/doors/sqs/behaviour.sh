@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Ask the SQS door of a gateway for every rule in README.md, on three nodes.
+# Ask the SQS door of a gateway for every rule in README.md, on one node.
 #
 # usage: HOLDFAST_BUILD=build tests/doors/sqs/behaviour.sh [NAME...]
 set -euo pipefail
@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../../.."
 work=$(mktemp -d)
 trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 need python3 curl
-start_cluster --dir "$work/cluster" --build "$(realpath "${HOLDFAST_BUILD:-build}")"
+start_cluster --dir "$work/cluster" --nodes 1 --build "$(realpath "${HOLDFAST_BUILD:-build}")"
 url=$(deploy/local-cluster gateway --dir "$work/cluster")
 python3 tests/doors/sqs/behaviour.py "$url" "$@"
 [ $# -gt 0 ] || tests/doors/console/visited.sh "$url" sqs

@@ -1,6 +1,6 @@
 // What programs do with rocketmq-client 4.9 and 5.3.
 //
-// usage: java Features.java NAME_SERVER PREFIX [ACCESS_KEY SECRET_KEY]
+// usage: java [-Dshort=true] Features.java NAME_SERVER PREFIX [ACCESS_KEY SECRET_KEY]
 // The topics PREFIX-plain, -sql, -retry, -ordered (marked), -unmarked and -paid must exist.
 
 import java.util.*;
@@ -173,11 +173,13 @@ public class Features {
             producer.setSendMsgTimeout(60000);
             producer.start();
             sends();
-            sql();
-            retries();
-            order("ordered");
-            order("unmarked");
-            transactions();
+            if (!Boolean.getBoolean("short")) {
+                sql();
+                retries();
+                order("ordered");
+                order("unmarked");
+                transactions();
+            }
         } catch (Throwable error) {
             error.printStackTrace();
             System.exit(1);
