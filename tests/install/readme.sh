@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# Follow README.md, docs/recipes.md and docs/tutorial.md as a new user would, in a copy of the tree where nothing has been built:
+# Follow README.md, docs/recipes.md and docs/tutorial.md as a new user would, in a copy of the tree:
 #
-# - run every `sh` and `python` block. The test does what the pages leave to the reader: it fills in the receipt and
-#   stops the worker;
+# - run every `sh` and `python` block. The test does what the pages leave to the reader: it fills in receipts,
+#   and stops the workers;
 # - check that each line of a `text` block appears in the output of the block before it;
-# - cmake --install, and an example that is built against what it installed.
+# - check the files of cmake --install.
 #
-# Takes free ports, leaves nothing. Nothing is optimized: that saves most of the time to build.
+# The quick start gets the programs of HOLDFAST_BUILD. With HOLDFAST_LONG set it compiles them, without optimization to
+# save time, and an example is built against the installed library.
 #
-# usage: tests/install/readme.sh
+# usage: HOLDFAST_BUILD=build tests/install/readme.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/lib/harness.sh
@@ -16,12 +17,13 @@ can_use_tool python-client || finish
 python=$(realpath "$tools")/python-client/bin/python # has the dependencies of the Python client
 
 tree=$(mktemp -d)
-worker=""
+patience=${HOLDFAST_PATIENCE:-120}
+background=""
 exec 9>&2 # a failing block exits while its output is redirected
 cleanup()
 {
     local rc=$?
-    [ -z "$worker" ] || kill "$worker" 2>/dev/null || true
+    [ -z "$background" ] || kill "$background" 2>/dev/null || true
     [ $rc = 0 ] || [ ! -e "$tree/out" ] || { echo "readme: output of the last block:"; cat "$tree/out"; } >&9
     [ ! -e "$tree/build/quickstart/settings" ] || deploy/local-cluster stop --dir "$tree/build/quickstart" || rc=1
     rm -rf "$tree"
@@ -30,43 +32,71 @@ cleanup()
 trap cleanup EXIT
 die() { printf 'readme: %s\n' "$*" >&2; exit 1; }
 
-git ls-files -co --exclude-standard -z | while IFS= read -r -d '' file; do
-    [ ! -e "$file" ] || printf '%s\0' "$file"
-done | tar -c --null -T - | tar -x -C "$tree"
-printf '#!/bin/sh\nexec %s "$@" -O0 -Wno-format-truncation\n' "$(command -v "${CC:-cc}")" >"$tree/cc"
-chmod +x "$tree/cc"
+cp -r CMakeLists.txt LICENSE README.md broker deploy docs proto raftlog tests "$tree"
+cmake=$(command -v cmake)
+mkdir "$tree/bin"
+if [ -n "${HOLDFAST_LONG:-}" ]; then
+    build=$tree/build
+    printf '#!/bin/sh\nexec %s "$@" -O0 -Wno-format-truncation\n' "$(command -v "${CC:-cc}")" >"$tree/cc"
+    chmod +x "$tree/cc"
+    export CC=$tree/cc
+else
+    build=$(realpath "${HOLDFAST_BUILD:-build}")
+    mkdir "$tree/build"
+    ln -s "$build"/{holdfastd,holdfast,holdfast-gateway} "$tree/build"
+    printf '#!/bin/sh\n' >"$tree/bin/cmake"
+    chmod +x "$tree/bin/cmake"
+fi
 cd "$tree"
-export CC=$tree/cc
+PATH=$tree/bin:$PATH
 unset HOLDFAST_CLUSTER HOLDFAST_BUILD CMAKE_GENERATOR
+
+# until_printed PID TEXT COMMAND...: wait until the output of COMMAND contains TEXT. Fail if process PID ends first.
+until_printed()
+{
+    local end=$((SECONDS + patience))
+    until [[ $("${@:3}" 2>&1) = *"$2"* ]]; do
+        [ $SECONDS -lt $end ] && kill -0 "$1" || die "'${*:3}' did not print '$2'"
+        sleep 0.1
+    done
+}
+
+stop_background()
+{
+    kill -TERM "$background"
+    wait "$background"
+    background=""
+}
 
 # until_dead_lettered COMMAND...: run a worker, and stop it when its message has reached the dead-letter queue.
 until_dead_lettered()
 {
-    local end=$((SECONDS + 60))
     "$@" &
-    worker=$!
-    until [[ $(holdfast peek emails-dead 2>/dev/null) = *'dead-lettered at'* ]]; do
-        [ $SECONDS -lt $end ] && kill -0 $worker || die "the worker did not dead-letter its message"
-        sleep 0.1
-    done
-    kill -TERM $worker
-    wait $worker
-    worker=""
+    background=$!
+    until_printed $background 'dead-lettered at' holdfast peek emails-dead
+    stop_background
 }
 
-# until_first_line TEXT: run a Python worker on the quick start's cluster, and stop it when it has written to "out".
-until_first_line()
+# until_received TEXT: run a Python worker on the quick start's cluster, and stop it when it has received a message.
+until_received()
 {
-    local end=$((SECONDS + 60))
-    PYTHONPATH=proto/python "$python" -u -c "${1//127.0.0.1:7410/$(deploy/local-cluster addresses --dir build/quickstart)}" &
-    worker=$!
-    until [ -s out ]; do
-        [ $SECONDS -lt $end ] || die "the Python worker printed nothing"
-        sleep 0.1
-    done
-    kill -TERM $worker
-    wait $worker
-    worker=""
+    local arguments
+    arguments="\"$(deploy/local-cluster addresses --dir build/quickstart)\", timeout=$patience"
+    PYTHONPATH=proto/python "$python" -u -c "${1//\"127.0.0.1:7410\"/$arguments}" &
+    background=$!
+    until_printed $background received cat out
+    stop_background
+}
+
+# without_deadlines TEXT: lengthen the timeouts and leases that a slow machine could exceed, unless durations are tested.
+without_deadlines()
+{
+    if [ "${HOLDFAST_TIMING:-}" = 1 ]; then
+        echo "$1"
+    else
+        sed -E "s/(lease=|--wait )[0-9]+s/\1${patience}s/; s/--delay 1m/--delay 10m/
+            s/(^|_lettered )holdfast /&--timeout ${patience}s /" <<<"$1"
+    fi
 }
 
 # Replace what differs from run to run: times, ids, receipts, ports, node numbers, durations and workers.
@@ -90,9 +120,10 @@ run_block()
 {
     local text=${2//RECEIPT/$receipt}
     printf '\n%s' "$text"
+    text=${text/holdfast worker emails -- /until_dead_lettered holdfast worker emails -- }
     case $1 in
-        sh) eval "${text/holdfast worker emails -- /until_dead_lettered holdfast worker emails -- }" ;;
-        python) until_first_line "$text" ;;
+        sh) eval "$(without_deadlines "$text")" ;;
+        python) until_received "$text" ;;
         *) die "$page has a block in an unknown language: '$1'" ;;
     esac >out 2>&1
     cat out
@@ -100,7 +131,7 @@ run_block()
 }
 
 # follow PAGE MINIMUM: run the fenced blocks of PAGE, which must have at least MINIMUM of them.
-# tests/install/packages runs the indented block of the tutorial, which needs the Debian packages.
+# tests/install/packages runs the indented blocks of the tutorial, which use the default ports.
 follow()
 {
     local line language="" text="" inside=no count=0
@@ -125,7 +156,7 @@ follow docs/tutorial.md 20
 [ ! -e build/quickstart ] || die "build/quickstart is still there"
 rm out
 
-DESTDIR=$tree/installed cmake --install build >/dev/null
+DESTDIR=$tree/installed "$cmake" --install "$build" >/dev/null
 prefix=$tree/installed/usr/local
 "$prefix/bin/holdfastd" --version
 "$prefix/bin/holdfast" --version
@@ -133,6 +164,7 @@ prefix=$tree/installed/usr/local
 for unit in holdfastd holdfast-gateway; do
     grep -q "^ExecStart=/usr/local/bin/$unit " "$prefix/lib/systemd/system/$unit.service" || die "no unit of $unit is installed"
 done
+[ -n "${HOLDFAST_LONG:-}" ] || finish
 export PKG_CONFIG_PATH
 PKG_CONFIG_PATH=$(dirname "$(find "$prefix" -name holdfast.pc)")
 # shellcheck disable=SC2046 # several words
