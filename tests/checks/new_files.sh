@@ -29,25 +29,26 @@ for file in $older; do
 done
 
 mapfile -t new < <(find proto raftlog broker tests -name '*.[ch]' ! -name '*.gen.[ch]' | grep -vxF "$older" | sort)
-for file in ${new[@]+"${new[@]}"}; do
-    clang-format "$file" | cmp -s - "$file" || refuse "$file is not formatted: clang-format -i $file"
-done
+if [ ${#new[@]} -gt 0 ] && ! clang-format --dry-run -Werror "${new[@]}" 2>/dev/null; then
+    for file in "${new[@]}"; do
+        clang-format "$file" | cmp -s - "$file" || refuse "$file is not formatted: clang-format -i $file"
+    done
+fi
 
 # One process a file: the analyzer carries errors of its own from one to the next. It takes seconds for each, so what
 # passed once, with the same headers and checks, is not looked at again. max-nodes bounds its search in one function:
 # with the default of 225,000 the check takes three times as long.
-passed=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/clang-tidy
+passed=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/clang-tidy/$(clang-tidy --version | cat - .clang-tidy | sha256sum | cut -c 1-16)
 mkdir -p "$passed"
 export passed
 # shellcheck disable=SC2016 # the inner shell's variables
 printf '%s\0' ${new[@]+"${new[@]}"} | xargs -0 -r -n 1 -P "$(nproc)" bash -c '
-    text=$(cc -E -w -I. -D_GNU_SOURCE "$1" 2>/dev/null) || text=
-    key=$(printf "%s" "$text" | cat - "$1" .clang-tidy <(clang-tidy --version) | sha256sum | cut -c 1-64)
-    [ -n "$text" ] && [ -e "$passed/$key" ] && exit 0
+    set -o pipefail
+    key=$(cc -E -w -I. -D_GNU_SOURCE "$1" 2>/dev/null | cat - "$1" | sha256sum) && [ -e "$passed/${key%% *}" ] && exit 0
     found=$(clang-tidy -p "$0" --quiet --extra-arg={-w,-Xclang,-analyzer-config,-Xclang,max-nodes=15000} \
         --warnings-as-errors="*" "$1" 2>&1) ||
         { printf "%s\n" "$found" >&2; exit 1; }
-    : >"$passed/$key"' "$build" || refuse "clang-tidy found what stands above"
+    : >"$passed/${key%% *}"' "$build" || refuse "clang-tidy found what stands above"
 
 mapfile -t scripts < <(grep -rlE --exclude-dir='build*' --exclude-dir=.git --exclude='*.md' \
     '^#!.*[/ ](ba)?sh$|^# shellcheck shell=' .)

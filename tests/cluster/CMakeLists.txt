@@ -48,6 +48,10 @@ foreach(source ${CLUSTER_SOURCES})
         target_compile_definitions(${program} PRIVATE STORE_TREE_MORE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}")
         add_dependencies(${program} holdfastd_more_trees)
     endif()
+    if(area STREQUAL failover)
+        target_link_libraries(${program} PRIVATE unit_main)
+        add_cluster_test(${program}_short "${program};kills_under_load_lose_nothing" subset)
+    endif()
     if(area STREQUAL disk)
         add_cluster_test(${program}_filled "${program};*")
         add_cluster_test(${program}_filled_long "${program};*recover*" slow HOLDFAST_LONG=1)
@@ -75,6 +79,24 @@ foreach(source ${CLUSTER_SOURCES})
     endif()
 endforeach()
 
+# The first tier has a few cases of each protocol.
+function(add_short_test name script)
+    add_cluster_test(${name}_short "${CMAKE_SOURCE_DIR}/tests/${script};${ARGN}" subset)
+endfunction()
+
+add_short_test(http doors/api/rejections.sh everyday)
+add_short_test(sqs doors/sqs/behaviour.sh both_protocols_say_the_same a_batch_has_its_rules visibility
+               groups_keep_their_order failed_messages_move_on)
+add_short_test(mns doors/mns/behaviour.sh a_message_comes_as_it_was_sent a_receipt_works_once
+               a_topic_brings_its_messages_to_queues)
+add_short_test(beanstalk doors/beanstalk/compare.sh troubles the_longest_lease_is_no_error
+               a_released_message_with_a_group_is_an_ordinary_job)
+add_short_test(rocketmq doors/rocketmq/behaviour.sh behaviour a_message_comes_back_as_it_was_sent
+               a_scheduled_message_is_recalled what_fails_too_often_is_a_dead_letter)
+add_short_test(remoting doors/rocketmq/remoting_rules.py -k comes_back -k commit_acks_what -k retries_and)
+add_short_test(push push/requests_and_responses.py Requests)
+add_short_test(terminal cluster/terminal.py Transactions UsersText Retention Policies)
+
 # The examples of docs/http.md, typed.
 add_cluster_test(http ${CMAKE_SOURCE_DIR}/tests/doors/api/http.sh)
 add_cluster_test(http_rejections ${CMAKE_SOURCE_DIR}/tests/doors/api/rejections.sh)
@@ -100,7 +122,7 @@ add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh)
 add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh)
 add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow HOLDFAST_LONG=1)
 add_cluster_test(console_sessions ${CMAKE_SOURCE_DIR}/tests/doors/console/sessions.sh)
-add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in.sh)
+add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in.sh quick)
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh)
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh)

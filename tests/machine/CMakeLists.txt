@@ -41,5 +41,5 @@ target_link_libraries(test_requests PRIVATE daemon episode testlib ${CMAKE_DL_LI
 target_link_options(test_requests PRIVATE ${LMDB_CALLS})
 if(NOT CMAKE_BUILD_TYPE STREQUAL Sanitize) # there the allocator cannot be replaced
     add_test(NAME test_requests COMMAND test_requests)
-    set_tests_properties(test_requests PROPERTIES LABELS machine TIMEOUT ${HANGS})
+    set_tests_properties(test_requests PROPERTIES LABELS "machine;full" TIMEOUT ${HANGS})
 endif()

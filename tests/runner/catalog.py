@@ -29,9 +29,10 @@ class Test:
         return set(self.values("LABELS"))
 
     def targets(self, build: Path) -> set[str]:
-        """The test programs that it runs: those of the build folder in its command or in its REQUIRED_FILES."""
+        """The programs and libraries of the build folder that are in its command or in its REQUIRED_FILES."""
         paths = map(Path, self.command + self.values("REQUIRED_FILES"))
-        return {path.name for path in paths if path.parent == build and not path.suffix}
+        names = (re.sub(r"^lib(.*)\.a$", r"\1", path.name) for path in paths if path.parent == build)
+        return {name for name in names if "." not in name}
 
 
 def read(folder: Path) -> list[Test]:

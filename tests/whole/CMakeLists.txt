@@ -17,22 +17,33 @@ set(wrapped read poll socket close connect setsockopt getsockopt getpeername sen
 list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
 target_link_options(whole PRIVATE ${wrapped})
 
-# The seeds are the same each time; more of them by hand with --from or --seconds.
-function(whole_test name)
-    add_test(NAME ${name} COMMAND whole ${ARGN})
-    set_tests_properties(${name} PROPERTIES LABELS sim TIMEOUT ${HANGS} PROCESSORS 2)
+# whole_test(NAME LABEL ARGUMENT...): with fixed seeds.
+function(whole_test name label)
+    add_layer_test(sim ${name} "whole;${ARGN}" ${label})
 endfunction()
 
-set(seeds 50)
-set(seeds_five 8)
+# The same with fresh seeds.
+function(whole_fresh name label)
+    add_layer_test(sim ${name} "${SEEDED};0;$<TARGET_FILE:whole>;--from;SEED;${ARGN}" ${label})
+endfunction()
+
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some six times slower
-    set(seeds 10)
-    set(seeds_five 2)
+    whole_test(whole_three_nodes full --seeds 3)
+    whole_fresh(whole_five_nodes full --seeds 1 --nodes 5)
+    whole_test(whole_rates unsanitized --rates --speed usual --seeds 2)
+    whole_test(whole_clocks unsanitized --clocks --seeds 3)
+    return()
 endif()
-whole_test(whole_three_nodes --seeds ${seeds})
-whole_test(whole_five_nodes --seeds ${seeds_five} --nodes 5)
-whole_test(whole_rates --rates --speed usual --seeds 2)
+
+whole_test(whole_three_nodes_short subset --seeds 12)
+whole_test(whole_three_nodes full --seeds 50)
+whole_fresh(whole_three_nodes_fresh slow --seeds 400)
+whole_test(whole_five_nodes_short subset --seeds 2 --nodes 5)
+whole_test(whole_five_nodes full --seeds 8 --nodes 5)
+whole_fresh(whole_five_nodes_fresh slow --seeds 200 --nodes 5)
+whole_test(whole_rates full --rates --speed usual --seeds 2)
 # On four, five and three nodes. One run is half an hour on the clock, or more.
-whole_test(whole_clocks --clocks --seeds 3)
-whole_test(whole_clocks_long --clocks --seeds 150)
-set_tests_properties(whole_clocks_long PROPERTIES LABELS "sim;slow" TIMEOUT 3600)
+whole_test(whole_clocks full --clocks --seeds 3)
+foreach(from 1 51 101)
+    whole_test(whole_clocks_from_${from} slow --clocks --from ${from} --seeds 50)
+endforeach()
