@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Follow README.md, docs/recipes.md and docs/tutorial.md as a new user would, in a copy of the tree:
 #
-# - run every `sh` and `python` block. The test does what the pages leave to the reader: it fills in receipts,
-#   and stops the workers;
+# - run every `sh` and `python` block. The test does what the pages leave to the reader: it fills in receipts and
+#   entries, and stops the workers;
 # - check that each line of a `text` block appears in the output of the block before it;
 # - check the files of cmake --install.
 #
@@ -17,7 +17,6 @@ can_use_tool python-client || finish
 python=$(realpath "$tools")/python-client/bin/python # has the dependencies of the Python client
 
 tree=$(mktemp -d)
-patience=${HOLDFAST_PATIENCE:-120}
 background=""
 exec 9>&2 # a failing block exits while its output is redirected
 cleanup()
@@ -54,7 +53,7 @@ unset HOLDFAST_CLUSTER HOLDFAST_BUILD CMAKE_GENERATOR
 # until_printed PID TEXT COMMAND...: wait until the output of COMMAND contains TEXT. Fail if process PID ends first.
 until_printed()
 {
-    local end=$((SECONDS + patience))
+    local end=$((SECONDS + HOLDFAST_PATIENCE))
     until [[ $("${@:3}" 2>&1) = *"$2"* ]]; do
         [ $SECONDS -lt $end ] && kill -0 "$1" || die "'${*:3}' did not print '$2'"
         sleep 0.1
@@ -81,7 +80,7 @@ until_dead_lettered()
 until_received()
 {
     local arguments
-    arguments="\"$(deploy/local-cluster addresses --dir build/quickstart)\", timeout=$patience"
+    arguments="\"$(deploy/local-cluster addresses --dir build/quickstart)\", timeout=$HOLDFAST_PATIENCE"
     PYTHONPATH=proto/python "$python" -u -c "${1//\"127.0.0.1:7410\"/$arguments}" &
     background=$!
     until_printed $background received cat out
@@ -94,8 +93,8 @@ without_deadlines()
     if [ "${HOLDFAST_TIMING:-}" = 1 ]; then
         echo "$1"
     else
-        sed -E "s/(lease=|--wait )[0-9]+s/\1${patience}s/; s/--delay 1m/--delay 10m/
-            s/(^|_lettered )holdfast /&--timeout ${patience}s /" <<<"$1"
+        sed -E "s/(lease=|--wait )[0-9]+s/\1${HOLDFAST_PATIENCE}s/; s/--delay 1m/--delay 10m/
+            s/(^|_lettered )holdfast /&--timeout ${HOLDFAST_PATIENCE}s /" <<<"$1"
     fi
 }
 
@@ -118,15 +117,20 @@ expect_output()
 # run_block LANGUAGE TEXT: run it in this shell, so that its variables stay set, and keep its output in the file "out".
 run_block()
 {
-    local text=${2//RECEIPT/$receipt}
+    local text=${2//RECEIPT/$receipt} block_end=$((SECONDS + HOLDFAST_PATIENCE))
+    text=${text//ENTRY/$entry}
     printf '\n%s' "$text"
     text=${text/holdfast worker emails -- /until_dead_lettered holdfast worker emails -- }
+    text=${text/'kill $!'/stop_background}
+    text=${text/$'&\n'/$'& background=$!\n'}
+    text=${text//do sleep 1;/"do ((SECONDS < $block_end)) || die 'a loop does not end'; sleep 1;"}
     case $1 in
         sh) eval "$(without_deadlines "$text")" ;;
         python) until_received "$text" ;;
         *) die "$page has a block in an unknown language: '$1'" ;;
     esac >out 2>&1
     cat out
+    entry=$(sed -n 's/^entry \([0-9]*\) .*/\1/p' out)
     receipt=$(sed -n 's/^ *receipt //p' out | tail -n 1 | grep . || echo "$receipt")
 }
 
@@ -148,8 +152,11 @@ follow()
     [ $count -ge "$2" ] || die "$page has only $count blocks"
 }
 
-receipt=""
-follow README.md 5
+receipt="" entry=""
+path=$PATH
+follow README.md 8
+PATH=$path # each page must set its own variables
+unset HOLDFAST_CLUSTER
 deploy/local-cluster start --dir build/quickstart >/dev/null
 PATH=$PWD/build:$PATH HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir build/quickstart) follow docs/recipes.md 8
 follow docs/tutorial.md 20
