@@ -38,15 +38,18 @@ set(UNIT_daemon daemon)
 set(UNIT_gateway gateway)
 set(UNIT_message message_model)
 set(UNIT_tool tool)
-foreach(source ${UNIT_SOURCES})
-    get_filename_component(name ${source} NAME_WE)
+# add_unit_test(NAME SOURCE [LABEL]...)
+function(add_unit_test name source)
     get_filename_component(folder ${source} DIRECTORY)
     get_filename_component(folder ${folder} NAME)
     add_executable(${name} ${source})
     target_compile_options(${name} PRIVATE ${ASKING})
     target_link_libraries(${name} PRIVATE unit_main ${UNIT_${folder}} testlib PkgConfig::JANSSON)
-    add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 400)
+    add_layer_test(unit ${name} ${name} ${ARGN})
+endfunction()
+foreach(source ${UNIT_SOURCES})
+    get_filename_component(name ${source} NAME_WE)
+    add_unit_test(${name} ${source})
 endforeach()
 target_link_libraries(test_where PRIVATE message_model)
 target_link_libraries(test_saved_text PRIVATE daemon)
@@ -60,8 +63,9 @@ target_link_options(test_core_contract PRIVATE -Wl,--wrap=raft_step) # it simula
 target_link_options(test_gateway_openapi PRIVATE -Wl,--wrap=http_answer)
 target_link_options(test_failed_store PRIVATE ${LMDB_CALLS})
 target_link_options(test_preloader PRIVATE -Wl,--wrap=getrusage)
-target_link_options(test_client_consumer PRIVATE -Wl,--wrap=poll)
-target_link_options(test_write_stall PRIVATE -Wl,--wrap=checkpoint_write_out)
+foreach(name test_client test_client_consumer) # unit/proto/fake_node.h
+    target_link_options(${name} PRIVATE -Wl,--wrap=poll,--wrap=connect,--wrap=clock_gettime)
+endforeach()
 file(GLOB UNIT_SETTINGS CONFIGURE_DEPENDS unit/*/settings.cmake)
 foreach(settings ${UNIT_SETTINGS})
     include(${settings})
@@ -71,32 +75,23 @@ endforeach()
 add_library(launcher OBJECT ${CMAKE_SOURCE_DIR}/deploy/launcher.c)
 
 # The generator of proto/spec: its files are up to date, and it rejects a wrong description.
-add_test(NAME spec_generated COMMAND ${CMAKE_SOURCE_DIR}/proto/spec/generate --check)
-add_test(NAME spec_generator COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/test_spec_generator.py)
-set_tests_properties(spec_generated spec_generator PROPERTIES LABELS unit TIMEOUT 120
-                     ENVIRONMENT CC=${CMAKE_C_COMPILER})
+add_layer_test(unit spec_generated "${CMAKE_SOURCE_DIR}/proto/spec/generate;--check" CC=${CMAKE_C_COMPILER})
+add_layer_test(unit spec_generator ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/test_spec_generator.py CC=${CMAKE_C_COMPILER})
 
-add_test(NAME test_replica_growing COMMAND test_replica)
-set_tests_properties(test_replica_growing PROPERTIES LABELS "unit;full" TIMEOUT 180 ENVIRONMENT HOLDFAST_LONG=1)
+add_layer_test(unit test_replica_growing test_replica full HOLDFAST_LONG=1)
+add_layer_test(unit test_clocks_long test_clocks slow HOLDFAST_LONG=1)
 
-add_test(NAME test_clocks_long COMMAND test_clocks)
-set_tests_properties(test_clocks_long PROPERTIES LABELS "unit;slow" TIMEOUT 1800 ENVIRONMENT HOLDFAST_LONG=1)
-
+set(install ${CMAKE_CURRENT_SOURCE_DIR}/install)
 # holdfast.h, the two libraries and docs/client.md, from outside.
-add_test(NAME library COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/library.sh ${CMAKE_BINARY_DIR}
-         ${CMAKE_C_COMPILER})
-set_tests_properties(library PROPERTIES LABELS unit TIMEOUT 120 SKIP_RETURN_CODE 77)
+add_layer_test(unit library "${install}/library.sh;${CMAKE_BINARY_DIR};${CMAKE_C_COMPILER}")
 # Man pages and completion, which the build makes.
-add_test(NAME written COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/written.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(written PROPERTIES LABELS "unit;full" TIMEOUT 120 SKIP_RETURN_CODE 77)
+add_layer_test(unit written "${install}/written.sh;${CMAKE_BINARY_DIR}" full)
 # The number of the release, and what its programs carry.
-add_test(NAME release COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/release.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(release PROPERTIES LABELS unit TIMEOUT 400)
+add_layer_test(unit release "${install}/release.sh;${CMAKE_BINARY_DIR}")
 # Secrets, certificates and configuration of a node, made as the documents say.
-add_test(NAME recipes COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install/recipes.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(recipes PROPERTIES LABELS unit TIMEOUT 400)
+add_layer_test(unit recipes "${install}/recipes.sh;${CMAKE_BINARY_DIR}")
 if(CMAKE_BUILD_TYPE STREQUAL Sanitize)
-    set_tests_properties(library PROPERTIES ENVIRONMENT "CFLAGS_EXTRA=-fsanitize=address,undefined")
+    set_property(TEST library APPEND PROPERTY ENVIRONMENT "CFLAGS_EXTRA=-fsanitize=address,undefined")
 endif()
 
 # Tests with a clock of their own run with the time that others leave: so many seconds only end one that hangs.

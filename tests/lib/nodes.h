@@ -1,5 +1,5 @@
-/* nodes.h: several struct raftlog in this process, on real loopback sockets and real
- * folders, driven by one loop.
+/* nodes.h: several struct raftlog in this process, on real folders, driven by one loop.
+ * Time and sockets are simulated if the program links tests/unit/virtual_loop.c.
  *
  * Nodes are numbered from 1. A function that cannot do its work within its bound fails
  * the running cmocka test. NODES_NOTES=1 in the environment prints every note. */

@@ -1,11 +1,13 @@
 /* main.c: the entry point of every unit program. `test_lease NAME` runs only that case, and NAME
  * may contain * and ?. The linker's --wrap puts it in front of the program's own main. */
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -16,6 +18,18 @@ int program_main(void) __asm__("__real_main");
 int shared_main(int argc, char **argv) __asm__("__wrap_main");
 run_group_fn run_group __asm__("__real__cmocka_run_group_tests");
 run_group_fn count_and_run_group __asm__("__wrap__cmocka_run_group_tests");
+
+/* No unit test loses power, so a sync would only make it wait for the disk. A program that counts
+ * syncs or lets them fail defines its own. */
+__attribute__((weak)) int fsync(int fd)
+{
+    return fcntl(fd, F_GETFD) < 0 ? -1 : 0;
+}
+
+__attribute__((weak)) int fdatasync(int fildes)
+{
+    return fcntl(fildes, F_GETFD) < 0 ? -1 : 0;
+}
 
 static const char *pattern = "*";
 static size_t matches;

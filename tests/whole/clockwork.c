@@ -33,7 +33,13 @@ struct task {
     uint64_t waits; /* so that an old time-out does not end a newer wait */
 };
 
+struct block {
+    struct block *next;
+    max_align_t data[];
+};
+
 static struct {
+    struct block *blocks;
     int64_t now_us;
     struct event *heap;
     size_t count;
@@ -131,15 +137,34 @@ static struct event pop(void)
     return first;
 }
 
+bool clockwork_step(void)
+{
+    struct event e;
+
+    if (clockwork.count == 0) {
+        return false;
+    }
+    e = pop();
+    clockwork.now_us = e.at_us;
+    clockwork.handled++;
+    e.run(e.ctx);
+    return true;
+}
+
 void clockwork_run(void)
 {
-    while (clockwork.count > 0 && !clockwork.stopped) {
-        struct event e = pop();
-
-        clockwork.now_us = e.at_us;
-        clockwork.handled++;
-        e.run(e.ctx);
+    while (!clockwork.stopped && clockwork_step()) {
     }
+}
+
+void *clockwork_alloc(size_t bytes)
+{
+    struct block *b = calloc(1, sizeof *b + bytes);
+
+    CHECK(b != NULL);
+    b->next = clockwork.blocks;
+    clockwork.blocks = b;
+    return b->data;
 }
 
 /* ---- chance ---- */
@@ -217,6 +242,7 @@ static void task_main(void)
 
     arrived_in(t);
     t->run(t->ctx);
+    t->ctx = NULL;
     t->ended = true;
     exchange(t, &clockwork.outside);
     CHECK(!"an ended task goes on");
@@ -226,6 +252,9 @@ static void task_go_on(void *ctx)
 {
     struct task *t = ctx;
 
+    if (t->ended) {
+        return; /* task_finish came first */
+    }
     t->woken = false;
     t->waiting = false;
     CHECK(clockwork.current == NULL);
@@ -236,9 +265,8 @@ static void task_go_on(void *ctx)
 
 struct task *task_start(void (*run)(void *ctx), void *ctx)
 {
-    struct task *t = calloc(1, sizeof *t);
+    struct task *t = clockwork_alloc(sizeof *t);
 
-    CHECK(t != NULL);
     t->run = run;
     t->ctx = ctx;
     t->bytes = STACK_BYTES;
@@ -262,6 +290,13 @@ struct task *task_current(void)
 bool task_ended(const struct task *t)
 {
     return t->ended;
+}
+
+void task_finish(struct task *t)
+{
+    while (!t->ended) {
+        task_go_on(t);
+    }
 }
 
 void task_wake(struct task *t)

@@ -29,10 +29,14 @@ int64_t clockwork_now(void);
  * it still matters, and live. */
 void clockwork_after(int64_t delay_ms, void (*run)(void *ctx), void *ctx);
 void clockwork_after_us(int64_t delay_us, void (*run)(void *ctx), void *ctx);
+/* Handle the next event. False if there is none. */
+bool clockwork_step(void);
 /* Handle events until there are none, or clockwork_stop. */
 void clockwork_run(void);
 void clockwork_stop(void);
 uint64_t clockwork_events(void); /* handled so far */
+/* Zeroed memory that lasts as long as the process, because events may still refer to it. */
+void *clockwork_alloc(size_t bytes);
 
 /* ---- chance ---- */
 
@@ -58,6 +62,8 @@ bool task_ended(const struct task *t);
 /* Only from a task. Wait until task_wake, or the time is over (INT64_MAX: never). It
  * may return early: look again at what was waited for. */
 void task_wait(int64_t until_us);
+/* Not from a task. Run it to its end now: each of its waits returns at once. */
+void task_finish(struct task *t);
 /* It goes on after what runs now. Without effect when it does not wait. */
 void task_wake(struct task *t);
 

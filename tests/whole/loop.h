@@ -16,6 +16,9 @@
  * again until the loop hears of it. */
 uv_loop_t *loop_new(unsigned host, uint64_t seed, int64_t work_us);
 unsigned loop_host(const uv_loop_t *loop);
+uint64_t loop_turns(const uv_loop_t *loop);
+/* True while a handle is not closed or a job has not ended. */
+bool loop_pending(const uv_loop_t *loop);
 /* Around what is not called by the loop itself: the start of a node. */
 void loop_enter(uv_loop_t *loop);
 void loop_leave(uv_loop_t *loop);

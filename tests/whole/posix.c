@@ -132,7 +132,6 @@ int __wrap_pthread_timedjoin_np(pthread_t thread, void **result,
 
 /* ---- sockets ---- */
 
-int __real_socket(int domain, int type, int protocol);
 int __real_close(int fd);
 int __real_connect(int fd, const struct sockaddr *address, socklen_t len);
 int __real_setsockopt(int fd, int level, int name, const void *value, socklen_t len);
@@ -168,9 +167,8 @@ static void on_notify(void *ctx)
 
 int __wrap_socket(int domain, int type, int protocol)
 {
-    if (task_current() == NULL) {
-        return __real_socket(domain, type, protocol);
-    }
+    (void)domain;
+    (void)protocol;
     for (int tries = 0; tries < FDS_MAX; tries++) {
         int i = posix.next++ % FDS_MAX;
 
@@ -337,7 +335,7 @@ int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
         timeout_ms < 0 ? INT64_MAX : clockwork_us() + (int64_t)timeout_ms * 1000;
     int n;
 
-    if (task_current() == NULL) {
+    if (task_current() == NULL && (count == 0 || fd_of(fds[0].fd) == NULL)) {
         return __real_poll(fds, count, timeout_ms);
     }
     while ((n = poll_once(fds, count)) == 0 && clockwork_us() < until_us) {

@@ -28,6 +28,8 @@ struct loop {
     uint64_t started;
     uint64_t look_ns;
     uint64_t spent_ns; /* uv_hrtime, when it was asked last */
+    uint64_t turns;
+    uint64_t pending; /* handles and jobs */
     bool killed;
 };
 
@@ -36,7 +38,7 @@ static struct loop *running;
 
 static struct loop *loop_of(const uv_loop_t *uv)
 {
-    return (struct loop *)(uintptr_t)uv;
+    return uv->internal_fields;
 }
 
 struct handle *handle_of(const void *uv)
@@ -176,6 +178,8 @@ static void run_closing(struct loop *l)
         if (done != NULL) {
             done(h->uv);
         }
+        h->uv = NULL; /* or the record would hide a leak of its owner */
+        l->pending--;
         h = next;
     }
 }
@@ -239,6 +243,7 @@ static void on_wake(void *ctx)
         wake_at(l, l->frozen_us);
         return;
     }
+    l->turns++;
     loop_enter(&l->uv);
     run_posts(l);
     run_handles(l, UV_CHECK);
@@ -248,9 +253,9 @@ static void on_wake(void *ctx)
 
 uv_loop_t *loop_new(unsigned host, uint64_t seed, int64_t work_us)
 {
-    struct loop *l = calloc(1, sizeof *l);
+    struct loop *l = clockwork_alloc(sizeof *l);
 
-    CHECK(l != NULL);
+    l->uv.internal_fields = l;
     l->host = host;
     l->chance = chance_of(seed, host);
     l->work_us = work_us;
@@ -264,6 +269,16 @@ uv_loop_t *loop_new(unsigned host, uint64_t seed, int64_t work_us)
 unsigned loop_host(const uv_loop_t *loop)
 {
     return loop_of(loop)->host;
+}
+
+uint64_t loop_turns(const uv_loop_t *loop)
+{
+    return loop_of(loop)->turns;
+}
+
+bool loop_pending(const uv_loop_t *loop)
+{
+    return loop_of(loop)->pending > 0;
 }
 
 void loop_kill(uv_loop_t *loop)
@@ -298,7 +313,9 @@ uint64_t uv_hrtime(void)
 {
     uint64_t now_ns = (uint64_t)clockwork_us() * 1000u;
 
-    CHECK(running != NULL);
+    if (running == NULL) {
+        return now_ns; /* a thread asks */
+    }
     running->spent_ns = running->spent_ns > now_ns ? running->spent_ns : now_ns;
     running->spent_ns += running->look_ns;
     return running->spent_ns;
@@ -308,10 +325,10 @@ uint64_t uv_hrtime(void)
 
 struct handle *handle_begin(uv_loop_t *loop, void *uv, uv_handle_type type)
 {
-    struct handle *h = calloc(1, sizeof *h);
+    struct handle *h = clockwork_alloc(sizeof *h);
     uv_handle_t *handle = uv;
 
-    CHECK(h != NULL);
+    loop_of(loop)->pending++;
     h->uv = handle;
     h->pipe = -1;
     h->writes_end = &h->writes;
@@ -442,6 +459,7 @@ static void on_job_told(void *ctx)
 {
     struct job *j = ctx;
 
+    loop_of(j->loop)->pending--;
     j->after(j->work, 0);
     free(j);
 }
@@ -494,6 +512,7 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb run,
     *j = (struct job){.work = work, .run = run, .after = after, .loop = loop};
     j->most_us = preloads && l->work_us > PRELOAD_US ? PRELOAD_US : l->work_us;
     preloads = false;
+    l->pending++;
     work->loop = loop;
     clockwork_after_us(chance_below(&l->chance, j->most_us), on_job_begins, j);
     return 0;

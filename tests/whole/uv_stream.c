@@ -440,19 +440,40 @@ int uv_ip6_name(const struct sockaddr_in6 *in, char *out, size_t size)
     return UV_EINVAL;
 }
 
+static void on_resolved(void *ctx)
+{
+    uv_getaddrinfo_t *request = ctx;
+
+    request->cb(request, 0, request->addrinfo);
+}
+
 int uv_getaddrinfo(uv_loop_t *loop, uv_getaddrinfo_t *request, uv_getaddrinfo_cb run,
                    const char *node, const char *service, const struct addrinfo *hints)
 {
-    (void)loop;
-    (void)request;
-    (void)run;
-    (void)node;
-    (void)service;
+    struct {
+        struct addrinfo info;
+        struct sockaddr_in address;
+    } *found;
+
     (void)hints;
-    return UV_EAI_NONAME; /* all addresses here are numbers */
+    if (strcmp(node, "localhost") != 0) {
+        return UV_EAI_NONAME;
+    }
+    found = malloc(sizeof *found);
+    CHECK(found != NULL);
+    CHECK(uv_ip4_addr("127.0.0.1", atoi(service), &found->address) == 0);
+    found->info = (struct addrinfo){.ai_family = AF_INET,
+                                    .ai_addr = (struct sockaddr *)&found->address,
+                                    .ai_addrlen = sizeof found->address};
+    request->addrinfo = &found->info;
+    request->cb = run;
+    if (run != NULL) {
+        loop_post(loop, on_resolved, request);
+    }
+    return 0;
 }
 
 void uv_freeaddrinfo(struct addrinfo *info)
 {
-    CHECK(info == NULL);
+    free(info);
 }

@@ -1,5 +1,6 @@
 /* test_admin.c: what HTTP answers, while the node starts and on the loop. */
 #include "broker/daemon/admin.h"
+#include "tests/lib/probe.h"
 #include "tests/lib/test.h"
 
 #include <errno.h>
@@ -80,20 +81,6 @@ static const struct admin_calls calls = {
     .queues = on_queues,
 };
 
-static void free_port(char *address, size_t size)
-{
-    struct sockaddr_in a = {.sin_family = AF_INET};
-    socklen_t len = sizeof a;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-
-    a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
-    assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &len), 0);
-    port = ntohs(a.sin_port);
-    snprintf(address, size, "127.0.0.1:%u", port);
-    close(fd);
-}
-
 static int setup(void **state)
 {
     char address[64];
@@ -103,7 +90,8 @@ static int setup(void **state)
     attached = false;
     is_ready = true;
     assert_int_equal(uv_loop_init(&loop), 0);
-    free_port(address, sizeof address);
+    port = probe_port();
+    snprintf(address, sizeof address, "127.0.0.1:%u", port);
     assert_int_equal(admin_open(address, &admin, why, sizeof why), HF_OK);
     return 0;
 }

@@ -1,6 +1,7 @@
-/* fake_node.h: nodes that a test thread plays, for tests of the client: they speak the
- * real protocol over real sockets, and answer what the test's script says. To be included
- * by one source file, which is linked with malloc, calloc and realloc wrapped. */
+/* fake_node.h: scripted nodes for tests of the client. They speak the real protocol over socket
+ * pairs, and run whenever the client polls. The clock is virtual: a poll that finds nothing moves
+ * it to its timeout. To be included by one source file, which is linked with malloc, calloc,
+ * realloc, connect, poll and clock_gettime wrapped. */
 #ifndef HF_TESTS_FAKE_NODE_H
 #define HF_TESTS_FAKE_NODE_H
 
@@ -13,10 +14,11 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <pthread.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
+#define FAKE_NODES 8
 #define FAKE_CONNS 16
 #define SEEN_MAX   4096
 
@@ -29,9 +31,8 @@ void *__wrap_malloc(size_t bytes);
 void *__wrap_calloc(size_t count, size_t bytes);
 void *__wrap_realloc(void *p, size_t bytes);
 
-static _Thread_local unsigned
-    fail_at; /* the allocation of this thread that fails, 0 = none */
-static _Thread_local unsigned allocations;
+static unsigned fail_at; /* the allocation of the client that fails, 0 = none */
+static unsigned allocations;
 
 static bool allocation_fails(void)
 {
@@ -51,6 +52,23 @@ void *__wrap_calloc(size_t count, size_t bytes)
 void *__wrap_realloc(void *p, size_t bytes)
 {
     return allocation_fails() ? NULL : __real_realloc(p, bytes);
+}
+
+/* ---- the clock ---- */
+
+#define WALL_S  1700000000
+#define POLL_US 10 /* Time passes even for a client that never waits. */
+
+static int64_t clock_us = 1000000000;
+static int64_t next_poll_delay_us; /* as if the process were preempted there */
+
+int __wrap_clock_gettime(clockid_t clock, struct timespec *out);
+
+int __wrap_clock_gettime(clockid_t clock, struct timespec *out)
+{
+    out->tv_sec = clock_us / 1000000 + (clock == CLOCK_REALTIME ? WALL_S : 0);
+    out->tv_nsec = clock_us % 1000000 * 1000;
+    return 0;
 }
 
 static int64_t now_ms(void)
@@ -84,15 +102,12 @@ struct seen {
 struct fake_conn {
     int fd;
     struct frame_reader in;
+    struct op_buffer out; /* what the socket has not taken yet */
 };
 
 struct fake {
-    pthread_t thread;
-    pthread_mutex_t lock;
-    int listen_fd;
-    int wake[2];
+    uint16_t port;
     char address[32];
-    bool stop;
     bool frozen; /* reads nothing: like a stopped process */
     bool wants_login;
     bool holds; /* who asks for a leader of a later term is answered by fake_elect */
@@ -117,22 +132,34 @@ struct fake {
     struct fake_conn *conn; /* whose request a script sees */
 };
 
-static void put_reply(int fd, const struct op_reply *reply)
-{
-    struct op_buffer out = {0};
-    size_t begin = frame_begin(&out);
+static struct fake *fakes[FAKE_NODES]; /* those that run */
 
-    assert_int_equal(op_encode_reply(reply, &out), HF_OK);
-    assert_int_equal(frame_end(&out, begin), HF_OK);
-    (void)!send(fd, out.data, out.len, MSG_NOSIGNAL);
-    op_buffer_done(&out);
+static void flush_conn(struct fake_conn *c)
+{
+    ssize_t n = c->out.len > 0 ? send(c->fd, c->out.data, c->out.len, MSG_NOSIGNAL) : 0;
+
+    if (n > 0) {
+        c->out.len -= (size_t)n;
+        memmove(c->out.data, c->out.data + n, c->out.len);
+    }
+}
+
+static void put_reply(struct fake_conn *c, const struct op_reply *reply)
+{
+    size_t begin = frame_begin(&c->out);
+
+    assert_true(c->fd >= 0);
+    assert_int_equal(op_encode_reply(reply, &c->out), HF_OK);
+    assert_int_equal(frame_end(&c->out, begin), HF_OK);
+    flush_conn(c);
 }
 
 static void drop_conn(struct fake_conn *c)
 {
     close(c->fd);
     frame_reader_done(&c->in);
-    c->fd = -1;
+    op_buffer_done(&c->out);
+    *c = (struct fake_conn){.fd = -1};
 }
 
 static void own_question(struct fake *f, const struct op_request *request,
@@ -202,7 +229,7 @@ static void note_seen(struct fake *f, const struct op_request *r)
     f->seen_count++;
 }
 
-static void reply_held(struct fake *f, int fd)
+static void reply_held(struct fake *f, struct fake_conn *c)
 {
     while (f->held_count > 0) {
         struct op_request *r = &f->held[--f->held_count];
@@ -212,7 +239,7 @@ static void reply_held(struct fake *f, int fd)
 
         reply.send.results = &result;
         reply.send.count = 1;
-        put_reply(fd, &reply);
+        put_reply(c, &reply);
     }
 }
 
@@ -245,7 +272,7 @@ static void serve(struct fake *f, struct fake_conn *c, struct slice message,
         act = f->on_request(f, &request, &reply);
     }
     if (act == ACT_REPLY) {
-        put_reply(c->fd, &reply);
+        put_reply(c, &reply);
     } else if (act == ACT_CLOSE) {
         drop_conn(c);
     } else if (act == ACT_GARBAGE) {
@@ -253,12 +280,13 @@ static void serve(struct fake *f, struct fake_conn *c, struct slice message,
     } else if (act == ACT_HOLD) {
         f->held[f->held_count++] = request;
         if (f->held_count == 3) {
-            reply_held(f, c->fd);
+            reply_held(f, c);
         }
     }
 }
 
-static void read_conn(struct fake *f, struct fake_conn *c, struct arena *arena)
+/* False if nothing had arrived. */
+static bool read_conn(struct fake *f, struct fake_conn *c, struct arena *arena)
 {
     struct slice message;
     uint8_t *room;
@@ -271,75 +299,84 @@ static void read_conn(struct fake *f, struct fake_conn *c, struct arena *arena)
         if (n == 0 || errno != EAGAIN) {
             drop_conn(c);
         }
-        return;
+        return false;
     }
     frame_reader_commit(&c->in, (size_t)n);
     while (c->fd >= 0 && frame_reader_next(&c->in, &message) == HF_OK &&
            message.data != NULL) {
         serve(f, c, message, arena);
     }
+    return true;
 }
 
-static void accept_conn(struct fake *f)
+/* Every node handles all that has arrived. */
+static void fakes_run(void)
 {
-    int fd = accept(f->listen_fd, NULL, NULL);
-
-    for (int i = 0; fd >= 0 && i < FAKE_CONNS; i++) {
-        if (f->conns[i].fd < 0) {
-            f->conns[i].fd = fd;
-            frame_reader_init(&f->conns[i].in, LIMIT_FRAME_BYTES);
-            f->accepted++;
-            return;
-        }
-    }
-    assert_true(fd < 0); /* more connections than any test should make */
-}
-
-static void *fake_run(void *arg)
-{
-    struct fake *f = arg;
+    unsigned client_fail_at = fail_at;
     struct arena arena;
 
+    fail_at = 0;
     arena_init(&arena, 8u << 20);
-    for (;;) {
-        struct pollfd fds[FAKE_CONNS + 2];
-        char byte;
+    for (int n = 0; n < FAKE_NODES; n++) {
+        struct fake *f = fakes[n];
 
-        pthread_mutex_lock(&f->lock);
-        fds[0] = (struct pollfd){.fd = f->wake[0], .events = POLLIN};
-        fds[1] = (struct pollfd){.fd = f->frozen ? -1 : f->listen_fd, .events = POLLIN};
-        for (int i = 0; i < FAKE_CONNS; i++) {
-            fds[2 + i] = (struct pollfd){.fd = f->frozen ? -1 : f->conns[i].fd,
-                                         .events = POLLIN};
-        }
-        pthread_mutex_unlock(&f->lock);
-        assert_true(poll(fds, FAKE_CONNS + 2, -1) > 0);
-        pthread_mutex_lock(&f->lock);
-        if (fds[0].revents != 0) {
-            (void)!read(f->wake[0], &byte, 1);
-        }
-        if (f->stop) {
-            break;
-        }
-        for (int i = 0; i < FAKE_CONNS && !f->frozen; i++) {
-            if (fds[2 + i].fd >= 0 && fds[2 + i].revents != 0 &&
-                f->conns[i].fd == fds[2 + i].fd) {
-                read_conn(f, &f->conns[i], &arena);
+        for (int i = 0; f != NULL && !f->frozen && i < FAKE_CONNS; i++) {
+            while (f->conns[i].fd >= 0 && read_conn(f, &f->conns[i], &arena)) {
             }
-        }
-        if (!f->frozen && fds[1].fd >= 0 && fds[1].revents != 0) {
-            accept_conn(f);
-        }
-        pthread_mutex_unlock(&f->lock);
-    }
-    for (int i = 0; i < FAKE_CONNS; i++) {
-        if (f->conns[i].fd >= 0) {
-            drop_conn(&f->conns[i]);
+            flush_conn(&f->conns[i]);
         }
     }
-    pthread_mutex_unlock(&f->lock);
     arena_done(&arena);
-    return NULL;
+    fail_at = client_fail_at;
+}
+
+/* Replaces the client's socket by one end of a pair, which delivers without any delay. */
+static void accept_conn(struct fake *f, int client_fd)
+{
+    int pair[2];
+    int i = 0;
+
+    while (f->conns[i].fd >= 0) {
+        assert_true(++i < FAKE_CONNS); /* more connections than any test should make */
+    }
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair), 0);
+    assert_int_equal(dup2(pair[0], client_fd), client_fd);
+    close(pair[0]);
+    f->conns[i].fd = pair[1];
+    frame_reader_init(&f->conns[i].in, LIMIT_FRAME_BYTES);
+    f->accepted++;
+}
+
+int __wrap_connect(int fd, const struct sockaddr_in *address, socklen_t len);
+int __real_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
+int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
+
+int __wrap_connect(int fd, const struct sockaddr_in *address, socklen_t len)
+{
+    (void)len;
+    for (int n = 0; n < FAKE_NODES; n++) {
+        if (fakes[n] != NULL && fakes[n]->port == ntohs(address->sin_port)) {
+            accept_conn(fakes[n], fd);
+            return 0;
+        }
+    }
+    errno = ECONNREFUSED;
+    return -1;
+}
+
+int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
+{
+    int ready;
+
+    clock_us += POLL_US + next_poll_delay_us;
+    next_poll_delay_us = 0;
+    fakes_run();
+    ready = __real_poll(fds, count, 0);
+    if (ready == 0) {
+        assert_true(timeout_ms >= 0); /* or the client would wait for ever */
+        clock_us += timeout_ms * 1000ll;
+    }
+    return ready;
 }
 
 static enum act answer_ok(struct fake *f, const struct op_request *request,
@@ -349,80 +386,49 @@ static enum act answer_ok(struct fake *f, const struct op_request *request,
 static struct fake *fake_start(uint64_t node)
 {
     struct fake *f = calloc(1, sizeof *f);
-    struct sockaddr_in address = {.sin_family = AF_INET};
-    socklen_t len = sizeof address;
 
     assert_non_null(f);
-    pthread_mutex_init(&f->lock, NULL);
     f->node = node;
     f->term = 1;
     f->on_request = answer_ok;
     for (int i = 0; i < FAKE_CONNS; i++) {
         f->conns[i].fd = -1;
     }
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    f->listen_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    assert_true(f->listen_fd >= 0);
-    assert_int_equal(bind(f->listen_fd, (struct sockaddr *)&address, sizeof address),
-                     0);
-    assert_int_equal(listen(f->listen_fd, 64), 0);
-    assert_int_equal(getsockname(f->listen_fd, (struct sockaddr *)&address, &len), 0);
-    snprintf(f->address, sizeof f->address, "127.0.0.1:%u", ntohs(address.sin_port));
-    assert_int_equal(pipe(f->wake), 0);
-    assert_int_equal(pthread_create(&f->thread, NULL, fake_run, f), 0);
+    f->port = (uint16_t)(10000 + node);
+    snprintf(f->address, sizeof f->address, "127.0.0.1:%u", f->port);
+    assert_true(node < FAKE_NODES);
+    fakes[node] = f;
     return f;
 }
 
-static void fake_wake(struct fake *f)
-{
-    assert_int_equal(write(f->wake[1], "x", 1), 1);
-}
-
-/* End the thread and the sockets: like kill -9. What it saw can still be read. */
+/* Like kill -9. What it saw can still be read. */
 static void fake_kill(struct fake *f)
 {
-    if (f->listen_fd < 0) {
-        return;
+    fakes[f->node] = NULL;
+    for (int i = 0; i < FAKE_CONNS; i++) {
+        if (f->conns[i].fd >= 0) {
+            drop_conn(&f->conns[i]);
+        }
     }
-    pthread_mutex_lock(&f->lock);
-    f->stop = true;
-    pthread_mutex_unlock(&f->lock);
-    fake_wake(f);
-    pthread_join(f->thread, NULL);
-    close(f->listen_fd);
-    f->listen_fd = -1;
 }
 
 static void fake_free(struct fake *f)
 {
     fake_kill(f);
-    close(f->wake[0]);
-    close(f->wake[1]);
-    pthread_mutex_destroy(&f->lock);
     free(f);
 }
 
 static void fake_freeze(struct fake *f)
 {
-    pthread_mutex_lock(&f->lock);
     f->frozen = true;
-    pthread_mutex_unlock(&f->lock);
-    fake_wake(f);
 }
 
-/* From any thread; `of` may lead itself. */
-static void set_leader(struct fake *f, const struct fake *of, uint64_t term)
+/* `of` may lead itself. */
+static void fake_lead(struct fake *f, const struct fake *of, uint64_t term)
 {
     f->leader_id = of->node;
     snprintf(f->leader, sizeof f->leader, "%s", of->address);
     f->term = term;
-}
-
-static void fake_lead(struct fake *f, const struct fake *of, uint64_t term)
-{
-    pthread_mutex_lock(&f->lock);
-    set_leader(f, of, term);
-    pthread_mutex_unlock(&f->lock);
 }
 
 /* It leads now, and tells who has asked. */
@@ -431,19 +437,15 @@ __attribute__((unused)) static void fake_elect(struct fake *f)
     const struct op_request request = {.op = OP_NODE_STATUS};
     struct op_reply reply = {.op = OP_NODE_STATUS};
 
-    pthread_mutex_lock(&f->lock);
-    set_leader(f, f, f->term + 1);
+    fake_lead(f, f, f->term + 1);
     reply.id = f->question;
     own_question(f, &request, &reply);
-    put_reply(f->asker->fd, &reply);
-    pthread_mutex_unlock(&f->lock);
+    put_reply(f->asker, &reply);
 }
 
 static void fake_script(struct fake *f, fake_fn fn)
 {
-    pthread_mutex_lock(&f->lock);
     f->on_request = fn;
-    pthread_mutex_unlock(&f->lock);
 }
 
 /* ---- scripts ---- */

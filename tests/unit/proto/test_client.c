@@ -1,16 +1,11 @@
-/* test_client.c: the client against nodes that a test thread plays: each claim is one
+/* test_client.c: the client against scripted nodes: each claim is one
  * thing that a real cluster does to its clients at a bad moment. The fake nodes speak
  * the real protocol over real sockets; what they answer is the test's. */
 #include "tests/unit/proto/fake_node.h"
 
 static unsigned fake_seen(struct fake *f)
 {
-    unsigned n;
-
-    pthread_mutex_lock(&f->lock);
-    n = f->seen_count;
-    pthread_mutex_unlock(&f->lock);
-    return n;
+    return f->seen_count;
 }
 
 static enum act answer_nothing(struct fake *f, const struct op_request *request,
@@ -33,7 +28,7 @@ static enum act take_and_close(struct fake *f, const struct op_request *request,
     }
     if (f->next != NULL) {
         fake_lead(f->next, f->next, f->term + 1);
-        set_leader(f, f->next, f->term + 1);
+        fake_lead(f, f->next, f->term + 1);
     }
     f->on_request = answer_not_leader;
     return ACT_CLOSE;
@@ -132,11 +127,9 @@ static void lower_term_is_no_leader(void **state)
     assert_int_equal(send_one(bed, &result), HF_OK);
     refused = fake_seen(bed->a);
     assert_true(refused < 10); /* asked at a steady pace, not in a circle */
-    pthread_mutex_lock(&bed->b->lock);
     bed->b->on_request = answer_not_leader; /* for a moment nobody leads */
     snprintf(bed->b->leader, sizeof bed->b->leader, "%s", bed->a->address);
     bed->b->leader_id = 1;
-    pthread_mutex_unlock(&bed->b->lock);
     hf_client_set_timeout(bed->client, 400);
     assert_int_not_equal(send_one(bed, &result), HF_OK);
     assert_int_equal(fake_seen(bed->a), refused);
@@ -1064,12 +1057,7 @@ static enum act hold_three(struct fake *f, const struct op_request *request,
 
 static unsigned times_asked(struct fake *f)
 {
-    unsigned n;
-
-    pthread_mutex_lock(&f->lock);
-    n = f->asked;
-    pthread_mutex_unlock(&f->lock);
-    return n;
+    return f->asked;
 }
 
 /* While an election is under way: the node answers when there is a leader. */
@@ -1119,7 +1107,7 @@ static enum act close_after_fifty(struct fake *f, const struct op_request *reque
 {
     if (request->op == OP_SEND && ++f->step == 50) {
         fake_lead(f->next, f->next, f->term + 1);
-        set_leader(f, f->next, f->term + 1);
+        fake_lead(f, f->next, f->term + 1);
         return ACT_CLOSE;
     }
     return request->op == OP_SEND ? ACT_SILENT : answer_ok(f, request, reply);
@@ -1169,11 +1157,9 @@ static void sends_do_not_outrun_the_window(void **state)
     while (t.ok < CLIENT_SEQUENCE_LAG - 1) {
         assert_int_equal(hf_poll(bed.client, NULL, 0, -1), HF_OK);
     }
-    pthread_mutex_lock(&bed.a->lock);
     for (unsigned i = 0; i < bed.a->seen_count; i++) {
         highest = bed.a->seen[i].sequence > highest ? bed.a->seen[i].sequence : highest;
     }
-    pthread_mutex_unlock(&bed.a->lock);
     assert_int_equal(highest, CLIENT_SEQUENCE_LAG);
     wait_all(&bed);
     bed_close(&bed);

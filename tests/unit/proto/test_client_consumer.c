@@ -1,5 +1,5 @@
-/* test_client_consumer.c: the consumer of the client against nodes that a test thread
- * plays: what it asks for, what it makes of what comes, and what it never does. */
+/* test_client_consumer.c: the consumer of the client against scripted nodes: what it asks
+ * for, what it makes of what comes, and what it never does. */
 #include "tests/unit/proto/fake_node.h"
 
 #define LEASE_MS 30000
@@ -7,7 +7,7 @@
 /* What the nodes do for their subscriber, and what is known of it. */
 static struct {
     uint64_t subscription; /* its request id, 0 = there is none */
-    int fd;
+    struct fake_conn *conn;
     uint32_t first;  /* messages to push when it begins */
     uint32_t last;   /* and when it ends */
     uint32_t number; /* of the last message pushed */
@@ -36,7 +36,7 @@ static void push(uint64_t id_low, uint8_t number, int64_t life_ms)
     reply.stamp.cluster_ms = 1000000;
     reply.subscribe =
         (struct op_subscribe_reply){.messages = &message, .count = 1, .more = true};
-    put_reply(plan.fd, &reply);
+    put_reply(plan.conn, &reply);
 }
 
 static void push_next(uint32_t count)
@@ -52,7 +52,7 @@ static void say_more(bool more)
     struct op_reply reply = {.id = plan.subscription, .op = OP_SUBSCRIBE};
 
     reply.subscribe.more = more;
-    put_reply(plan.fd, &reply);
+    put_reply(plan.conn, &reply);
 }
 
 static enum act serve_consumer(struct fake *f, const struct op_request *request,
@@ -67,7 +67,7 @@ static enum act serve_consumer(struct fake *f, const struct op_request *request,
             return ACT_REPLY;
         }
         plan.subscription = request->id;
-        plan.fd = f->conn->fd;
+        plan.conn = f->conn;
         say_more(true);
         push_next(plan.first);
         return ACT_SILENT;
@@ -83,7 +83,7 @@ static enum act serve_consumer(struct fake *f, const struct op_request *request,
 }
 
 /* The request number `n` (from 0) of this operation that a node has seen; NULL: there
- * was none. To be called under its lock. */
+ * was none. */
 static const struct seen *seen_of(const struct fake *f, enum op_code op, unsigned n)
 {
     for (unsigned i = 0; i < f->seen_count; i++) {
@@ -98,11 +98,9 @@ static unsigned count_of(struct fake *f, enum op_code op)
 {
     unsigned n = 0;
 
-    pthread_mutex_lock(&f->lock);
     while (seen_of(f, op, n) != NULL) {
         n++;
     }
-    pthread_mutex_unlock(&f->lock);
     return n;
 }
 
@@ -110,10 +108,8 @@ static struct seen copy_of(struct fake *f, enum op_code op, unsigned n)
 {
     struct seen copy;
 
-    pthread_mutex_lock(&f->lock);
     assert_non_null(seen_of(f, op, n));
     copy = *seen_of(f, op, n);
-    pthread_mutex_unlock(&f->lock);
     return copy;
 }
 
@@ -273,10 +269,7 @@ static void more_than_the_credit_costs_the_connection(void **state)
 
 static void fake_thaw(struct fake *f)
 {
-    pthread_mutex_lock(&f->lock);
     f->frozen = false;
-    pthread_mutex_unlock(&f->lock);
-    fake_wake(f);
 }
 
 static unsigned released(struct fake *f)
@@ -304,9 +297,7 @@ static void what_is_fetched_ahead_waits_for_room(void **state)
     POLL_UNTIL(bed->client, o.begun == 1 && count_of(bed->a, OP_CREDIT) == 1);
     assert_int_equal(copy_of(bed->a, OP_SUBSCRIBE, 0).credit, 1); /* It may have a rate. */
     assert_int_equal(copy_of(bed->a, OP_CREDIT, 0).credit, 3);
-    pthread_mutex_lock(&bed->a->lock);
     push_next(3);
-    pthread_mutex_unlock(&bed->a->lock);
     POLL_UNTIL(bed->client, hf_consumer_waiting(consumer) == 3);
     assert_int_equal(hf_consumer_held(consumer), 1);
     fake_freeze(bed->a);
@@ -337,10 +328,8 @@ static void a_message_held_twice_is_two_deliveries(void **state)
 
     consumer = open_consumer(bed, &o, 2);
     POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
-    pthread_mutex_lock(&bed->a->lock);
     push(77, 1, LEASE_MS);
     push(77, 2, LEASE_MS);
-    pthread_mutex_unlock(&bed->a->lock);
     POLL_UNTIL(bed->client, o.begun == 2);
     assert_int_equal(
         hf_consumer_settle(consumer, receipt_of(bytes, 1), HF_OUTCOME_FAIL, NULL),
@@ -384,20 +373,6 @@ static void a_settling_may_have_a_delay(void **state)
                      HF_E_MESSAGE_NOT_FOUND);
 }
 
-static _Thread_local bool preempt_next_poll;
-
-int __real_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
-int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms);
-
-int __wrap_poll(struct pollfd *fds, nfds_t count, int timeout_ms)
-{
-    if (preempt_next_poll) {
-        preempt_next_poll = false;
-        usleep(2000);
-    }
-    return __real_poll(fds, count, timeout_ms);
-}
-
 /* While the program did something else, a lease went on: what came meanwhile has less
  * than the answer says, here too little to be begun. */
 static void what_lay_about_too_long_is_released(void **state)
@@ -417,11 +392,9 @@ static void what_lay_about_too_long_is_released(void **state)
     assert_int_equal(hf_consumer_open(bed->client, "q", &options, &consumer, &bed->error),
                      HF_OK);
     POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
-    pthread_mutex_lock(&bed->a->lock);
     push(1, 1, 5200);
-    pthread_mutex_unlock(&bed->a->lock);
-    usleep(350000); /* the program is busy: what is tested */
-    preempt_next_poll = true;
+    clock_us += 350000; /* the program is busy: what is tested */
+    next_poll_delay_us = 2000;
     POLL_UNTIL(bed->client, o.ended + o.begun == 1);
     assert_int_equal(o.begun, 0);
     assert_int_equal(copy_of(bed->a, OP_SETTLE, 0).kind, SETTLE_RELEASE);
@@ -466,9 +439,7 @@ static int64_t lose_one(int64_t give_up_after_ms, int status)
     o.consumer = consumer;
     POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
     began = now_ms();
-    pthread_mutex_lock(&bed.a->lock);
     push(1, 1, 600);
-    pthread_mutex_unlock(&bed.a->lock);
     POLL_UNTIL(bed.client, o.lost == 1);
     began = now_ms() - began;
     assert_int_equal(o.lost_status, status);
@@ -524,7 +495,7 @@ static enum act die(struct fake *f, const struct op_request *request,
     (void)request;
     (void)reply;
     fake_lead(f->next, f->next, f->term + 1);
-    set_leader(f, f->next, f->term + 1);
+    fake_lead(f, f->next, f->term + 1);
     f->on_request = answer_not_leader;
     return ACT_CLOSE;
 }
@@ -582,15 +553,13 @@ static void a_leader_that_steps_down_is_followed(void **state)
     (void)open_consumer(bed, &o, 5);
     POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON);
     fake_lead(bed->b, bed->b, 2);
-    pthread_mutex_lock(&bed->a->lock);
-    set_leader(bed->a, bed->b, 2);
+    fake_lead(bed->a, bed->b, 2);
     bed->a->on_request = answer_not_leader;
     reply.id = plan.subscription;
     reply.error.status = HF_E_NOT_LEADER;
     reply.error.leader = slice_text(bed->b->address);
     reply.error.leader_id = 2;
-    put_reply(plan.fd, &reply);
-    pthread_mutex_unlock(&bed->a->lock);
+    put_reply(plan.conn, &reply);
     POLL_UNTIL(bed->client, bed->client->subscriptions->state == SUBSCRIPTION_ON &&
                                count_of(bed->b, OP_SUBSCRIBE) == 1);
     assert_int_equal(bed->client->subscriptions->tries, 0);
@@ -617,9 +586,7 @@ static void a_missing_leader_is_told(void **state)
 
 static void fake_want_login(struct fake *f)
 {
-    pthread_mutex_lock(&f->lock);
     f->wants_login = true;
-    pthread_mutex_unlock(&f->lock);
 }
 
 static enum act hang_up(struct fake *f, const struct op_request *request,
@@ -670,9 +637,7 @@ static void refusals_are_followed_by_growing_pauses(void **state)
         assert_true(s->retry_ms <= now_ms() + (1000 << (n - 1)));
     }
     assert_int_equal(o.last_error.status, HF_E_TOO_MANY_WAITERS);
-    pthread_mutex_lock(&bed->a->lock);
     plan.refusal = HF_OK;
-    pthread_mutex_unlock(&bed->a->lock);
     POLL_UNTIL(bed->client, s->state == SUBSCRIPTION_ON);
     assert_int_equal(s->tries, 0);
 }
@@ -773,9 +738,7 @@ static void no_callback_may_block(void **state)
                      HF_OK);
     o.consumer = consumer;
     POLL_UNTIL(bed.client, bed.client->subscriptions->state == SUBSCRIPTION_ON);
-    pthread_mutex_lock(&bed.a->lock);
     push(1, 1, 300);
-    pthread_mutex_unlock(&bed.a->lock);
     POLL_UNTIL(bed.client, o.lost == 1); /* on_message, on_lost */
     assert_int_equal(o.lost_status, HF_E_STALE_RECEIPT);
     assert_int_equal(o.refused, 2);
@@ -832,11 +795,13 @@ static void what_was_begun_goes_on_after_a_stop(void **state)
     uint8_t bytes[RECEIPT_BYTES];
     struct bed *bed = *state;
 
-    plan.first = 2;
+    plan.first = 1;
     plan.last = 1;
     consumer = open_consumer(bed, &o, 1);
     hf_consumer_ahead(consumer, 2);
-    POLL_UNTIL(bed->client, o.begun == 1);
+    POLL_UNTIL(bed->client, o.begun == 1 && count_of(bed->a, OP_CREDIT) > 0);
+    push_next(1);
+    POLL_UNTIL(bed->client, hf_consumer_waiting(consumer) == 1);
     assert_int_equal(hf_consumer_stop(consumer), HF_OK);
     assert_int_equal(hf_consumer_stop(consumer), HF_OK);
     POLL_UNTIL(bed->client, o.ended == 2);

@@ -1,4 +1,4 @@
-/* test_node.c: whole nodes on real sockets and folders: founding, committing, stopping,
+/* test_node.c: whole nodes in one process: founding, committing, stopping,
  * coming back with and without their disk, and what is refused. */
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
@@ -10,7 +10,9 @@
 #include "tests/lib/nodes.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -330,16 +332,19 @@ static void a_killed_node_has_what_it_confirmed(void **state)
 
 /* ---- the peer port ---- */
 
-static int dial(const struct nodes *n, uint64_t number)
+static int dial(struct nodes *n, uint64_t number)
 {
     struct sockaddr_in address = {.sin_family = AF_INET};
     const char *listen = n->node[number].peer_address;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    struct pollfd connected = {.fd = fd, .events = POLLOUT};
 
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     address.sin_port = htons((uint16_t)atoi(strchr(listen, ':') + 1));
-    assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
-    assert_int_equal(fcntl(fd, F_SETFL, O_NONBLOCK), 0);
+    assert_true(connect(fd, (struct sockaddr *)&address, sizeof address) == 0 ||
+                errno == EINPROGRESS);
+    nodes_wait(n, poll(&connected, 1, 0) == 1);
+    assert_int_equal(connected.revents, POLLOUT);
     return fd;
 }
 

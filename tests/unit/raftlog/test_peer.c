@@ -17,7 +17,19 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define WAIT_MS 10000
+/* The peers' clock advances only with the ticks of the loop, so a stalled process misses no
+ * timeout. It runs up to TICK_MS times as fast as real time. */
+#define TICK_MS 5
+
+static uint64_t clock_ms = 1000000;
+
+uint64_t __wrap_uv_now(const uv_loop_t *loop);
+
+uint64_t __wrap_uv_now(const uv_loop_t *loop)
+{
+    (void)loop;
+    return clock_ms;
+}
 
 /* ---- names ---- */
 
@@ -195,6 +207,7 @@ static void on_timer(uv_timer_t *timer)
 {
     struct fixture *f = timer->data;
 
+    clock_ms += TICK_MS;
     if (f->a.net != NULL) {
         peer_net_tick(f->a.net);
     }
@@ -216,7 +229,7 @@ static void end_open(struct fixture *f, struct end *e, uint64_t node)
         .self = {"cluster", e->secret, node, 1000 + node},
         .listen = e->listen,
         .tls = tls,
-        .user_timeout_ms = 2000,
+        .user_timeout_ms = (unsigned)PATIENCE_MS,
         .callbacks = &callbacks,
         .ctx = e,
     };
@@ -232,7 +245,7 @@ static int setup(void **state)
     assert_int_equal(uv_loop_init(&f->loop), 0);
     assert_int_equal(uv_timer_init(&f->loop, &f->timer), 0);
     f->timer.data = f;
-    assert_int_equal(uv_timer_start(&f->timer, on_timer, 5, 5), 0);
+    assert_int_equal(uv_timer_start(&f->timer, on_timer, 1, 1), 0);
     (void)snprintf(f->a.listen, sizeof f->a.listen, "127.0.0.1:%d", probe_port());
     (void)snprintf(f->b.listen, sizeof f->b.listen, "127.0.0.1:%d", probe_port());
     (void)snprintf(f->a.secret, sizeof f->a.secret, "secret");
@@ -268,12 +281,12 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Run the loop until the condition holds; fails the test after WAIT_MS. */
+/* Run the loop until the condition holds; fails the test after PATIENCE_MS. */
 #define wait_for(f, condition)                                                         \
     do {                                                                               \
-        uint64_t until_ = uv_hrtime() + WAIT_MS * 1000000ull;                          \
+        int64_t until_ = probe_deadline();                                             \
         while (!(condition)) {                                                         \
-            assert_true(uv_hrtime() < until_);                                         \
+            assert_true(probe_mono_ms() < until_);                                     \
             (void)uv_run(&(f)->loop, UV_RUN_ONCE);                                     \
         }                                                                              \
     } while (0)
@@ -634,10 +647,10 @@ static void idle_strangers_lock_nobody_out(void **state)
         fds[i] = stranger(&f->b);
         (void)uv_run(&f->loop, UV_RUN_NOWAIT);
     }
-    until = uv_hrtime() + 1000000000ull;
+    until = clock_ms + 1000;
     (void)dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
     wait_for(f, f->b.opened == 1);
-    assert_true(uv_hrtime() < until);
+    assert_true(clock_ms < until);
     for (i = 0; i < 1000; i++) {
         wait_end(f, fds[i]);
     }

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define MESSAGES 2000U
@@ -98,7 +99,8 @@ static void make_cold(struct rig *r)
 
     rig_checkpoint(r);
     rig_close(r);
-    assert_int_equal(fdatasync(fd), 0);
+    assert_int_equal(syscall(SYS_fdatasync, fd),
+                     0); /* unit/main.c replaces fdatasync */
     assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
     assert_int_equal(close(fd), 0);
     if (cached_pages(r) > 0) {

@@ -65,11 +65,11 @@ static void passes_bytes_both_ways(void **state)
 
     (void)state;
     assert_true(probe_write(e.one, "a", 1));
-    assert_true(arrives(e.two, 2000));
+    assert_true(arrives(e.two, PATIENCE_MS));
     assert_true(probe_write(e.two, "b", 1));
-    assert_true(arrives(e.one, 2000));
+    assert_true(arrives(e.one, PATIENCE_MS));
     shutdown(e.one, SHUT_WR);
-    assert_true(probe_closed(e.two, 2000));
+    assert_true(probe_closed(e.two, PATIENCE_MS));
     ends_close(&e);
 }
 
@@ -80,11 +80,11 @@ static void one_way_cut_holds_one_direction(void **state)
 
     (void)state;
     assert_true(probe_write(e.one, "a", 1));
-    assert_true(arrives(e.two, 2000));
+    assert_true(arrives(e.two, PATIENCE_MS));
     relay_cut(e.relay, 1, 2, true);
     assert_true(probe_write(e.one, "a", 1));
     assert_true(probe_write(e.two, "b", 1));
-    assert_true(arrives(e.one, 2000));
+    assert_true(arrives(e.one, PATIENCE_MS));
     assert_false(arrives(e.two, 100));
     ends_close(&e);
 }
@@ -96,7 +96,7 @@ static void cut_works_against_the_dialling_direction(void **state)
 
     (void)state;
     assert_true(probe_write(e.one, "a", 1));
-    assert_true(arrives(e.two, 2000));
+    assert_true(arrives(e.two, PATIENCE_MS));
     relay_cut(e.relay, 2, 1, true);
     assert_true(probe_write(e.two, "b", 1));
     assert_false(arrives(e.one, 100));
@@ -110,12 +110,12 @@ static void healing_closes_what_was_held(void **state)
 
     (void)state;
     assert_true(probe_write(e.one, "a", 1));
-    assert_true(arrives(e.two, 2000));
+    assert_true(arrives(e.two, PATIENCE_MS));
     relay_cut(e.relay, 1, 2, true);
     assert_true(probe_write(e.one, "a", 1));
     relay_cut(e.relay, 1, 2, false);
-    assert_true(probe_closed(e.one, 2000));
-    assert_true(probe_closed(e.two, 2000));
+    assert_true(probe_closed(e.one, PATIENCE_MS));
+    assert_true(probe_closed(e.two, PATIENCE_MS));
     ends_close(&e);
 }
 
@@ -127,15 +127,14 @@ static void delay_holds_back_for_so_long(void **state)
 
     (void)state;
     assert_true(probe_write(e.one, "a", 1));
-    assert_true(arrives(e.two, 2000));
+    assert_true(arrives(e.two, PATIENCE_MS));
+    relay_delay(e.relay, 1, 2, 2 * PATIENCE_MS);
+    assert_true(probe_write(e.two, "b", 1));
+    assert_true(arrives(e.one, PATIENCE_MS));
     relay_delay(e.relay, 1, 2, 150);
     start = probe_mono_ms();
-    assert_true(probe_write(e.two, "b", 1));
-    assert_true(arrives(e.one, 2000));
-    assert_true(probe_mono_ms() - start < 150);
-    start = probe_mono_ms();
     assert_true(probe_write(e.one, "a", 1));
-    assert_true(arrives(e.two, 2000));
+    assert_true(arrives(e.two, PATIENCE_MS));
     assert_true(probe_mono_ms() - start >= 149); /* begun within a millisecond */
     ends_close(&e);
 }

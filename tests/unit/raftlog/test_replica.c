@@ -224,9 +224,7 @@ static void m03_a_broken_transfer_goes_on(void **state)
     assert_int_equal(nodes_start(n, follower), HF_OK);
     nodes_wait(n, nodes_noted(n, leader, "sending it a snapshot"));
     nodes_wait(n, nodes_noted(n, follower, "is adding this node"));
-    for (i = 0; i < 20; i++) {
-        (void)uv_run(&n->loop, UV_RUN_ONCE);
-    }
+    nodes_wait(n, status_of(n, follower).refill_bytes > 0);
     nodes_stop(n, leader);
     assert_int_equal(nodes_start(n, leader), HF_OK);
     nodes_wait(n, nodes_role(n, nodes_leader(n), follower) == NODE_VOTER &&
@@ -249,7 +247,6 @@ static void a_stopped_follower_begins_anew(void **state)
     struct nodes *n = *state;
     uint64_t leader;
     uint64_t follower;
-    int i;
 
     n->config.checkpoint_bytes = 4u << 20;
     n->config.trailing_bytes = 1u << 20;
@@ -261,9 +258,7 @@ static void a_stopped_follower_begins_anew(void **state)
     nodes_wipe(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
     nodes_wait(n, nodes_noted(n, leader, "sending it a snapshot"));
-    for (i = 0; i < 40; i++) {
-        (void)uv_run(&n->loop, UV_RUN_ONCE);
-    }
+    nodes_wait(n, status_of(n, follower).refill_bytes > 0);
     nodes_stop(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
     nodes_wait(n, nodes_role(n, nodes_leader(n), follower) == NODE_VOTER &&

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -33,7 +32,7 @@ int fdatasync(int fd)
          waited++) {
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
     }
-    return (int)syscall(SYS_fdatasync, fd);
+    return 0;
 }
 
 static void slow_down(const struct node *x, int ms)

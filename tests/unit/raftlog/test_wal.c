@@ -709,7 +709,7 @@ static void what_looks_like_records_does_not_hold_up_a_start(void **state)
     static const size_t steps[] = {16, RECORD_HEADER_BYTES};
     struct record fake = {.type = RECORD_COMMAND, .index = 2, .term = 1, .durable = 8};
     uint8_t header[RECORD_HEADER_BYTES];
-    time_t began = time(NULL);
+    clock_t began = clock();
 
     (void)state;
     record_encode(&fake, 0, record_position(1, 0), header);
@@ -738,7 +738,7 @@ static void what_looks_like_records_does_not_hold_up_a_start(void **state)
         assert_int_equal(wal_last(r.wal), 1);
         rig_done(&r);
     }
-    assert_true(time(NULL) - began < 30);
+    assert_true(clock() - began < 30 * CLOCKS_PER_SEC);
 }
 
 /* Many small entries over several segments. */

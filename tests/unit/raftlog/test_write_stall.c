@@ -7,8 +7,6 @@
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 
-#include <pthread.h>
-
 #define ROUNDS      8 /* Together, they write more than the smallest map holds. */
 #define ROUND_BYTES (24U << 20)
 #define CACHE_BYTES (4U << 20)
@@ -16,8 +14,8 @@
 static struct nodes nodes;
 static uv_check_t watcher;
 static struct store_view *view;
-static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
+static uv_mutex_t mutex;
+static uv_cond_t changed;
 static const atomic_bool *blocked; /* Identifies the node whose checkpoints hang. */
 
 int __real_checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry);
@@ -25,20 +23,20 @@ int __wrap_checkpoint_write_out(const struct checkpoint *c, const atomic_bool *h
 
 int __wrap_checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry)
 {
-    pthread_mutex_lock(&mutex);
+    uv_mutex_lock(&mutex);
     while (blocked == hurry) {
-        pthread_cond_wait(&changed, &mutex);
+        uv_cond_wait(&changed, &mutex);
     }
-    pthread_mutex_unlock(&mutex);
+    uv_mutex_unlock(&mutex);
     return __real_checkpoint_write_out(c, hurry);
 }
 
 static void block_checkpoints(const struct raftlog *r)
 {
-    pthread_mutex_lock(&mutex);
+    uv_mutex_lock(&mutex);
     blocked = r != NULL ? &r->checkpoint_hurry : NULL;
-    pthread_cond_broadcast(&changed);
-    pthread_mutex_unlock(&mutex);
+    uv_cond_signal(&changed);
+    uv_mutex_unlock(&mutex);
 }
 
 static void on_turn(uv_check_t *check)
@@ -149,5 +147,8 @@ int main(void)
         cmocka_unit_test(held_pages_are_no_reason_to_remove_acked_messages),
     };
 
+    if (uv_mutex_init(&mutex) != 0 || uv_cond_init(&changed) != 0) {
+        return 1;
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
