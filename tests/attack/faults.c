@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#define TERM_MS 30000 /* 10 s are promised; the machine may be slow */
+#define TERM_MS TIMELY_MS(30000) /* 10 s are promised */
 #define REFILL_WAIT_MS 6000
 #define HOLD_MS 4000
 

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #define GATEWAYS 2
-#define STOP_MS  60000
 #define DRAIN_MS 300000
 #define HOLD_MS  1500u
 
@@ -77,7 +76,7 @@ static pid_t start_workload(const struct target *targets, uint64_t seed, int *co
 static void restart_gateway(struct nemesis *n, struct target *t,
                             enum gateway_fault fault)
 {
-    int status = probe_wait(t->gateway.pid, STOP_MS);
+    int status = probe_wait(t->gateway.pid, PATIENCE_MS);
     bool expected = fault == GATEWAY_TERM ? status == 0 : status == SIGKILL;
 
     if (!expected) {

@@ -27,12 +27,9 @@
 
 #define ROUND_MS       60000
 #define CALM_MS        3500
-#define PROGRESS_MS    30000
-#define AGREE_MS       30000
 #define HISTORY_MAX    6000000u
 #define MEMORY_MAX     (1024ull << 20)
 #define SKEW_LIBRARY   "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
-#define CALL_MS        45000
 #define FIRST_RESTS_MS 1500
 #define CLOCK_SET_MS   4
 
@@ -82,12 +79,12 @@ static void add_figures(struct workload_figures *sum, const struct workload_figu
 static bool wait_progress(struct attack *a)
 {
     uint64_t before = workload_figures(a->w).confirmed;
-    int64_t end = probe_mono_ms() + PROGRESS_MS;
+    int64_t end = probe_deadline();
 
     while (workload_figures(a->w).confirmed == before) {
         if (probe_mono_ms() > end) {
             violation(a->v, "all nodes are well, but nothing is confirmed for %d s",
-                      PROGRESS_MS / 1000);
+                      PATIENCE_MS / 1000);
             nemesis_describe(&a->n);
             cluster_show_logs(a->c);
             return false;
@@ -121,7 +118,7 @@ static bool make_trouble(struct attack *a, int64_t end_ms)
 /* All nodes at rest, at the same index, say the same. */
 static bool check_digests(struct attack *a, const char *when)
 {
-    int64_t end = probe_mono_ms() + AGREE_MS;
+    int64_t end = probe_deadline();
     char text[2048];
 
     while (!cluster_digests(a->c, text, sizeof text)) {
@@ -191,7 +188,7 @@ static void judge_round(struct attack *a, int64_t calm_from_ms)
 
     for (int i = 0; i < WORKLOAD_QUEUES; i++) {
         o.rules[i] =
-            workload_queues[i].rules & (SANITIZED ? ~(unsigned)RULE_WAKE : ~0u);
+            workload_queues[i].rules & (probe_timing() ? ~0u : ~(unsigned)RULE_WAKE);
         o.group_leases[i] = workload_queues[i].group_leases;
         o.limits[i] = queues_limits(a->w, i);
     }
@@ -338,6 +335,7 @@ static void run(void **state)
     int64_t end_ms = probe_mono_ms() + options.duration_ms;
     bool go_on = true;
 
+    wire_expect_frozen_nodes();
     a->c = cluster_prepare(&o);
     if (chdir(a->c->dir) != 0) { /* where a core would go */
         fail_msg("cannot enter %s", a->c->dir);
@@ -355,7 +353,7 @@ static void run(void **state)
                                                     access(SKEW_LIBRARY, R_OK) == 0
                                                 ? SKEW_LIBRARY
                                                 : NULL,
-                            .patience_ms = SANITIZED ? 3 * CALL_MS : CALL_MS};
+                            .patience_ms = PATIENCE_MS};
     printf("nemesis: seed %" PRIu64 ", %d nodes, %" PRId64 " s, in %s%s\n",
            options.seed, options.nodes, options.duration_ms / 1000, a->c->dir,
            a->n.skew_library != NULL ? "" : "; clocks are left alone");

@@ -1,6 +1,7 @@
 /* queues.c: see queues.h. */
 #include "tests/attack/queues.h"
 #include "tests/attack/actor.h"
+#include "tests/lib/probe.h"
 
 #include <stdio.h>
 
@@ -142,7 +143,7 @@ bool queues_make(struct workload *w)
     int i, rc;
 
     cluster_caller(w->c, &k, "attack");
-    k.timeout_ms = 30000;
+    k.timeout_ms = PATIENCE_MS;
     /* The first queue has no limits, and leads the caller to the leader. */
     rc = make(w, &k, QUEUE_PLAIN);
     rc = rc != HF_OK ? rc : find_level(w, &k);

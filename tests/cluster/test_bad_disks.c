@@ -11,16 +11,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Copy a running node's directory as it is at one moment. SIGSTOP takes effect some time
- * after it is sent, so wait until every thread has stopped writing. */
+/* Copy a running node's directory as it is at one moment. */
 static void copy_paused(struct cluster *c, int node, const char *to)
 {
-    siginfo_t info;
-
     node_pause(c, node);
-    assert_int_equal(
-        waitid(P_PID, (id_t)c->node[node].pid, &info, WSTOPPED | WEXITED | WNOWAIT), 0);
-    assert_int_equal(info.si_code, CLD_STOPPED);
     rot_copy(c->node[node].data, to);
     node_resume(c, node);
 }
@@ -35,11 +29,11 @@ static void copy_running(struct cluster *c, int node, char *to, size_t size)
  * need it unless another node is paused, and it could lag behind all of them. */
 static void confirm_through(struct cluster *c, int node, struct load *l)
 {
-    int leader = cluster_leader(c, 15000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int other = leader != node ? 6 - leader - node : node % 3 + 1;
 
     node_pause(c, other);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, 30000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, PATIENCE_MS));
     node_resume(c, other);
 }
 
@@ -55,7 +49,7 @@ static void a_restored_directory_is_noticed(void **state)
 {
     struct cluster *c = *state;
     struct load_options o = {
-        .queue = "restored", .senders = 2, .consumers = 1, .body_bytes = 100};
+        .queue = "restored", .senders = 2, .consumers = 1, .pause_ms = 2, .body_bytes = 100};
     int node = cluster_follower(c);
     struct caller k;
     struct load *l;
@@ -65,7 +59,7 @@ static void a_restored_directory_is_noticed(void **state)
     cluster_caller(c, &k, "restored");
     assert_status(queue_create(&k, "restored", "lease=30000"), HF_OK);
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 50, 15000));
+    assert_true(load_wait_confirmed(l, 50, PATIENCE_MS));
     copy_running(c, node, copy, sizeof copy);
     confirm_through(c, node, l);
     node_kill(c, node);
@@ -85,7 +79,7 @@ static void a_restored_directory_is_noticed(void **state)
 static void a_restored_disk_elects_nobody(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, 15000), lagging = leader % 3 + 1,
+    int leader = cluster_leader(c, PATIENCE_MS), lagging = leader % 3 + 1,
         restored = lagging % 3 + 1, i;
     struct caller k;
     char copy[4200], health[64];
@@ -144,7 +138,7 @@ static void without_auto_rejoin_it_waits(void **state)
     node_kill(c, node);
     restore(c, node, copy);
     node_start(c, node);
-    end = probe_mono_ms() + 15000;
+    end = probe_deadline();
     do {
         assert_true(probe_mono_ms() < end);
         probe_pause(20);
@@ -156,7 +150,7 @@ static void without_auto_rejoin_it_waits(void **state)
     node_wipe(c, node);
     node_start(c, node);
     add.member_add.node = (uint64_t)node;
-    end = probe_mono_ms() + 15000;
+    end = probe_deadline();
     while (caller_call(&k, &add, true, &a) != HF_OK) {
         assert_true(probe_mono_ms() < end);
         probe_pause(20);
@@ -234,9 +228,9 @@ static void every_file_may_rot(void **state)
     for (i = 0; i < (cluster_long() ? 5 * cases : 9); i++) {
         /* 5 has no divisor in common with their number: all come in turn. */
         int which = (first + i * 5) % cases;
-        int node = (cluster_leader(c, 15000) + (int)(probe_random(&seed) % 2)) % 3 + 1;
+        int node = (cluster_leader(c, PATIENCE_MS) + (int)(probe_random(&seed) % 2)) % 3 + 1;
 
-        assert_true(load_wait_confirmed(l, load_confirmed(l) + 20, 15000));
+        assert_true(load_wait_confirmed(l, load_confirmed(l) + 20, PATIENCE_MS));
         node_kill(c, node);
         if (harm_file(c, node, copies[node], (enum harm)(which % HARMS),
                       (enum rot_file)(which / HARMS), &seed)) {
@@ -309,7 +303,7 @@ static void a_state_unlike_the_others_is_noticed(void **state)
     assert_true(rot_find(c->node[node].data, ROT_STATE, &seed, path, sizeof path));
     assert_true(flip_text(path, "needle-in-the-store") > 0);
     node_start(c, node);
-    end = probe_mono_ms() + 60000;
+    end = probe_deadline();
     while (!node_log_contains(c, node, "differs from the state of a majority")) {
         assert_true(probe_mono_ms() < end);
         i += queue_text(&k, "unlike", "more").status == HF_OK;
@@ -405,7 +399,7 @@ static void a_node_alone_says_that_its_state_is_damaged(void **state)
 
     (void)state;
     c = start_flipped(1, &node, &k);
-    assert_int_equal(cluster_leader(c, 15000), node);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), node);
     k.timeout_ms = 3000;
     for (int i = 0; i < 10 && probe_alive(c->node[node].pid); i++) {
         if (queue_receive(&k, "flipped", LIMIT_BATCH, 0, NO_LEASE, &a) == HF_OK) {
@@ -413,7 +407,7 @@ static void a_node_alone_says_that_its_state_is_damaged(void **state)
         }
     }
     answer_done(&a);
-    assert_int_equal(node_reap(c, node, 10000), 1);
+    assert_int_equal(node_reap(c, node, PATIENCE_MS), 1);
     assert_true(node_log_contains(c, node, "no other node to resync from"));
     assert_false(node_log_contains(c, node, "remove the data directory"));
     caller_done(&k);
@@ -426,7 +420,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
 {
     struct cluster *c = *state;
     struct load_options o = {
-        .queue = "entry", .senders = 2, .consumers = 1, .body_bytes = 100};
+        .queue = "entry", .senders = 2, .consumers = 1, .pause_ms = 2, .body_bytes = 100};
     int node = cluster_follower(c);
     struct caller k;
     struct load *l;
@@ -468,8 +462,8 @@ static void exchanged_directories_are_refused(void **state)
         node_start(c, 1);
         node_start(c, 2);
         if (i == 0) {
-            assert_int_equal(node_reap(c, 1, 10000), 1);
-            assert_int_equal(node_reap(c, 2, 10000), 1);
+            assert_int_equal(node_reap(c, 1, PATIENCE_MS), 1);
+            assert_int_equal(node_reap(c, 2, PATIENCE_MS), 1);
             assert_true(node_log_contains(c, 1, "belongs to node 2, not 1"));
             assert_true(node_log_contains(c, 2, "belongs to node 1, not 2"));
         }
@@ -495,7 +489,7 @@ static void a_second_process_with_one_disk_is_sent_away(void **state)
     cluster_agree(c);
     copy_paused(c, 2, c->node[4].data);
     node_start(c, 4);
-    assert_int_equal(node_reap(c, 4, 20000), 1);
+    assert_int_equal(node_reap(c, 4, PATIENCE_MS), 1);
     assert_true(node_log_contains(c, 4, "another process uses a copy") ||
                 node_log_contains(c, 4, "is older than what this node reported"));
     assert_status(queue_text(&k, "twice", "M").status, HF_OK);

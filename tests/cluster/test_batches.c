@@ -57,7 +57,7 @@ static void o10_priority_then_order(void **state)
             assert_status(queue_send(k, "o10", body, 2, &e).status, HF_OK);
         }
         if (scheduled) {
-            assert_true(queue_until(k, "o10", 10000, queue_ready_is, 48));
+            assert_true(queue_until(k, "o10", PATIENCE_MS, queue_ready_is, 48));
         }
         for (i = 0; i < 48; i++) {
             struct taken t = queue_take(k, "o10", 1000, NO_LEASE);
@@ -207,7 +207,7 @@ static void b03_size_edges(void **state)
     /* The largest message there is passes; one byte more does not. */
     body_fill(body, LIMIT_MESSAGE_BYTES, 7);
     assert_status(queue_purge(k, "b03"), HF_OK);
-    assert_true(queue_until(k, "b03", 10000, queue_empty, 0));
+    assert_true(queue_until(k, "b03", PATIENCE_MS, queue_empty, 0));
     assert_status(queue_send(k, "b03", body, LIMIT_MESSAGE_BYTES, NULL).status, HF_OK);
     assert_status(queue_send(k, "b03", body, LIMIT_MESSAGE_BYTES + 1, NULL).status,
                   HF_E_TOO_LARGE);
@@ -273,9 +273,9 @@ static void b05_every_length_survives(void **state)
         body_fill(body, len, len);
         assert_status(queue_send(k, "b05", body, len, NULL).status, HF_OK);
     }
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     node_kill(c, leader);
-    cluster_leader(c, 10000);
+    cluster_leader(c, PATIENCE_MS);
     node_start(c, leader);
     lengths_come_back(k, "b05", 0, 300, false);
     free(body);
@@ -301,7 +301,7 @@ static void b07_queue_names(void **state)
         assert_status(queue_text(k, allowed[i], allowed[i]).status, HF_OK);
     }
     assert_status(queue_purge(k, "a"), HF_OK);
-    assert_true(queue_until(k, "a", 5000, queue_empty, 0));
+    assert_true(queue_until(k, "a", PATIENCE_MS, queue_empty, 0));
     for (i = 1; i < n; i++) {
         struct taken t = queue_take(k, allowed[i], 1000, NO_LEASE);
 

@@ -109,10 +109,10 @@ static void send_all(struct hf_client *client, const char *queue, int count)
     }
 }
 
-/* Poll until `what` holds, at most 20 s. */
+/* Poll until `what` holds. */
 #define POLL_UNTIL(client, what)                                                       \
     do {                                                                               \
-        int64_t end_ = probe_mono_ms() + 20000;                                        \
+        int64_t end_ = probe_deadline();                                               \
         while (!(what) && probe_mono_ms() < end_) {                                    \
             assert_status(hf_poll((client), NULL, 0, 100), HF_OK);                     \
         }                                                                              \
@@ -151,14 +151,14 @@ static void a_consumer_outlives_its_leaders(void **state)
         int leader;
 
         POLL_UNTIL(client, s.total_ended > 50 + 100 * kills);
-        leader = cluster_leader(c, 10000);
+        leader = cluster_leader(c, PATIENCE_MS);
         node_kill(c, leader);
         kills++;
         POLL_UNTIL(client, s.total_ended > 50 + 100 * kills);
         node_start(c, leader);
     }
     POLL_UNTIL(client, all_begun(&s) && hf_consumer_held(consumer) == 0);
-    assert_status(hf_consumer_close(consumer, 10000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     for (int i = 0; i < MESSAGES; i++) {
         assert_int_equal(s.begun[i], 1);
     }
@@ -184,15 +184,15 @@ static void a_lease_is_kept_while_the_work_lasts(void **state)
     struct hf_error error;
     int64_t end;
 
-    options.min_life_ms = 200;
-    options.interval_ms = 300;
-    options.visibility_ms = 1000;
+    options.min_life_ms = 800;
+    options.interval_ms = 600;
+    options.visibility_ms = 4000;
     options.give_up_after_ms = 60000;
     assert_status(hf_queue_create(client, "kept", NULL, 0, NULL, &error), HF_OK);
     send_all(client, "kept", 1);
     assert_status(hf_consumer_open(client, "kept", &options, &consumer, &error), HF_OK);
     POLL_UNTIL(client, s.begun[0] == 1);
-    end = probe_mono_ms() + 4000;
+    end = probe_mono_ms() + 2 * options.visibility_ms + 1000;
     while (probe_mono_ms() < end) {
         assert_status(hf_poll(client, NULL, 0, end - probe_mono_ms()), HF_OK);
     }
@@ -203,7 +203,7 @@ static void a_lease_is_kept_while_the_work_lasts(void **state)
     assert_status(hf_consumer_settle(consumer, last_of(&s), HF_OUTCOME_ACK, NULL),
                   HF_E_MESSAGE_NOT_FOUND);
     POLL_UNTIL(client, s.acked == 1);
-    assert_status(hf_consumer_close(consumer, 10000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     assert_status(hf_stats(client, "kept", NULL, 1, &queues, &error), HF_OK);
     assert_int_equal(queues->items[0].received, 1);
     hf_queues_free(queues);
@@ -222,9 +222,9 @@ static void a_lost_lease_is_told(void **state)
     struct hf_error error;
     uint64_t count;
 
-    options.min_life_ms = 200;
-    options.interval_ms = 300;
-    options.visibility_ms = 1000;
+    options.min_life_ms = 800;
+    options.interval_ms = 600;
+    options.visibility_ms = 4000;
     options.give_up_after_ms = 60000;
     assert_status(hf_queue_create(client, "lost", NULL, 0, NULL, &error), HF_OK);
     send_all(client, "lost", 1);
@@ -235,7 +235,7 @@ static void a_lost_lease_is_told(void **state)
     assert_status(hf_consumer_settle(consumer, last_of(&s), HF_OUTCOME_ACK, NULL), HF_OK);
     POLL_UNTIL(client, s.total_ended == 1);
     assert_int_equal(s.acked, 0);
-    assert_status(hf_consumer_close(consumer, 10000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     hf_client_close(client);
     cluster_agree(c);
 }
@@ -267,7 +267,7 @@ static void a_listener_may_settle_by_itself(void **state)
     POLL_UNTIL(client, s.total_ended == 10);
     assert_int_equal(s.acked, 10);
     assert_int_equal(s.begun[0], 10);
-    assert_status(hf_consumer_close(consumer, 10000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     hf_client_close(client);
     cluster_agree(c);
 }
@@ -368,8 +368,8 @@ static void closing_gives_back_what_was_not_begun(void **state)
     for (int i = 1; i <= 4; i++) {
         assert_status(queue_text(&k, "closing", "1").status, HF_OK);
     }
-    assert_true(queue_until(&k, "closing", 10000, four_leased, 0));
-    assert_status(hf_consumer_close(consumer, 20000), HF_OK);
+    assert_true(queue_until(&k, "closing", PATIENCE_MS, four_leased, 0));
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     assert_int_equal(s.begun[1], 0);
     stats = stats_of(client, "closing");
     assert_int_equal(stats.ready, 4);
@@ -458,7 +458,7 @@ static void closing_waits_for_the_work(void **state)
     send_all(client, "in-order", 40);
     consumer = open_jobs(client, jobs, "in-order");
     assert_int_equal(pthread_create(&thread, NULL, work_on_jobs, jobs), 0);
-    assert_status(hf_consumer_close(consumer, 20000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     pthread_join(thread, NULL);
     assert_int_equal(jobs->seen.acked, 10);
     assert_int_equal(jobs->begun, 10);
@@ -520,7 +520,7 @@ static void a_consumer_is_told_that_its_queue_is_deleted(void **state)
     assert_status(hf_queue_create(client, "reborn", NULL, 0, NULL, &error), HF_OK);
     send_all(client, "reborn", 1);
     POLL_UNTIL(client, s.acked == 2);
-    assert_status(hf_consumer_close(consumer, 10000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     hf_client_close(client);
     cluster_agree(c);
 }
@@ -633,7 +633,7 @@ static void groups_keep_their_order(void **state)
         assert_string_equal(o.story[g], "1<> 2<> 3<! 3<> 4<> 5<> 6<> ");
     }
     assert_int_equal(stats_of(client, "order").failed, GROUPS);
-    assert_status(hf_consumer_close(consumer, 10000), HF_OK);
+    assert_status(hf_consumer_close(consumer, PATIENCE_MS), HF_OK);
     caller_done(&k);
     hf_client_close(client);
     cluster_agree(c);
@@ -849,7 +849,7 @@ static void a_node_tells_of_itself(void **state)
         assert_string_equal(node->address, address);
         assert_int_equal(node->member_count, c->count);
         assert_string_equal(node->state,
-                            i == cluster_leader(c, 10000) ? "leader" : "follower");
+                            i == cluster_leader(c, PATIENCE_MS) ? "leader" : "follower");
     }
     assert_status(hf_node_status(client, "nowhere:", 0, node, &error),
                   HF_E_INVALID_ARGUMENT);

@@ -88,7 +88,7 @@ static void expect_cost(const char *what, double all, double lives, double bound
 static void expect_costs(struct cluster *c, const char *queue, unsigned rounds,
                          unsigned batch, struct costs most)
 {
-    const struct cluster_node *leader = &c->node[cluster_leader(c, 10000)];
+    const struct cluster_node *leader = &c->node[cluster_leader(c, PATIENCE_MS)];
     int64_t began_ms = probe_mono_ms();
     struct costs before = costs_so_far(leader);
     double lives = rounds * batch;
@@ -122,7 +122,7 @@ static void a_new_cluster_begins_at_the_highest_level(void **state)
     struct cluster *c = *state;
     struct answer a = {0};
 
-    assert_status(node_status(c, cluster_leader(c, 10000), false, &a), HF_OK);
+    assert_status(node_status(c, cluster_leader(c, PATIENCE_MS), false, &a), HF_OK);
     assert_int_equal(a.reply.node_status.level, LEVEL_HIGHEST);
     answer_done(&a);
     cluster_agree(c);
@@ -166,7 +166,7 @@ static void the_bench_keeps_its_rate_and_tells_costs(void **state)
                    "--cluster %s bench --duration 500ms --batch 1 --rate 20 "
                    "--http 127.0.0.1:%u",
                    cluster_addresses(c), c->node[1].http_port);
-    run_words(cluster_program("holdfast"), line, "", 0, 60000, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     result = json_loads(r.out, 0, NULL);
     assert_int_equal(json_unpack(result, "{s:I, s:{s:F, s:F}}", "sent", &sent,
@@ -189,5 +189,6 @@ int main(void)
         cluster_unit_test(the_bench_keeps_its_rate_and_tells_costs),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

@@ -8,6 +8,11 @@ struct expected {
     uint64_t sent, acked, purged;
 };
 
+static bool leased_is(const struct op_queue_info *q, uint64_t n)
+{
+    return q->leased == n;
+}
+
 /* K-01: a random mix of every operation, with a leader killed in the middle; at each
  * look nothing is impossible, and at rest everything adds up and is 0 when the queue
  * is empty. */
@@ -20,21 +25,21 @@ static void k01_counters_add_up(void **state)
     struct taken held[64];
     size_t held_count = 0, i;
     uint64_t seed = probe_seed();
-    int64_t end = probe_mono_ms() + (cluster_long() ? 60000 : 8000);
+    const int total = cluster_long() ? 30000 : 4000;
     int steps = 0;
     struct op_queue_info q;
 
     assert_status(caller_session(k), HF_OK);
     assert_status(
         queue_create(k, "k01", "lease=1000 max_failures=3 retry_initial=100"), HF_OK);
-    while (probe_mono_ms() < end) {
+    while (steps < total) {
         uint64_t dice = probe_random(&seed) % 100;
 
         if (++steps == 400) {
-            int leader = cluster_leader(c, 15000);
+            int leader = cluster_leader(c, PATIENCE_MS);
 
             node_kill(c, leader);
-            cluster_leader(c, 15000);
+            cluster_leader(c, PATIENCE_MS);
             node_start(c, leader);
         }
         if (dice < 35) {
@@ -92,7 +97,8 @@ static void k01_counters_add_up(void **state)
     assert_int_equal(q.ready + q.leased + q.scheduled + q.parked, x.sent - x.acked);
     cluster_agree(c);
 
-    /* What peek lists is what the counters say. */
+    /* What peek lists is what the counters say, once no expiry can park a message. */
+    assert_true(queue_until(k, "k01", PATIENCE_MS, leased_is, 0));
     for (i = 0; i < 4; i++) {
         static const enum message_state states[] = {MESSAGE_READY, MESSAGE_LEASED,
                                                     MESSAGE_SCHEDULED, MESSAGE_PARKED};
@@ -109,9 +115,9 @@ static void k01_counters_add_up(void **state)
         }
     }
     assert_status(queue_purge(k, "k01"), HF_OK);
-    assert_true(queue_until(k, "k01", 10000, queue_empty, 0));
+    assert_true(queue_until(k, "k01", PATIENCE_MS, queue_empty, 0));
     {
-        int64_t limit = probe_mono_ms() + 10000;
+        int64_t limit = probe_deadline();
 
         do {
             q = queue_stats(k, "k01", NULL);
@@ -191,9 +197,9 @@ static void k05_recreated_queue_has_no_ghosts(void **state)
     assert_status(queue_text(k, "k05", "new").status, HF_OK);
     rc = queue_ack(k, "k05", old.receipt).status;
     assert_true(rc == HF_E_RECEIPT_MALFORMED || rc == HF_E_MESSAGE_NOT_FOUND);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     node_kill(c, leader);
-    cluster_leader(c, 10000);
+    cluster_leader(c, PATIENCE_MS);
     node_start(c, leader);
     probe_pause(1500); /* past every old deadline: nothing must happen then */
     q = queue_stats(k, "k05", NULL);
@@ -225,7 +231,7 @@ static void k07_looking_changes_nothing(void **state)
     assert_true(queue_take(k, "k07", 0, NO_LEASE).any);
     cluster_agree(c);
     q = queue_stats(k, "k07", NULL);
-    assert_status(node_status(c, cluster_leader(c, 10000), false, &before), HF_OK);
+    assert_status(node_status(c, cluster_leader(c, PATIENCE_MS), false, &before), HF_OK);
     index = before.reply.node_status.last_index;
     for (n = 0; n < 100; n++) {
         assert_status(queue_peek(k, "k07", MESSAGE_READY, 100, &a), HF_OK);
@@ -242,7 +248,7 @@ static void k07_looking_changes_nothing(void **state)
     q.oldest_ready_ms = p.oldest_ready_ms = 0;
     assert_memory_equal(&q, &p, sizeof q);
     /* An empty receive, a look, a stat never enter the log. */
-    assert_status(node_status(c, cluster_leader(c, 10000), false, &a), HF_OK);
+    assert_status(node_status(c, cluster_leader(c, PATIENCE_MS), false, &a), HF_OK);
     assert_int_equal(a.reply.node_status.last_index, index);
     answer_done(&a);
     answer_done(&before);
@@ -264,7 +270,7 @@ static void k09_alive_is_not_ready(void **state)
     }
     node_kill(c, 2);
     node_kill(c, 3);
-    end = probe_mono_ms() + 5000;
+    end = probe_deadline();
     while (node_ready(c, 1)) {
         assert_true(probe_mono_ms() < end);
         probe_pause(10);
@@ -276,7 +282,7 @@ static void k09_alive_is_not_ready(void **state)
     assert_true(strlen(body) > 0); /* it says why */
     node_start(c, 2);
     node_start(c, 3);
-    end = probe_mono_ms() + 10000;
+    end = probe_deadline();
     for (i = 1; i <= 3; i++) {
         while (!node_ready(c, i)) {
             assert_true(probe_mono_ms() < end);

@@ -108,7 +108,7 @@ static void a_crowd_disturbs_nobody(void **state)
     for (int i = 0; i < 10; i++) {
         assert_status(queue_send(k, "large", body, BODY, NULL).status, HF_OK);
     }
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     alone = measure(k, NULL, 0);
     before = probe_memory(c->node[leader].pid);
     for (int i = 0; i < idle_count; i++) {
@@ -131,10 +131,10 @@ static void a_crowd_disturbs_nobody(void **state)
         struct op_request ping = {.op = OP_PING};
         struct answer a = {0};
 
-        assert_status(wire_call(idle[i], &ping, 5000, &a), HF_OK);
+        assert_status(wire_call(idle[i], &ping, PATIENCE_MS, &a), HF_OK);
         answer_done(&a);
     }
-    assert_int_equal(cluster_leader(c, 10000), leader); /* no election on the way */
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), leader); /* no election on the way */
     for (int i = 0; i < idle_count; i++) {
         wire_close(idle[i]);
     }
@@ -175,14 +175,14 @@ static void clients_leave_files_for_the_node(void **state)
         fds[i] = probe_connect(port);
     }
     assert_int_equal(probe_http(http, "/readyz", body, sizeof body), 200);
-    assert_true(probe_closed(fds[CONNECTIONS - 1], 5000));
+    assert_true(probe_closed(fds[CONNECTIONS - 1], PATIENCE_MS));
     for (int i = 0; i < CONNECTIONS; i++) {
         if (fds[i] >= 0) {
             close(fds[i]);
         }
     }
     assert_int_equal(kill(pid, SIGTERM), 0);
-    assert_int_equal(probe_wait(pid, 15000), 0);
+    assert_int_equal(probe_wait(pid, PATIENCE_MS), 0);
     probe_dir_remove(dir);
     free(dir);
 }
@@ -203,5 +203,6 @@ int main(void)
         cmocka_unit_test(clients_leave_files_for_the_node),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, group_setup, cluster_group_teardown);
 }

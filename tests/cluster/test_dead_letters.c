@@ -117,14 +117,14 @@ static void r05_every_id_is_in_one_place(void **state)
         answer_done(&a);
     }
     for (int i = 0; i < kills; i++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
 
         probe_pause(700);
         node_kill(c, leader);
-        cluster_leader(c, 10000);
+        cluster_leader(c, PATIENCE_MS);
         node_start(c, leader);
     }
-    assert_true(queue_until(k, "r05-dead", 30000, queue_ready_is, MOVED_MESSAGES));
+    assert_true(queue_until(k, "r05-dead", PATIENCE_MS, queue_ready_is, MOVED_MESSAGES));
     q = queue_stats(k, "r05", NULL);
     assert_int_equal(q.ready + q.leased + q.scheduled + q.parked, 0);
     assert_int_equal(q.bytes, 0);
@@ -140,7 +140,7 @@ static void r05_every_id_is_in_one_place(void **state)
 static void parking_instead_raises_an_alarm(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     static char page[1 << 18];
     struct caller *k = cluster_test_caller(c, "alarm");
     int64_t end_ms;
@@ -157,8 +157,8 @@ static void parking_instead_raises_an_alarm(void **state)
         assert_status(
             queue_settle(k, "alarm", SETTLE_FAIL, t.receipt, NO_DELAY).status, HF_OK);
     }
-    assert_true(queue_until(k, "alarm", 1000, queue_parked_is, 2));
-    end_ms = probe_mono_ms() + 10000;
+    assert_true(queue_until(k, "alarm", PATIENCE_MS, queue_parked_is, 2));
+    end_ms = probe_deadline();
     while (!node_log_contains(c, leader, "dead letters are parked in their own queues")) {
         assert_true(probe_mono_ms() < end_ms);
         probe_pause(50);

@@ -86,7 +86,7 @@ static void o08_lost_try_burns_no_id(void **state)
     memset(&s, 0, sizeof s);
     assert_status(queue_create(k, "o08", ""), HF_OK);
     for (int i = 0; i < rounds; i++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
         struct wire *w = wire_open(c->node[leader].client_port, "o08");
         struct op_send_entry e = {.body = slice_text("")};
         struct op_request r = {.op = OP_SEND};
@@ -110,7 +110,7 @@ static void o08_lost_try_burns_no_id(void **state)
             node_isolate(c, leader);
         }
         /* A new leader is there before the old one is let back in. */
-        cluster_leader_but(c, leader, 10000);
+        cluster_leader_but(c, leader, PATIENCE_MS);
         if (wire_take(w, posted, OP_SEND, 100, &a) != HF_OK ||
             a.reply.error.status != HF_OK) {
             lost++;
@@ -141,13 +141,13 @@ static void dedup_ids_survive_failover(void **state)
     struct once first;
     struct once again;
     struct taken t;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     struct wire *w = wire_open(c->node[leader].client_port, "dedup");
 
     assert_status(queue_create(k, "dedup", ""), HF_OK);
     assert_status(queue_create(k, "until", "dedup_mode=until_done"), HF_OK);
     first = send_once(k, "dedup", "a");
-    assert_status(send_once_at(w, "until", "b", 5000), HF_OK);
+    assert_status(send_once_at(w, "until", "b", PATIENCE_MS), HF_OK);
     t = queue_take(k, "dedup", 1000, 60000);
     assert_true(t.any);
     assert_status(queue_ack(k, "dedup", t.receipt).status, HF_OK);
@@ -172,15 +172,15 @@ static int do_and_kill(struct cluster *c, struct caller *k, struct op_request *r
                        const char *queue,
                        bool (*done)(const struct op_queue_info *, uint64_t), uint64_t n)
 {
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     struct wire *w = wire_open(c->node[leader].client_port, "doomed");
 
     assert_non_null(w);
     assert_true(wire_post(w, r) != 0);
-    assert_true(queue_until(k, queue, 5000, done, n));
+    assert_true(queue_until(k, queue, PATIENCE_MS, done, n));
     node_kill(c, leader);
     wire_close(w);
-    cluster_leader(c, 10000);
+    cluster_leader(c, PATIENCE_MS);
     return leader;
 }
 
@@ -292,13 +292,13 @@ static void heartbeats_survive_failover(void **state)
                            .receive = {.queues = &name,
                                        .queue_count = 1,
                                        .max = 3,
-                                       .lease = {true, 6000},
+                                       .lease = {true, 25000},
                                        .session = slice_of(session, 16)}};
     struct op_request cancel = {
         .op = OP_MODIFY,
         .modify = {
             .queue = name, .kind = MODIFY_CANCEL, .has_id = true, .revoke = true}};
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     assert_status(queue_create(k, "beat", ""), HF_OK);
     for (int i = 0; i < 3; i++) {
@@ -317,11 +317,11 @@ static void heartbeats_survive_failover(void **state)
     assert_int_equal(a.reply.heartbeat.extended, 3);
     assert_int_equal(a.reply.heartbeat.lost_count, 0);
     assert_true(a.reply.heartbeat.next_visible_at >=
-                a.reply.stamp.cluster_ms + 30000 - LATE_MS);
+                a.reply.stamp.cluster_ms + 30000 - 900);
     node_start(c, leader);
     assert_status(caller_call(k, &cancel, true, &a), HF_OK);
     attempt[0] = 'B';
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     assert_status(caller_call(k, &r, true, &a), HF_OK);
     assert_int_equal(a.reply.heartbeat.lost_count, 1);
     node_kill(c, leader);

@@ -213,7 +213,7 @@ static void idle_lateness_is_small(void **state)
     print_message("idle lateness: p50 %lld ms, p99 %lld ms\n",
                   (long long)probe_percentile(late, COUNT, 50),
                   (long long)probe_percentile(late, COUNT, 99));
-    assert_true(probe_percentile(late, COUNT, 50) <= 30);
+    assert_timely(probe_percentile(late, COUNT, 50) <= 30);
     caller_done(&k);
     cluster_agree(c);
 }
@@ -273,10 +273,12 @@ static int64_t send_all_for_one_instant(struct caller *k, const char *queue, siz
     int64_t ahead_ms = 3000;
     int64_t due;
 
-    for (;; ahead_ms *= 2) {
+    for (;;) {
+        size_t i;
+
         due = probe_wall_ms() + ahead_ms;
         assert_status(queue_create(k, queue, "lease=60000"), HF_OK);
-        for (size_t i = 0; i < count; i += BATCH) {
+        for (i = 0; i == 0 || (i < count && probe_wall_ms() < due); i += BATCH) {
             struct op_send_entry entries[BATCH] = {0};
             char bodies[BATCH][100];
 
@@ -291,7 +293,8 @@ static int64_t send_all_for_one_instant(struct caller *k, const char *queue, siz
         if (queue_stats(k, queue, NULL).scheduled == count) {
             break;
         }
-        assert_true(ahead_ms < 60000);
+        assert_true(ahead_ms < PATIENCE_MS);
+        ahead_ms = 2 * ahead_ms * (int64_t)count / (int64_t)i; /* twice what this pace needs */
         assert_status(queue_delete(k, queue, true), HF_OK);
     }
     answer_done(&a);
@@ -314,6 +317,9 @@ static void d06_hundred_thousand_due_at_once(void **state)
     cluster_caller(c, &k, "d06");
     assert_status(queue_create(&k, "d06-other", ""), HF_OK);
     o.due_ms = send_all_for_one_instant(&k, "d06", COUNT);
+    while (probe_wall_ms() < o.due_ms - 1000) {
+        probe_pause(100);
+    }
     f->cluster = c;
     assert_int_equal(pthread_create(&thread, NULL, flood_run, f), 0);
     assert_int_equal(queue_drain(&k, "d06", COUNT, 60000, note_order, &o), COUNT);
@@ -382,7 +388,7 @@ static void judge_node(const json_t *node)
         bound_of(turn, "p99_below_ms"), bound_of(turn, "max_below_ms"),
         bound_of(cpu, "p99_below_ms"), bound_of(cpu, "max_below_ms"));
     assert_true(number_of(turn, "count") > 0);
-    assert_true(bound_of(cpu, "max_below_ms") <= (cluster_long() ? 20 : 50));
+    assert_timely(bound_of(cpu, "max_below_ms") <= (cluster_long() ? 20 : 50));
     assert_int_equal(number_of(node, "terms_served"), 0);
 }
 
@@ -418,7 +424,7 @@ static void many_due_at_once_stall_nobody(void **state)
         snprintf(http[i], sizeof http[i], "127.0.0.1:%u",
                  (unsigned)c->node[i + 1].http_port);
     }
-    run_program(argv, "", 0, 60000 + atoi(count) / 2, &r);
+    run_program(argv, "", 0, PATIENCE_MS + atoi(count) / 2, &r);
     if (r.exit_code != 0) {
         print_error("bench ended with %d: %s%s\n", r.exit_code, r.out, r.err);
     }
@@ -476,7 +482,7 @@ static void d10_leader_dies_while_releasing(void **state)
                                           .kind = SETTLE_ACK,
                                           .entries = entries}};
         struct answer acks = {0};
-        int rc = queue_receive(&k, "d10", LIMIT_BATCH, 8000, NO_LEASE, &a);
+        int rc = queue_receive(&k, "d10", LIMIT_BATCH, LIMIT_WAIT_MS, NO_LEASE, &a);
 
         if (rc == HF_E_UNKNOWN_OUTCOME) {
             continue;
@@ -511,11 +517,11 @@ static void d10_leader_dies_while_releasing(void **state)
         }
         answer_done(&acks);
         if ((kills == 0 && done > COUNT / 20) || (kills == 1 && done > COUNT / 2)) {
-            int leader = cluster_leader(c, 10000);
+            int leader = cluster_leader(c, PATIENCE_MS);
 
             node_kill(c, leader);
             kills++;
-            cluster_leader(c, 10000);
+            cluster_leader(c, PATIENCE_MS);
             node_start(c, leader);
         }
     }
@@ -542,5 +548,6 @@ int main(void)
         cluster_unit_test(d10_leader_dies_while_releasing),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

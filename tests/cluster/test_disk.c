@@ -27,7 +27,7 @@ static bool run_quietly(const char *const argv[])
     struct run r;
     bool fine;
 
-    run_program(argv, "", 0, 60000, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     fine = r.exit_code == 0;
     if (!fine) {
         print_message("%s: %s%s\n", argv[0], r.out, r.err);
@@ -177,17 +177,17 @@ static void x04_leader_disk_runs_low(void **state)
     assert_status(queue_create(&k, "x04", ""), HF_OK);
     cluster_transfer(c, 1);
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 500, 15000));
+    assert_true(load_wait_confirmed(l, 500, PATIENCE_MS));
     image_fill(&f->image, 160u << 20);
     start = probe_mono_ms();
-    cluster_leader_but(c, 1, 10000);
+    cluster_leader_but(c, 1, TIMELY_MS(10000));
     print_message("x04: another node leads %lld ms after the leader's disk ran low\n",
                   (long long)(probe_mono_ms() - start));
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, 10000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, PATIENCE_MS));
     assert_true(probe_alive(c->node[1].pid));
 
     assert_int_equal(unlink(f->image.ballast), 0);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, PATIENCE_MS));
     load_stop(l);
     load_check(l);
     caller_done(&k);
@@ -221,25 +221,25 @@ static void disk_full_to_the_last_block(void **state)
     assert_status(queue_create(&k, "full", ""), HF_OK);
     cluster_transfer(c, 1);
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 300, 15000));
+    assert_true(load_wait_confirmed(l, 300, PATIENCE_MS));
     image_fill(&f->image, 0);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, PATIENCE_MS));
     end = probe_mono_ms() + 8000;
     while (probe_alive(c->node[1].pid) && probe_mono_ms() < end) {
         probe_pause(20);
     }
     if (!probe_alive(c->node[1].pid)) {
-        int code = node_reap(c, 1, 1000);
+        int code = node_reap(c, 1, PATIENCE_MS);
 
         print_message("full: the node ended with code %d\n", code);
         assert_int_equal(code, 1); /* its own decision, no signal */
     }
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, PATIENCE_MS));
     assert_int_equal(unlink(f->image.ballast), 0);
     if (c->node[1].pid == 0) {
         node_start(c, 1);
     }
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, PATIENCE_MS));
     load_stop(l);
     load_check(l);
     caller_done(&k);
@@ -250,7 +250,6 @@ static void disk_full_to_the_last_block(void **state)
 /* ---- Holdfast itself fills the disks ---- */
 
 #define BODY_BYTES  200000u
-#define RECOVERY_MS 60000
 
 struct disks {
     struct image image[4];
@@ -347,7 +346,7 @@ static bool backup_works(struct disks *d)
 
     snprintf(line, sizeof line, "--cluster %s cluster backup %s/backup",
              cluster_addresses(d->cluster), d->cluster->dir);
-    run_words(cluster_program("holdfast"), line, "", 0, RECOVERY_MS, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     works = r.exit_code == 0;
     run_done(&r);
     return works;
@@ -376,7 +375,7 @@ static void recovers(void **state, int nodes, bool restart)
     begun = probe_mono_ms();
     while (!all_shrunk(d) || queue_text(&d->caller, "q", "x").status != HF_OK ||
            !backup_works(d)) {
-        if (probe_mono_ms() - begun > RECOVERY_MS) {
+        if (probe_mono_ms() - begun > PATIENCE_MS) {
             cluster_show_logs(d->cluster);
             fail_msg("the space has not come back");
         }
@@ -413,7 +412,7 @@ static void free_pages_count_as_room(void **state)
     drain(d, 450);
     cluster_agree(d->cluster);
     image_fill(&d->image[1], 100u << 20);
-    end = probe_mono_ms() + RECOVERY_MS;
+    end = probe_deadline();
     while (queue_text(&d->caller, "q", "x").status != HF_E_DISK_LOW) {
         assert_true(probe_mono_ms() < end);
         image_fill(&d->image[1], 100u << 20); /* the node cuts its log */

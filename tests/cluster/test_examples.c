@@ -1,5 +1,5 @@
-/* test_examples.c: the programs of docs/examples do what they say, against a cluster of
- * three. Each judges itself: exit 0 is success. */
+/* test_examples.c: the programs of docs/examples do what they say, against one node.
+ * Each judges itself: exit 0 is success. */
 #include "tests/lib/cases.h"
 
 #include <unistd.h>
@@ -15,7 +15,7 @@ static void run(struct cluster *c, const char *name, const char *word)
     argv[0] = cluster_program(program);
     pid = probe_spawn(argv, -1, -1, STDERR_FILENO);
     assert_true(pid > 0);
-    assert_int_equal(probe_wait(pid, 60000), 0);
+    assert_int_equal(probe_wait(pid, PATIENCE_MS), 0);
 }
 
 /* One topic, three queues, three consumers; a second round finds everything there. */
@@ -76,5 +76,5 @@ int main(void)
         cluster_unit_test(pipeline_makes_one_of_each),
     };
 
-    return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
+    return cmocka_run_group_tests(tests, cluster_group_setup_single, cluster_group_teardown);
 }

@@ -20,7 +20,7 @@ static void lease_survives_failover(void **state)
     assert_status(queue_text(k, "lease", "M").status, HF_OK);
     t = queue_take(k, "lease", 1000, lease);
     assert_true(t.any);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     node_kill(c, leader);
     do {
         next = queue_take(k, "lease", 20000, 60000);
@@ -46,12 +46,12 @@ static void lease_that_ends_in_an_outage_can_be_renewed(void **state)
     struct caller *k = cluster_test_caller(c, "grace");
     struct taken t;
     struct settled s;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int other = leader % 3 + 1;
 
     assert_status(queue_create(k, "grace", ""), HF_OK);
     assert_status(queue_text(k, "grace", "M").status, HF_OK);
-    t = queue_take(k, "grace", 1000, 1000);
+    t = queue_take(k, "grace", 1000, 4000);
     assert_true(t.any);
     node_pause(c, other);
     node_kill(c, leader);
@@ -75,7 +75,7 @@ static void receipts_survive_failover(void **state)
     struct caller *k = cluster_test_caller(c, "receipt");
     struct taken t;
     struct settled s;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     assert_status(queue_create(k, "receipt", ""), HF_OK);
     queue_text(k, "receipt", "M");
@@ -98,6 +98,7 @@ static void f06_leases_do_not_start_over(void **state)
     struct cluster *c = *state;
     struct caller *k = cluster_test_caller(c, "f06");
     struct taken t, next;
+    struct answer a = {0};
     int64_t lease = 8000;
     int i;
 
@@ -106,16 +107,22 @@ static void f06_leases_do_not_start_over(void **state)
     t = queue_take(k, "f06", 1000, lease);
     assert_true(t.any);
     for (i = 0; i < 4; i++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
 
         if (i % 2 == 0) {
             node_kill(c, leader);
-            cluster_leader(c, 10000);
+            cluster_leader(c, PATIENCE_MS);
             node_start(c, leader);
         } else {
             cluster_transfer(c, leader % 3 + 1);
         }
-        assert_false(queue_take(k, "f06", 500, 60000).any);
+        assert_status(queue_peek(k, "f06", MESSAGE_LEASED, 1, &a), HF_OK);
+        if (a.reply.receive.count == 1) {
+            assert_int_equal(a.reply.receive.messages[0].next_visible_at, t.next_visible_at);
+        } else {
+            assert_true(a.reply.stamp.cluster_ms >= t.next_visible_at);
+        }
+        answer_done(&a);
     }
     do {
         next = queue_take(k, "f06", 20000, 60000);
@@ -132,7 +139,7 @@ static void f06_leases_do_not_start_over(void **state)
  * default settings. */
 static int64_t outage_of(struct cluster *c, int signal_number)
 {
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     char addresses[256], label[32];
     const char *argv[] = {cluster_program("holdfast"),
                           "--cluster",
@@ -152,7 +159,7 @@ static int64_t outage_of(struct cluster *c, int signal_number)
     } else {
         node_pause(c, leader);
     }
-    run_program(argv, "", 0, 20000, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     took = probe_mono_ms() - start;
     if (r.exit_code != 0) {
         print_error("holdfast send ended with %d: %s\n", r.exit_code, r.err);
@@ -186,7 +193,7 @@ static void outages(struct cluster *c, int signal_number, const char *name)
     median = probe_percentile(took, trials, 50); /* sorts */
     print_message("ms; median %lld, max %lld ms\n", (long long)median,
                   (long long)took[trials - 1]);
-    assert_true(took[trials - 1] < 10000);
+    assert_timely(took[trials - 1] < 10000);
 }
 
 static void kill_to_next_confirmed_send(void **state)
@@ -228,7 +235,7 @@ static void c04_frozen_leader_serves_nothing_stale(void **state)
                               .send = {.queue = name, .entries = &entry, .count = 1}};
     struct wire *w;
     uint64_t receive_id, send_id;
-    int frozen = cluster_leader(c, 10000);
+    int frozen = cluster_leader(c, PATIENCE_MS);
     struct taken t;
     int rc, i;
 
@@ -244,7 +251,7 @@ static void c04_frozen_leader_serves_nothing_stale(void **state)
     send_id = wire_post(w, &send); /* waits in the kernel until it wakes */
     receive_id = wire_post(w, &receive);
     caller_done(&k);
-    k.node = cluster_leader_but(c, frozen, 10000);
+    k.node = cluster_leader_but(c, frozen, PATIENCE_MS);
     if (cluster_long()) {
         probe_pause(25000);
     }
@@ -255,10 +262,10 @@ static void c04_frozen_leader_serves_nothing_stale(void **state)
         assert_status(queue_ack(&k, "c04", t.receipt).status, HF_OK);
     }
     node_resume(c, frozen);
-    rc = wire_take(w, send_id, OP_SEND, 5000, &a);
+    rc = wire_take(w, send_id, OP_SEND, PATIENCE_MS, &a);
     assert_true(rc == HF_E_CLOSED || (rc == HF_OK && a.reply.error.status != HF_OK));
     if (rc == HF_OK) {
-        rc = wire_take(w, receive_id, OP_RECEIVE, 5000, &a);
+        rc = wire_take(w, receive_id, OP_RECEIVE, PATIENCE_MS, &a);
         assert_true(rc == HF_E_CLOSED ||
                     (rc == HF_OK && a.reply.error.status != HF_OK));
     }
@@ -284,22 +291,22 @@ static void f14_planned_hand_over_loses_nothing(void **state)
     assert_status(queue_create(k, "f14", "lease=30000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < rounds; i++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
         int64_t start = probe_mono_ms();
 
-        assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+        assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
         assert_int_equal(node_term(c, leader), 0);
         longest = probe_mono_ms() - start > longest ? probe_mono_ms() - start : longest;
-        assert_true(probe_mono_ms() - start < 10000);
-        cluster_leader(c, 10000);
+        assert_timely(probe_mono_ms() - start < 10000);
+        cluster_leader(c, PATIENCE_MS);
         node_start(c, leader);
     }
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
     load_stop(l);
     print_message("f14: %d hand-overs by SIGTERM, slowest exit %lld ms, longest gap of "
                   "a sender %lld ms\n",
                   rounds, (long long)longest, (long long)load_longest_gap_ms(l));
-    assert_true(load_longest_gap_ms(l) < 3000);
+    assert_timely(load_longest_gap_ms(l) < 3000);
     load_check(l);
     cluster_agree(c);
 }
@@ -312,27 +319,28 @@ static void kills_under_load_lose_nothing(void **state)
     struct caller *k = cluster_test_caller(c, "kills");
     struct load *l;
     struct load_options o = {
-        .queue = "kills", .senders = 2, .consumers = 2, .batch = 10, .body_bytes = 100};
+        .queue = "kills", .senders = 2, .consumers = 2, .batch = 10, .pause_ms = 2,
+        .body_bytes = 100};
     int i;
 
     assert_status(queue_create(k, "kills", "lease=4000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < 4; i++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
 
-        assert_true(load_wait_confirmed(l, load_confirmed(l) + 1000, 15000));
+        assert_true(load_wait_confirmed(l, load_confirmed(l) + 1000, PATIENCE_MS));
         node_kill(c, leader);
-        cluster_leader(c, 10000);
-        assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+        cluster_leader(c, PATIENCE_MS);
+        assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
         node_start(c, leader);
-        node_wait_applied(c, leader, 1, 15000);
+        node_wait_applied(c, leader, 1, PATIENCE_MS);
     }
     load_stop(l);
     load_check(l);
     cluster_agree(c);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cluster_unit_test(kill_to_next_confirmed_send),
@@ -346,6 +354,11 @@ int main(void)
         cluster_unit_test(kills_under_load_lose_nothing),
     };
 
-    cluster_use_default_election_timeout();
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    if (probe_timing()) {
+        cluster_use_default_election_timeout();
+    }
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

@@ -7,8 +7,6 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#define BOUND_MS 20000
-
 static struct gateway gateway;
 
 static int group_setup(void **state)
@@ -55,19 +53,21 @@ static void it_is_ready_while_there_is_a_leader(void **state)
 {
     struct cluster *c = *state;
     char body[512];
-    int64_t end = probe_mono_ms() + BOUND_MS;
+    int64_t end = probe_deadline();
 
     assert_int_equal(probe_http(gateway.port, "/readyz", body, sizeof body), 200);
     node_pause(c, 1);
     node_pause(c, 2);
     while (probe_http(gateway.port, "/readyz", body, sizeof body) != 503) {
         assert_true(probe_mono_ms() < end);
+        probe_pause(10);
     }
     assert_int_equal(probe_http(gateway.port, "/healthz", body, sizeof body), 200);
     node_resume(c, 1);
     node_resume(c, 2);
     while (probe_http(gateway.port, "/readyz", body, sizeof body) != 200) {
         assert_true(probe_mono_ms() < end);
+        probe_pause(10);
     }
     cluster_agree(c);
 }
@@ -105,7 +105,7 @@ static void many_wait_at_once(void **state)
     int waiting = cluster_long() ? 10000 : 300;
     int *fds = calloc((size_t)waiting, sizeof *fds);
     struct memory before = probe_memory(gateway.pid);
-    int64_t end = probe_mono_ms() + BOUND_MS;
+    int64_t end = probe_deadline();
 
     assert_non_null(fds);
     gateway_expect(&gateway, "queue-create", "{\"queue\": \"crowd\"}", 200, "");
@@ -116,6 +116,7 @@ static void many_wait_at_once(void **state)
     }
     while (metric("holdfast_gateway_receives_waiting", "") < waiting) {
         assert_true(probe_mono_ms() < end);
+        probe_pause(10);
     }
     print_message("%d waiting receives: %.1f KiB each\n", waiting,
                   (double)grown(before) / 1024 / waiting);
@@ -135,7 +136,7 @@ static void many_wait_at_once(void **state)
     }
     for (int i = 0; i < waiting; i++) {
         int code;
-        char *answer = gateway_end(fds[i], BOUND_MS, &code);
+        char *answer = gateway_end(fds[i], PATIENCE_MS, &code);
 
         assert_int_equal(code, 200);
         if (answer == NULL || strstr(answer, "\"body\":\"m") == NULL) {
@@ -162,12 +163,12 @@ static void a_stop_ends_what_waits(void **state)
                                "{\"queues\": [\"ends\"], \"wait\": \"1m\"}");
     }
     while (metric("holdfast_gateway_receives_waiting", "") < 20) {
-        probe_pause(1);
+        probe_pause(5);
     }
     assert_int_equal(gateway_term(&gateway), 0);
     for (int i = 0; i < 20; i++) {
         int code;
-        char *answer = gateway_end(fds[i], BOUND_MS, &code);
+        char *answer = gateway_end(fds[i], PATIENCE_MS, &code);
 
         assert_int_equal(code, 200);
         assert_string_equal(answer, "{}\n");
@@ -202,13 +203,13 @@ static void a_client_that_left_holds_nothing_of_two_queues(void **state)
         &gateway, "receive",
         "{\"queues\": [\"left-a\", \"left-b\"], \"max\": 2, \"wait\": \"1m\"}");
     while (metric("holdfast_gateway_receives_waiting", "") < 1) {
-        probe_pause(1);
+        probe_pause(5);
     }
     (void)close(fd);
     gateway_expect(&gateway, "publish",
                    "{\"topic\": \"both\", \"entries\": [{\"body\": \"x\"}]}", 200, "");
     while (metric("holdfast_gateway_receives_waiting", "") > 0) {
-        probe_pause(1);
+        probe_pause(5);
     }
     for (int i = 0; i < 2; i++) {
         snprintf(text, sizeof text, "{\"queues\": [\"%s\"]}", queues[i]);
@@ -229,7 +230,7 @@ static void who_left_takes_no_message(void **state)
                                "{\"queues\": [\"left\"], \"wait\": \"1m\"}");
 
         while (metric("holdfast_gateway_receives_waiting", "") < 1) {
-            probe_pause(1);
+            probe_pause(5);
         }
         (void)close(fd);
         gateway_expect(&gateway, "send",
@@ -239,7 +240,7 @@ static void who_left_takes_no_message(void **state)
                        "{\"queues\": [\"left\"], \"wait\": \"20s\"}", 200,
                        "\"body\":\"x\"");
         while (metric("holdfast_gateway_receives_waiting", "") > 0) {
-            probe_pause(1);
+            probe_pause(5);
         }
     }
     gateway_expect(&gateway, "queue-delete", "{\"queue\": \"left\", \"force\": true}",
@@ -277,7 +278,7 @@ static void unread_answers_are_bounded(void **state)
         assert_true(readers < READERS);
         fds[readers++] = gateway_begin(&gateway, "peek", "{\"queue\": \"unread\"}");
         while (metric("holdfast_gateway_requests_pending", "") > 0) {
-            probe_pause(1);
+            probe_pause(5);
         }
         free(gateway_ask(&gateway, "stats", "{}", &code));
     }
@@ -298,10 +299,10 @@ static int subscribe(const char *json)
     int fd = gateway_begin(&gateway, "subscribe", json);
     char line[1024];
 
-    assert_true(gateway_line(fd, line, sizeof line, BOUND_MS));
+    assert_true(gateway_line(fd, line, sizeof line, PATIENCE_MS));
     assert_non_null(strstr(line, " 200 "));
     while (line[0] != '\0') {
-        assert_true(gateway_line(fd, line, sizeof line, BOUND_MS));
+        assert_true(gateway_line(fd, line, sizeof line, PATIENCE_MS));
     }
     return fd;
 }
@@ -310,7 +311,7 @@ static void expect_line(int fd, const char *text)
 {
     char line[4096];
 
-    assert_true(gateway_line(fd, line, sizeof line, BOUND_MS));
+    assert_true(gateway_line(fd, line, sizeof line, PATIENCE_MS));
     if (strstr(line, text) == NULL) {
         fail_msg("not '%s' but %s", text, line);
     }
@@ -321,7 +322,7 @@ static void expect_line(int fd, const char *text)
 static void a_subscription_goes_on_until_its_client_leaves(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, BOUND_MS);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int fd;
 
     gateway_expect(&gateway, "queue-create",
@@ -345,7 +346,7 @@ static void a_subscription_goes_on_until_its_client_leaves(void **state)
     }
     gateway_expect(&gateway, "queue-delete", "{\"queue\": \"stream\", \"force\": true}",
                    200, "\"count\":2");
-    cluster_agree_running(c, BOUND_MS);
+    cluster_agree_running(c, PATIENCE_MS);
     node_start(c, leader);
     cluster_agree(c);
 }
@@ -398,11 +399,11 @@ static void a_subscription_waits_for_its_reader(void **state)
     }
     gateway_expect(&gateway, "queue-delete", "{\"queue\": \"slow\", \"force\": true}",
                    200, "count");
-    while (gateway_line(fd, line, sizeof line, BOUND_MS) &&
+    while (gateway_line(fd, line, sizeof line, PATIENCE_MS) &&
            strstr(line, "\"body\":\"xxx") != NULL) {
     }
     assert_non_null(strstr(line, "QueueNotFound"));
-    assert_false(gateway_line(fd, line, sizeof line, BOUND_MS));
+    assert_false(gateway_line(fd, line, sizeof line, PATIENCE_MS));
     (void)close(fd); /* it has ended */
     cluster_agree(*state);
 }
@@ -420,7 +421,7 @@ static void a_stopped_gateway_ends_subscriptions_in_order(void **state)
                    "id");
     expect_line(fd, "\"body\":\"one\"");
     assert_int_equal(gateway_term(&gateway), 0);
-    assert_false(gateway_line(fd, line, sizeof line, BOUND_MS));
+    assert_false(gateway_line(fd, line, sizeof line, PATIENCE_MS));
     (void)close(fd); /* it has ended */
     gateway_start(&gateway, *state, NULL);
     assert_int_equal(leased("stop"), 1);
@@ -509,7 +510,7 @@ static void send_and_kill(struct told *told, int first, uint64_t answers)
         if ((uint64_t)i == answers) {
             gateway_kill(&gateway);
         }
-        free(gateway_end(fds[i], BOUND_MS, &code));
+        free(gateway_end(fds[i], PATIENCE_MS, &code));
         told->sent[first + i] = code == 200;
     }
 }
@@ -532,7 +533,7 @@ static void ack_and_kill(struct told *told, const json_t *message, bool kill_it)
     if (kill_it) {
         gateway_kill(&gateway);
     }
-    free(gateway_end(fd, BOUND_MS, &code));
+    free(gateway_end(fd, PATIENCE_MS, &code));
     told->ack_asked[n] = true;
     told->acked[n] = code == 200;
 }

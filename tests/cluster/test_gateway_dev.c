@@ -8,8 +8,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define BOUND_MS 20000
-
 struct dev {
     pid_t pid;
     struct gateway gateway; /* its port */
@@ -34,7 +32,7 @@ static void start(struct dev *d)
                                 "--gateway-listen",
                                 addresses[3],
                                 NULL};
-    int64_t end = probe_mono_ms() + BOUND_MS;
+    int64_t end = probe_deadline();
     char body[256];
     int out;
 
@@ -58,7 +56,7 @@ static void start(struct dev *d)
 
 static void end(struct dev *d)
 {
-    int64_t until = probe_mono_ms() + BOUND_MS;
+    int64_t until = probe_deadline();
     int fd;
 
     while ((fd = probe_connect(d->gateway.port)) >= 0) {
@@ -84,13 +82,13 @@ static void every_printed_line_works(void **state)
 
     (void)state;
     start(&d);
-    run_program(argv, "", 0, BOUND_MS, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     if (r.exit_code != 0 || strstr(r.out, "\"body\":\"hello\"") == NULL) {
         fail_msg("%s%s", r.out, r.err);
     }
     run_done(&r);
     assert_int_equal(kill(d.pid, SIGINT), 0);
-    assert_int_equal(probe_wait(d.pid, BOUND_MS), 0);
+    assert_int_equal(probe_wait(d.pid, PATIENCE_MS), 0);
     end(&d);
 }
 
@@ -101,7 +99,7 @@ static void the_gateway_ends_with_a_node_that_is_killed(void **state)
     (void)state;
     start(&d);
     assert_int_equal(kill(d.pid, SIGKILL), 0);
-    assert_int_equal(WTERMSIG(probe_wait(d.pid, BOUND_MS)), SIGKILL);
+    assert_int_equal(WTERMSIG(probe_wait(d.pid, PATIENCE_MS)), SIGKILL);
     end(&d);
 }
 
@@ -155,12 +153,12 @@ static void port_0_is_reported_when_ready(void **state)
             assert_int_equal(close(probe_connect(reported_port(report, names[i]))), 0);
         }
         assert_int_equal(kill(pid, SIGTERM), 0);
-        assert_int_equal(probe_wait(pid, BOUND_MS), 0);
+        assert_int_equal(probe_wait(pid, PATIENCE_MS), 0);
         assert_null(fgets(report, sizeof report, out));
         (void)fclose(out);
     }
     argv[8] = NULL;
-    run_program(argv, "", 0, BOUND_MS, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 2);
     assert_non_null(strstr(r.err, "only with --dev"));
     run_done(&r);

@@ -8,7 +8,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#define BOUND_MS 60000
 #define HOUR_MS  3600000
 #define MESSAGES 1000u
 #define STAMPS   40000u
@@ -17,16 +16,16 @@
 
 static void kill_leader(struct cluster *c)
 {
-    int leader = cluster_leader(c, BOUND_MS);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     node_kill(c, leader);
-    (void)cluster_leader_but(c, leader, BOUND_MS);
+    (void)cluster_leader_but(c, leader, PATIENCE_MS);
     node_start(c, leader);
 }
 
 static struct taken next(struct caller *k, const char *queue)
 {
-    int64_t end_ms = probe_mono_ms() + BOUND_MS;
+    int64_t end_ms = probe_deadline();
     struct taken t;
 
     do {
@@ -60,7 +59,7 @@ static void an_unacked_message_returns_after_2_4_8_seconds(void **state)
         uint32_t failures = t.failures;
 
         if (wait_ms == 8000) {
-            assert_true(queue_until(k, "backoff", BOUND_MS, is_scheduled, 1));
+            assert_true(queue_until(k, "backoff", PATIENCE_MS, is_scheduled, 1));
         }
         if (wait_ms > 2000) {
             kill_leader(c);
@@ -128,7 +127,7 @@ static json_t *sqs_receive(const struct gateway *g)
                        strlen(body), body);
 
     (void)probe_write(fd, request, (size_t)len); /* then there is no answer */
-    text = gateway_end(fd, BOUND_MS, NULL);
+    text = gateway_end(fd, PATIENCE_MS, NULL);
     answer = text != NULL ? json_loads(text, 0, NULL) : NULL;
     free(text);
     return answer;
@@ -177,7 +176,7 @@ static bool is_half_done(const struct op_queue_info *q, uint64_t n)
 static bool both_consume(struct caller *k, const struct consumer *native,
                          const struct consumer *sqs)
 {
-    int64_t end_ms = probe_mono_ms() + BOUND_MS;
+    int64_t end_ms = probe_deadline();
     unsigned native_before = native->count;
     unsigned sqs_before = sqs->count;
 
@@ -212,7 +211,7 @@ static void the_rate_holds_for_two_protocols_across_a_failover(void **state)
     fill(k, "paced", MESSAGES);
     assert_int_equal(pthread_create(&threads[0], NULL, consume_natively, &native), 0);
     assert_int_equal(pthread_create(&threads[1], NULL, consume_by_sqs, &sqs), 0);
-    served = queue_until(k, "paced", BOUND_MS, is_half_done, MESSAGES) &&
+    served = queue_until(k, "paced", PATIENCE_MS, is_half_done, MESSAGES) &&
              both_consume(k, &native, &sqs);
     calm = native.count + sqs.count;
     kill_leader(c);
@@ -282,7 +281,7 @@ static void a_waiting_queue_writes_nothing_and_says_so(void **state)
     gateway_kill(&g);
     (void)snprintf(text, sizeof text, "--cluster %s queue show daily",
                    cluster_addresses(c));
-    run_words(cluster_program("holdfast"), text, "", 0, BOUND_MS, &r);
+    run_words(cluster_program("holdfast"), text, "", 0, PATIENCE_MS, &r);
     assert_non_null(strstr(r.out, "at its rate limit until"));
     run_done(&r);
 

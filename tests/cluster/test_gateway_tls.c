@@ -7,7 +7,6 @@
 #include <signal.h>
 #include <sys/stat.h>
 
-#define BOUND_MS         20000
 #define CURL_NOT_TRUSTED 60
 
 struct fixture {
@@ -108,7 +107,7 @@ static int post(const struct fixture *x, const struct authority *trusted,
                    : strstr(path, "/console/") != NULL ? "X-Holdfast-Code: "
                                                        : "Authorization: Bearer ",
                    token != NULL ? token : "1");
-    run_program(argv, "", 0, BOUND_MS, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     if (out != NULL) {
         *out = r.out;
         r.out = NULL;

@@ -34,7 +34,7 @@ static struct hf_client *open_with_queue(struct cluster *c, const char *queue,
     assert_status(queue_create(&k, queue, attributes), HF_OK);
     caller_done(&k);
     assert_status(hf_client_open(cluster_addresses(c), NULL, &client, NULL), HF_OK);
-    hf_client_set_timeout(client, 60000);
+    hf_client_set_timeout(client, PATIENCE_MS);
     hf_client_gather_sends(client, 1);
     memset(outcomes, 0, sizeof outcomes);
     return client;
@@ -107,7 +107,7 @@ static double commands_of(struct cluster *c, int node)
 static void a_wrong_send_harms_no_neighbour(void **state)
 {
     struct hf_client *client = open_with_queue(*state, "mixed", "max_delay=1000");
-    int leader = cluster_leader(*state, 10000);
+    int leader = cluster_leader(*state, PATIENCE_MS);
     double before = commands_of(*state, leader);
 
     for (unsigned n = 0; n < SENDS; n++) {
@@ -156,7 +156,7 @@ static void a_full_queue_holds_back_only_the_rest(void **state)
 static int send_unanswered(struct cluster *c, struct hf_client *client,
                            const char *queue)
 {
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     double before;
 
     /* This opens the session. */

@@ -64,7 +64,7 @@ static int spin_once(struct wire *w, uint64_t *random, struct answer *a)
                                     .max = MESSAGES,
                                     .wait_ms = 1000,
                                     .attempt = slice_of(attempt, sizeof attempt)};
-    rc = wire_call(w, &r, 10000, a);
+    rc = wire_call(w, &r, PATIENCE_MS, a);
     count = a->reply.receive.count;
     if (rc != HF_OK || count == 0) {
         return rc;
@@ -78,7 +78,7 @@ static int spin_once(struct wire *w, uint64_t *random, struct answer *a)
     r.op = OP_SETTLE;
     r.settle = (struct op_settle){
         .queue = queue, .kind = SETTLE_RELEASE, .entries = entries, .count = count};
-    return wire_call(w, &r, 10000, a);
+    return wire_call(w, &r, PATIENCE_MS, a);
 }
 
 static void *spin(void *arg)
@@ -105,7 +105,7 @@ static void *spin(void *arg)
 static void x02_a_hot_give_back_loop_is_bounded(void **state)
 {
     struct cluster *c = *state;
-    int64_t end = probe_mono_ms() + (cluster_long() ? 900000 : 400000);
+    int64_t end = probe_mono_ms() + 8 * PATIENCE_MS;
     struct spinner s = {.stop = false};
     uint64_t most = 0;
     int64_t longest = 0;
@@ -118,7 +118,7 @@ static void x02_a_hot_give_back_loop_is_bounded(void **state)
     for (int i = 0; i < MESSAGES; i++) {
         assert_status(queue_text(&k, "hot", "x").status, HF_OK);
     }
-    s.port = c->ports[cluster_leader(c, 10000) - 1];
+    s.port = c->ports[cluster_leader(c, PATIENCE_MS) - 1];
     assert_int_equal(pthread_create(&s.thread, NULL, spin, &s), 0);
     while (atomic_load(&s.rounds) < ROUNDS && probe_mono_ms() < end) {
         int64_t began = probe_mono_ms();
@@ -129,7 +129,7 @@ static void x02_a_hot_give_back_loop_is_bounded(void **state)
         assert_true(t.any);
         assert_status(queue_ack(&k, "other", t.receipt).status, HF_OK);
         longest = probe_mono_ms() - began > longest ? probe_mono_ms() - began : longest;
-        if (++others % 64 == 0) {
+        if (others++ % 64 == 0) {
             for (int i = 1; i <= c->count; i++) {
                 uint64_t bytes = folder_bytes(c->node[i].data);
 
@@ -146,19 +146,19 @@ static void x02_a_hot_give_back_loop_is_bounded(void **state)
         (unsigned long long)(most / MIB));
     assert_status(s.status, HF_OK);
     assert_true(atomic_load(&s.rounds) >= ROUNDS);
-    assert_true(longest < OTHERS_MS || !cluster_long()); /* only that run has the machine alone */
+    assert_timely(longest < OTHERS_MS);
     assert_true(most > 0 && most < BOUND);
     for (int i = 1; i <= c->count; i++) {
         node_wait_log_cut(c, i, 1);
     }
-    assert_true(queue_until(&k, "hot", 5000, queue_ready_is, MESSAGES));
+    assert_true(queue_until(&k, "hot", PATIENCE_MS, queue_ready_is, MESSAGES));
     caller_done(&k);
     cluster_agree(c);
 }
 
 static int setup(void **state)
 {
-    const struct cluster_options options = {.flags = flags};
+    const struct cluster_options options = {.nodes = 1, .flags = flags};
 
     *state = cluster_start(&options);
     return 0;

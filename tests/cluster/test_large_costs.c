@@ -113,7 +113,7 @@ static void count_round(struct cluster *c, struct hf_client *client,
         struct costs all;
         double seconds;
 
-        node_wait_applied(c, n, stamp.index, 60000);
+        node_wait_applied(c, n, stamp.index, PATIENCE_MS);
         all = costs_so_far(c->node[n].pid);
         seconds = (double)(probe_mono_ms() - began_ms) / 1000;
         all.faults -= before[n].faults;
@@ -130,7 +130,7 @@ static void count_round(struct cluster *c, struct hf_client *client,
 static void a_busy_node_keeps_its_memory_and_writes_once(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     struct costs least[CLUSTER_NODES + 1];
     struct hf_client *client;
 
@@ -157,7 +157,7 @@ static void a_busy_node_keeps_its_memory_and_writes_once(void **state)
 static void a_quiet_node_returns_its_memory(void **state)
 {
     struct cluster *c = *state;
-    pid_t pid = c->node[cluster_leader(c, 10000)].pid;
+    pid_t pid = c->node[cluster_leader(c, PATIENCE_MS)].pid;
     struct hf_client *client;
     int64_t until_ms;
     uint64_t busy_bytes;
@@ -167,7 +167,7 @@ static void a_quiet_node_returns_its_memory(void **state)
     run_round(client, "quiet");
     busy_bytes = probe_memory(pid).anonymous_bytes;
     hf_client_close(client);
-    until_ms = probe_mono_ms() + 60000;
+    until_ms = probe_deadline();
     while (HAS_USUAL_HEAP && probe_memory(pid).anonymous_bytes > busy_bytes - 4 * MIB) {
         assert_true(probe_mono_ms() < until_ms);
         probe_pause(50);
@@ -192,5 +192,6 @@ int main(void)
         cluster_unit_test(a_quiet_node_returns_its_memory),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, setup, cluster_group_teardown);
 }

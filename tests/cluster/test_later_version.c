@@ -292,7 +292,7 @@ static void refused(struct cluster *c, char text[4096])
     char line[4096];
 
     node_start(c, NODE);
-    assert_int_equal(node_reap(c, NODE, 15000), 1);
+    assert_int_equal(node_reap(c, NODE, PATIENCE_MS), 1);
     f = fopen(c->node[NODE].log, "r");
     assert_non_null(f);
     text[0] = '\0';
@@ -312,7 +312,7 @@ static void assert_same(const char *a, const char *b)
         "spare-*",       "-x", "filling", a,      b,    NULL};
     struct run r;
 
-    run_program(argv, "", 0, 60000, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     if (r.exit_code != 0) {
         print_error("%s%s\n", r.out, r.err);
     }
@@ -468,7 +468,7 @@ static void a_later_backup_is_not_restored(void **state)
         (void)snprintf(file, sizeof file, "%s/backup-%zu", c->dir, i);
         (void)snprintf(line, sizeof line, "--cluster %s cluster backup %s",
                        cluster_addresses(c), file);
-        run_words(cluster_program("holdfast"), line, "", 0, 30000, &r);
+        run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
         assert_int_equal(r.exit_code, 0);
         run_done(&r);
         data = load(file, &len);
@@ -477,7 +477,7 @@ static void a_later_backup_is_not_restored(void **state)
         store(file, data, len);
         free(data);
         (void)snprintf(line, sizeof line, "--restore %s --data %s", file, target);
-        run_words(cluster_program("holdfastd"), line, "", 0, 30000, &r);
+        run_words(cluster_program("holdfastd"), line, "", 0, PATIENCE_MS, &r);
         assert_int_equal(r.exit_code, 1);
         if (strstr(r.err, BACKUP_LATER) == NULL) {
             fail_msg("the restore says: %s", r.err);
@@ -502,7 +502,7 @@ static void a_later_peer_is_known_as_such(void **state)
     memcpy(proof, challenge, 8);
     proof[7]++;
     assert_true(probe_write(fd, proof, sizeof proof));
-    assert_true(probe_closed(fd, 10000));
+    assert_true(probe_closed(fd, PATIENCE_MS));
     close(fd);
     assert_true(node_log_contains(c, 1, LATER_PEER));
     raised("raftlog/peer/handshake.c");
@@ -569,7 +569,7 @@ static void later_words_of_a_peer_are_known_as_such(void **state)
         bytes_put_u32(frame + 4, words[i].type);
         bytes_put_u32(frame + 8, crc32c(0, payload, 16));
         assert_true(probe_write(fd, frame, sizeof frame));
-        assert_true(probe_closed(fd, 10000));
+        assert_true(probe_closed(fd, PATIENCE_MS));
         close(fd);
         assert_true(node_log_contains(c, NODE, LATER_PEER));
         raised(words[i].source);
@@ -591,7 +591,7 @@ static void a_later_receipt_is_refused(void **state)
     receipt_format(bytes, text);
     (void)snprintf(line, sizeof line, "--cluster %s ack later %s", cluster_addresses(c),
                    text);
-    run_words(cluster_program("holdfast"), line, "", 0, 30000, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 1);
     assert_non_null(strstr(r.err, "ReceiptMalformed"));
     run_done(&r);
@@ -618,7 +618,7 @@ static void a_later_client_is_told_so(void **state)
     assert_true(len > 0);
     assert_non_null(
         memmem(answer, (size_t)len, "the client is newer than this node", 32));
-    assert_true(probe_closed(fd, 10000));
+    assert_true(probe_closed(fd, PATIENCE_MS));
     close(fd);
     raised("proto/op.h");
 }
@@ -646,7 +646,7 @@ static void every_format_has_been_raised(void **state)
     size_t count = 0;
 
     (void)state;
-    run_program(argv, "", 0, 30000, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     rest = r.out;
     while ((source = strsep(&rest, "\n")) != NULL && source[0] != '\0') {
@@ -693,7 +693,7 @@ static int setup(void **state)
     static const char *const flags[] = {"--checkpoint-bytes", "1MiB",
                                         "--trailing-bytes", "0", NULL};
     struct cluster_options o = {.flags = flags};
-    int64_t end = probe_mono_ms() + 60000;
+    int64_t end = probe_deadline();
     struct cluster *c = cluster_start(&o);
     struct caller k;
 

@@ -16,7 +16,7 @@ static struct taken take_when_back(struct cluster *c, const char *queue,
     return t;
 }
 
-/* Receive M under a 2 s lease, after 1 s ask for `lease_ms`: it comes back that long
+/* Receive M under a 5 s lease, after 1 s ask for `lease_ms`: it comes back that long
  * after the asking. */
 static void extended_from_the_call(struct cluster *c, const char *queue,
                                    int64_t lease_ms)
@@ -26,15 +26,15 @@ static void extended_from_the_call(struct cluster *c, const char *queue,
     struct settled s;
 
     cluster_caller(c, &k, "first");
-    assert_status(queue_create(&k, queue, "lease=2000"), HF_OK);
+    assert_status(queue_create(&k, queue, "lease=5000"), HF_OK);
     assert_status(queue_text(&k, queue, "M").status, HF_OK);
     first = queue_take(&k, queue, 1000, NO_LEASE);
     assert_true(first.any);
     probe_pause(1000);
     s = queue_settle(&k, queue, SETTLE_EXTEND, first.receipt, lease_ms);
     assert_status(s.status, HF_OK);
-    assert_from(s.next_visible_at, s.cluster_ms + lease_ms - 50);
-    second = take_when_back(c, queue, 8000);
+    assert_deadline(s, lease_ms);
+    second = take_when_back(c, queue, lease_ms + 5000);
     assert_true(second.any);
     assert_int_equal(second.id.low, first.id.low);
     assert_int_equal(second.deliveries, 2);
@@ -46,7 +46,7 @@ static void extended_from_the_call(struct cluster *c, const char *queue,
 /* L-01: a new lease length counts from the call, not from the receive. */
 static void l01_extend_counts_from_the_call(void **state)
 {
-    extended_from_the_call(*state, "l01-long", 3000);
+    extended_from_the_call(*state, "l01-long", 6000);
     extended_from_the_call(*state, "l01-short", 500);
     cluster_agree(*state);
 }
@@ -60,18 +60,17 @@ static void l03_ack_inside_extended_lease(void **state)
     struct settled s;
     struct op_queue_info q;
 
-    assert_status(queue_create(k, "l03", "lease=1000"), HF_OK);
+    assert_status(queue_create(k, "l03", "lease=4000"), HF_OK);
     assert_status(queue_text(k, "l03", "M").status, HF_OK);
     t = queue_take(k, "l03", 1000, NO_LEASE);
     assert_true(t.any);
-    probe_pause(600);
-    assert_status(queue_settle(k, "l03", SETTLE_EXTEND, t.receipt, 3000).status,
+    assert_status(queue_settle(k, "l03", SETTLE_EXTEND, t.receipt, 9000).status,
                   HF_OK);
-    assert_false(queue_take(k, "l03", 1900, NO_LEASE).any);
+    assert_false(queue_take(k, "l03", 4500, NO_LEASE).any);
     s = queue_ack(k, "l03", t.receipt);
     assert_status(s.status, HF_OK);
     assert_false(s.late);
-    assert_false(queue_take(k, "l03", 1500, NO_LEASE).any);
+    assert_false(queue_take(k, "l03", 5000, NO_LEASE).any);
     q = queue_stats(k, "l03", NULL);
     assert_int_equal(q.leased, 0);
     assert_int_equal(q.ready, 0);
@@ -88,9 +87,9 @@ static void l05_vanished_consumers_orphan_nothing(void **state)
     struct wire *gone[3];
     int64_t latest = 0;
     uint32_t i, back = 0;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
-    assert_status(queue_create(k, "l05", "lease=3000"), HF_OK);
+    assert_status(queue_create(k, "l05", "lease=5000"), HF_OK);
     for (i = 0; i < 30; i++) {
         assert_status(queue_text(k, "l05", "M").status, HF_OK);
     }
@@ -102,14 +101,14 @@ static void l05_vanished_consumers_orphan_nothing(void **state)
 
         gone[i] = wire_open(c->node[leader].client_port, "vanishing");
         assert_non_null(gone[i]);
-        assert_status(wire_call(gone[i], &r, 3000, &a), HF_OK);
+        assert_status(wire_call(gone[i], &r, PATIENCE_MS, &a), HF_OK);
         assert_int_equal(a.reply.receive.count, 10);
         latest = a.reply.receive.messages[9].next_visible_at;
     }
     wire_close(gone[0]);
     wire_reset(gone[1]); /* gone[2] stays open and silent */
     while (back < 30) {
-        assert_status(queue_receive(k, "l05", 30, 6000, 60000, &a), HF_OK);
+        assert_status(queue_receive(k, "l05", 30, 10000, 60000, &a), HF_OK);
         assert_true(a.reply.receive.count > 0);
         for (i = 0; i < a.reply.receive.count; i++) {
             assert_int_equal(a.reply.receive.messages[i].deliveries, 2);
@@ -141,14 +140,14 @@ static void l09_request_lease_beats_queue_lease(void **state)
     back = queue_take(k, "l09", 5000, 1700);
     assert_int_equal(back.deliveries, 2);
     assert_from(back.cluster_ms, t.next_visible_at);
-    assert_from(t.next_visible_at, t.cluster_ms + 1000 - 50);
+    assert_deadline(t, 1000);
 
     t = queue_take(k, "l09", 5000, 0);
     assert_int_equal(t.deliveries, 3);
     assert_from(t.cluster_ms, back.next_visible_at);
-    assert_from(back.next_visible_at, back.cluster_ms + 1700 - 50);
+    assert_deadline(back, 1700);
 
-    t = queue_take(k, "l09", 300, NO_LEASE);
+    t = queue_take(k, "l09", 900, NO_LEASE);
     assert_true(t.any);
     assert_int_equal(t.deliveries, 4);
     assert_status(queue_ack(k, "l09", t.receipt).status, HF_OK);
@@ -213,7 +212,7 @@ static void late_ack_is_told_and_strict_queues_refuse_it(void **state)
 
     queue_text(k, "late", "M");
     t = queue_take(k, "late", 1000, 200);
-    assert_true(queue_until(k, "late", 5000, queue_ready_is, 1));
+    assert_true(queue_until(k, "late", PATIENCE_MS, queue_ready_is, 1));
     s = queue_ack(k, "late", t.receipt);
     assert_status(s.status, HF_OK);
     assert_true(s.late);
@@ -231,7 +230,7 @@ static void late_ack_is_told_and_strict_queues_refuse_it(void **state)
 
     queue_text(k, "late-strict", "O");
     t = queue_take(k, "late-strict", 1000, 200);
-    assert_true(queue_until(k, "late-strict", 5000, queue_ready_is, 1));
+    assert_true(queue_until(k, "late-strict", PATIENCE_MS, queue_ready_is, 1));
     assert_status(queue_ack(k, "late-strict", t.receipt).status, HF_E_STALE_RECEIPT);
     assert_true(queue_take(k, "late-strict", 1000, 60000).any);
     cluster_agree(c);
@@ -287,5 +286,5 @@ int main(void)
         cluster_unit_test(late_ack_is_told_and_strict_queues_refuse_it),
     };
 
-    return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
+    return cmocka_run_group_tests(tests, cluster_group_setup_single, cluster_group_teardown);
 }

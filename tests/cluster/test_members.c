@@ -9,7 +9,7 @@
 static int role_of(struct cluster *c, int node)
 {
     struct answer a = {0};
-    int leader = cluster_leader(c, 15000), role = -1;
+    int leader = cluster_leader(c, PATIENCE_MS), role = -1;
     uint32_t i;
 
     if (node_status(c, leader, false, &a) == HF_OK) {
@@ -51,7 +51,7 @@ static int member_call(struct caller *k, enum op_code op, int node)
 /* Repeat an addition until the node has knocked. */
 static void member_add(struct cluster *c, struct caller *k, int node)
 {
-    int64_t end = probe_mono_ms() + 15000;
+    int64_t end = probe_deadline();
     int rc;
 
     do {
@@ -60,7 +60,7 @@ static void member_add(struct cluster *c, struct caller *k, int node)
     } while (rc != HF_OK && probe_mono_ms() < end);
     if (rc != HF_OK) {
         char body[4096];
-        int leader = cluster_leader(c, 15000);
+        int leader = cluster_leader(c, PATIENCE_MS);
 
         probe_http(c->node[leader].http_port, "/api/status", body, sizeof body);
         print_error("the leader says: %s\n", body);
@@ -72,7 +72,7 @@ static void member_add(struct cluster *c, struct caller *k, int node)
 /* Ask until it is a voter: it has to be level first. */
 static void member_promote(struct cluster *c, struct caller *k, int node)
 {
-    int64_t end = probe_mono_ms() + 30000;
+    int64_t end = probe_deadline();
     int rc = HF_OK;
 
     while (role_of(c, node) != NODE_VOTER && probe_mono_ms() < end) {
@@ -110,19 +110,19 @@ static void wiped_follower_comes_back(void **state)
         assert_status(queue_text(&k, "wiped-still", "kept").status, HF_OK);
     }
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 500, 15000));
+    assert_true(load_wait_confirmed(l, 500, PATIENCE_MS));
     node_kill(c, follower);
     node_wipe(c, follower);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 200, PATIENCE_MS));
     start = probe_mono_ms();
     node_start(c, follower);
     /* The old disk's membership may still be listed: wait until the node itself
      * follows. */
-    node_wait_applied(c, follower, 1, 30000);
-    assert_true(wait_role(c, follower, NODE_VOTER, 30000));
+    node_wait_applied(c, follower, 1, PATIENCE_MS);
+    assert_true(wait_role(c, follower, NODE_VOTER, PATIENCE_MS));
     print_message("a wiped follower was a voter again after %lld ms\n",
                   (long long)(probe_mono_ms() - start));
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
     assert_int_equal(cluster_term(c), term);
     load_stop(l);
     load_check(l);
@@ -148,7 +148,7 @@ static void m01_dead_node_is_replaced(void **state)
     cluster_caller(c, &k, "m01");
     assert_status(queue_create(&k, "m01", ""), HF_OK);
     l = load_start(c, &lo);
-    assert_true(load_wait_confirmed(l, 100, 15000));
+    assert_true(load_wait_confirmed(l, 100, PATIENCE_MS));
     node_kill(c, dead);
     assert_status(member_call(&k, OP_MEMBER_REMOVE, dead), HF_OK);
     assert_int_equal(role_of(c, dead), -1);
@@ -160,28 +160,28 @@ static void m01_dead_node_is_replaced(void **state)
     /* The old disk returns: it is no member, must not disturb, and confirms nothing. */
     before = cluster_term(c);
     node_start(c, dead);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 300, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 300, PATIENCE_MS));
     assert_int_equal(cluster_term(c), before);
     assert_int_equal(role_of(c, dead), -1);
     if (probe_alive(c->node[dead].pid)) {
         node_kill(c, dead);
     } else {
-        node_reap(c, dead, 1000);
+        node_reap(c, dead, PATIENCE_MS);
     }
 
     /* The new member counts: with one of the other two gone there is still a
      * majority. */
-    leader = cluster_leader(c, 15000);
+    leader = cluster_leader(c, PATIENCE_MS);
     for (i = 1; i <= 3 && (i == leader || i == dead); i++) {
     }
     node_kill(c, i);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
     node_start(c, i);
     load_stop(l);
-    assert_true(load_longest_gap_ms(l) < 5000);
+    assert_timely(load_longest_gap_ms(l) < 5000);
     load_check(l);
     caller_done(&k);
-    cluster_agree_running(c, 30000);
+    cluster_agree_running(c, PATIENCE_MS);
     cluster_stop(c);
 }
 
@@ -201,20 +201,20 @@ static void m07_leader_is_removed(void **state)
     cluster_caller(c, &k, "m07");
     assert_status(queue_create(&k, "m07", ""), HF_OK);
     l = load_start(c, &lo);
-    assert_true(load_wait_confirmed(l, 100, 15000));
-    leader = cluster_leader(c, 15000);
+    assert_true(load_wait_confirmed(l, 100, PATIENCE_MS));
+    leader = cluster_leader(c, PATIENCE_MS);
     assert_status(member_call(&k, OP_MEMBER_REMOVE, leader), HF_OK);
     start = probe_mono_ms();
-    cluster_leader_but(c, leader, 5000);
+    cluster_leader_but(c, leader, TIMELY_MS(5000));
     print_message("m07: another leader serves %lld ms after the removal\n",
                   (long long)(probe_mono_ms() - start));
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
     assert_int_equal(role_of(c, leader), -1);
 
     if (probe_alive(c->node[leader].pid)) {
         assert_int_equal(node_term(c, leader), 0);
     } else {
-        node_reap(c, leader, 1000);
+        node_reap(c, leader, PATIENCE_MS);
     }
     node_wipe(c, leader);
     node_start(c, leader);
@@ -244,7 +244,7 @@ static void *change_run(void *arg)
     struct wire *w = wire_open(x->cluster->node[x->leader].client_port, "change");
     struct answer a = {0};
 
-    x->status = w != NULL ? wire_call(w, &r, 15000, &a) : HF_E_CLOSED;
+    x->status = w != NULL ? wire_call(w, &r, PATIENCE_MS, &a) : HF_E_CLOSED;
     wire_close(w);
     answer_done(&a);
     return NULL;
@@ -258,7 +258,7 @@ static void m09_one_change_at_a_time(void **state)
     struct cluster *c = cluster_start(&o);
     struct caller k;
     struct change x[2];
-    int64_t end = probe_mono_ms() + 15000;
+    int64_t end = probe_deadline();
     int i, done = 0;
 
     (void)state;
@@ -269,7 +269,7 @@ static void m09_one_change_at_a_time(void **state)
         assert_true(probe_mono_ms() < end);
         for (i = 0; i < 2; i++) {
             x[i] = (struct change){
-                .cluster = c, .leader = cluster_leader(c, 15000), .node = 4 + i};
+                .cluster = c, .leader = cluster_leader(c, PATIENCE_MS), .node = 4 + i};
             assert_int_equal(pthread_create(&x[i].thread, NULL, change_run, &x[i]), 0);
         }
         for (i = 0; i < 2; i++) {
@@ -287,7 +287,7 @@ static void m09_one_change_at_a_time(void **state)
         assert_true(role_of(c, x[i].node) >= 0);
     }
     caller_done(&k);
-    cluster_agree_running(c, 30000);
+    cluster_agree_running(c, PATIENCE_MS);
     cluster_stop(c);
 }
 

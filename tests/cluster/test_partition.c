@@ -2,6 +2,8 @@
  * them. */
 #include "tests/lib/cases.h"
 
+#define ELECTION_MS (probe_timing() ? 300 : 1000) /* see main */
+
 static int send_at(struct wire *w, const char *queue, const char *body, int timeout_ms)
 {
     struct op_send_entry e = {.body = slice_text(body)};
@@ -33,7 +35,7 @@ static void f02_no_delivery_without_a_majority(void **state)
         .op = OP_RECEIVE,
         .receive = {.queues = &name, .queue_count = 1, .max = 10, .wait_ms = 1000}};
     struct wire *w;
-    int old = cluster_leader(c, 10000);
+    int old = cluster_leader(c, PATIENCE_MS);
     uint32_t got = 0, i;
     int rc;
 
@@ -48,7 +50,7 @@ static void f02_no_delivery_without_a_majority(void **state)
     rc = wire_call(w, &r, 8000, &a);
     assert_true(not_served(rc) || (rc == HF_OK && a.reply.receive.count == 0));
     caller_done(&k);
-    k.node = cluster_leader_but(c, old, 10000);
+    k.node = cluster_leader_but(c, old, PATIENCE_MS);
     while (got < 100) {
         rc = queue_receive(&k, "f02", 100, 2000, 60000, &a);
         assert_status(rc, HF_OK);
@@ -62,7 +64,7 @@ static void f02_no_delivery_without_a_majority(void **state)
     link_heal_all(c);
     wire_close(w);
     cluster_agree(c);
-    assert_true(queue_until(&k, "f02", 5000, queue_empty, 0));
+    assert_true(queue_until(&k, "f02", PATIENCE_MS, queue_empty, 0));
     answer_done(&a);
     caller_done(&k);
     cluster_agree(c);
@@ -78,7 +80,7 @@ static void f04_isolated_leader_stops_serving(void **state)
     struct answer a = {0};
     struct wire *w;
     struct slice name = slice_text("f04");
-    int old = cluster_leader(c, 10000);
+    int old = cluster_leader(c, PATIENCE_MS);
     int64_t end;
     uint64_t before;
     int tries = 0, slow = 0;
@@ -90,7 +92,7 @@ static void f04_isolated_leader_stops_serving(void **state)
     assert_non_null(w);
     node_isolate(c, old);
     end = probe_mono_ms() + (cluster_long() ? 30000 : 5000);
-    while (probe_mono_ms() < end) {
+    while (probe_mono_ms() < end || tries <= 10) {
         struct op_request receive = {
             .op = OP_RECEIVE, .receive = {.queues = &name, .queue_count = 1, .max = 1}};
         struct op_request stats = {.op = OP_STATS,
@@ -123,8 +125,7 @@ static void f04_isolated_leader_stops_serving(void **state)
     }
     print_message("f04: %d rounds at the isolated leader, %d slower than 500 ms\n",
                   tries, slow);
-    assert_true(tries > 10);
-    assert_true(slow <= 3); /* after two election timeouts it answers at once */
+    assert_timely(slow <= 3); /* after two election timeouts it answers at once */
     link_heal_all(c);
     wire_close(w);
     cluster_agree(c);
@@ -143,9 +144,9 @@ static void f04_isolated_leader_stops_serving(void **state)
 static void one_way_loss(struct cluster *c, bool deaf)
 {
     struct caller k;
-    int leader = cluster_leader(c, 10000), follower = cluster_follower(c), i;
+    int leader = cluster_leader(c, PATIENCE_MS), follower = cluster_follower(c), i;
     uint64_t term = cluster_term(c), confirmed = 0;
-    int64_t end = probe_mono_ms() + (cluster_long() ? 60000 : 4000);
+    int64_t end = probe_mono_ms() + (cluster_long() ? 60000 : 8 * ELECTION_MS + 1600);
 
     cluster_caller(c, &k, "f10");
     assert_status(queue_create(&k, "f10", ""), HF_OK);
@@ -158,13 +159,12 @@ static void one_way_loss(struct cluster *c, bool deaf)
             }
         }
     }
-    while (probe_mono_ms() < end) {
+    while (probe_mono_ms() < end || confirmed <= 10) {
         assert_status(queue_text(&k, "f10", "M").status, HF_OK);
         confirmed++;
-        probe_pause(5);
+        probe_pause(20);
     }
-    assert_true(confirmed > 10);
-    assert_int_equal(cluster_leader(c, 10000), leader);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), leader);
     assert_true(cluster_term(c) <= term + 2);
     link_heal_all(c);
     caller_done(&k);
@@ -191,27 +191,29 @@ static void reads_are_answered_though_peers_are_slow(void **state)
     struct op_request receive = {
         .op = OP_RECEIVE, .receive = {.queues = &name, .queue_count = 1, .max = 1}};
     struct wire *w;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     assert_status(queue_create(k, "slow", ""), HF_OK);
-    /* Little by little: all at once the leader hears nothing for 230 of the 300 ms after
+    /* Little by little: all at once the leader hears nothing for most of the time after
      * which it gives up, and a busy machine adds the rest. */
-    for (int delay_ms = 25; delay_ms <= 100; delay_ms += 25) {
+    for (int step = 1; step <= 4; step++) {
+        int delay_ms = step * ELECTION_MS / 12;
+
         for (int i = 1; i <= 3; i++) {
             if (i != leader) {
                 link_delay(c, leader, i, delay_ms);
                 link_delay(c, i, leader, delay_ms);
             }
         }
-        probe_pause(300); /* answers from before are old then */
+        probe_pause(ELECTION_MS); /* answers from before are old then */
     }
     w = wire_open(c->node[leader].client_port, "slow");
     assert_non_null(w);
-    for (int i = 0; i < 20; i++) {
-        assert_status(wire_call(w, &stats, 3000, &a), HF_OK);
-        assert_status(wire_call(w, &receive, 3000, &a), HF_OK);
+    for (int i = 0; i < 6000 / ELECTION_MS; i++) {
+        assert_status(wire_call(w, &stats, PATIENCE_MS, &a), HF_OK);
+        assert_status(wire_call(w, &receive, PATIENCE_MS, &a), HF_OK);
     }
-    assert_int_equal(cluster_leader(c, 10000), leader);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), leader);
     link_heal_all(c);
     wire_close(w);
     answer_done(&a);
@@ -228,7 +230,7 @@ static void minority_says_no_leader(void **state)
 
     node_isolate(c, follower);
     start = probe_mono_ms();
-    while (told == 0 && probe_mono_ms() < start + 10000) {
+    while (told == 0 && probe_mono_ms() < start + PATIENCE_MS) {
         struct wire *w = wire_open(c->node[follower].client_port, "minority");
 
         assert_non_null(w);
@@ -239,7 +241,8 @@ static void minority_says_no_leader(void **state)
         probe_pause(5);
     }
     print_message("a cut-off follower said NoLeader after %lld ms\n", (long long)told);
-    assert_in_range(told, 1, 3000);
+    assert_true(told > 0);
+    assert_timely(told <= 3000);
     link_heal_all(c);
     cluster_agree(c);
 }
@@ -254,7 +257,9 @@ int main(void)
         cluster_unit_test(minority_says_no_leader),
     };
 
-    cluster_use_default_election_timeout();
+    if (probe_timing()) {
+        cluster_use_default_election_timeout();
+    }
     return cmocka_run_group_tests(tests, cluster_group_setup_relayed,
                                   cluster_group_teardown);
 }

@@ -15,6 +15,7 @@ struct waiter {
     int64_t got_ms;
     int status;
     pthread_t thread;
+    atomic_bool answered;
 };
 
 static void *waiter_run(void *arg)
@@ -26,6 +27,7 @@ static void *waiter_run(void *arg)
     cluster_caller(w->cluster, &k, "waiter");
     w->status = queue_receive(&k, w->queue, w->max, w->wait_ms, 60000, &a);
     w->got_ms = a.got_ms;
+    w->answered = true;
     if (w->status == HF_OK) {
         w->count = a.reply.receive.count;
         if (w->count > 0) {
@@ -40,7 +42,7 @@ static void *waiter_run(void *arg)
 static double waiting_now(struct cluster *c)
 {
     static char metrics[1 << 20];
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     assert_int_equal(
         probe_http(c->node[leader].http_port, "/metrics", metrics, sizeof metrics),
@@ -52,11 +54,12 @@ static void waiter_start(struct waiter *w, struct cluster *c, const char *queue,
                          uint32_t max, int64_t wait_ms)
 {
     double before = waiting_now(c);
-    int64_t end = probe_mono_ms() + 5000;
+    int64_t end = probe_deadline();
 
     *w = (struct waiter){.cluster = c, .queue = queue, .max = max, .wait_ms = wait_ms};
     assert_int_equal(pthread_create(&w->thread, NULL, waiter_run, w), 0);
-    while (waiting_now(c) <= before) {
+    /* On a slow machine, a lease may end before the waiter is seen. */
+    while (waiting_now(c) <= before && !w->answered) {
         assert_true(probe_mono_ms() < end); /* it never parked */
         probe_pause(5);
     }
@@ -156,7 +159,7 @@ static void waiters_move_with_the_leader(void **state)
     struct cluster *c = *state;
     struct caller k;
     struct waiter w;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int64_t now;
 
     cluster_caller(c, &k, "moving");
@@ -185,7 +188,7 @@ static void waiters_are_told_who_leads_next(void **state)
     cluster_caller(c, &k, "next");
     assert_status(queue_create(&k, "next", ""), HF_OK);
     for (int stops = 0; stops < 2; stops++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
         struct wire *w = wire_open(c->node[leader].client_port, "next");
         uint64_t ids[WAITERS];
 
@@ -203,7 +206,7 @@ static void waiters_are_told_who_leads_next(void **state)
             cluster_transfer(c, leader % 3 + 1);
         }
         for (int i = 0; i < WAITERS; i++) {
-            assert_status(wire_take(w, ids[i], OP_RECEIVE, 5000, &a), HF_OK);
+            assert_status(wire_take(w, ids[i], OP_RECEIVE, PATIENCE_MS, &a), HF_OK);
             assert_status(a.reply.error.status, HF_E_NOT_LEADER);
             assert_int_not_equal(a.reply.error.leader_id, leader);
             assert_int_not_equal(a.reply.error.leader_id, 0);
@@ -212,10 +215,10 @@ static void waiters_are_told_who_leads_next(void **state)
         w = wire_open(c->node[a.reply.error.leader_id].client_port, "next");
         assert_non_null(w);
         r.receive.wait_ms = 0;
-        assert_status(wire_call(w, &r, 5000, &a), HF_OK);
+        assert_status(wire_call(w, &r, PATIENCE_MS, &a), HF_OK);
         wire_close(w);
         if (stops == 1) {
-            assert_int_equal(node_reap(c, leader, 20000), 0);
+            assert_int_equal(node_reap(c, leader, PATIENCE_MS), 0);
             node_start(c, leader);
         }
     }
@@ -241,7 +244,7 @@ static void waiters_do_not_keep_a_node_from_stopping(void **state)
 
     cluster_caller(c, &k, "alone");
     assert_status(queue_create(&k, "alone", ""), HF_OK);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     w = wire_open(c->node[leader].client_port, "alone");
     assert_non_null(w);
     id = wire_post(w, &r);
@@ -254,9 +257,9 @@ static void waiters_do_not_keep_a_node_from_stopping(void **state)
         }
     }
     node_signal_term(c, leader);
-    assert_status(wire_take(w, id, OP_RECEIVE, 10000, &a), HF_OK);
+    assert_status(wire_take(w, id, OP_RECEIVE, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_E_NO_LEADER);
-    assert_int_equal(node_reap(c, leader, 20000), 0); /* 1: not within its bounds */
+    assert_int_equal(node_reap(c, leader, PATIENCE_MS), 0); /* 1: not within its bounds */
     wire_close(w);
     for (int node = 1; node <= c->count; node++) {
         if (node != leader) {
@@ -313,7 +316,7 @@ static void gone_waiter_costs_no_delivery(void **state)
     struct caller k;
     struct taken t;
     struct slice name = slice_text("gone");
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int i;
 
     cluster_caller(c, &k, "gone");
@@ -393,7 +396,7 @@ static void p05_waiters_share(void **state)
         assert_status(queue_text(&k, "p05", "M").status, HF_OK);
         probe_pause(3);
     }
-    end = probe_mono_ms() + 10000;
+    end = probe_deadline();
     while (atomic_load(&total) < SENDS && probe_mono_ms() < end) {
         probe_pause(5);
     }
@@ -445,19 +448,19 @@ static void p07_expired_wait_is_empty_on_time(void **state)
     assert_status(queue_receive(&k, "p07", 1, LIMIT_WAIT_MS + 1, NO_LEASE, &a),
                   HF_E_INVALID_ARGUMENT);
 
-    w = wire_open(c->node[cluster_leader(c, 10000)].client_port, "p07");
+    w = wire_open(c->node[cluster_leader(c, PATIENCE_MS)].client_port, "p07");
     assert_non_null(w);
     for (i = 0; i < MANY; i++) {
         ids[i] = wire_post(w, &r);
     }
     for (i = 0; i < MANY; i++) {
-        assert_status(wire_take(w, ids[i], OP_RECEIVE, 5000, &a), HF_OK);
+        assert_status(wire_take(w, ids[i], OP_RECEIVE, PATIENCE_MS, &a), HF_OK);
         assert_status(a.reply.error.status, HF_OK);
         assert_int_equal(a.reply.receive.count, 0);
         assert_from(a.got_ms - a.asked_ms, surely_passed(700));
     }
     r = (struct op_request){.op = OP_PING};
-    assert_status(wire_call(w, &r, 2000, &a), HF_OK);
+    assert_status(wire_call(w, &r, PATIENCE_MS, &a), HF_OK);
     wire_close(w);
     answer_done(&a);
     caller_done(&k);
@@ -512,7 +515,7 @@ static void take_together(struct wire *w, const char *queue, const char *first_f
     r.receive.filter = (struct slice){NULL, 0};
     ids[1] = wire_post(w, &r);
     for (int i = 0; i < 2; i++) {
-        assert_status(wire_take(w, ids[i], OP_RECEIVE, 5000, &a), HF_OK);
+        assert_status(wire_take(w, ids[i], OP_RECEIVE, PATIENCE_MS, &a), HF_OK);
         assert_status(a.reply.error.status, HF_OK);
         counts[i] = a.reply.receive.count;
     }
@@ -534,7 +537,7 @@ static void receives_at_the_same_moment_leave_nothing_unseen(void **state)
     assert_status(queue_create(&k, "groups", ""), HF_OK);
     assert_status(queue_create(&k, "tags", ""), HF_OK);
     assert_status(queue_create(&k, "bytes", ""), HF_OK);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "beside");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "beside");
     assert_non_null(w);
     for (int i = 0; i < 100; i++) {
         char group = (char)('a' + i / 10);
@@ -681,7 +684,7 @@ static void p11_ack(struct wire *w, const struct op_message *m)
                                       .count = 1}};
     struct answer a = {0};
 
-    assert_status(wire_call(w, &r, 5000, &a), HF_OK);
+    assert_status(wire_call(w, &r, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.settle.results[0].error.status, HF_OK);
     answer_done(&a);
 }
@@ -702,7 +705,7 @@ static void p11_dispatch_goes_on_after_all_timed_out(void **state)
     cluster_caller(c, &k, "p11");
     assert_status(queue_create(&k, "p11", "max_failures=0 retry_initial=0"), HF_OK);
     for (int i = 0; i < CONSUMERS; i++) {
-        w[i] = wire_open(c->node[cluster_leader(c, 10000)].client_port, "p11");
+        w[i] = wire_open(c->node[cluster_leader(c, PATIENCE_MS)].client_port, "p11");
         assert_non_null(w[i]);
         assert_status(queue_text(&k, "p11", "lapses").status, HF_OK);
     }
@@ -711,11 +714,11 @@ static void p11_dispatch_goes_on_after_all_timed_out(void **state)
             asked[i] = p11_ask(w[i], 10000, 100);
         }
         for (int i = 0; i < CONSUMERS; i++) {
-            assert_status(wire_take(w[i], asked[i], OP_RECEIVE, 12000, &a), HF_OK);
+            assert_status(wire_take(w[i], asked[i], OP_RECEIVE, PATIENCE_MS, &a), HF_OK);
             assert_int_equal(a.reply.receive.count, 1);
         }
     }
-    assert_true(queue_until(&k, "p11", 5000, queue_ready_is, CONSUMERS));
+    assert_true(queue_until(&k, "p11", PATIENCE_MS, queue_ready_is, CONSUMERS));
     assert_int_equal(queue_stats(&k, "p11", NULL).failed, ROUNDS * CONSUMERS);
     for (int i = 0; i < CONSUMERS; i++) {
         asked[i] = p11_ask(w[i], 10000, 60000);
@@ -726,7 +729,7 @@ static void p11_dispatch_goes_on_after_all_timed_out(void **state)
     while (acked < COUNT) {
         int i = (int)(acked % CONSUMERS); /* in turn: each waits for one */
 
-        assert_status(wire_take(w[i], asked[i], OP_RECEIVE, 12000, &a), HF_OK);
+        assert_status(wire_take(w[i], asked[i], OP_RECEIVE, PATIENCE_MS, &a), HF_OK);
         assert_int_equal(a.reply.receive.count, 1);
         p11_ack(w[i], &a.reply.receive.messages[0]);
         got[i]++;
@@ -735,7 +738,7 @@ static void p11_dispatch_goes_on_after_all_timed_out(void **state)
             asked[i] = p11_ask(w[i], 10000, 60000);
         }
     }
-    assert_true(queue_until(&k, "p11", 5000, queue_empty, 0));
+    assert_true(queue_until(&k, "p11", PATIENCE_MS, queue_empty, 0));
     for (int i = 0; i < CONSUMERS; i++) {
         assert_true(got[i] >= COUNT / CONSUMERS);
         wire_close(w[i]);

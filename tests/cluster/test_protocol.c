@@ -95,7 +95,7 @@ static void w01_length_beyond_any_limit(void **state)
     struct cluster *c = *state;
     struct watch w = watch_begin(c);
     size_t i;
-    int say_hello, node = cluster_leader(c, 10000);
+    int say_hello, node = cluster_leader(c, PATIENCE_MS);
     uint8_t *junk = calloc(1, 1 << 20);
 
     assert_non_null(junk);
@@ -109,7 +109,7 @@ static void w01_length_beyond_any_limit(void **state)
             length_word(head, lengths[i]);
             assert_true(probe_write(fd, head, 4));
             probe_write(fd, junk, 1 << 20);
-            assert_true(probe_closed(fd, 2000));
+            assert_true(probe_closed(fd, TIMELY_MS(2000)));
             close(fd);
         }
     }
@@ -130,7 +130,7 @@ static void malformed_frames_end_the_connection(void **state)
     static const uint8_t inside[] = {0x93, 0x05, 0x15, 0xdf, 0xff, 0xff, 0xff, 0xff};
     uint8_t *nested = malloc(100000);
     uint64_t seed = probe_seed();
-    int say_hello, node = cluster_leader(c, 10000), round;
+    int say_hello, node = cluster_leader(c, PATIENCE_MS), round;
 
     assert_non_null(nested);
     memset(nested, 0x91, 100000);
@@ -148,7 +148,7 @@ static void malformed_frames_end_the_connection(void **state)
                 say_hello ? greeted(c, node) : probe_connect(c->node[node].client_port);
             assert_true(fd >= 0);
             frame_write(fd, bad[i].data, bad[i].len);
-            assert_true(probe_closed(fd, 2000));
+            assert_true(probe_closed(fd, TIMELY_MS(2000)));
             close(fd);
         }
         /* Truncated: a length, half of the message, then the end. */
@@ -157,7 +157,7 @@ static void malformed_frames_end_the_connection(void **state)
         probe_write(fd, head, 4);
         probe_write(fd, nested, 500);
         shutdown(fd, SHUT_WR);
-        assert_true(probe_closed(fd, 2000));
+        assert_true(probe_closed(fd, TIMELY_MS(2000)));
         close(fd);
         for (round = 0; round < 100; round++) {
             uint8_t noise[512];
@@ -175,7 +175,7 @@ static void malformed_frames_end_the_connection(void **state)
             }
             probe_write(fd, noise, sizeof noise);
             shutdown(fd, SHUT_WR);
-            assert_true(probe_closed(fd, 2000));
+            assert_true(probe_closed(fd, TIMELY_MS(2000)));
             close(fd);
         }
     }
@@ -207,7 +207,7 @@ static void w03_one_answer_per_request(void **state)
     assert_non_null(body);
     assert_status(queue_create(k, "w03", ""), HF_OK);
     large.body = slice_of(body, 300000);
-    w = wire_open(c->node[cluster_leader(c, 10000)].client_port, "w03");
+    w = wire_open(c->node[cluster_leader(c, PATIENCE_MS)].client_port, "w03");
     assert_non_null(w);
     id[0] = wire_post(w, &ok);
     id[1] = wire_post(w, &big);
@@ -215,17 +215,17 @@ static void w03_one_answer_per_request(void **state)
     frame_write(wire_fd(w), unknown_op,
                 sizeof unknown_op); /* id 0x7777, operation 999 */
     id[3] = wire_post(w, &ok);
-    assert_status(wire_take(w, id[0], OP_SEND, 3000, &a), HF_OK);
+    assert_status(wire_take(w, id[0], OP_SEND, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_OK);
     assert_status(a.reply.send.results[0].error.status, HF_OK);
-    assert_status(wire_take(w, id[1], OP_SEND, 3000, &a), HF_OK);
+    assert_status(wire_take(w, id[1], OP_SEND, PATIENCE_MS, &a), HF_OK);
     assert_true(a.reply.error.status == HF_E_TOO_LARGE ||
                 a.reply.send.results[0].error.status == HF_E_TOO_LARGE);
-    assert_status(wire_take(w, id[2], OP_SEND, 3000, &a), HF_OK);
+    assert_status(wire_take(w, id[2], OP_SEND, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_OK);
-    assert_status(wire_take(w, 0x7777, OP_PING, 3000, &a), HF_OK);
+    assert_status(wire_take(w, 0x7777, OP_PING, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_E_UNSUPPORTED);
-    assert_status(wire_take(w, id[3], OP_SEND, 3000, &a), HF_OK);
+    assert_status(wire_take(w, id[3], OP_SEND, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_OK);
     /* Nothing more comes: no second answer to any of them. */
     assert_status(wire_take(w, 999999, OP_PING, 200, &a), HF_E_TIMEOUT);
@@ -256,7 +256,7 @@ static void w03_every_operation_is_answered(void **state)
     int leader;
 
     dice_seed(&dice, "w03_every_operation_is_answered", 3);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     w = wire_open(c->node[leader].client_port, "w03");
     assert_non_null(w);
     arena_init(&arena, 64u << 20);
@@ -285,7 +285,7 @@ static void w03_every_operation_is_answered(void **state)
             assert_non_null(w);
         }
         id = wire_post(w, &request);
-        if (wire_take(w, id, request.op, 5000, &a) != HF_OK) {
+        if (wire_take(w, id, request.op, PATIENCE_MS, &a) != HF_OK) {
             fail_msg("%s has no answer", op_name(request.op));
         }
         assert_int_not_equal(a.reply.error.status, HF_E_PROTOCOL);
@@ -329,7 +329,7 @@ static void peer_noise(struct cluster *c, int node, uint64_t *seed, int rounds)
         }
         probe_write(fd, noise, len);
         shutdown(fd, SHUT_WR);
-        assert_true(probe_closed(fd, 5000));
+        assert_true(probe_closed(fd, PATIENCE_MS));
         close(fd);
     }
 }
@@ -388,13 +388,12 @@ static void x10_clients_that_never_read(void **state)
         .op = OP_PEEK, .peek = {.queue = name, .state = MESSAGE_READY, .limit = 10}};
     struct wire *w[CONNECTIONS] = {0};
     char *body = calloc(1, BODY);
-    int leader = cluster_leader(c, 10000), i;
+    int leader = cluster_leader(c, PATIENCE_MS), i;
     uint64_t before, most;
-    int64_t end = probe_mono_ms() + 60000, slowest = 0; /* a hung node, not a slow one */
+    int64_t end = probe_deadline(), slowest = 0; /* a hung node, not a slow one */
     int writable;
 
     (void)state;
-    k->attempt_ms = k->timeout_ms = 20000;
     assert_non_null(body);
     assert_status(queue_create(k, "x10", ""), HF_OK);
     for (i = 0; i < 20; i++) {
@@ -460,5 +459,6 @@ int main(void)
         cmocka_unit_test(x10_clients_that_never_read),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
 }

@@ -20,7 +20,7 @@ static void subscribe_for(struct wire *w, const char *queue, const char *filter,
     }
     *id = wire_post(w, &r);
     assert_true(*id != 0);
-    assert_status(wire_take(w, *id, OP_SUBSCRIBE, 5000, &a), HF_OK);
+    assert_status(wire_take(w, *id, OP_SUBSCRIBE, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_OK);
     assert_true(a.reply.subscribe.more);
     assert_int_equal(a.reply.subscribe.count, 0);
@@ -42,7 +42,7 @@ static void subscribe(struct wire *w, const char *queue, const char *filter,
 /* Messages of the next reply; 0: it was the last one. */
 static uint32_t next(struct wire *w, uint64_t id, struct answer *a)
 {
-    assert_status(wire_take(w, id, OP_SUBSCRIBE, 10000, a), HF_OK);
+    assert_status(wire_take(w, id, OP_SUBSCRIBE, PATIENCE_MS, a), HF_OK);
     return a->reply.error.status == HF_OK && a->reply.subscribe.more
                ? a->reply.subscribe.count
                : 0;
@@ -54,7 +54,7 @@ static void give_credit(struct wire *w, uint64_t id, uint32_t credit)
     struct answer a = {0};
 
     r.credit = (struct op_credit){.subscription = id, .credit = credit};
-    assert_status(wire_call(w, &r, 5000, &a), HF_OK);
+    assert_status(wire_call(w, &r, PATIENCE_MS, &a), HF_OK);
     answer_done(&a);
 }
 
@@ -70,7 +70,7 @@ static void pushed_in_order_while_credit_lasts(void **state)
     uint32_t acked = 0;
 
     assert_status(queue_create(k, "push", ""), HF_OK);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "pushed");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "pushed");
     assert_non_null(w);
     subscribe(w, "push", NULL, 50, &id);
     for (uint32_t i = 0; i < BURST; i++) {
@@ -96,7 +96,7 @@ static void pushed_in_order_while_credit_lasts(void **state)
         give_credit(w, id, count);
     }
     assert_int_equal(acked, BURST);
-    assert_true(queue_until(k, "push", 5000, queue_empty, 0));
+    assert_true(queue_until(k, "push", PATIENCE_MS, queue_empty, 0));
     answer_done(&a);
     wire_close(w);
     cluster_agree(c);
@@ -113,7 +113,7 @@ static void p03_a_gone_subscriber_costs_at_most_its_leases(void **state)
     uint64_t id;
 
     assert_status(queue_create(k, "p03", ""), HF_OK);
-    w = wire_open_releasing(c->ports[cluster_leader(c, 10000) - 1], "gone");
+    w = wire_open_releasing(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "gone");
     assert_non_null(w);
     subscribe(w, "p03", NULL, 1, &id);
     assert_status(queue_text(k, "p03", "1").status, HF_OK);
@@ -146,7 +146,7 @@ static void p11_pushing_goes_on_after_all_timed_out(void **state)
     assert_status(queue_create(k, "p11-push", "max_failures=0 retry_initial=0"),
                   HF_OK);
     for (int i = 0; i < SUBSCRIBERS; i++) {
-        w[i] = wire_open(c->node[cluster_leader(c, 10000)].client_port, "p11-push");
+        w[i] = wire_open(c->node[cluster_leader(c, PATIENCE_MS)].client_port, "p11-push");
         assert_non_null(w[i]);
         subscribe_for(w[i], "p11-push", NULL, 1, NULL, 100, &id[i]);
         assert_status(queue_text(k, "p11-push", "lapses").status, HF_OK);
@@ -159,7 +159,7 @@ static void p11_pushing_goes_on_after_all_timed_out(void **state)
             }
         }
     }
-    assert_true(queue_until(k, "p11-push", 5000, queue_ready_is, SUBSCRIBERS));
+    assert_true(queue_until(k, "p11-push", PATIENCE_MS, queue_ready_is, SUBSCRIBERS));
     assert_int_equal(queue_stats(k, "p11-push", NULL).failed, ROUNDS * SUBSCRIBERS);
     for (int i = 0; i < SUBSCRIBERS; i++) {
         give_credit(w[i], id[i], 1);
@@ -184,7 +184,7 @@ static void a_filter_holds_for_what_is_pushed(void **state)
     uint64_t id;
 
     assert_status(queue_create(k, "filter", ""), HF_OK);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "filtered");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "filtered");
     assert_non_null(w);
     subscribe(w, "filter", "red || green", 10, &id);
     assert_status(queue_send(k, "filter", "b", 1, &blue).status, HF_OK);
@@ -219,17 +219,17 @@ static void what_was_lost_comes_again(void **state)
 
     cluster_caller(c, &k, "again");
     assert_status(queue_create(&k, "again", ""), HF_OK);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     w = wire_open(c->ports[leader - 1], "lost");
     assert_non_null(w);
     subscribe_as(w, "again", NULL, 3, "attempt........\377", &id);
     assert_status(queue_text(&k, "again", "1").status, HF_OK);
     assert_status(queue_text(&k, "again", "2").status, HF_OK);
-    assert_true(queue_until(&k, "again", 5000, two_leased, 0));
+    assert_true(queue_until(&k, "again", PATIENCE_MS, two_leased, 0));
     wire_reset(w);
     caller_done(&k);
     node_kill(c, leader);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "found");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "found");
     assert_non_null(w);
     cluster_caller(c, &k, "again");
     assert_status(queue_text(&k, "again", "3").status, HF_OK);
@@ -265,7 +265,7 @@ static void one_consumer_at_a_time_whoever_leads(void **state)
 
     cluster_caller(c, &k, "single");
     assert_status(queue_create(&k, "single", "single_active_consumer=true"), HF_OK);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     w = wire_open(c->ports[leader - 1], "first");
     assert_non_null(w);
     subscribe_as(w, "single", NULL, 2, "first...........", &id);
@@ -283,7 +283,7 @@ static void one_consumer_at_a_time_whoever_leads(void **state)
     wire_close(w);
     caller_done(&k);
     node_kill(c, leader);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "second");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "second");
     assert_non_null(w);
     cluster_caller(c, &k, "single");
     subscribe_as(w, "single", NULL, 10, "second..........", &id);
@@ -315,8 +315,8 @@ static void a_hung_active_consumer_is_replaced(void **state)
     cluster_caller(c, &k, "hung");
     for (size_t i = 0; i < 2; i++) {
         const char *queue = i == 0 ? "hung-0" : "hung-1";
-        struct wire *hung = wire_open(c->ports[cluster_leader(c, 10000) - 1], "hung");
-        struct wire *w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "standby");
+        struct wire *hung = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "hung");
+        struct wire *w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "standby");
         struct taken t;
         uint64_t id;
 
@@ -356,7 +356,7 @@ static void subscriptions_share_max_inflight(void **state)
 
     cluster_caller(c, &k, "shared");
     assert_status(queue_create(&k, "shared", "max_inflight=1"), HF_OK);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "pushed");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "pushed");
     assert_non_null(w);
     for (int i = 0; i < 3; i++) {
         subscribe(w, "shared", NULL, 100, &ids[i]);
@@ -385,7 +385,7 @@ static void deleting_an_empty_queue_ends_its_subscriptions(void **state)
     uint64_t ids[2];
 
     assert_status(queue_create(k, "ended", ""), HF_OK);
-    w = wire_open(c->ports[cluster_leader(c, 10000) - 1], "pushed");
+    w = wire_open(c->ports[cluster_leader(c, PATIENCE_MS) - 1], "pushed");
     assert_non_null(w);
     subscribe(w, "ended", NULL, 1, &ids[0]);
     assert_status(queue_text(k, "ended", "1").status, HF_OK);
@@ -395,7 +395,7 @@ static void deleting_an_empty_queue_ends_its_subscriptions(void **state)
     subscribe(w, "ended", NULL, 1, &ids[1]);
     assert_status(queue_delete(k, "ended", false), HF_OK);
     for (int i = 0; i < 2; i++) {
-        assert_status(wire_take(w, ids[i], OP_SUBSCRIBE, 5000, &a), HF_OK);
+        assert_status(wire_take(w, ids[i], OP_SUBSCRIBE, PATIENCE_MS, &a), HF_OK);
         assert_status(a.reply.error.status, HF_E_QUEUE_NOT_FOUND);
     }
     answer_done(&a);
@@ -414,18 +414,18 @@ static void stepping_down_ends_it_at_once(void **state)
     struct wire *w;
     struct wire *admin;
     uint64_t id;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     assert_status(queue_create(k, "down", ""), HF_OK);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     w = wire_open(c->ports[leader - 1], "pushed");
     admin = wire_open(c->ports[leader - 1], "admin");
     assert_non_null(w);
     assert_non_null(admin);
     subscribe(w, "down", NULL, 10, &id);
     transfer.transfer.node = leader == 1 ? 2 : 1;
-    assert_status(wire_call(admin, &transfer, 10000, &moved), HF_OK);
-    assert_status(wire_take(w, id, OP_SUBSCRIBE, 5000, &a), HF_OK);
+    assert_status(wire_call(admin, &transfer, PATIENCE_MS, &moved), HF_OK);
+    assert_status(wire_take(w, id, OP_SUBSCRIBE, PATIENCE_MS, &a), HF_OK);
     assert_status(a.reply.error.status, HF_E_NOT_LEADER);
     assert_int_equal(a.reply.error.leader_id, transfer.transfer.node);
     answer_done(&a);
@@ -446,26 +446,26 @@ static void a_follower_answers_stale_reads_when_asked(void **state)
     struct wire *w;
     int leader;
     int follower;
-    int64_t end = probe_mono_ms() + 10000;
+    int64_t end = probe_deadline();
     int status;
 
     assert_status(queue_create(k, "stale", ""), HF_OK);
     sent = queue_text(k, "stale", "1");
     assert_status(sent.status, HF_OK);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     follower = leader == 1 ? 2 : 1;
     stats.stats.queue = slice_text("stale");
     stats.stats.limit = 1;
 
     w = wire_open(c->ports[follower - 1], "fresh");
     assert_non_null(w);
-    assert_status(wire_call(w, &stats, 5000, &a), HF_E_NOT_LEADER);
+    assert_status(wire_call(w, &stats, PATIENCE_MS, &a), HF_E_NOT_LEADER);
     wire_close(w);
 
     w = wire_open_stale(c->ports[follower - 1], "stale");
     assert_non_null(w);
     do {
-        status = wire_call(w, &stats, 5000, &a);
+        status = wire_call(w, &stats, PATIENCE_MS, &a);
     } while (probe_mono_ms() < end &&
              (status == HF_E_QUEUE_NOT_FOUND ||
               (status == HF_OK && a.reply.queue_list.queues[0].ready == 0)));

@@ -7,8 +7,6 @@
 
 #include <jansson.h>
 
-#define BOUND_MS 60000
-
 static struct hf_client *client_with_queue(struct cluster *c, const char *queue)
 {
     struct hf_client *client;
@@ -26,7 +24,7 @@ static const char *tool(struct cluster *c, int code, const char *line)
     struct run r;
 
     (void)snprintf(whole, sizeof whole, "--cluster %s %s", cluster_addresses(c), line);
-    run_words(cluster_program("holdfast"), whole, "key secret\n", 11, BOUND_MS, &r);
+    run_words(cluster_program("holdfast"), whole, "key secret\n", 11, PATIENCE_MS, &r);
     (void)snprintf(output, sizeof output, "%s%s", r.out, r.err);
     if (r.exit_code != code) {
         fail_msg("holdfast %s: exit code %d: %s", line, r.exit_code, output);
@@ -57,7 +55,7 @@ static double leader_metric(struct cluster *c, const char *name, const char *lab
 {
     static char text[1 << 17];
 
-    assert_int_equal(probe_http(c->node[cluster_leader(c, BOUND_MS)].http_port,
+    assert_int_equal(probe_http(c->node[cluster_leader(c, PATIENCE_MS)].http_port,
                                 "/metrics", text, sizeof text),
                      200);
     return probe_metric(text, name, label);
@@ -103,7 +101,7 @@ static struct hf_consumer *consume(struct hf_client *client, const char *queue,
 
 static void poll_until(struct hf_client *client, const int *count, int wanted)
 {
-    const int64_t end_ms = probe_mono_ms() + BOUND_MS;
+    const int64_t end_ms = probe_deadline();
 
     while (*count < wanted && probe_mono_ms() < end_ms) {
         (void)hf_poll(client, NULL, 0, 100);
@@ -204,7 +202,7 @@ static bool report(struct wire *w, const char *name, struct op_push_report_entry
     struct answer a = {0};
     bool existed;
 
-    assert_status(wire_call(w, &request, BOUND_MS, &a), HF_OK);
+    assert_status(wire_call(w, &request, PATIENCE_MS, &a), HF_OK);
     existed = a.reply.existed.existed;
     answer_done(&a);
     return existed;
@@ -216,7 +214,7 @@ static void push_set_tells_what_the_gateways_report(void **state)
         "push set mail http://app.test/jobs?token=hidden --wait 0";
     struct cluster *c = *state;
     struct hf_client *client = client_with_queue(c, "mail");
-    const int leader = cluster_leader(c, BOUND_MS);
+    const int leader = cluster_leader(c, PATIENCE_MS);
     struct wire *one = wire_open(c->node[leader].client_port, "one");
     struct wire *two = wire_open(c->node[leader].client_port, "two");
     struct op_push_report_entry entry = {.queue = slice_text("mail")};
@@ -247,7 +245,7 @@ static void push_set_tells_what_the_gateways_report(void **state)
     assert_true(report(one, "one", &entry));
     assert_int_equal(show(client, "mail").served_by, 1);
     wire_close(one);
-    for (int64_t end_ms = probe_mono_ms() + 10000;
+    for (int64_t end_ms = probe_mono_ms() + TIMELY_MS(10000);
          show(client, "mail").served_by > 0;) {
         assert_true(probe_mono_ms() < end_ms); /* sooner than silence would end it */
     }

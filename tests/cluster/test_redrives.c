@@ -76,10 +76,10 @@ static void let_all_lapse(struct caller *k, const char *queue, uint32_t count, i
 
 static void kill_leader(struct cluster *c)
 {
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     node_kill(c, leader);
-    cluster_leader(c, 10000);
+    cluster_leader(c, PATIENCE_MS);
     node_start(c, leader);
 }
 
@@ -126,7 +126,7 @@ static struct op_redrive_info redrive_show(struct caller *k, uint64_t number)
 
 static void wait_moved(struct caller *k, uint64_t number, uint64_t moved)
 {
-    int64_t end_ms = probe_mono_ms() + 30000;
+    int64_t end_ms = probe_deadline();
 
     while (redrive_show(k, number).moved < moved) {
         assert_true(probe_mono_ms() < end_ms);
@@ -137,7 +137,7 @@ static void wait_moved(struct caller *k, uint64_t number, uint64_t moved)
 static void wait_done(struct caller *k, uint64_t number, uint64_t count)
 {
     struct op_redrive_info info = redrive_show(k, number);
-    int64_t end_ms = probe_mono_ms() + 60000;
+    int64_t end_ms = probe_deadline();
 
     for (; info.ended_at == 0; info = redrive_show(k, number)) {
         assert_true(probe_mono_ms() < end_ms);
@@ -173,7 +173,7 @@ static void r15_redrive_starts_fresh(void **state)
                   HF_OK);
     send_numbered(k, "r15", 0, 100);
     let_all_lapse(k, "r15", 100, 0);
-    assert_true(queue_until(k, "r15-dead", 5000, queue_ready_is, 100));
+    assert_true(queue_until(k, "r15-dead", PATIENCE_MS, queue_ready_is, 100));
     assert_status(queue_set(k, "r15", "max_failures=2 retry_initial=0"), HF_OK);
 
     number = redrive_start(k, "r15-dead", 100);
@@ -183,14 +183,14 @@ static void r15_redrive_starts_fresh(void **state)
     send_numbered(k, "r15", 150, 200);
     wait_done(k, number, 100);
     no_messages(k, "r15-dead");
-    assert_true(queue_until(k, "r15", 5000, queue_ready_is, 200));
+    assert_true(queue_until(k, "r15", PATIENCE_MS, queue_ready_is, 200));
     for (uint32_t n = 1; n <= 2; n++) {
         t = queue_take(k, "r15", 1000, 60000);
         assert_true(t.any);
         assert_int_equal(t.deliveries, n);
         assert_status(queue_settle(k, "r15", SETTLE_FAIL, t.receipt, 0).status, HF_OK);
     }
-    assert_true(queue_until(k, "r15-dead", 1000, queue_ready_is, 1));
+    assert_true(queue_until(k, "r15-dead", PATIENCE_MS, queue_ready_is, 1));
     queue_drain(k, "r15", 199, 5000, see, &s);
     assert_int_equal(s.total, 199);
     assert_int_equal(s.wrong, 0);
@@ -203,7 +203,7 @@ static void r15_redrive_starts_fresh(void **state)
 static void wait_part(struct caller *k, const char *queue, uint32_t count, int part,
                       int parts)
 {
-    int64_t end_ms = probe_mono_ms() + 30000;
+    int64_t end_ms = probe_deadline();
 
     while (queue_stats(k, queue, NULL).ready * (unsigned)parts <
            (uint64_t)count * (unsigned)part) {
@@ -240,7 +240,7 @@ static void leaders_die_on_the_way_there_and_back(void **state)
         wait_part(k, "back-dead", count, i, kills + 1);
         kill_leader(c);
     }
-    assert_true(queue_until(k, "back-dead", 60000, queue_ready_is, count));
+    assert_true(queue_until(k, "back-dead", PATIENCE_MS, queue_ready_is, count));
     no_messages(k, "back");
     assert_int_equal(queue_stats(k, "back", NULL).dead_lettered, count);
     there_ms = probe_mono_ms() - there_ms;
@@ -305,7 +305,7 @@ static void a_queue_moves_while_leaders_die(void **state)
     rules.recur_list.limit = 10;
     assert_status(caller_call(k, &rules, true, &a), HF_OK);
     assert_int_equal(a.reply.recur_list.count, 1);
-    assert_true(queue_until(k, "new", 40000, queue_ready_is, count));
+    assert_true(queue_until(k, "new", PATIENCE_MS, queue_ready_is, count));
     queue_drain(k, "new", count, 5000, see, &s);
     assert_int_equal(s.total, count);
     assert_int_equal(s.wrong, 0);

@@ -80,7 +80,7 @@ static int setup(void **state)
     for (int i = 1; i <= 3; i++) {
         node_start(r.c, i);
     }
-    (void)cluster_leader(r.c, 20000);
+    (void)cluster_leader(r.c, PATIENCE_MS);
     cluster_caller(r.c, &k, "refill");
     assert_status(queue_create(&k, "backlog", ""), HF_OK);
     assert_status(queue_create(&k, "load", "lease=2000"), HF_OK);
@@ -108,7 +108,7 @@ static int teardown(void **state)
 /* Until the node has this share of the backlog, from a transfer that `sender` is running. */
 static void wait_received(struct refill *r, int sender, double share)
 {
-    int64_t end = probe_mono_ms() + 60000;
+    int64_t end = probe_deadline();
     struct answer a = {0};
 
     while (node_status(r->c, r->node, false, &a) != HF_OK ||
@@ -123,10 +123,10 @@ static void wait_received(struct refill *r, int sender, double share)
 /* Returns the bytes that the running processes have sent. */
 static double finish(struct refill *r)
 {
-    int64_t end = probe_mono_ms() + 60000;
+    int64_t end = probe_deadline();
 
-    (void)cluster_leader(r->c,
-                         20000); /* SIGHUP would end a node that is still starting */
+    (void)cluster_leader(
+        r->c, PATIENCE_MS); /* SIGHUP would end a node that is still starting */
     set_rate(r, "0");
     while (!node_log_contains(r->c, r->node, "installed the snapshot")) {
         assert_true(probe_mono_ms() < end);
@@ -146,7 +146,7 @@ static void two_kills_of_the_sender_cost_less_than_a_third(void **state)
     double received;
 
     for (int round = 1; round <= 2; round++) {
-        int leader = cluster_leader(r->c, 20000);
+        int leader = cluster_leader(r->c, PATIENCE_MS);
 
         wait_received(r, leader, round * 0.33);
         node_kill(r->c, leader);
@@ -161,7 +161,7 @@ static void two_kills_of_the_sender_cost_less_than_a_third(void **state)
 
 static void assert_status_shows_the_rate(struct refill *r)
 {
-    int64_t end = probe_mono_ms() + 20000;
+    int64_t end = probe_deadline();
     char line[256];
     struct run run;
 
@@ -171,12 +171,12 @@ static void assert_status_shows_the_rate(struct refill *r)
     }
     (void)snprintf(line, sizeof line, "--cluster %s cluster status",
                    cluster_addresses(r->c));
-    run_words(cluster_program("holdfast"), line, "", 0, 30000, &run);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &run);
     assert_non_null(strstr(run.out, "/s, about "));
     run_done(&run);
     (void)snprintf(line, sizeof line, "--json --cluster %s cluster status",
                    cluster_addresses(r->c));
-    run_words(cluster_program("holdfast"), line, "", 0, 30000, &run);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &run);
     assert_non_null(strstr(run.out, "\"refill_remaining_seconds\""));
     run_done(&run);
 }
@@ -185,7 +185,7 @@ static void assert_status_shows_the_rate(struct refill *r)
 static void one_transfer_outlasts_its_connection_and_its_leader(void **state)
 {
     struct refill *r = *state;
-    int sender = cluster_leader(r->c, 20000);
+    int sender = cluster_leader(r->c, PATIENCE_MS);
     int other = 6 - sender - r->node;
     struct caller k;
     int ended;

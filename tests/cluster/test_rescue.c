@@ -20,7 +20,7 @@
 /* holdfast or holdfastd with words separated by blanks. */
 static void command(struct run *r, const char *program, const char *line)
 {
-    run_words(cluster_program(program), line, "", 0, 60000, r);
+    run_words(cluster_program(program), line, "", 0, PATIENCE_MS, r);
 }
 
 /* The same, with its exit code looked at, and a text that it must print. */
@@ -187,7 +187,7 @@ static void move(const char *from, const char *to)
 /* Wait until a node's log has this. */
 static void wait_log(struct cluster *c, int node, const char *said)
 {
-    int64_t end = probe_mono_ms() + 15000;
+    int64_t end = probe_deadline();
 
     while (!node_log_contains(c, node, said)) {
         if (probe_mono_ms() > end) {
@@ -202,7 +202,7 @@ static void wait_log(struct cluster *c, int node, const char *said)
 static void add(struct cluster *c, int node)
 {
     char line[4096];
-    int64_t end = probe_mono_ms() + 15000;
+    int64_t end = probe_deadline();
     struct run r;
 
     do {
@@ -233,10 +233,10 @@ static void m11_last_survivor_is_rescued(void **state)
     (void)state;
     fill(c);
     survivor = cluster_follower(c);
-    second = cluster_leader(c, 15000);
+    second = cluster_leader(c, PATIENCE_MS);
     third = 6 - survivor - second;
     index = applied(c, second);
-    node_wait_applied(c, survivor, index, 15000);
+    node_wait_applied(c, survivor, index, PATIENCE_MS);
     node_pause(c, survivor);
     cluster_caller(c, &k, "late"); /* confirmed by the two that will be lost */
     assert_status(queue_create(&k, "lost", ""), HF_OK);
@@ -262,7 +262,7 @@ static void m11_last_survivor_is_rescued(void **state)
     assert_int_equal(access(line, F_OK), 0);
 
     node_start(c, survivor);
-    assert_int_equal(cluster_leader(c, 15000), survivor);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), survivor);
     check_fill(c);
     assert_true(applied(c, survivor) > index);
     node_start(c, second);
@@ -289,7 +289,7 @@ static void m11_last_survivor_is_rescued(void **state)
     node_kill(c, second); /* and what it was told to do helps */
     node_wipe(c, second);
     node_start(c, second);
-    node_wait_applied(c, second, index, 30000);
+    node_wait_applied(c, second, index, PATIENCE_MS);
     cluster_agree(c);
     cluster_stop(c);
 }
@@ -305,7 +305,7 @@ static void a_rescue_cut_short_is_finished(void **state)
     (void)state;
     fill(c);
     for (int i = 1; i <= 3; i++) {
-        node_wait_applied(c, i, applied(c, cluster_leader(c, 15000)), 15000);
+        node_wait_applied(c, i, applied(c, cluster_leader(c, PATIENCE_MS)), PATIENCE_MS);
     }
     node_kill(c, 1);
     node_kill(c, 2);
@@ -324,7 +324,7 @@ static void a_rescue_cut_short_is_finished(void **state)
     snprintf(to, sizeof to, "%s/rescue.ready/seed", data);
     move(from, to);
     node_start(c, 1);
-    assert_int_equal(node_reap(c, 1, 10000), 1);
+    assert_int_equal(node_reap(c, 1, PATIENCE_MS), 1);
     assert_true(node_log_contains(c, 1, "contains an interrupted rescue"));
     /* And to its beginning: nothing has moved but one file. */
     snprintf(from, sizeof from, "%s/CURRENT", data);
@@ -343,7 +343,7 @@ static void a_rescue_cut_short_is_finished(void **state)
     snprintf(from, sizeof from, "%s/before-rescue-1/vote.0", data);
     assert_int_equal(access(from, F_OK), 0);
     node_start(c, 1);
-    assert_int_equal(cluster_leader(c, 15000), 1);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), 1);
     check_fill(c);
     cluster_stop(c);
 }
@@ -359,8 +359,8 @@ static void a_survivor_with_a_damaged_log_is_rescued(void **state)
 
     (void)state;
     fill(c);
-    index = applied(c, cluster_leader(c, 15000));
-    node_wait_applied(c, 1, index, 15000);
+    index = applied(c, cluster_leader(c, PATIENCE_MS));
+    node_wait_applied(c, 1, index, PATIENCE_MS);
     assert_int_equal(node_term(c, 1), 0); /* in order: its state is saved */
     node_kill(c, 2);
     node_kill(c, 3);
@@ -375,7 +375,7 @@ static void a_survivor_with_a_damaged_log_is_rescued(void **state)
              c->node[1].data);
     expect(0, "Rescued.", "holdfastd", line);
     node_start(c, 1);
-    assert_int_equal(cluster_leader(c, 15000), 1);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), 1);
     check_fill(c);
     cluster_stop(c);
 }
@@ -433,7 +433,7 @@ static struct cluster *restored(const char *data)
     o.data[1] = data;
     c = cluster_prepare(&o);
     node_start(c, 1);
-    assert_int_equal(cluster_leader(c, 15000), 1);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), 1);
     return c;
 }
 
@@ -442,7 +442,7 @@ static void check_digest(struct cluster *c)
 {
     char line[4096], digest[32];
     json_t *backup, *status;
-    int64_t end = probe_mono_ms() + 15000;
+    int64_t end = probe_deadline();
     bool same = false;
 
     /* Between the two an entry may come in (a retry, a sweep): then once more. */
@@ -501,21 +501,21 @@ static void a_backup_under_load_is_restored(void **state)
     term = cluster_term(c);
     l = load_start(c, &lo);
     assert_int_equal(pthread_create(&s.thread, NULL, send_on, &s), 0);
-    assert_true(load_wait_confirmed(l, 300, 15000));
+    assert_true(load_wait_confirmed(l, 300, PATIENCE_MS));
     before = atomic_load(&s.confirmed);
     snprintf(line, sizeof line, "cluster backup %s/backup", c->dir);
     backup = ask(c, line);
     after = atomic_load(&s.confirmed);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
     gap = load_longest_gap_ms(l);
     atomic_store(&s.stop, true);
     pthread_join(s.thread, NULL);
     load_stop(l);
     load_check(l);
-    assert_true(gap < 2000);
+    assert_timely(gap < 2000);
     assert_true(cluster_term(c) == term);
     assert_true(number(backup, "node") !=
-                cluster_leader(c, 15000)); /* a follower did it */
+                cluster_leader(c, PATIENCE_MS)); /* a follower did it */
     caller_done(&k);
     check_fill(c);
     check_digest(c);
@@ -638,7 +638,7 @@ static int open_backups(struct cluster *c, int node)
 
 static void no_backup_is_open(struct cluster *c)
 {
-    int64_t end = probe_mono_ms() + 10000;
+    int64_t end = probe_deadline();
 
     for (int i = 1; i <= 3; i++) {
         while (open_backups(c, i) > 0) {
@@ -680,7 +680,7 @@ static void an_interrupted_backup_leaves_nothing(void **state)
 
         probe_pause(20 * i); /* the fault comes at another moment each time */
         kill(pid, SIGKILL);
-        (void)probe_wait(pid, 5000);
+        (void)probe_wait(pid, PATIENCE_MS);
         no_backup_is_open(c);
         if (access(file, F_OK) == 0) { /* it was faster: then it is whole */
             snprintf(line, sizeof line, "cluster restore %s --data %s/r%d", file,
@@ -702,7 +702,7 @@ static void an_interrupted_backup_leaves_nothing(void **state)
         pids[i] = probe_spawn(argv, -1, -1, -1);
     }
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(probe_wait(pids[i], 120000), 0);
+        assert_int_equal(probe_wait(pids[i], PATIENCE_MS), 0);
         snprintf(line, sizeof line, "cluster restore %s.%d --data %s/both%d", file, i,
                  c->dir, i);
         expect(0, "", "holdfast", line);

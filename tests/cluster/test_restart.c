@@ -16,7 +16,7 @@ static void all_start(struct cluster *c)
     for (i = 1; i <= c->count; i++) {
         node_start(c, i);
     }
-    cluster_leader(c, 15000);
+    cluster_leader(c, PATIENCE_MS);
 }
 
 static void all_kill(struct cluster *c)
@@ -27,7 +27,7 @@ static void all_kill(struct cluster *c)
         kill(c->node[i].pid, SIGKILL);
     }
     for (i = 1; i <= c->count; i++) {
-        node_reap(c, i, 10000);
+        node_reap(c, i, PATIENCE_MS);
     }
 }
 
@@ -39,7 +39,7 @@ static void all_term(struct cluster *c)
         node_signal_term(c, i);
     }
     for (i = 1; i <= c->count; i++) {
-        assert_int_equal(node_reap(c, i, 20000), 0);
+        assert_int_equal(node_reap(c, i, PATIENCE_MS), 0);
     }
 }
 
@@ -243,7 +243,7 @@ static void damaged_log_is_refused(void **state)
     close(fd);
     free(segment);
     node_start(c, follower);
-    assert_int_equal(node_reap(c, follower, 10000), 1);
+    assert_int_equal(node_reap(c, follower, PATIENCE_MS), 1);
     assert_true(node_log_contains(c, follower, "damage"));
     node_wipe(c, follower);
     node_start(c, follower);
@@ -295,7 +295,8 @@ static void s08_sigterm_at_any_moment(void **state)
     struct caller *k = cluster_test_caller(c, "s08");
     struct load *l;
     struct load_options o = {
-        .queue = "s08", .senders = 2, .consumers = 1, .batch = 5, .body_bytes = 200};
+        .queue = "s08", .senders = 2, .consumers = 1, .batch = 5, .pause_ms = 2,
+        .body_bytes = 200};
     uint64_t seed = probe_seed();
     int rounds = cluster_long() ? 100 : 10, i;
 
@@ -307,9 +308,9 @@ static void s08_sigterm_at_any_moment(void **state)
         probe_pause((int)(probe_random(&seed) % 400));
         assert_int_equal(node_term(c, node), 0);
         node_start(c, node);
-        cluster_leader(c, 15000);
+        cluster_leader(c, PATIENCE_MS);
     }
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 10, 15000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 10, PATIENCE_MS));
     load_stop(l);
     load_check(l);
     cluster_agree(c);
@@ -384,7 +385,7 @@ static void s14_cold_start_in_any_order(void **state)
         probe_pause(cluster_long() ? 2000 : 600); /* long enough to campaign alone */
         node_start(c, orders[i][1]);
         start = probe_mono_ms();
-        cluster_leader(c, 5000);
+        cluster_leader(c, TIMELY_MS(5000));
         print_message("s14: order %d %d: serving after %lld ms\n", orders[i][0],
                       orders[i][1], (long long)(probe_mono_ms() - start));
         assert_int_equal(queue_stats(k, "s14", NULL).ready, 1);
@@ -411,7 +412,7 @@ static void d08_delay_survives_full_restart(void **state)
     probe_pause(2000);
     all_start(c);
     caller_done(&k); /* its connection is dead: do not find out with a receive */
-    t = queue_take(&k, "d08", 1000, 60000);
+    t = queue_take(&k, "d08", probe_timing() ? 1000 : LIMIT_WAIT_MS, 60000);
     assert_true(t.any);
     assert_int_equal(t.id.low, near.id.low);
     t = queue_take(&k, "d08", 15000, 60000);
@@ -436,11 +437,11 @@ static void all_killed_under_load(void **state)
     assert_status(queue_create(k, "all", "lease=4000"), HF_OK);
     l = load_start(c, &o);
     for (i = 0; i < 3; i++) {
-        assert_true(load_wait_confirmed(l, load_confirmed(l) + 2000, 20000));
+        assert_true(load_wait_confirmed(l, load_confirmed(l) + 2000, PATIENCE_MS));
         all_kill(c);
         all_start(c);
     }
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, 20000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 500, PATIENCE_MS));
     load_stop(l);
     load_check(l);
     cluster_agree(c);

@@ -65,7 +65,7 @@ static void r03_consumer_dies_on_every_message(void **state)
         struct run r;
 
         snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
-        run_program(argv, "", 0, 15000, &r);
+        run_program(argv, "", 0, PATIENCE_MS, &r);
         if (r.exit_code != 128 + SIGKILL) {
             print_error("the worker ended with %d: %s\n", r.exit_code, r.err);
         }
@@ -74,7 +74,7 @@ static void r03_consumer_dies_on_every_message(void **state)
         deaths++;
         assert_true(deaths <= 5);
         /* Its lease has to end before the next one can take the message. */
-        for (int i = 0; i < 300; i++) {
+        for (int64_t end = probe_deadline(); probe_mono_ms() < end;) {
             struct op_queue_info q = queue_stats(k, "r03", NULL);
 
             if (q.leased == 0) {
@@ -109,9 +109,9 @@ static void r13_retry_delay_survives_failover(void **state)
         int leader;
 
         probe_pause((int)delay / 5);
-        leader = cluster_leader(c, 10000);
+        leader = cluster_leader(c, PATIENCE_MS);
         node_kill(c, leader);
-        cluster_leader(c, 10000);
+        cluster_leader(c, PATIENCE_MS);
         node_start(c, leader);
     }
     for (i = 0; i < 6; i++) {
@@ -150,7 +150,7 @@ static void release_is_free_and_fail_is_counted(void **state)
 
     s = queue_settle(k, "give-back", SETTLE_FAIL, t.receipt, NO_DELAY);
     assert_status(s.status, HF_OK);
-    assert_from(s.next_visible_at, s.cluster_ms + 1000 - 50);
+    assert_deadline(s, 1000);
     t = queue_take(k, "give-back", 5000, 60000);
     assert_int_equal(t.failures, 1);
     assert_from(t.cluster_ms, s.next_visible_at);

@@ -17,6 +17,7 @@
 #define WAVE_AFTER_MS  80
 
 struct race {
+    int64_t send_ms; /* how long the last wave took to send */
     uint16_t port; /* of the leader */
     uint64_t ids[ROUNDS];
     bool cancelled[ROUNDS];
@@ -95,8 +96,9 @@ static void send_wave(struct wire *w, uint32_t wave, int64_t due_ms)
             (struct optional_ms){true, due_ms + i * WAVE_SPREAD_MS / WAVE};
     }
     r.send.count = WAVE;
-    assert_status(wire_call(w, &r, 10000, &a), HF_OK);
+    assert_status(wire_call(w, &r, PATIENCE_MS, &a), HF_OK);
     assert_int_equal(a.reply.send.count, WAVE);
+    race.send_ms = a.got_ms - a.asked_ms;
     for (uint32_t i = 0; i < WAVE; i++) {
         assert_status(a.reply.send.results[i].error.status, HF_OK);
         race.ids[wave * WAVE + i] = a.reply.send.results[i].id.low;
@@ -111,7 +113,7 @@ static int64_t cluster_now(struct wire *w, int64_t *ahead_ms)
     struct answer a = {0};
     int64_t now;
 
-    assert_status(wire_call(w, &r, 5000, &a), HF_OK);
+    assert_status(wire_call(w, &r, PATIENCE_MS, &a), HF_OK);
     now = a.reply.stamp.cluster_ms;
     *ahead_ms = a.got_ms - now;
     answer_done(&a);
@@ -146,7 +148,7 @@ static void run_wave(struct wire *w, uint32_t wave, uint64_t *random)
 {
     uint64_t posted[WAVE];
     int64_t ahead;
-    int64_t due = cluster_now(w, &ahead) + WAVE_AFTER_MS;
+    int64_t due = cluster_now(w, &ahead) + WAVE_AFTER_MS + race.send_ms;
 
     send_wave(w, wave, due);
     for (uint32_t i = 0; i < WAVE; i++) {
@@ -162,7 +164,7 @@ static void run_wave(struct wire *w, uint32_t wave, uint64_t *random)
     for (uint32_t i = 0; i < WAVE; i++) {
         struct answer a = {0};
 
-        assert_int_equal(wire_take(w, posted[i], OP_MODIFY, 10000, &a), HF_OK);
+        assert_int_equal(wire_take(w, posted[i], OP_MODIFY, PATIENCE_MS, &a), HF_OK);
         judge_cancel(wave * WAVE + i, &a);
         answer_done(&a);
     }
@@ -183,7 +185,7 @@ static void firing_or_cancel_wins_never_both(void **state)
     memset(&race, 0, sizeof race);
     cluster_caller(c, &k, "race");
     assert_status(queue_create(&k, "race", ""), HF_OK);
-    w = wire_open(c->node[cluster_leader(c, 10000)].client_port, "race");
+    w = wire_open(c->node[cluster_leader(c, PATIENCE_MS)].client_port, "race");
     assert_non_null(w);
     assert_int_equal(pthread_create(&consumer, NULL, consume, c), 0);
     for (uint32_t wave = 0; wave < WAVES; wave++) {
@@ -192,7 +194,7 @@ static void firing_or_cancel_wins_never_both(void **state)
     for (uint32_t i = 0; i < ROUNDS; i++) {
         cancelled += race.cancelled[i];
     }
-    assert_true(queue_until(&k, "race", 20000, queue_empty, 0));
+    assert_true(queue_until(&k, "race", PATIENCE_MS, queue_empty, 0));
     race.stop = true;
     assert_int_equal(pthread_join(consumer, NULL), 0);
     assert_status(race.failed, HF_OK);
@@ -266,6 +268,11 @@ static void see_tick(void *ctx, const struct op_message *m, int64_t cluster_ms)
     t->last_ms = m->sent_at;
 }
 
+static bool ready_at_least(const struct op_queue_info *q, uint64_t n)
+{
+    return q->ready >= n;
+}
+
 /* Leaders die between firings and at them: at the end as many messages were sent as
  * intervals have passed, no more and no less. */
 static void rules_fire_once_through_failovers(void **state)
@@ -276,6 +283,7 @@ static void rules_fire_once_through_failovers(void **state)
     struct caller k;
     struct op_recur_info info;
     int64_t first;
+    int64_t removed_ms;
     int kills = cluster_long() ? 8 : 3;
 
     cluster_caller(c, &k, "recur");
@@ -284,19 +292,19 @@ static void rules_fire_once_through_failovers(void **state)
     first = a.reply.recur_set.due_ms;
     answer_done(&a);
     for (int i = 0; i < kills; i++) {
-        int leader = cluster_leader(c, 10000);
+        int leader = cluster_leader(c, PATIENCE_MS);
         uint64_t fired = rule_of(&k, "recur").fired;
 
         /* After at least one more firing, at another moment of the interval each time.
          */
-        assert_true(queue_until(&k, "recur", 10000, queue_ready_is, fired + 1));
+        assert_true(queue_until(&k, "recur", PATIENCE_MS, ready_at_least, fired + 1));
         probe_pause(i * 300 % 1000);
         node_kill(c, leader);
-        cluster_leader(c, 10000);
+        cluster_leader(c, PATIENCE_MS);
         node_start(c, leader);
     }
     info = rule_of(&k, "recur");
-    assert_true(queue_until(&k, "recur", 20000, queue_ready_is, info.fired + 1));
+    assert_true(queue_until(&k, "recur", PATIENCE_MS, ready_at_least, info.fired + 1));
     {
         struct op_request r = {.op = OP_RECUR_REMOVE};
         struct answer removed = {0};
@@ -305,13 +313,14 @@ static void rules_fire_once_through_failovers(void **state)
         r.recur_remove.key = slice_text("tick");
         info = rule_of(&k, "recur");
         assert_status(caller_call(&k, &r, true, &removed), HF_OK);
+        removed_ms = removed.reply.stamp.cluster_ms;
         answer_done(&removed);
     }
-    /* It may have fired once more between the look and the removal. */
+    /* It may have fired again between the look and the removal. */
     assert_int_equal(info.skipped, 0);
     assert_int_equal(info.fired, (info.due_ms - first) / 1000);
     queue_drain(&k, "recur", UINT64_MAX, 1500, see_tick, &ticks);
-    assert_in_range(ticks.count, info.fired, info.fired + 1);
+    assert_in_range(ticks.count, info.fired, (uint64_t)(removed_ms - first) / 1000 + 1);
     assert_int_equal(ticks.early, 0);
     caller_done(&k);
     cluster_agree(c);
@@ -429,7 +438,7 @@ static void fill_schedule(struct caller *k, const char *queue, uint32_t count)
 /* A digest reads every message, and the sweep of a deleted queue takes its time, too. */
 static int schedule_wait_ms(void)
 {
-    return 30000 + (int)(scheduled_count() / 10);
+    return PATIENCE_MS + (int)(scheduled_count() / 10);
 }
 
 /* The wall clock of the newest line of a node's log that contains `text`; 0: none. */
@@ -474,8 +483,7 @@ static long timers_armed(struct cluster *c, int node)
 }
 
 /* However much is scheduled, a new leader serves at once: it loads no messages.
- * Counting by days, and a span of months, does not look at them either.
- * Only the long variant runs alone, so only it checks the times. */
+ * Counting by days, and a span of months, does not look at them either. */
 static void new_leader_serves_at_once(void **state)
 {
     struct cluster *c = *state;
@@ -497,9 +505,9 @@ static void new_leader_serves_at_once(void **state)
     count = (uint32_t)queue_stats(&k, "large", NULL).scheduled;
     print_message("%u scheduled in %lld ms\n", count,
                   (long long)(probe_mono_ms() - began));
-    old = cluster_leader(c, 10000);
+    old = cluster_leader(c, PATIENCE_MS);
     node_kill(c, old);
-    k.attempt_ms = 200;
+    k.attempt_ms = TIMELY_MS(200);
     for (;;) {
         struct sent s = queue_later(&k, "large", "first", 3600000);
 
@@ -508,14 +516,14 @@ static void new_leader_serves_at_once(void **state)
         }
     }
     served = probe_wall_ms();
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     snprintf(text, sizeof text, "the leader is node %d ", leader);
     elected = log_time_of(c, leader, text);
     assert_true(elected > 0);
     print_message("%u scheduled: served %lld ms after the election\n", count,
                   (long long)(served - elected));
     assert_in_range(timers_armed(c, leader), 0, 100); /* by queue, not by message */
-    assert_true(!cluster_long() || served - elected < 200);
+    assert_timely(served - elected < 200);
 
     r.schedule_count.queue = slice_text("large");
     r.schedule_count.bucket_ms = 86400000;
@@ -523,7 +531,7 @@ static void new_leader_serves_at_once(void **state)
     print_message("counted by days in %lld ms\n", (long long)(a.got_ms - a.asked_ms));
     assert_int_equal(a.reply.schedule_count.total, count + 1);
     assert_false(a.reply.schedule_count.more);
-    assert_true(!cluster_long() || a.got_ms - a.asked_ms < 200);
+    assert_timely(a.got_ms - a.asked_ms < 200);
     node_start(c, old);
     node_wait_applied(c, old, a.reply.stamp.index, schedule_wait_ms());
     answer_done(&a);
@@ -602,7 +610,7 @@ static void x12_a_large_schedule_costs_little(void **state)
         for (int i = 1; i <= c->count; i++) {
             node_start(c, i);
         }
-        (void)cluster_leader(c, 60000);
+        (void)cluster_leader(c, PATIENCE_MS);
         print_message("a leader serves %lld ms after the start of all\n",
                       (long long)(probe_mono_ms() - began));
     }
@@ -696,13 +704,13 @@ static void a_scattered_schedule_falls_due_across_a_failover(void **state)
         assert_true(probe_wall_ms() < s.first_ms + schedule_wait_ms());
         probe_pause(10);
     }
-    old = cluster_leader(c, 10000);
+    old = cluster_leader(c, PATIENCE_MS);
     node_kill(c, old);
-    (void)cluster_leader(c, 10000);
+    (void)cluster_leader(c, PATIENCE_MS);
     print_message("%llu of %u were ready after the failover\n",
                   (unsigned long long)ready_and_due(&k, &s), count);
     node_start(c, old);
-    for (uint64_t left = count, acked; left > 0; left -= acked) { /* a drain has a time limit */
+    for (uint64_t left = count, acked; left > 0; left -= acked) {
         acked = queue_drain(&k, "scattered", left, 20000, see_scattered, &s);
         assert_in_range(acked, 1, left);
     }

@@ -13,7 +13,7 @@
 static int open_manager(struct cluster *c, int node)
 {
     struct sockaddr_un at = {.sun_family = AF_UNIX};
-    struct timeval limit = {.tv_sec = 30};
+    struct timeval limit = {.tv_sec = PATIENCE_MS / 1000};
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
     assert_true(fd >= 0);

@@ -75,7 +75,7 @@ static unsigned said(struct cluster *c, int node, const char *text)
 static void lag_behind(struct cluster *c, struct caller *k, int leader, int follower)
 {
     double applied = metric(c, follower, "holdfast_applied_index");
-    int64_t end = probe_mono_ms() + 60000;
+    int64_t end = probe_deadline();
 
     node_isolate(c, follower);
     do {
@@ -90,11 +90,11 @@ static void lag_behind(struct cluster *c, struct caller *k, int leader, int foll
 static void campaign_while_installing(struct cluster *c, struct caller *k, int round)
 {
     static const char sending[] = "sending it a snapshot";
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int follower = cluster_follower(c);
     unsigned begun = said(c, leader, sending);
     uint64_t term = cluster_term(c);
-    int64_t end = probe_mono_ms() + 30000;
+    int64_t end = probe_deadline();
     struct answer a = {0};
     uint64_t target;
 
@@ -119,8 +119,8 @@ static void campaign_while_installing(struct cluster *c, struct caller *k, int r
     assert_true(metric(c, follower, "holdfast_applied_index") <
                 (double)a.reply.node_status.applied);
     target = a.reply.node_status.applied;
-    node_wait_applied(c, follower, target, 60000);
-    assert_int_equal(cluster_leader(c, 10000), leader);
+    node_wait_applied(c, follower, target, PATIENCE_MS);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), leader);
     assert_int_equal(cluster_term(c), term);
     answer_done(&a);
 }
@@ -163,9 +163,9 @@ static void the_status_shows_the_progress_of_a_refill(void **state)
     node = cluster_follower(c);
     node_kill(c, node);
     node_wipe(c, node);
-    link_delay(c, cluster_leader(c, 20000), node, 200);
+    link_delay(c, cluster_leader(c, PATIENCE_MS), node, 200);
     node_start(c, node);
-    end = probe_mono_ms() + 60000;
+    end = probe_deadline();
     while (node_status(c, node, false, &a) != HF_OK ||
            a.reply.node_status.refill_total == 0) {
         assert_true(probe_mono_ms() < end);
@@ -173,7 +173,7 @@ static void the_status_shows_the_progress_of_a_refill(void **state)
     }
     answer_done(&a);
     snprintf(line, sizeof line, "--cluster %s cluster status", cluster_addresses(c));
-    run_words(cluster_program("holdfast"), line, "", 0, 30000, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     assert_non_null(strstr(r.out, "is receiving a snapshot: "));
     assert_non_null(strstr(r.out, " % received"));
     run_done(&r);

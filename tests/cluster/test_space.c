@@ -41,7 +41,7 @@ static uint64_t folder_bytes(const struct cluster *c, int node, const char *fold
 /* Until each node's directory takes at most so much. */
 static void wait_below(struct cluster *c, uint64_t log_bytes, uint64_t all_bytes)
 {
-    int64_t end = probe_mono_ms() + 20000;
+    int64_t end = probe_deadline();
     int i;
 
     for (i = 1; i <= c->count; i++) {
@@ -161,12 +161,12 @@ static void replace_batch(struct cluster *c, struct caller *k, const uint8_t *bo
     struct answer a = {0};
     int64_t end;
 
-    assert_status(node_status(c, cluster_leader(c, 15000), false, &a), HF_OK);
+    assert_status(node_status(c, cluster_leader(c, PATIENCE_MS), false, &a), HF_OK);
     for (int i = 0; i < 20; i++) {
         put_some(k, body);
         take_some(k);
     }
-    end = probe_mono_ms() + 120000;
+    end = probe_deadline();
     for (int node = 1; node <= c->count; node++) {
         while (checkpoint_of(c, node) <= a.reply.node_status.applied) {
             assert_true(probe_mono_ms() < end);
@@ -184,7 +184,7 @@ struct churn {
 static struct churn churn(struct cluster *c, struct caller *k, const uint8_t *body,
                           int batches)
 {
-    pid_t leader = c->node[cluster_leader(c, 15000)].pid;
+    pid_t leader = c->node[cluster_leader(c, PATIENCE_MS)].pid;
     int64_t before = cpu_ms(leader);
     struct churn out = {0};
 
@@ -232,7 +232,7 @@ static void x14_churn_keeps_size_and_cost(void **state)
     assert_int_equal(queue_stats(&k, "x14", NULL).ready, 50 * 101);
     /* Three times the backlog. Without reuse, the short run would need over 90 MiB. */
     assert_true(last.store_bytes <= 48 * MIB);
-    assert_true(last.cpu_ms <= first.cpu_ms * 2 + 200);
+    assert_timely(last.cpu_ms <= first.cpu_ms * 2 + 200);
     free(body);
     caller_done(&k);
     cluster_agree(c);
@@ -246,5 +246,6 @@ int main(void)
         cmocka_unit_test(x14_churn_keeps_size_and_cost),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,8 +7,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WITHIN_MS 30000
-
 static const char root_token[] = "0123456789abcdef0123456789abcdef";
 static const char other_token[] = "fedcba9876543210fedcba9876543210";
 
@@ -25,14 +23,14 @@ static void nothing(struct cluster *c)
 /* Repeated until it is done: a node that was just started has not knocked yet. */
 static void command(struct cluster *c, const char *words)
 {
-    int64_t end = probe_mono_ms() + WITHIN_MS;
+    int64_t end = probe_deadline();
     char line[2048];
     struct run r;
 
     (void)snprintf(line, sizeof line, "--cluster %s %s %s", cluster_addresses(c), login,
                    words);
     for (;;) {
-        run_words(cluster_program("holdfast"), line, "", 0, 60000, &r);
+        run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
         if (r.exit_code == 0) {
             run_done(&r);
             return;
@@ -80,7 +78,7 @@ static void start_anew(struct cluster *c, int node)
 static void consoles_say_so(struct cluster *c)
 {
     static char page[1 << 14];
-    int64_t end = probe_mono_ms() + WITHIN_MS;
+    int64_t end = probe_deadline();
 
     for (int i = 1; i <= 3; i++) {
         while (probe_http(c->node[i].http_port, "/api/status", page, sizeof page) !=
@@ -123,14 +121,14 @@ static void follower_is_cut_off(struct cluster *c)
 
 static void leader_is_cut_off(struct cluster *c)
 {
-    gone[0] = cluster_leader(c, WITHIN_MS);
+    gone[0] = cluster_leader(c, PATIENCE_MS);
     node_isolate(c, gone[0]);
 }
 
 static void followers_are_cut_from_each_other(struct cluster *c)
 {
     gone[0] = cluster_follower(c);
-    link_cut(c, gone[0], 6 - gone[0] - cluster_leader(c, WITHIN_MS));
+    link_cut(c, gone[0], 6 - gone[0] - cluster_leader(c, PATIENCE_MS));
 }
 
 /* It is still heard, and asks for votes. */
@@ -151,13 +149,13 @@ static void links_heal(struct cluster *c)
 
 static void leader_dies(struct cluster *c)
 {
-    gone[0] = cluster_leader(c, WITHIN_MS);
+    gone[0] = cluster_leader(c, PATIENCE_MS);
     node_kill(c, gone[0]);
 }
 
 static void two_die(struct cluster *c)
 {
-    gone[0] = cluster_leader(c, WITHIN_MS);
+    gone[0] = cluster_leader(c, PATIENCE_MS);
     gone[1] = gone[0] % 3 + 1;
     node_kill(c, gone[0]);
     node_kill(c, gone[1]);
@@ -248,7 +246,7 @@ static void disk_has_room(struct cluster *c)
     int64_t end;
 
     restart_with(c, gone[0], NULL);
-    end = probe_mono_ms() + WITHIN_MS;
+    end = probe_deadline();
     while (recoveries(c, gone[0]) == before) {
         assert_true(probe_mono_ms() < end);
         probe_pause(20);
@@ -388,7 +386,7 @@ static void user_logs_in(struct cluster *c)
     command(c, "user grant admin * all");
     (void)snprintf(line, sizeof line, "--cluster %s %s user token admin status",
                    cluster_addresses(c), login);
-    run_words(cluster_program("holdfast"), line, "", 0, 60000, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     write_token(user_file, r.out);
     run_done(&r);
@@ -444,7 +442,7 @@ static void stranger_asks_it(struct cluster *c)
     w = wire_open_stale(c->node[gone[0]].client_port, "stranger");
     assert_non_null(w);
     for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
-        int status = wire_call(w, &requests[i], 5000, &a);
+        int status = wire_call(w, &requests[i], PATIENCE_MS, &a);
 
         assert_true(status != HF_E_TIMEOUT && status != HF_E_CLOSED);
         assert_int_equal(status == HF_OK, i == 0);
@@ -464,7 +462,7 @@ static void it_is_added(struct cluster *c)
 static void it_leads(struct cluster *c)
 {
     struct answer a = {0};
-    int64_t end = probe_mono_ms() + WITHIN_MS;
+    int64_t end = probe_deadline();
     char address[32];
     int other = gone[0] % 3 + 1;
 
@@ -527,7 +525,7 @@ static void disk_is_emptied(struct cluster *c)
 /* Two nodes have a root token of their own. The third one, which takes ours, does not lead. */
 static void two_refuse_the_login(struct cluster *c)
 {
-    int ours = cluster_leader(c, WITHIN_MS);
+    int ours = cluster_leader(c, PATIENCE_MS);
 
     log_in_with(root_file);
     for (int i = 1; i <= 3; i++) {
@@ -546,7 +544,7 @@ static void all_take_it(struct cluster *c)
     for (int i = 1; i <= 3; i++) {
         restart_with_token(c, i, false);
     }
-    (void)cluster_leader(c, WITHIN_MS);
+    (void)cluster_leader(c, PATIENCE_MS);
     log_in_with(user_file);
 }
 
@@ -568,7 +566,7 @@ static void offline(struct cluster *c, int node, const char *words)
     struct run r;
 
     (void)snprintf(line, sizeof line, "%s --data %s", words, c->node[node].data);
-    run_words(cluster_program("holdfastd"), line, "", 0, 60000, &r);
+    run_words(cluster_program("holdfastd"), line, "", 0, PATIENCE_MS, &r);
     if (r.exit_code != 0) {
         fail_msg("holdfastd %s: %s%s", line, r.out, r.err);
     }

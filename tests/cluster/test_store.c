@@ -58,19 +58,19 @@ static void fill(struct cluster *c)
 /* A digest brings all records from memory into LMDB, so that a question has to call it. */
 static void fail_next_call(struct cluster *c)
 {
-    cluster_agree_running(c, 10000);
+    cluster_agree_running(c, PATIENCE_MS);
     *left = 1;
 }
 
 static void ended_with_a_sentence(struct cluster *c)
 {
-    assert_int_equal(node_reap(c, 1, 10000), 1);
+    assert_int_equal(node_reap(c, 1, PATIENCE_MS), 1);
     assert_true(
         node_log_contains(c, 1, "holdfast: the state cannot be read or written") ||
         node_log_contains(c, 1, "holdfast: the state is damaged"));
     *left = 0;
     node_start(c, 1);
-    assert_int_equal(cluster_leader(c, 20000), 1);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), 1);
 }
 
 static void no_question_is_answered_by_a_failed_store(void **state)
@@ -103,7 +103,7 @@ static void no_question_is_answered_by_a_failed_store(void **state)
 
         assert_non_null(w);
         fail_next_call(c);
-        rc = wire_call(w, &questions[i], 5000, &a);
+        rc = wire_call(w, &questions[i], PATIENCE_MS, &a);
         if (rc != HF_E_CLOSED) {
             fail_msg("%s: the failed store's answer is %s", op_name(questions[i].op),
                      status_name(rc));

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #define STRANGER  4 /* a node that is not let in */
-#define LOG_MS    15000
 
 struct pki {
     char *dir;
@@ -98,7 +97,7 @@ static const char *address_of(uint16_t port)
 
 static void wait_log(struct cluster *c, int node, const char *text)
 {
-    int64_t end = probe_mono_ms() + LOG_MS;
+    int64_t end = probe_deadline();
 
     while (!node_log_contains(c, node, text)) {
         if (probe_mono_ms() > end) {
@@ -116,18 +115,18 @@ static void a_failover_over_tls_loses_nothing(void **state)
 {
     struct cluster *c = *state;
     struct load_options o = {
-        .queue = "failover", .senders = 2, .consumers = 2, .body_bytes = 2000};
+        .queue = "failover", .senders = 2, .consumers = 2, .pause_ms = 2, .body_bytes = 2000};
     struct caller k;
     struct load *l;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     cluster_caller(c, &k, "tls");
     assert_status(queue_create(&k, "failover", "lease=5000"), HF_OK);
     caller_done(&k);
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 300, 20000));
+    assert_true(load_wait_confirmed(l, 300, PATIENCE_MS));
     node_kill(c, leader);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 300, 20000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 300, PATIENCE_MS));
     node_start(c, leader);
     load_stop(l);
     load_check(l);
@@ -240,7 +239,7 @@ static struct lone lone_start(const char *const flags[])
                             "off"};
     size_t argc = 12;
     char body[256];
-    int64_t end = probe_mono_ms() + 10000;
+    int64_t end = probe_deadline();
 
     snprintf(listen, sizeof listen, "127.0.0.1:%u", l.port);
     snprintf(peer, sizeof peer, "127.0.0.1:%u", probe_port());
@@ -259,7 +258,7 @@ static struct lone lone_start(const char *const flags[])
 static void lone_stop(struct lone *l)
 {
     kill(l->pid, SIGKILL);
-    probe_wait(l->pid, 10000);
+    probe_wait(l->pid, PATIENCE_MS);
     probe_dir_remove(l->dir);
     free(l->dir);
 }
@@ -339,7 +338,7 @@ static void plain_text_gets_one_answer(void **state)
     struct cluster *c = *state;
     struct op_request hello = {
         .id = 1, .op = OP_HELLO, .hello = {.version_low = 1, .version_high = 1}};
-    int fd = probe_connect(c->node[cluster_leader(c, 10000)].client_port);
+    int fd = probe_connect(c->node[cluster_leader(c, PATIENCE_MS)].client_port);
     struct op_buffer b = {0};
     size_t begin = frame_begin(&b);
     struct frame_reader in;
@@ -399,7 +398,7 @@ static void noise_ends_its_connection_only(void **state)
         }
         probe_write(fd, noise, sizeof noise);
         shutdown(fd, SHUT_WR);
-        assert_true(probe_closed(fd, 5000));
+        assert_true(probe_closed(fd, PATIENCE_MS));
         close(fd);
     }
     assert_int_equal(cluster_term(c), term);
@@ -415,7 +414,7 @@ static void a_node_of_another_authority_stays_out(void **state)
     struct cluster *c = *state;
     char text[1024];
     bool named = false;
-    int64_t end = probe_mono_ms() + LOG_MS;
+    int64_t end = probe_deadline();
 
     node_start(c, STRANGER);
     wait_log(c, STRANGER, "does not trust the CA of our certificate");
@@ -455,7 +454,7 @@ static void a_node_without_tls_stays_out(void **state)
 
 static void wait_ready(struct cluster *c, int node)
 {
-    int64_t end = probe_mono_ms() + LOG_MS;
+    int64_t end = probe_deadline();
 
     while (!node_ready(c, node)) {
         assert_true(probe_mono_ms() < end);
@@ -484,13 +483,13 @@ static void certificates_are_renewed_under_load(void **state)
     struct cluster *c = *state;
     struct op_request stats = {.op = OP_STATS, .stats = {.limit = 1}};
     struct load_options o = {
-        .queue = "renewal", .senders = 2, .consumers = 2, .body_bytes = 100};
+        .queue = "renewal", .senders = 2, .consumers = 2, .pause_ms = 2, .body_bytes = 100};
     struct answer a = {0};
     struct caller k;
     struct load *l;
     struct wire *w;
     FILE *file;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int other = leader == 1 ? 2 : 1;
 
     cluster_caller(c, &k, "tls");
@@ -500,14 +499,14 @@ static void certificates_are_renewed_under_load(void **state)
     w = wire_open(c->ports[leader - 1], "open before");
     assert_non_null(w);
     l = load_start(c, &o);
-    assert_true(load_wait_confirmed(l, 100, 20000));
+    assert_true(load_wait_confirmed(l, 100, PATIENCE_MS));
 
     (void)authority_issue(pki.clients, "port", &fresh);
     (void)authority_issue(pki.nodes, "peer", &fresh);
     reload_all(c, "certificates reloaded");
     cluster_cli_expect(cluster_addresses(c), 0, "renewal", fresh_name);
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, 20000));
-    assert_status(wire_call(w, &stats, 5000, &a), HF_OK);
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 100, PATIENCE_MS));
+    assert_status(wire_call(w, &stats, PATIENCE_MS, &a), HF_OK);
 
     /* Between nodes too: one that starts anew meets the others with the new one. */
     node_kill(c, other);
@@ -527,7 +526,7 @@ static void certificates_are_renewed_under_load(void **state)
     (void)authority_issue(pki.clients, "port", NULL);
     load_stop(l);
     load_check(l);
-    assert_status(wire_call(w, &stats, 5000, &a), HF_OK);
+    assert_status(wire_call(w, &stats, PATIENCE_MS, &a), HF_OK);
     wire_close(w);
     answer_done(&a);
     cluster_agree(c);

@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 /* Run "holdfast --cluster ... WORDS"; words are separated by blanks. */
@@ -138,7 +139,7 @@ static void message_lives_by_commands(void **state)
     snprintf(line, sizeof line, "extend life %s 40s", receipt);
     tool(c, 1, line);
 
-    m = json_line(c, 0, 0, "receive life --wait 5s --lease 9s");
+    m = json_line(c, 0, 0, "receive life --wait 5s --lease 90s");
     assert_int_equal(number(m, "deliveries"), 2);
     receipt_of(m, receipt);
     json_decref(m);
@@ -216,7 +217,7 @@ static void queues_are_managed(void **state)
     tool(c, 0, "queue delete manage/b");
     tool(c, 0, "send manage/a 1");
     tool(c, 0, "send manage/a 2");
-    tool(c, 1, "send manage/a 3 --timeout 300ms"); /* full: tried until the limit */
+    tool(c, 1, "send manage/a 3 --timeout 5s"); /* full: tried until the limit */
     tool(c, 0, "queue delete manage/a --force");
     cluster_agree(c);
 }
@@ -358,7 +359,7 @@ static void slow_lines_are_not_held_back(void **state)
     assert_string_equal(text(m, "body"), "second");
     json_decref(m);
     close(in[1]);
-    status = probe_wait(pid, 10000);
+    status = probe_wait(pid, PATIENCE_MS);
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
     cluster_agree(c);
@@ -374,13 +375,17 @@ static void delays_and_times_are_kept(void **state)
     int64_t due;
 
     tool(c, 0, "queue create later");
-    sent = json_line(c, 0, 0, "send later x --delay 1.2s");
+    sent = json_line(c, 0, 0, "send later w --delay 1h");
     assert_string_equal(text(sent, "state"), "scheduled");
     due = number(sent, "due_at");
     json_decref(sent);
     m = json_line(c, 0, 0, "peek later --state scheduled");
     assert_int_equal(number(m, "next_visible_at"), due);
     json_decref(m);
+    sent = json_line(c, 0, 0, "send later x --delay 1.2s");
+    assert_string_equal(text(sent, "state"), "scheduled");
+    due = number(sent, "due_at");
+    json_decref(sent);
     m = json_line(c, 0, 0, "receive later --wait 10s --ack");
     assert_true(number(m, "first_received_at") >= due);
     json_decref(m);
@@ -397,7 +402,7 @@ static void delays_and_times_are_kept(void **state)
 static void status_and_exit_codes(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     struct run r;
     json_t *line;
     int64_t start;
@@ -437,7 +442,7 @@ static void status_and_exit_codes(void **state)
     node_kill(c, leader);
     start = probe_mono_ms();
     tool(c, 3, "send codes x --timeout 1500ms");
-    assert_in_range(probe_mono_ms() - start, 1400, 6000);
+    assert_in_range(probe_mono_ms() - start, 1400, TIMELY_MS(6000));
     tool(c, 3, "stats codes --timeout 500ms");
     tool(c, 3, "worker codes --timeout 500ms -- true");
     line = json_line(c, 3, 0, "cluster status");
@@ -446,7 +451,7 @@ static void status_and_exit_codes(void **state)
     json_decref(line);
     node_start(c, leader);
     node_start(c, leader % 3 + 1);
-    (void)cluster_leader(c, 20000);
+    (void)cluster_leader(c, PATIENCE_MS);
     cluster_agree(c);
 }
 
@@ -454,7 +459,7 @@ static void status_and_exit_codes(void **state)
 static void leadership_is_handed_over(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     int to = leader % 3 + 1;
     char line[100];
     json_t *done;
@@ -463,14 +468,27 @@ static void leadership_is_handed_over(void **state)
     done = json_line(c, 0, 0, line);
     assert_int_equal(number(done, "leader"), to);
     json_decref(done);
-    assert_int_equal(cluster_leader_but(c, leader, 10000), to);
+    assert_int_equal(cluster_leader_but(c, leader, PATIENCE_MS), to);
     cluster_agree(c);
+}
+
+static int this_year(void)
+{
+    time_t now = time(NULL);
+
+    return gmtime(&now)->tm_year + 1900;
+}
+
+static int64_t new_year_ms(int year)
+{
+    return (int64_t)timegm(&(struct tm){.tm_year = year - 1900, .tm_mday = 1}) * 1000;
 }
 
 /* What is scheduled is listed, counted and cancelled; each refusal says where the
  * message is. */
 static void schedule_is_controlled(void **state)
 {
+    const int year = this_year() + 2;
     struct cluster *c = *state;
     char id[3][40];
     char line[300];
@@ -479,8 +497,7 @@ static void schedule_is_controlled(void **state)
 
     tool(c, 0, "queue create plan --set max_delay=3650d");
     for (int i = 0; i < 3; i++) {
-        snprintf(line, sizeof line, "send plan later --at 203%d-01-01T00:00:00Z",
-                 i + 1);
+        snprintf(line, sizeof line, "send plan later --at %d-01-01T00:00:00Z", year + i);
         m = json_line(c, 0, 0, line);
         snprintf(id[i], sizeof id[i], "%s", text(m, "id"));
         json_decref(m);
@@ -489,9 +506,10 @@ static void schedule_is_controlled(void **state)
     assert_string_equal(text(m, "id"), id[2]);
     assert_string_equal(text(m, "state"), "scheduled");
     json_decref(m);
-    tool_input(c, &r, "", 0,
-               "--json schedule list plan --from 2031-06-01T00:00:00Z --to "
-               "2033-01-01T00:00:00Z");
+    snprintf(line, sizeof line,
+             "--json schedule list plan --from %d-06-01T00:00:00Z --to %d-01-01T00:00:00Z",
+             year, year + 2);
+    tool_input(c, &r, "", 0, line);
     assert_int_equal(r.exit_code, 0);
     assert_non_null(strstr(r.out, id[1]));
     assert_null(strstr(r.out, id[0]));
@@ -500,9 +518,11 @@ static void schedule_is_controlled(void **state)
     m = json_line(c, 0, 0, "schedule count plan");
     assert_int_equal(number(m, "messages"), 3);
     json_decref(m);
-    m = json_line(c, 0, 1, "schedule count plan --bucket 1d --to 2032-06-01T00:00:00Z");
+    snprintf(line, sizeof line, "schedule count plan --bucket 1d --to %d-06-01T00:00:00Z",
+             year + 1);
+    m = json_line(c, 0, 1, line);
     assert_int_equal(number(m, "messages"), 1);
-    assert_int_equal(number(m, "start"), 1956528000000); /* 2032-01-01T00:00:00Z */
+    assert_int_equal(number(m, "start"), new_year_ms(year + 1));
     json_decref(m);
 
     snprintf(line, sizeof line, "schedule cancel plan %s", id[1]);
@@ -542,10 +562,10 @@ static void schedule_is_controlled(void **state)
     json_decref(m);
     expect_stat(c, "plan", "leased", 0);
 
-    snprintf(line, sizeof line, "schedule reschedule plan %s --at 2034-01-01T00:00:00Z",
-             id[0]);
+    snprintf(line, sizeof line, "schedule reschedule plan %s --at %d-01-01T00:00:00Z",
+             id[0], year + 3);
     m = json_line(c, 0, 0, line);
-    assert_int_equal(number(m, "due_at"), 2019686400000);
+    assert_int_equal(number(m, "due_at"), new_year_ms(year + 3));
     assert_int_equal(number(m, "version"), 2);
     json_decref(m);
     m = json_line(c, 0, 1, "schedule list plan");
@@ -585,10 +605,12 @@ static void schedule_is_controlled(void **state)
     m = json_line(c, 0, 0, "schedule count plan --key nobody");
     assert_int_equal(number(m, "messages"), 0);
     json_decref(m);
-    tool_input(c, &r, "", 0,
-               "schedule reschedule plan --key order-7 --at 2034-02-01T00:00:00Z");
+    snprintf(line, sizeof line,
+             "schedule reschedule plan --key order-7 --at %d-02-01T00:00:00Z", year + 3);
+    tool_input(c, &r, "", 0, line);
     assert_int_equal(r.exit_code, 0);
-    assert_non_null(strstr(r.out, ", due 2034-02-01T00:00:00.000Z"));
+    snprintf(line, sizeof line, ", due %d-02-01T00:00:00.000Z", year + 3);
+    assert_non_null(strstr(r.out, line));
     run_done(&r);
     tool_input(c, &r, "", 0, "schedule list plan --key order-7");
     assert_non_null(strstr(r.out, ", key order-7"));
@@ -619,6 +641,8 @@ static void schedule_is_controlled(void **state)
 /* A rule is set, listed, replaced and removed; it sends by itself. */
 static void rules_send_again_and_again(void **state)
 {
+    const int year = this_year() + 2;
+    char line[128];
     struct cluster *c = *state;
     struct run r;
     json_t *m;
@@ -658,8 +682,10 @@ static void rules_send_again_and_again(void **state)
     run_done(&r);
     tool(c, 0, "recur remove again report");
     tool(c, 1, "recur remove again report");
-    m = json_line(c, 0, 0, "recur set again y x --every 1d --at 2031-01-01T08:00+01:00");
-    assert_int_equal(number(m, "next_at"), 1925017200000);
+    snprintf(line, sizeof line, "recur set again y x --every 1d --at %d-01-01T08:00+01:00",
+             year);
+    m = json_line(c, 0, 0, line);
+    assert_int_equal(number(m, "next_at"), new_year_ms(year) + 7 * 3600000);
     json_decref(m);
     tool(c, 2, "recur set again x y");
     tool(c, 2, "recur set again x y --every 1s --cron *\t*\t*\t*\t*\t*");
@@ -686,7 +712,7 @@ static void commands_in_a_loop_leave_its_input_alone(void **state)
     tool(c, 0, "queue create loop");
     snprintf(script, sizeof script, "tool='%s --cluster %s'\n%s",
              cluster_program("holdfast"), cluster_addresses(c), loop);
-    run_program(argv, lines, sizeof lines - 1, 60000, &r);
+    run_program(argv, lines, sizeof lines - 1, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     run_done(&r);
     expect_stat(c, "loop", "acked_total", 4);
@@ -704,7 +730,7 @@ static void what_nobody_can_read_is_not_acked(void **state)
     tool(c, 0, "send unseen invoice");
     snprintf(script, sizeof script, "exec %s --cluster %s receive unseen --ack >&-",
              cluster_program("holdfast"), cluster_addresses(c));
-    run_program(argv, "", 0, 60000, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 1);
     run_done(&r);
     expect_stat(c, "unseen", "acked_total", 0);

@@ -29,7 +29,7 @@ static void topics_are_managed_by_commands(void **state)
     tool(c, 0, "news", "topic list n");
     tool(c, 0, "\"queues\":1", "--json publish news one --tag green");
     tool(c, 0, "\"queues\":2", "--json publish news two --tag red");
-    tool(c, 1, "queue tool-red", "publish news three --tag blue --timeout 300ms"); /* it is full */
+    tool(c, 1, "queue tool-red", "publish news three --tag blue --timeout 5s"); /* it is full */
     tool(c, 0, "ready 2", "stats tool-all");
     tool(c, 0, "ready 1", "stats tool-red");
     tool(c, 0, "topic_message_id", "--json peek tool-red");
@@ -51,7 +51,7 @@ static void redrives_are_managed_by_commands(void **state)
     tool(c, 0, "", "queue create tool-dead");
     tool(c, 0, "",
          "queue create tool-q --set max_failures=1 --set dead_letter=tool-dead");
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 9; i++) {
         assert_status(queue_text(k, "tool-q", "x").status, HF_OK);
         struct taken t = queue_take(k, "tool-q", 1000, 60000);
         assert_status(
@@ -60,18 +60,18 @@ static void redrives_are_managed_by_commands(void **state)
     tool(c, 0, "dead-lettered at", "peek tool-dead");
     tool(c, 0, "1 failures\n    last held by tool", "peek tool-dead");
     tool(c, 0, "\"reason\":\"max_failures\"", "--json peek tool-dead");
-    tool(c, 0, "matched 3, moved 0", "redrive start tool-dead --dry-run");
-    assert_true(queue_until(k, "tool-dead", 5000, queue_ready_is, 3));
-    tool(c, 0, "running", "redrive start tool-dead --rate 1 --limit 2");
+    tool(c, 0, "matched 9, moved 0", "redrive start tool-dead --dry-run");
+    assert_true(queue_until(k, "tool-dead", PATIENCE_MS, queue_ready_is, 9));
+    tool(c, 0, "running", "redrive start tool-dead --rate 1 --limit 8");
     tool(c, 0, "paused", "redrive pause 2");
     tool(c, 0, "\"state\":\"paused\"", "--json redrive status 2");
     tool(c, 0, "running", "redrive resume 2");
-    assert_true(queue_until(k, "tool-q", 5000, queue_ready_is, 2));
+    assert_true(queue_until(k, "tool-q", PATIENCE_MS, queue_ready_is, 8));
     tool(c, 0, "2  done", "redrive list tool-dead");
     tool(c, 1, "already done", "redrive cancel 2");
     tool(c, 0, "running", "redrive start tool-dead --to tool-q --filter none");
-    assert_true(queue_until(k, "tool-dead", 5000, queue_ready_is, 1));
-    tool(c, 0, "matched 3, moved 0, failed 0", "redrive status 1");
+    assert_true(queue_until(k, "tool-dead", PATIENCE_MS, queue_ready_is, 1));
+    tool(c, 0, "matched 9, moved 0, failed 0", "redrive status 1");
     tool(c, 1, "no redrive 99", "redrive status 99");
     tool(c, 1, "already", "redrive start tool-dead --to tool-dead");
     tool(c, 0, "", "send tool-dead direct --tag direct");
@@ -161,7 +161,7 @@ static void published_once_to_all_while_leaders_die(void **state)
     make_topic(k, "fan");
     for (unsigned n = 0; n < MESSAGES; n++) {
         if (n % (MESSAGES / (unsigned)(kills + 1)) == MESSAGES / 20) {
-            int leader = cluster_leader(c, 10000);
+            int leader = cluster_leader(c, PATIENCE_MS);
 
             node_kill(c, leader);
             publish_numbered(k, "fan", n);
@@ -177,7 +177,7 @@ static void published_once_to_all_while_leaders_die(void **state)
 
         memset(&s, 0, sizeof s);
         snprintf(queue, sizeof queue, "fan-%d", i);
-        assert_true(queue_until(k, queue, 5000, queue_ready_is, want));
+        assert_true(queue_until(k, queue, PATIENCE_MS, queue_ready_is, want));
         queue_drain(k, queue, want, 5000, see, &s);
         assert_int_equal(s.total, want);
         assert_int_equal(s.wrong, 0);
@@ -189,7 +189,7 @@ static void published_once_to_all_while_leaders_die(void **state)
 static void a_forgotten_fallback_queue_stays_small_and_goes(void **state)
 {
     struct cluster *c = *state;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
     struct caller k;
     int rc = HF_OK;
 
@@ -204,7 +204,7 @@ static void a_forgotten_fallback_queue_stays_small_and_goes(void **state)
     tool(c, 0, "", "queue set rest delete_unused_after=1s delete_unused=with_messages");
     node_kill(c, leader);
     cluster_caller(c, &k, "odd");
-    for (int64_t end = probe_mono_ms() + 30000; rc != HF_E_QUEUE_NOT_FOUND; probe_pause(10)) {
+    for (int64_t end = probe_deadline(); rc != HF_E_QUEUE_NOT_FOUND; probe_pause(10)) {
         assert_true(probe_mono_ms() < end);
         (void)queue_stats(&k, "rest", &rc);
     }

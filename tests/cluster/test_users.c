@@ -217,7 +217,7 @@ static void who_waits_is_sent_away(void **state)
     tool(c, &r, "user token wally t");
     snprintf(token, sizeof token, "%.*s", (int)strcspn(r.out, "\n"), r.out);
     run_done(&r);
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     wire_set_token(NULL);
     w = wire_open(c->node[leader].client_port, "wally");
     wire_set_token(root_token);
@@ -226,13 +226,13 @@ static void who_waits_is_sent_away(void **state)
     receive.receive.queue_count = 1;
     receive.receive.max = 1;
     receive.receive.wait_ms = 60000;
-    assert_status(wire_call(w, &receive, 2000, &a), HF_E_AUTH_FAILED);
+    assert_status(wire_call(w, &receive, PATIENCE_MS, &a), HF_E_AUTH_FAILED);
     login.auth_token.token = slice_text(token);
-    assert_status(wire_call(w, &login, 2000, &a), HF_OK);
+    assert_status(wire_call(w, &login, PATIENCE_MS, &a), HF_OK);
     id = wire_post(w, &receive);
     assert_status(wire_take(w, id, OP_RECEIVE, 200, &a), HF_E_TIMEOUT); /* it waits */
     expect(c, 0, "", "user revoke wally watched");
-    assert_status(wire_take(w, id, OP_RECEIVE, 10000, &a), HF_E_CLOSED);
+    assert_status(wire_take(w, id, OP_RECEIVE, PATIENCE_MS, &a), HF_E_CLOSED);
     wire_close(w);
     answer_done(&a);
     cluster_agree(c);
@@ -245,7 +245,7 @@ static void a_user_has_its_own_limit_of_connections(void **state)
     struct answer a = {0};
     struct wire *w[2];
     struct run r;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     make_user(c, "lim");
     as_user("lim", "secret");
@@ -258,10 +258,10 @@ static void a_user_has_its_own_limit_of_connections(void **state)
     login.auth_token.token = slice_of(r.out, strcspn(r.out, "\n"));
     for (int i = 0; i < 2; i++) {
         w[i] = wire_open(c->node[leader].client_port, "lim");
-        assert_status(wire_call(w[i], &login, 10000, &a), i == 0 ? HF_OK : HF_E_RATE_LIMITED);
+        assert_status(wire_call(w[i], &login, PATIENCE_MS, &a), i == 0 ? HF_OK : HF_E_RATE_LIMITED);
     }
     expect(c, 0, "no limit", "user limit lim --connections 0");
-    assert_status(wire_call(w[1], &login, 10000, &a), HF_OK);
+    assert_status(wire_call(w[1], &login, PATIENCE_MS, &a), HF_OK);
     wire_close(w[0]);
     wire_close(w[1]);
     answer_done(&a);
@@ -318,7 +318,7 @@ static void users_survive(void **state)
 
     make_user(c, "sam");
     expect(c, 0, "", "user grant sam sams manage send");
-    node_kill(c, cluster_leader(c, 10000));
+    node_kill(c, cluster_leader(c, PATIENCE_MS));
     as_user("sam", "secret");
     expect(c, 0, "", "queue create sams");
     for (int i = 1; i <= 3; i++) {
@@ -396,7 +396,7 @@ static void administrators_leave_a_trace(void **state)
     struct op_request purge = {.op = OP_QUEUE_PURGE};
     struct answer a = {0};
     struct wire *w;
-    int leader = cluster_leader(c, 10000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     as_root();
     expect(c, 0, "", "queue create traced");
@@ -426,7 +426,7 @@ static void administrators_leave_a_trace(void **state)
     wire_set_token(root_token);
     assert_non_null(w);
     purge.queue_purge.queue = slice_text("traced");
-    assert_status(wire_call(w, &purge, 2000, &a), HF_E_AUTH_FAILED);
+    assert_status(wire_call(w, &purge, PATIENCE_MS, &a), HF_E_AUTH_FAILED);
     assert_true(node_log_contains(
         c, leader, "op=QUEUE_PURGE target=traced result=AuthFailed"));
     wire_close(w);

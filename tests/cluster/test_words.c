@@ -62,10 +62,10 @@ static char **lines_of(char *text, size_t *count)
 
 static void kill_leader(struct cluster *c)
 {
-    int leader = cluster_leader(c, 15000);
+    int leader = cluster_leader(c, PATIENCE_MS);
 
     node_kill(c, leader);
-    cluster_leader(c, 15000);
+    cluster_leader(c, PATIENCE_MS);
     node_start(c, leader);
 }
 
@@ -161,7 +161,6 @@ static void words_sent_and_worked_on(void **state)
         print_message("skipped: no " WORDS " (package wamerican)\n");
         skip();
     }
-    k->timeout_ms = 30000;
     assert_status(queue_create(k, "words", "lease=10000"), HF_OK);
     copy = strdup(text);
     wanted = lines_of(copy, &wanted_count);
@@ -172,18 +171,18 @@ static void words_sent_and_worked_on(void **state)
     sender = sender_start(c, &in);
     for (i = 0; i < 3; i++) {
         size_t from = len * i / 3, to = len * (i + 1) / 3;
-        int leader = cluster_leader(c, 15000);
+        int leader = cluster_leader(c, PATIENCE_MS);
 
         assert_true(write_all(in, text + from, to - from));
         if (i < 2) {
             assert_true(probe_alive(sender));
             node_kill(c, leader);
-            cluster_leader(c, 15000);
+            cluster_leader(c, PATIENCE_MS);
             node_start(c, leader);
         }
     }
     close(in);
-    status = probe_wait(sender, 90000);
+    status = probe_wait(sender, PATIENCE_MS);
     assert_true(status != -1 && WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
     print_message(
@@ -215,13 +214,13 @@ static void words_sent_and_worked_on(void **state)
         worked = wanted_count;
     }
     for (i = 1; i <= 2; i++) {
-        assert_true(queue_until(k, "words", 120000, acked_at_least, worked * i / 3));
+        assert_true(queue_until(k, "words", PATIENCE_MS, acked_at_least, worked * i / 3));
         kill_leader(c);
     }
     assert_true(queue_until(k, "words", 600000, acked_at_least, worked));
     for (i = 0; i < 2; i++) {
         kill(workers[i], SIGTERM);
-        status = probe_wait(workers[i], 30000);
+        status = probe_wait(workers[i], PATIENCE_MS);
         assert_true(status != -1 && WIFEXITED(status));
         assert_int_equal(WEXITSTATUS(status), 0);
     }
@@ -235,7 +234,7 @@ static void words_sent_and_worked_on(void **state)
     {
         struct answer a = {0};
         FILE *f = fopen(done_path, "w");
-        int64_t end = probe_mono_ms() + 60000;
+        int64_t end = probe_deadline();
 
         assert_non_null(f);
         while (!queue_until(k, "words", 1, queue_empty, 0)) {

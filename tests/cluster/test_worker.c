@@ -59,7 +59,7 @@ static pid_t start_leader(struct cluster *c, const char *queue, const char *grac
 
 static void wait_for_worker(pid_t pid)
 {
-    int status = probe_wait(pid, 30000);
+    int status = probe_wait(pid, PATIENCE_MS);
 
     assert_true(status != -1 && WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
@@ -79,7 +79,7 @@ static void put(struct caller *k, const char *queue, const char *body)
 
 static void until(struct caller *k, const char *queue, uint64_t acked, uint64_t parked)
 {
-    int64_t end = probe_mono_ms() + 60000;
+    int64_t end = probe_deadline();
 
     for (;;) {
         struct op_queue_info q = queue_stats(k, queue, NULL);
@@ -111,7 +111,7 @@ static bool file_exists(const struct cluster *c, const char *name)
 
 static void until_file(const struct cluster *c, const char *name)
 {
-    int64_t end = probe_mono_ms() + 30000;
+    int64_t end = probe_deadline();
 
     while (!file_exists(c, name)) {
         assert_true(probe_mono_ms() < end);
@@ -229,12 +229,12 @@ static void lease_is_kept_while_the_command_runs(void **state)
     char script[4096];
     pid_t worker;
 
-    write_script(script, sizeof script, c, "long", "touch $1/long.began; sleep 4");
+    write_script(script, sizeof script, c, "long", "touch $1/long.began; sleep 10");
     assert_status(queue_create(k, "long", "lease=30000"), HF_OK);
     put(k, "long", "x");
-    worker = start_worker(c, "long", "1", "1s", script);
+    worker = start_worker(c, "long", "1", "4s", script);
     until_file(c, "long.began");
-    assert_status(queue_receive(k, "long", 1, 3000, NO_LEASE, &a), HF_OK);
+    assert_status(queue_receive(k, "long", 1, 9000, NO_LEASE, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 0);
     until(k, "long", 1, 0);
     assert_int_equal(queue_stats(k, "long", NULL).received, 1);
@@ -273,7 +273,7 @@ static void sigterm_finishes_what_runs(void **state)
         close(fd);
     }
     {
-        int status = probe_wait(worker, 30000);
+        int status = probe_wait(worker, PATIENCE_MS);
 
         assert_true(status != -1 && WIFEXITED(status));
         assert_int_equal(WEXITSTATUS(status), 0);
@@ -416,7 +416,7 @@ static void a_command_may_settle_its_message_itself(void **state)
         put(k, "itself", lines[i]);
     }
     worker = start_leader(c, "itself", NULL, script);
-    assert_true(queue_until(k, "itself", 30000, all_scheduled, 4));
+    assert_true(queue_until(k, "itself", PATIENCE_MS, all_scheduled, 4));
     stop_worker(worker);
     q = queue_stats(k, "itself", NULL);
     assert_int_equal(q.scheduled, 4);
@@ -477,7 +477,7 @@ static void a_hung_command_fails_and_is_killed(void **state)
 
     snprintf(program, sizeof program, "%s", cluster_program("holdfast"));
     snprintf(addresses, sizeof addresses, "%s", cluster_addresses(c));
-    write_script(script, sizeof script, c, "hung", "trap '' TERM; sleep 100");
+    write_script(script, sizeof script, c, "hung", "trap '' TERM; sleep 600");
     assert_status(queue_create(k, "hung", "max_failures=1"), HF_OK);
     put(k, "hung", "first");
     put(k, "hung", "second");
@@ -505,14 +505,13 @@ static void work_survives_the_leader(void **state)
 
     write_script(script, sizeof script, c, "survive",
                  "touch $1/survive.began; sleep 0.3; echo x >>$1/survive.out");
-    k->timeout_ms = 30000;
-    assert_status(queue_create(k, "survive", "lease=10000"), HF_OK);
+    assert_status(queue_create(k, "survive", "lease=30000"), HF_OK);
     for (int i = 0; i < 40; i++) {
         put(k, "survive", "x");
     }
     worker = start_worker(c, "survive", "4", NULL, script);
     until_file(c, "survive.began");
-    leader = cluster_leader(c, 10000);
+    leader = cluster_leader(c, PATIENCE_MS);
     node_kill(c, leader);
     until(k, "survive", 40, 0);
     stop_worker(worker);
@@ -537,11 +536,11 @@ static void an_end_waits_for_a_leader(void **state)
     char script[4096];
     char path[4096];
     const char *const argv[] = {program, "--cluster", addresses, "--timeout",
-                                "300ms", "worker",    "wait",    "--",
+                                "5s",    "worker",    "wait",    "--",
                                 script,  c->dir,      NULL};
     struct caller *k = cluster_test_caller(c, "wait");
     struct stat said;
-    int64_t end = probe_mono_ms() + 30000;
+    int64_t end = probe_deadline();
     pid_t worker;
     int err;
 
@@ -581,7 +580,7 @@ static void missing_queue_ends_the_worker(void **state)
 {
     struct cluster *c = *state;
     pid_t worker = start_worker(c, "no-such-queue", "1", NULL, "/bin/true");
-    int status = probe_wait(worker, 20000);
+    int status = probe_wait(worker, PATIENCE_MS);
 
     assert_true(status != -1 && WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 1);
@@ -601,7 +600,7 @@ static void a_deleted_queue_ends_the_worker(void **state)
     worker = start_worker(c, "ended", "1", NULL, "/bin/true");
     until(k, "ended", 1, 0);
     assert_status(queue_delete(k, "ended", true), HF_OK);
-    status = probe_wait(worker, 10000);
+    status = probe_wait(worker, PATIENCE_MS);
     assert_true(status != -1 && WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 1);
     cluster_agree(c);
@@ -744,9 +743,9 @@ static void sigterm_gives_back_the_rest_of_a_run(void **state)
     until_file(c, "rest.began");
     assert_int_equal(queue_stats(k, "rest", NULL).leased, 4);
     assert_int_equal(kill(worker, SIGTERM), 0);
-    assert_true(queue_until(k, "rest", 20000, one_leased, 0));
+    assert_true(queue_until(k, "rest", PATIENCE_MS, one_leased, 0));
     write_script(script, sizeof script, c, "rest.go", "");
-    assert_int_equal(probe_wait(worker, 30000), 0);
+    assert_int_equal(probe_wait(worker, PATIENCE_MS), 0);
     q = queue_stats(k, "rest", NULL);
     assert_int_equal(q.acked_total, 1);
     assert_int_equal(q.ready, 3);

@@ -142,7 +142,7 @@ static void buffered_messages_are_in_digests_and_backups(void **state)
 
     (void)state;
     send_more(&s, WAITING);
-    leader = cluster_leader(s.cluster, 10000);
+    leader = cluster_leader(s.cluster, PATIENCE_MS);
     assert_status(
         hf_backup(s.client, (uint64_t)leader, count_bytes, &bytes, &about, NULL),
         HF_OK);
@@ -197,5 +197,6 @@ int main(void)
         cmocka_unit_test(buffered_messages_survive_crashes_and_reach_snapshots),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

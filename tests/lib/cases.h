@@ -1,5 +1,5 @@
 /* cases.h: what every cluster test includes: cmocka with what it needs, the harness,
- * and two assertions. */
+ * and a few assertions. */
 #ifndef HF_TESTS_LIB_CASES_H
 #define HF_TESTS_LIB_CASES_H
 
@@ -26,6 +26,11 @@
 /* low <= value <= low + LATE_MS. */
 #define assert_from(value, low)                                                        \
     assert_in_range((uint64_t)(value), (uint64_t)(low), (uint64_t)(low) + (uint64_t)LATE_MS)
+
+/* The deadline in a response is `ms` after its stamp, however slow the machine is. */
+#define assert_deadline(response, ms)                                                  \
+    assert_in_range((uint64_t)((response).next_visible_at - (response).cluster_ms),    \
+                    (uint64_t)(ms) - 50, (uint64_t)(ms) + 50)
 
 /* A test of the shared cluster, whose teardown makes the cluster whole again. */
 #define cluster_unit_test(f) cmocka_unit_test_teardown(f, cluster_test_teardown)

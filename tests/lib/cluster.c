@@ -16,12 +16,18 @@
 
 #define FLAGS_MAX 64
 
-static bool default_election_timeout;
+static const char *election_ms = "1000"; /* NULL: the product's default */
 
 void cluster_use_default_election_timeout(void)
 {
-    default_election_timeout = true;
+    election_ms = NULL;
 }
+
+void cluster_use_long_election_timeout(void)
+{
+    election_ms = "3000";
+}
+
 #define LOG_LINES 25
 
 /* ---- logs ---- */
@@ -140,9 +146,9 @@ void node_start(struct cluster *c, int node)
     argv[argc++] = http;
     argv[argc++] = "--peers";
     argv[argc++] = peers;
-    if (!default_election_timeout) {
+    if (election_ms != NULL) {
         argv[argc++] = "--election-ms";
-        argv[argc++] = "1000";
+        argv[argc++] = election_ms;
     }
     if (node <= c->count) {
         argv[argc++] = "--bootstrap";
@@ -213,8 +219,12 @@ int node_term(struct cluster *c, int node)
 
 void node_pause(struct cluster *c, int node)
 {
+    siginfo_t info;
+
     assert_true(c->node[node].pid > 0);
     kill(c->node[node].pid, SIGSTOP);
+    assert_int_equal(
+        waitid(P_PID, (id_t)c->node[node].pid, &info, WSTOPPED | WEXITED | WNOWAIT), 0);
     c->node[node].paused = true;
 }
 
@@ -343,7 +353,7 @@ struct cluster *cluster_start(const struct cluster_options *o)
         if (probe_mono_ms() > end) {
             GIVE_UP(c, "the cluster is not ready");
         }
-        probe_pause(5);
+        probe_pause(20);
     }
     cluster_leader(c, PATIENCE_MS);
     return c;
@@ -452,7 +462,7 @@ int node_status(struct cluster *c, int node, bool digest, struct answer *a)
     if (w == NULL) {
         return HF_E_CLOSED;
     }
-    rc = wire_call(w, &r, digest ? 10000 : 2000, a);
+    rc = wire_call(w, &r, PATIENCE_MS, a);
     wire_close(w);
     return rc;
 }
@@ -492,7 +502,7 @@ int cluster_leader_but(struct cluster *c, int but, int timeout_ms)
                 GIVE_UP(c, "node %d has ended", i);
             }
         }
-        probe_pause(5);
+        probe_pause(20);
     } while (probe_mono_ms() < end);
     GIVE_UP(c, "no leader within %d ms", timeout_ms);
     return 0;
@@ -536,6 +546,7 @@ void cluster_transfer(struct cluster *c, int node)
             wire_call(w, &r, 3000, &a);
             wire_close(w);
         }
+        probe_pause(10); /* a rejection comes at once */
     }
     answer_done(&a);
     GIVE_UP(c, "leadership did not move to node %d", node);
@@ -761,6 +772,7 @@ struct caller *cluster_test_caller(struct cluster *c, const char *actor)
 void cluster_caller(struct cluster *c, struct caller *k, const char *actor)
 {
     caller_init(k, c->ports, c->total, actor);
+    k->timeout_ms = k->attempt_ms = PATIENCE_MS;
 }
 
 const char *cluster_addresses(struct cluster *c)

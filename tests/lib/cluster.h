@@ -59,9 +59,11 @@ struct cluster {
 };
 
 /* Nodes normally get an election timeout of 1 s here. Tests share one disk, and with the
- * product's 300 ms another test's writes can depose a leader. A program that tests or
- * measures failover calls this first, to run with the product's default. */
+ * product's 300 ms another test's writes can depose a leader. A program that measures
+ * failover calls this first, to run with the product's default. */
 void cluster_use_default_election_timeout(void);
+/* 3 s, for a program that loads its nodes heavily and expects the leader to stay. */
+void cluster_use_long_election_timeout(void);
 
 /* Found a cluster and wait until it serves. options may be NULL. */
 struct cluster *cluster_start(const struct cluster_options *options);
@@ -85,7 +87,7 @@ int node_term(struct cluster *c, int node);         /* SIGTERM; returns the exit
 void node_signal_term(struct cluster *c, int node); /* only the signal */
 int node_reap(struct cluster *c, int node,
               int timeout_ms); /* wait for its end; exit code, 128 + signal */
-void node_pause(struct cluster *c, int node);
+void node_pause(struct cluster *c, int node); /* returns when every thread has stopped */
 void node_resume(struct cluster *c, int node);
 void node_wipe(struct cluster *c,
                int node); /* remove the data of a node that is not running */

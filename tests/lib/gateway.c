@@ -1,6 +1,7 @@
 /* gateway.c: see gateway.h. */
 #include "tests/lib/gateway.h"
 
+#include "proto/limits.h"
 #include "tests/lib/probe.h"
 #include "tests/lib/test.h"
 
@@ -12,8 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define BOUND_MS  20000
-#define ANSWER_MS 70000
+#define ANSWER_MS (LIMIT_WAIT_MS + PATIENCE_MS)
 #define FLAGS_MAX 32
 
 static char *read_log(const struct gateway *g)
@@ -21,14 +21,14 @@ static char *read_log(const struct gateway *g)
     struct run r;
     const char *const argv[] = {"/bin/cat", g->log, NULL};
 
-    run_program(argv, "", 0, BOUND_MS, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     free(r.err);
     return r.out;
 }
 
 void gateway_wait_log(const struct gateway *g, const char *text)
 {
-    int64_t end = probe_mono_ms() + BOUND_MS;
+    int64_t end = probe_deadline();
 
     for (;;) {
         char *log = read_log(g);
@@ -41,7 +41,7 @@ void gateway_wait_log(const struct gateway *g, const char *text)
         if (found) {
             return;
         }
-        probe_pause(5);
+        probe_pause(20);
     }
 }
 
@@ -78,7 +78,7 @@ void gateway_kill(struct gateway *g)
 {
     if (g->pid > 0) {
         (void)kill(g->pid, SIGKILL); /* it may have ended */
-        (void)probe_wait(g->pid, BOUND_MS);
+        (void)probe_wait(g->pid, PATIENCE_MS);
         g->pid = 0;
     }
 }
@@ -88,7 +88,7 @@ int gateway_term(struct gateway *g)
     int status;
 
     assert_int_equal(kill(g->pid, SIGTERM), 0);
-    status = probe_wait(g->pid, BOUND_MS);
+    status = probe_wait(g->pid, PATIENCE_MS);
     if (status == -1) {
         fail_msg("the gateway did not end:\n%s", read_log(g));
     }

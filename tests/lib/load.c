@@ -11,7 +11,7 @@
 
 #define LOAD_MESSAGES 400000u /* per sender */
 #define LOAD_THREADS  16
-#define LOAD_DRAIN_MS 60000
+#define LOAD_ATTEMPT_MS 3000 /* Then another node is tried: this one may be paused. */
 
 /* What is known of one message. Written by its sender (confirmed) and by consumers
  * (the rest, under a lock). */
@@ -69,7 +69,7 @@ static void *sender_run(void *arg)
     CHECK(entries != NULL);
     snprintf(actor, sizeof actor, "sender-%u", s->number);
     cluster_caller(l->cluster, &k, actor);
-    k.timeout_ms = 30000;
+    k.attempt_ms = LOAD_ATTEMPT_MS;
     s->last_ms = probe_mono_ms();
     while (!atomic_load(&l->stop_senders) && s->next + batch <= LOAD_MESSAGES &&
            (l->o.max_per_sender == 0 || s->next < l->o.max_per_sender)) {
@@ -205,6 +205,7 @@ static void *consumer_run(void *arg)
     struct answer got = {0}, a = {0};
 
     cluster_caller(l->cluster, &k, "consumer");
+    k.attempt_ms = LOAD_ATTEMPT_MS;
     while (!atomic_load(&l->stop_consumers)) {
         if (queue_receive(&k, l->queue, 32, 200, NO_LEASE, &got) != HF_OK ||
             got.reply.receive.count == 0) {
@@ -290,7 +291,7 @@ void load_stop(struct load *l)
     }
     if (l->o.consumers > 0) {
         cluster_caller(l->cluster, &k, "load");
-        if (!queue_until(&k, l->queue, LOAD_DRAIN_MS, queue_empty, 0)) {
+        if (!queue_until(&k, l->queue, PATIENCE_MS, queue_empty, 0)) {
             load_fault(l, "the queue did not become empty", 0, 0);
         }
         caller_done(&k);

@@ -431,7 +431,7 @@ bool probe_closed(int fd, int timeout_ms)
 int probe_http(uint16_t port, const char *path, char *body, size_t size)
 {
     int fd = probe_connect(port);
-    struct timeval limit = {.tv_sec = 2};
+    struct timeval limit = {.tv_sec = PATIENCE_MS / 1000};
     char request[256];
     char *answer = NULL, *text;
     size_t len = 0;

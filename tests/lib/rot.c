@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MEND_MS 30000
 #define MEND_BUSY_TRIES 50
 
 const char *rot_text(enum rot_file file)
@@ -242,7 +241,7 @@ void rot_copy(const char *from, const char *to)
     const char *argv[] = {"/bin/cp", "-a", "-T", from, to, NULL};
     struct run r;
 
-    run_program(argv, "", 0, 60000, &r);
+    run_program(argv, "", 0, PATIENCE_MS, &r);
     if (r.exit_code != 0) {
         print_error("cp %s %s: %s\n", from, to, r.err);
     }
@@ -288,7 +287,7 @@ int rot_mend(struct cluster *c, int node, bool *wiped)
 
 int rot_mend_under(struct cluster *c, int node, struct load *load, bool *wiped)
 {
-    int64_t end = probe_mono_ms() + MEND_MS;
+    int64_t end = probe_deadline();
     char text[4096];
     int ends = 0, code;
 

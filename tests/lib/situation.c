@@ -4,8 +4,7 @@
 #include "tests/lib/probe.h"
 #include "tests/lib/test.h"
 
-#define SITUATION_MS 20000
-#define LINE_BYTES   1024
+#define LINE_BYTES 1024
 
 /* What was seen last, for the report of a failure. */
 struct look {
@@ -23,7 +22,7 @@ static void ask_tool(struct cluster *c, const char *flags, struct look *l)
     (void)snprintf(line, sizeof line,
                    "--cluster %s --timeout 1500ms %s cluster status --check",
                    cluster_addresses(c), flags);
-    run_words(cluster_program("holdfast"), line, "", 0, 60000, &l->tool);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &l->tool);
     l->voters[0] = '\0';
     for (size_t i = 0; i < 2; i++) {
         const char *at = strstr(l->tool.out, begins[i]);
@@ -143,13 +142,13 @@ static void hold(struct cluster *c, const char *flags, const struct situation *s
         fail_msg("%s: called well at the first look:\n%s", s->name, l.tool.out);
     }
     while (!prints(s, &l) || !told(c, s, &l)) {
-        if (probe_mono_ms() - begin > SITUATION_MS) {
+        if (probe_mono_ms() - begin > PATIENCE_MS) {
             cluster_show_logs(c);
             fail_msg("%s: exit code %d, not %d with '%s'; %s\n%s%s", s->name,
                      l.tool.exit_code, s->exit_code, s->says != NULL ? s->says : "",
                      l.wrong, l.tool.out, l.tool.err);
         }
-        probe_pause(20);
+        probe_pause(100);
         ask_tool(c, flags, &l);
     }
     run_done(&l.tool);

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #define ANSWER_BYTES (64u << 20)
+#define FROZEN_MS    2000 /* Without a hello for so long, another node is worth a try. */
 
 /* An answer that came before it was asked for. */
 struct stray {
@@ -60,8 +61,20 @@ void wire_set_token(const char *token)
     login_token = token;
 }
 
+static bool nodes_freeze;
+
+void wire_expect_frozen_nodes(void)
+{
+    nodes_freeze = true;
+}
+
+static int hello_ms(void)
+{
+    return nodes_freeze ? FROZEN_MS : PATIENCE_MS;
+}
+
 /* If the node wants it and there is something to say. */
-static int wire_login(struct wire *w, const struct answer *hello)
+static int wire_login(struct wire *w, const struct answer *hello, int timeout_ms)
 {
     struct op_request request = {.op = OP_AUTH_TOKEN};
     struct answer a = {0};
@@ -71,7 +84,7 @@ static int wire_login(struct wire *w, const struct answer *hello)
         return HF_OK;
     }
     request.auth_token.token = slice_text(login_token);
-    rc = wire_call(w, &request, 2000, &a);
+    rc = wire_call(w, &request, timeout_ms, &a);
     answer_done(&a);
     return rc;
 }
@@ -79,10 +92,10 @@ static int wire_login(struct wire *w, const struct answer *hello)
 static int wire_read_cipher(struct wire *w);
 static bool wire_send_cipher(struct wire *w);
 
-/* The handshake of TLS, within 2 s. */
-static bool wire_shake(struct wire *w)
+/* The handshake of TLS. */
+static bool wire_shake(struct wire *w, int timeout_ms)
 {
-    int64_t end = probe_mono_ms() + 2000;
+    int64_t end = probe_mono_ms() + timeout_ms;
     bool alive = wire_send_cipher(w);
 
     while (alive && !tls_established(w->tls)) {
@@ -95,7 +108,7 @@ static bool wire_shake(struct wire *w)
 }
 
 static struct wire *wire_hello(uint16_t port, const char *actor, bool release,
-                               bool stale)
+                               bool stale, int timeout_ms)
 {
     struct wire *w;
     struct answer a = {0};
@@ -118,7 +131,7 @@ static struct wire *wire_hello(uint16_t port, const char *actor, bool release,
     if (wire_tls != NULL) {
         w->tls = tls_open(wire_tls, TLS_CONNECT, NULL);
         CHECK(w->tls != NULL);
-        if (!wire_shake(w)) {
+        if (!wire_shake(w, timeout_ms)) {
             wire_close(w);
             return NULL;
         }
@@ -126,9 +139,9 @@ static struct wire *wire_hello(uint16_t port, const char *actor, bool release,
     if (actor != NULL) {
         hello.hello.actor = slice_text(actor);
     }
-    rc = wire_call(w, &hello, 2000, &a);
+    rc = wire_call(w, &hello, timeout_ms, &a);
     if (rc == HF_OK) {
-        rc = wire_login(w, &a);
+        rc = wire_login(w, &a, timeout_ms);
     }
     answer_done(&a);
     if (rc != HF_OK) {
@@ -140,17 +153,17 @@ static struct wire *wire_hello(uint16_t port, const char *actor, bool release,
 
 struct wire *wire_open(uint16_t port, const char *actor)
 {
-    return wire_hello(port, actor, false, false);
+    return wire_hello(port, actor, false, false, hello_ms());
 }
 
 struct wire *wire_open_releasing(uint16_t port, const char *actor)
 {
-    return wire_hello(port, actor, true, false);
+    return wire_hello(port, actor, true, false, hello_ms());
 }
 
 struct wire *wire_open_stale(uint16_t port, const char *actor)
 {
-    return wire_hello(port, actor, false, true);
+    return wire_hello(port, actor, false, true, hello_ms());
 }
 
 void wire_close(struct wire *w)
@@ -426,7 +439,8 @@ int caller_call(struct caller *c, struct op_request *request, bool repeat_unknow
             return HF_E_TIMEOUT;
         }
         if (c->wire == NULL &&
-            (c->wire = wire_open(c->ports[c->node - 1], c->actor)) == NULL) {
+            (c->wire = wire_hello(c->ports[c->node - 1], c->actor, false, false,
+                                  FROZEN_MS)) == NULL) {
             caller_next(c);
             probe_pause(5);
             continue;
@@ -786,7 +800,7 @@ uint64_t queue_drain(struct caller *c, const char *queue, uint64_t want, int idl
 {
     struct answer a = {0};
     uint64_t count = 0;
-    int64_t end = probe_mono_ms() + 120000;
+    int64_t end = probe_deadline();
 
     while (count < want && probe_mono_ms() < end) {
         int rc = queue_receive(c, queue, LIMIT_BATCH, idle_ms, NO_LEASE, &a);
@@ -803,6 +817,7 @@ uint64_t queue_drain(struct caller *c, const char *queue, uint64_t want, int idl
         }
         if (queue_ack_all(c, queue, &a) == HF_OK) {
             count += a.reply.receive.count;
+            end = probe_deadline();
         }
     }
     answer_done(&a);

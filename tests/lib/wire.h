@@ -37,7 +37,10 @@ void answer_done(struct answer *a);
 /* Log in with this token, wherever a node wants a login, from now on; NULL: do not.
  * Borrowed. Set it before there are threads. */
 void wire_set_token(const char *token);
-/* Connect to loopback and say hello. NULL when that fails within 2 s. */
+/* Nodes may be frozen at any time: from now on, wait only 2 s for a hello, as a caller does.
+ * Call it before there are threads. */
+void wire_expect_frozen_nodes(void);
+/* Connect to loopback and say hello. NULL when that fails. */
 struct wire *wire_open(uint16_t port, const char *actor);
 /* The same, asking the server to give the leases back when the connection closes. */
 struct wire *wire_open_releasing(uint16_t port, const char *actor);

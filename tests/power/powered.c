@@ -54,5 +54,5 @@ void powered_start_with(struct powered *p, const struct cluster_options *options
         assert_int_equal(mkdir(p->undo[i], 0700), 0);
         power_on(p, i);
     }
-    cluster_leader(p->c, 20000);
+    cluster_leader(p->c, PATIENCE_MS);
 }

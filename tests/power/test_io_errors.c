@@ -56,7 +56,7 @@ static bool ended(struct powered *p, int node)
     if (probe_alive(p->c->node[node].pid)) {
         return false;
     }
-    code = node_reap(p->c, node, 10000);
+    code = node_reap(p->c, node, PATIENCE_MS);
     if (code != 1) {
         cluster_show_logs(p->c);
         fail_msg("node %d ended with %d", node, code);
@@ -82,7 +82,7 @@ static void come_back(struct powered *p, int node, bool more)
     }
     power_on(p, node);
     if (draw == 2) {
-        node_wait_applied(p->c, node, 1, 30000);
+        node_wait_applied(p->c, node, 1, PATIENCE_MS);
         probe_pause((int)(probe_random(&p->random) % 200));
         power_off(p, node);
         power_on(p, node);
@@ -126,7 +126,7 @@ static void one_error_loses_nothing(void **state)
     for (unsigned i = 0; i < errors; i++) {
         int node = 1 + (int)(probe_random(&p.random) % 3);
         uint64_t before = load_confirmed(l);
-        int64_t end = probe_mono_ms() + 60000;
+        int64_t end = probe_deadline();
 
         arm(&p, node);
         while (armed(&p, node) && probe_alive(p.c->node[node].pid)) {
@@ -140,7 +140,7 @@ static void one_error_loses_nothing(void **state)
         probe_pause(50);
         ends += revive(&p, true);
         /* Some calls do not matter: then it goes on, and so does the load. */
-        end = probe_mono_ms() + 60000;
+        end = probe_deadline();
         while (!load_wait_confirmed(l, before + 50, 200)) {
             assert_true(probe_mono_ms() < end);
             ends += revive(&p, true);
@@ -172,7 +172,7 @@ static void no_checkpoint_follows_a_rare_write_error(void **state)
 {
     const struct load_options options = {
         .queue = "errors", .senders = 3, .consumers = 1, .batch = 8, .body_bytes = 6000};
-    int64_t end = probe_mono_ms() + 60000;
+    int64_t end = probe_deadline();
     char path[600];
     struct powered p;
     struct caller k;
@@ -184,7 +184,7 @@ static void no_checkpoint_follows_a_rare_write_error(void **state)
     cluster_caller(p.c, &k, "errors");
     assert_status(queue_create(&k, "errors", "lease=1000"), HF_OK);
     l = load_start(p.c, &options);
-    assert_true(load_wait_confirmed(l, 200, 30000));
+    assert_true(load_wait_confirmed(l, 200, PATIENCE_MS));
     snprintf(path, sizeof path, "%s/fail-range", p.undo[2]);
     f = fopen(path, "w");
     assert_non_null(f);

@@ -69,7 +69,7 @@ static void cut_under_load(struct powered *p, const struct load_options *options
             /* Now and then for so long that log segments are used again. */
             uint64_t more = i % 4 == 0 ? 500 : 50;
 
-            if (!load_wait_confirmed(l, before + more, 60000)) {
+            if (!load_wait_confirmed(l, before + more, PATIENCE_MS)) {
                 cluster_show_logs(p->c);
                 fail_msg("nothing is confirmed any more after cut %u", i + 1);
             }
@@ -97,7 +97,7 @@ static void wait_logs_cut(struct cluster *c)
 {
     struct answer a = {0};
 
-    assert_status(node_status(c, cluster_leader(c, 30000), false, &a), HF_OK);
+    assert_status(node_status(c, cluster_leader(c, PATIENCE_MS), false, &a), HF_OK);
     for (int i = 1; i <= 3; i++) {
         if (c->node[i].pid != 0) {
             node_wait_log_cut(c, i, a.reply.node_status.last_index + 1);

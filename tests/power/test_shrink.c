@@ -11,7 +11,7 @@
 
 #define BODY_BYTES (256u << 10)
 #define BATCH      4u
-#define WAIT_MS    180000
+#define WAIT_MS    (PATIENCE_MS + 60000)
 
 /* When the power of a node goes. */
 enum step { COPY_BEGUN, COPY_SEALED, COPY_IN_FORCE, STEPS };
@@ -165,7 +165,7 @@ static void files_shrink_through_power_cuts(void **state)
     }
 
     /* The new files survive a cut of all nodes. */
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, 60000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, PATIENCE_MS));
     for (int i = 1; i <= 3; i++) {
         kill(p.c->node[i].pid, SIGKILL);
     }
@@ -173,7 +173,7 @@ static void files_shrink_through_power_cuts(void **state)
         power_off(&p, i);
         power_on(&p, i);
     }
-    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, 60000));
+    assert_true(load_wait_confirmed(l, load_confirmed(l) + 50, PATIENCE_MS));
     load_stop(l);
     load_check(l);
     assert_int_equal(queue_drain(&k, "stays", 100, 30000, NULL, NULL), 100);

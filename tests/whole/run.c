@@ -212,6 +212,7 @@ static void begin(const struct run_options *o)
 uint64_t run_seed(const struct run_options *o, struct run_figures *figures)
 {
     begin(o);
+    wire_expect_frozen_nodes();
     (void)task_start(conduct, NULL);
     clockwork_run();
     figures->events = clockwork_events();
