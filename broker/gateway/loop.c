@@ -12,6 +12,7 @@
 #include "broker/gateway/doors/beanstalk/beanstalk.h"
 #include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
+#include "broker/gateway/net/deferred.h"
 #include "broker/gateway/net/http.h"
 #include "broker/gateway/net/server_tls.h"
 #include "broker/gateway/net/stream.h"
@@ -182,6 +183,7 @@ static void on_turn(uv_prepare_t *handle)
     advance_drain(l);
     net_flush(&g->net); /* broken connections are reported first */
     logins_read(g->logins);
+    (void)deferred_run(); /* pipelined commands join this turn's write to the cluster */
     if (is_stop_overdue(l)) {
         pusher_abort(g->pusher);
     }
@@ -190,7 +192,9 @@ static void on_turn(uv_prepare_t *handle)
     if (hold_until_us == 0) {
         logins_write(g->logins);
     }
-    net_flush(&g->net);
+    do {
+        net_flush(&g->net);
+    } while (deferred_run());
 
     hold_until(l, hold_until_us);
     cluster_ms = logins_watch(g->logins);

@@ -8,6 +8,7 @@
 #include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/doors/rocketmq/rocketmq.h"
 #include "broker/gateway/health.h"
+#include "broker/gateway/net/deferred.h"
 #include "broker/gateway/routes.h"
 
 #include <stdio.h>
@@ -178,6 +179,7 @@ int ports_open(struct gateway *g)
 
 void ports_close(struct gateway *g)
 {
+    (void)deferred_run(); /* the calls that ended after the last turn */
     for (enum port_id i = 0; i < PORTS; i++) {
         if (g->ports[i].server != NULL) {
             rows[i].close(g->ports[i].server);

@@ -137,7 +137,7 @@ bool call_sign_in(struct call *call, struct logins *logins, const char *key,
 
 /* ---- requests to the cluster ---- */
 
-/* Hand the outcome to the door, which may free both the step and the call. */
+/* Hand the outcome to the door, which may end the call. */
 static void finish(const struct step *step, const struct op_error *error,
                    const struct op_reply *reply)
 {

@@ -2,7 +2,11 @@
  *
  * A door puts `struct call` first in its own request struct, so callbacks get that struct
  * as `ctx`. The door signs in, sends any number of requests to the cluster, and responds
- * exactly once, calling call_close just before. After that the call may already be freed.
+ * exactly once, calling call_close just before.
+ *
+ * A response never releases the call's memory: the struct, its arena and its input stay valid
+ * until the door has returned to the loop (net/deferred.h). So `c->x = call_alloc(...)` is
+ * safe. A call that has ended must not respond again or send further requests.
  *
  * Every function here may run its callback, or refuse the call, before it returns.
  *
@@ -88,7 +92,7 @@ void call_ensure_queue(struct call *call, struct slice queue, const char *creato
                        struct pairs *attributes, struct pairs *labels,
                        call_done_fn done, void *ctx);
 
-/* ---- memory that lives until the response ----
+/* ---- memory that lives as long as the call ----
  *
  * When memory is short, these refuse the call and return NULL or false. */
 

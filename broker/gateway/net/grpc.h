@@ -56,7 +56,7 @@ struct grpc_call {
     int64_t
         deadline_ms;   /* of CLOCK_MONOTONIC, by which the client gives up; 0: never */
     int64_t opened_ms; /* Unix time */
-    struct slice message; /* until grpc_next or grpc_end, and so is the arena */
+    struct slice message; /* it and the arena outlast the response: see deferred.h */
     struct arena arena;
     bool gone; /* nobody is there any more to read an answer */
     struct gone_hook on_gone;

@@ -126,6 +126,12 @@ static void stop_keeping(struct h2_call *x)
     }
 }
 
+/* May the handler still use the message and the arena? */
+static bool is_in_use(const struct h2_call *x)
+{
+    return x->owed || deferred_is_pending(&x->release);
+}
+
 /* Its stream is closed. */
 void h2_call_leave(struct h2_connection *c, struct h2_call *x)
 {
@@ -135,7 +141,7 @@ void h2_call_leave(struct h2_connection *c, struct h2_call *x)
     x->call.gone = true;
     gone_hook_run(&x->call.on_gone);
     stop_keeping(x);
-    if (!x->owed) {
+    if (!is_in_use(x)) {
         call_free(x);
     }
 }
@@ -256,7 +262,7 @@ static bool next_message(struct h2_call *x)
     size_t left = x->in.len - x->in_read;
     size_t len;
 
-    if (x->owed || x->ended || left < PREFIX_BYTES) {
+    if (is_in_use(x) || x->ended || left < PREFIX_BYTES) {
         return false;
     }
     len = (size_t)p[1] << 24 | (size_t)p[2] << 16 | (size_t)p[3] << 8 | p[4];
@@ -288,18 +294,13 @@ static bool next_message(struct h2_call *x)
 
 static void hand_over(struct h2_call *x)
 {
-    if (x->handing) {
-        return; /* it goes on below */
-    }
-    x->handing = true;
-    while (next_message(x)) {
+    if (next_message(x)) {
         x->had_message = true;
         x->owed = true;
         x->port->owed++;
         x->port->config.handle(x->port->config.ctx, &x->call);
     }
-    x->handing = false;
-    if (!x->heard_all || x->owed) {
+    if (!x->heard_all || is_in_use(x)) {
         return;
     }
     if (x->in.len != x->in_read) {
@@ -594,44 +595,42 @@ size_t grpc_unsent_bytes(const struct grpc_call *call)
     return call_of(call)->out.len - call_of(call)->out_sent;
 }
 
-/* What was handed over is done with. False: the call is freed. */
-static bool settle(struct h2_call *x)
+static void release_message(void *ctx)
 {
-    CHECK(x->owed);
-    x->owed = false;
-    x->port->owed--;
+    struct h2_call *x = ctx;
+
     op_buffer_done(&x->message);
     x->call.message = (struct slice){0};
     count_held(x);
     if (x->connection == NULL) {
         call_free(x);
-        return false;
+    } else if (!x->ended) {
+        arena_done(&x->call.arena);
+        hand_over(x);
     }
-    return true;
+}
+
+static void settle(struct h2_call *x)
+{
+    CHECK(x->owed);
+    x->owed = false;
+    x->port->owed--;
+    deferred_add(&x->release, release_message, x);
 }
 
 void grpc_next(struct grpc_call *call)
 {
     struct h2_call *x = call_of(call);
 
-    if (!settle(x)) {
-        return;
-    }
-    arena_done(&call->arena);
-    arena_init(&call->arena, ARENA_BYTES);
     answer(x);
     if (*x->call.stopping) {
         h2_call_end(x, GRPC_OK, NULL);
-    } else {
-        hand_over(x);
     }
+    settle(x);
 }
 
 void grpc_end(struct grpc_call *call, enum grpc_status status, const char *why)
 {
-    struct h2_call *x = call_of(call);
-
-    if (settle(x)) {
-        h2_call_end(x, status, why);
-    }
+    h2_call_end(call_of(call), status, why);
+    settle(call_of(call));
 }

@@ -2,6 +2,7 @@
 #ifndef HF_BROKER_GATEWAY_NET_GRPC_INSIDE_H
 #define HF_BROKER_GATEWAY_NET_GRPC_INSIDE_H
 
+#include "broker/gateway/net/deferred.h"
 #include "broker/gateway/net/grpc.h"
 #include "broker/gateway/net/stream.h"
 
@@ -17,12 +18,12 @@ struct h2_call {
     struct grpc *port;
     struct h2_connection *connection; /* NULL: the client has left it */
     struct h2_call *prev, *next;
+    struct deferred release; /* of the message that was answered */
     int32_t id;
     uint32_t header_bytes;
     nghttp2_rcbuf *headers[GRPC_HEADERS]; /* hold the texts in `call` */
     struct op_buffer in, message, out;
     size_t in_read, out_sent;
-    bool handing; /* hand_over runs */
     size_t held;  /* counted in port->held */
     bool owed;    /* a message was handed over */
     bool waits;   /* counted in connection->waiting */

@@ -4,6 +4,7 @@
 #include "broker/gateway/doors/beanstalk/commands.h"
 #include "broker/gateway/doors/beanstalk/gathering.h"
 #include "broker/base/log.h"
+#include "broker/gateway/net/deferred.h"
 #include "broker/gateway/net/stream.h"
 #include "proto/clock.h"
 
@@ -20,7 +21,6 @@
 
 struct beanstalk {
     struct beanstalk_config config;
-    bool any_over; /* a link is to be freed */
     bool draining;
     struct wanted wanted;
     struct connection *connections;
@@ -39,7 +39,7 @@ struct link {
     bool skip_line;
     bool turning; /* take_commands runs */
     bool quitting;
-    bool over; /* to be freed by the next turn */
+    struct deferred later; /* takes the next commands, or frees the link */
     int64_t since_us;
     struct pace pace;
 };
@@ -61,8 +61,10 @@ static void mark_gone(struct connection *c)
     }
 }
 
-static void link_free(struct link *l)
+static void link_free(void *ctx)
 {
+    struct link *l = ctx;
+
     mark_gone(&l->connection);
     DL_DELETE(l->connection.port->connections, &l->connection);
     net_stream_finish(l->stream);
@@ -112,8 +114,7 @@ static void leave(struct link *l)
         return; /* its command ends first */
     }
     if (c->held_count == 0) {
-        l->over = true;
-        c->port->any_over = true;
+        deferred_add(&l->later, link_free, l);
         return;
     }
     held = &c->held[--c->held_count];
@@ -251,14 +252,12 @@ static bool take_command(struct link *l)
     return true;
 }
 
-static void take_commands(struct link *l)
+static void take_commands(void *ctx)
 {
+    struct link *l = ctx;
     struct connection *c = &l->connection;
     bool starved = false; /* no whole command is left */
 
-    if (l->turning) {
-        return; /* a command was answered at once */
-    }
     l->turning = true;
     while (!starved && !c->busy && !c->gone && !l->quitting &&
            (l->stream == NULL || net_stream_is_writable(l->stream))) {
@@ -291,13 +290,14 @@ static void end(struct connection *c, bool failed)
     c->waiting = false;
     config->answered(config->ctx, failed ? 500 : 200, c->waited, c->gone,
                      (uint64_t)(clock_mono_us() - l->since_us));
-    if (c->gone) {
+    if (c->gone || beanstalk_is_stopping(c)) {
         leave(l);
-    } else {
-        if (!l->turning) { /* else the cluster was not asked */
-            beanstalk_gathering_answer(&c->port->gathering, &l->pace, clock_mono_us());
+    } else if (!l->turning) { /* else the cluster was not asked */
+        beanstalk_gathering_answer(&c->port->gathering, &l->pace, clock_mono_us());
+        if (l->stream != NULL) {
+            net_stream_write(l->stream); /* now: gathering.h measures from here */
         }
-        take_commands(l);
+        deferred_add(&l->later, take_commands, l);
     }
 }
 
@@ -403,11 +403,6 @@ static bool on_read(void *ctx, const uint8_t *data, size_t len)
     return true;
 }
 
-static void on_flush(void *ctx)
-{
-    take_commands(ctx);
-}
-
 /* Commands that were sent before are still run. */
 static void on_ended(void *ctx)
 {
@@ -445,7 +440,7 @@ static void on_stop(void *ctx)
 static bool on_accepted(void *ctx, int fd)
 {
     static const struct net_stream_events events = {.read = on_read,
-                                                    .flush = on_flush,
+                                                    .flush = take_commands,
                                                     .ended = on_ended,
                                                     .failed = on_failed,
                                                     .stop = on_stop};
@@ -500,27 +495,10 @@ void beanstalk_drain(struct beanstalk *b)
     b->draining = true;
 }
 
-static void free_links(struct beanstalk *b, bool all)
-{
-    struct connection *c;
-    struct connection *next;
-
-    DL_FOREACH_SAFE(b->connections, c, next)
-    {
-        if (all || link_of(c)->over) {
-            link_free(link_of(c));
-        }
-    }
-}
-
 int64_t beanstalk_turn(void *server)
 {
     struct beanstalk *b = server;
 
-    if (b->any_over) {
-        b->any_over = false;
-        free_links(b, false);
-    }
     return beanstalk_gathering_wait_us(&b->gathering, clock_mono_us()) > 0
                ? b->gathering.until_us
                : 0;
@@ -535,6 +513,10 @@ bool beanstalk_is_busy(const void *server)
 
 void beanstalk_close(void *server)
 {
-    free_links(server, true);
-    free(server);
+    struct beanstalk *b = server;
+
+    while (b->connections != NULL) {
+        link_free(link_of(b->connections));
+    }
+    free(b);
 }

@@ -212,7 +212,7 @@ static void on_seen(void *ctx, const struct op_error *error,
 static void survey(struct connection *c)
 {
     struct reserving *r = c->state;
-    unsigned count = c->watched_count; /* the last peek may end the command */
+    unsigned count = c->watched_count;
 
     r->unseen = count;
     r->making = 0;

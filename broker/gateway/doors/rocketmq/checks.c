@@ -4,6 +4,7 @@
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
+#include "broker/gateway/net/deferred.h"
 #include "proto/secret.h"
 
 #include <inttypes.h>
@@ -22,6 +23,7 @@ struct poll {
     struct rocketmq_call c; /* first; it has no gRPC call */
     struct arena arena;
     struct team *team;
+    struct deferred release;
 };
 
 static int64_t random_pause_ms(void)
@@ -32,12 +34,19 @@ static int64_t random_pause_ms(void)
     return PAUSE_MS + 4 * PAUSE_MS * byte / UINT8_MAX;
 }
 
+static void poll_free(void *ctx)
+{
+    struct poll *p = ctx;
+
+    arena_done(&p->arena);
+    free(p);
+}
+
 static void end(struct poll *p, int64_t pause_ms)
 {
     call_close(&p->c.call);
     rocketmq_team_rest(p->team, pause_ms);
-    arena_done(&p->arena);
-    free(p);
+    deferred_add(&p->release, poll_free, p);
 }
 
 static void on_error(void *ctx, const struct op_error *error)

@@ -8,7 +8,7 @@
  *
  * A client that leaves may have written one-way sends and its last commit just before. So its
  * buffered input is still carried out, and only remoting_turn frees a connection, once its last
- * request has ended. */
+ * request is freed. */
 #include "broker/base/log.h"
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/remoting/lane.h"
@@ -77,23 +77,30 @@ void remoting_abandon(struct remoting_request *r)
     gone_hook_run(&r->on_gone);
 }
 
-void remoting_end(struct remoting_request *r)
+static void request_free(void *ctx)
 {
+    struct remoting_request *r = ctx;
     struct remoting_connection *c = r->connection;
 
-    if (r->lane != NULL) {
-        r->lane->pull = NULL;
-    }
-    remoting_set_barrier(r, false);
     c->working -= r->counted;
     c->working_bytes -= r->counted_bytes;
-    DL_DELETE(c->requests, r);
     if (c->input.len > 0 || c->stream == NULL || c->close_at_ms != 0) {
         make_due(c);
     }
     arena_done(&r->arena);
     secret_wipe(r->token, sizeof r->token);
     free(r);
+}
+
+void remoting_end(struct remoting_request *r)
+{
+    if (r->lane != NULL) {
+        r->lane->pull = NULL;
+    }
+    remoting_set_barrier(r, false);
+    remoting_count_memory(r); /* this limits what one turn can leave to be freed */
+    DL_DELETE(r->connection->requests, r);
+    deferred_add(&r->release, request_free, r);
 }
 
 /* ---- input ---- */
@@ -306,7 +313,7 @@ static bool on_accepted(void *ctx, int fd)
 
 static void connection_free(struct remoting_connection *c)
 {
-    CHECK(c->requests == NULL);
+    CHECK(c->requests == NULL && c->working == 0);
     net_stream_finish(c->stream);
     remoting_forget_producers(c, NULL);
     if (c->due_prev != NULL) {
@@ -321,7 +328,7 @@ static void connection_free(struct remoting_connection *c)
 static bool is_done(const struct remoting_connection *c)
 {
     if (c->stream == NULL) {
-        return c->requests == NULL;
+        return c->requests == NULL && c->working == 0;
     }
     return c->close_at_ms != 0 && c->working == 0 &&
            (!lanes_have_messages(c) || clock_mono_ms() >= c->close_at_ms);

@@ -5,6 +5,7 @@
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/remoting/frame.h"
 #include "broker/gateway/doors/rocketmq/remoting/remoting.h"
+#include "broker/gateway/net/deferred.h"
 #include "broker/gateway/net/stream.h"
 #include "proto/access_key.h"
 
@@ -83,6 +84,7 @@ struct remoting_request {
     struct remoting_connection *connection; /* outlives its requests */
     struct remoting_request *prev, *next;
     struct arena arena;
+    struct deferred release;
     struct frame frame;
     char token[ACCESS_KEY_SECRET_BYTES];
     bool gone; /* the client has left, or a later pull has replaced this one */
@@ -108,7 +110,7 @@ struct remoting_request {
 
 /* Send a frame, unless the client has left. */
 void remoting_write(struct remoting_connection *connection, const struct frame *f);
-/* Free a request that has had its response. */
+/* End a request that has had its response. It is freed later in this turn. */
 void remoting_end(struct remoting_request *r);
 /* Count the request's memory as it is now towards the limit of its connection. */
 void remoting_count_memory(struct remoting_request *r);
@@ -179,7 +181,8 @@ void remoting_update_offset(struct remoting_request *r);
 void remoting_send_back(struct remoting_request *r);
 /* For a request 36 that is rejected: keep commits from acking its message. */
 void remoting_send_back_rejected(struct remoting_request *r);
-/* End the paused pulls whose time has come, or that were abandoned. */
+/* End the paused pulls whose time has come, or that were abandoned. Then free all requests
+ * that have ended, so that their connections can close. A handler must not call this. */
 void remoting_end_pauses(struct remoting *server);
 
 #endif

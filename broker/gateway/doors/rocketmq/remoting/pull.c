@@ -70,7 +70,7 @@ static void pause_pull(struct remoting_request *r, int64_t ms)
     }
 }
 
-void remoting_end_pauses(struct remoting *server)
+static void end_due_pauses(struct remoting *server)
 {
     struct remoting_request *next;
     int64_t now_ms;
@@ -89,6 +89,12 @@ void remoting_end_pauses(struct remoting *server)
             server->paused_until_ms = r->paused_until_ms;
         }
     }
+}
+
+void remoting_end_pauses(struct remoting *server)
+{
+    end_due_pauses(server);
+    (void)deferred_run();
 }
 
 /* If the response fails after all, the next pull releases what was added to the lane. */
