@@ -15,6 +15,7 @@ ip link set lo up
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 cd "$(dirname "$0")/../.."
 . tests/lib/harness.sh
+unset JAVA_TOOL_OPTIONS # those of the tests would slow RocketMQ down
 work=$(mktemp -d)
 servers=()
 trap 'kill -9 "${servers[@]}" 2>/dev/null || true

@@ -5,6 +5,8 @@
 source_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 export PYTHONPATH=$source_root/tests/lib${PYTHONPATH:+:$PYTHONPATH} # for support.py
 export HOLDFAST_PATIENCE=${HOLDFAST_PATIENCE:-120}                   # seconds; only ends a test that hangs
+# The JVMs of tests are short-lived, so the simplest compiler and collector take the least CPU time.
+export JAVA_TOOL_OPTIONS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto'
 
 # ---- skips ----
 
@@ -62,7 +64,12 @@ can_use_tool()
 # ---- waits ----
 
 # start_cluster --dir DIR ARGUMENT...: deploy/local-cluster start. A test that needs no election passes --nodes 1.
-start_cluster() { "$source_root/deploy/local-cluster" start "$@" >/dev/null || exit 1; }
+start_cluster()
+{
+    # With the default election timeout, the load of other tests can depose a leader.
+    [ "${HOLDFAST_TIMING:-}" = 1 ] || export HOLDFASTD_ELECTION_MS=${HOLDFASTD_ELECTION_MS:-1000}
+    "$source_root/deploy/local-cluster" start "$@" >/dev/null || exit 1
+}
 
 # wait_started PID WHAT COMMAND...: wait until COMMAND succeeds. The test fails if the process ends first.
 wait_started()
@@ -77,3 +84,16 @@ wait_started()
 
 # listening PORT: does a server accept connections on this port of loopback?
 listening() { (exec 3<>"/dev/tcp/127.0.0.1/$1"); }
+
+# own_addresses: set $net and $port. $net.1, $net.2 and so on are loopback addresses that no other test has, and no server
+# of the machine listens there on $port or the next one.
+own_addresses()
+{
+    # shellcheck disable=SC2034 # for the caller
+    net=127.$(($$ / 250 % 250 + 1)).$(($$ % 250 + 1))
+    port=${HOLDFAST_TEST_PORTS:-7400}
+    port=${port%-*}
+    while grep -qsE "^ *[0-9]+: 0+:$(printf '(%04X|%04X)' "$port" $((port + 1))) " /proc/net/tcp{,6}; do
+        port=$((port + 2))
+    done
+}

@@ -1,18 +1,9 @@
 # The programs of this tree take over what each release left behind: stored files (kept in stored/), running clusters
 # and clients. The programs of the releases are built from the repository's history when a test first needs them.
-set(released ${CMAKE_CURRENT_SOURCE_DIR}/released.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER})
-add_test(NAME upgrade_released COMMAND ${released})
-set_tests_properties(upgrade_released PROPERTIES LABELS "upgrade;full" TIMEOUT 1800)
-
-# upgrade_test(NAME SECONDS PROCESSORS PROGRAM [ARGUMENT...]): a test that needs these programs. It runs against the
-# release ${version}, whose highest level is ${level}, and finds its own programs in ${programs}.
-set(programs ${CMAKE_BINARY_DIR})
-function(upgrade_test name seconds processors)
-    add_test(NAME ${name} COMMAND ${released} ${ARGN})
-    set_tests_properties(${name} PROPERTIES LABELS "upgrade;full" TIMEOUT ${seconds} PROCESSORS ${processors}
-        SKIP_RETURN_CODE 77
-        ENVIRONMENT "HOLDFAST_BUILD=${programs};HOLDFAST_RELEASE=${version};HOLDFAST_RELEASE_LEVEL=${level}")
-endfunction()
+# CI builds only the last release, so its cost does not grow with their number.
+set(here ${CMAKE_CURRENT_SOURCE_DIR})
+set(build ${CMAKE_BINARY_DIR})
+set(doors ${CMAKE_SOURCE_DIR}/tests/doors)
 
 function(upgrade_program name)
     add_executable(${name} ${ARGN})
@@ -38,53 +29,85 @@ upgrade_program(upgrade_stored test_stored.c stored.c)
 file(GLOB archives CONFIGURE_DEPENDS stored/*.tar.xz)
 foreach(archive ${archives})
     string(REGEX REPLACE ".*/(.*)\\.tar\\.xz" "upgrade_stored_\\1" name ${archive})
-    add_test(NAME ${name} COMMAND upgrade_stored ${archive})
-    set_tests_properties(${name} PROPERTIES LABELS upgrade TIMEOUT 180
-                         ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+    add_layer_test(upgrade ${name} "upgrade_stored;${archive}")
 endforeach()
-add_test(NAME upgrade_archives COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/archives.py)
-set_tests_properties(upgrade_archives PROPERTIES LABELS upgrade TIMEOUT 300
-                     ENVIRONMENT "HOLDFAST_BUILD=${CMAKE_BINARY_DIR}")
+add_layer_test(upgrade upgrade_archives ${here}/archives.py)
 
-# The nemesis on nodes that change their program at each start, with the clients of this tree and those of the release.
-configure_file(either.sh.in ${CMAKE_BINARY_DIR}/either/holdfastd @ONLY
-               FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
-function(upgrade_nemesis name program seed)
-    set(programs ${CMAKE_BINARY_DIR}/either)
-    upgrade_test(${name}_${version} 600 4 ${program} --duration 20s --seed ${seed})
-    upgrade_test(${name}_long_${version} 1800 4 ${program} --duration 10m --seed ${seed})
-    set_tests_properties(${name}_long_${version} PROPERTIES LABELS "upgrade;slow" RUN_SERIAL ON)
+# Lower levels need no release either. In released/levelN, the programs of this tree take the place of one.
+function(lower_level level stored)
+    set(folder ${build}/released/level${level})
+    configure_file(lower.sh.in ${folder}/holdfastd @ONLY FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+    foreach(program holdfast holdfast-gateway)
+        file(CREATE_LINK ${build}/${program} ${folder}/${program} SYMBOLIC)
+    endforeach()
+    add_layer_test(upgrade upgrade_gateway_level${level} "${here}/gateway.sh;${build}" full
+                   HOLDFAST_RELEASE=level${level} HOLDFAST_RELEASE_LEVEL=${level})
 endfunction()
+lower_level(1 0.1.0)
+lower_level(3 0.2.0)
+add_layer_test(upgrade upgrade_mns_level3 "${doors}/mns/endpoints.py;OldNodes" full HOLDFAST_RELEASE=level3)
+add_layer_test(upgrade upgrade_rocketmq_level3 ${doors}/rocketmq/upgrade.py full HOLDFAST_RELEASE=level3)
+add_layer_test(upgrade upgrade_raise "upgrade_rolling;--raise" full)
+
+# release_test(NAME TARGETS COMMAND [LABEL | VARIABLE=VALUE]...): a test that needs TARGETS of the release ${version},
+# whose highest level is ${level}.
+function(release_test name targets command)
+    add_layer_test(upgrade ${name} "${here}/released.sh;${build};${CMAKE_C_COMPILER};--targets=${targets};${command}"
+                   HOLDFAST_RELEASE=${version} HOLDFAST_RELEASE_LEVEL=${level} ${ARGN})
+endfunction()
+
+# For the nemesis: nodes that change their program at each start.
+configure_file(either.sh.in ${build}/either/holdfastd @ONLY FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+set(either HOLDFAST_BUILD=${build}/either)
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases)
 file(STRINGS releases releases REGEX "^[0-9]")
+list(GET releases -1 last)
 foreach(release ${releases})
+    set(tier slow)
+    if(release STREQUAL last)
+        set(tier full)
+    endif()
     separate_arguments(release)
     list(GET release 0 version)
     list(GET release 2 level)
-    upgrade_test(upgrade_rolling_${version} 300 2 ${CMAKE_BINARY_DIR}/upgrade_rolling)
-    upgrade_test(upgrade_status_${version} 180 1 ${CMAKE_BINARY_DIR}/upgrade_status)
-    upgrade_test(upgrade_clients_${version} 300 2
-                 ${CMAKE_CURRENT_SOURCE_DIR}/clients.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER})
-    upgrade_test(upgrade_gateway_${version} 180 1 ${CMAKE_CURRENT_SOURCE_DIR}/gateway.sh ${CMAKE_BINARY_DIR})
+
+    release_test(upgrade_rolling_${version} holdfastd ${build}/upgrade_rolling ${tier})
+    release_test(upgrade_status_${version} holdfastd ${build}/upgrade_status ${tier})
+    release_test(upgrade_clients_${version} holdfastd,holdfast,holdfast-gateway,holdfast_shared,examples
+                 "${here}/clients.sh;${build};${CMAKE_C_COMPILER}" ${tier})
+    set_tests_properties(upgrade_clients_${version} PROPERTIES REQUIRED_FILES ${build}/upgrade_clients)
+
+    release_test(upgrade_gateway_${version} holdfastd,holdfast "${here}/gateway.sh;${build}" ${tier})
     if(level LESS 4)
-        upgrade_test(upgrade_mns_${version} 180 1 ${CMAKE_SOURCE_DIR}/tests/doors/mns/endpoints.py OldNodes)
+        release_test(upgrade_mns_${version} holdfastd,holdfast "${doors}/mns/endpoints.py;OldNodes" ${tier})
     endif()
-    upgrade_test(upgrade_replay_${version} 900 1 ${CMAKE_CURRENT_SOURCE_DIR}/replay.sh ${CMAKE_BINARY_DIR} 25 3000)
-    upgrade_test(upgrade_replay_long_${version} 3600 1
-                 ${CMAKE_CURRENT_SOURCE_DIR}/replay.sh ${CMAKE_BINARY_DIR} 1000 3000)
-    set_tests_properties(upgrade_replay_long_${version} PROPERTIES LABELS "upgrade;slow")
-    upgrade_nemesis(upgrade_nemesis ${CMAKE_BINARY_DIR}/nemesis 20)
-    upgrade_nemesis(upgrade_released_clients ${CMAKE_BINARY_DIR}/released/${version}/nemesis 21)
     if(level EQUAL 3) # the releases that have a gateway, but no timers of topics
-        upgrade_test(upgrade_rocketmq_${version} 180 1 ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/upgrade.py)
+        release_test(upgrade_rocketmq_${version} holdfastd,holdfast,holdfast-gateway ${doors}/rocketmq/upgrade.py ${tier})
     endif()
+
+    release_test(upgrade_replay_${version} replay "${here}/replay.sh;${build};1;8" ${tier})
+    set_tests_properties(upgrade_replay_${version} PROPERTIES REQUIRED_FILES ${build}/replay)
+    foreach(part RANGE 1 4)
+        math(EXPR first "9 + 250 * (${part} - 1)")
+        release_test(upgrade_replay_long${part}_${version} replay "${here}/replay.sh;${build};${first};250" slow)
+        set_tests_properties(upgrade_replay_long${part}_${version} PROPERTIES REQUIRED_FILES ${build}/replay)
+    endforeach()
+
+    set(nemesis ${build}/nemesis --seed 20 --duration)
+    release_test(upgrade_nemesis_${version} holdfastd "${nemesis};20s" ${tier} ${either})
+    release_test(upgrade_nemesis_long_${version} holdfastd "${nemesis};10m" slow ${either})
+    release_test(upgrade_released_clients_${version} holdfastd,nemesis
+                 "${build}/released/${version}/nemesis;--seed;21;--duration;10m" slow ${either})
 endforeach()
 
-# These two are about raising the level, so they need a release that lacks one.
+# These are about raising the level, so they need a release that lacks one.
 set(version 0.1.0)
 set(level 1)
-upgrade_test(upgrade_manual 300 1 ${CMAKE_CURRENT_SOURCE_DIR}/manual.sh ${CMAKE_BINARY_DIR})
+release_test(upgrade_manual holdfastd "${here}/manual.sh;${build}" slow)
 # It builds the state machine anew for each place that waits for a level.
-upgrade_test(upgrade_levels 3600 2 ${CMAKE_CURRENT_SOURCE_DIR}/levels.sh ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER})
-set_tests_properties(upgrade_levels PROPERTIES LABELS "upgrade;slow")
+set(parts 6)
+foreach(part RANGE 1 ${parts})
+    release_test(upgrade_levels_${part} replay "${here}/levels.sh;${build};${CMAKE_C_COMPILER}" slow
+                 PART=${part} PARTS=${parts})
+endforeach()

@@ -3,9 +3,11 @@
 #
 # usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/gateway.sh BUILD
 #
-# Needs released.sh to have run.
+# Needs released.sh to have run, unless VERSION is one of the lower levels of CMakeLists.txt.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
+# shellcheck source=tests/lib/harness.sh
+. "$root/tests/lib/harness.sh"
 build=$(cd "$1" && pwd)
 work=$(mktemp -d)
 cluster() { "$root/deploy/local-cluster" "$@" --dir "$work/cluster"; }
@@ -26,9 +28,14 @@ expect()
 
 expect 200 topic-create '{"topic": "t"}'
 expect 200 queue-create '{"queue": "q"}'
-expect 501 queue-create '{"queue": "q", "ensure": true}'
-grep -q 'level 5' "$work/response"
-expect 501 topic-check '{"topic": "t", "filter": "a"}'
+if [ "$HOLDFAST_RELEASE_LEVEL" -lt 5 ]; then
+    expect 501 queue-create '{"queue": "q", "ensure": true}'
+    grep -q 'level 5' "$work/response"
+    expect 501 topic-check '{"topic": "t", "filter": "a"}'
+else
+    expect 200 queue-create '{"queue": "q", "ensure": true}'
+    expect 200 topic-check '{"topic": "t", "filter": "a"}'
+fi
 expect 200 topic-subscribe '{"topic": "t", "queue": "q", "where": null}'
 if [ "$HOLDFAST_RELEASE_LEVEL" -lt 4 ]; then
     expect 501 topic-subscribe '{"topic": "t", "queue": "q", "where": "a = 1"}'

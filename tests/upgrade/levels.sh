@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Whatever waits for a level of the cluster has a test that notices when it does not wait.
 #
-# usage: tests/upgrade/levels.sh BUILD CC [WORD...]
+# usage: [PART=I PARTS=N] tests/upgrade/levels.sh BUILD CC [WORD...]
 #
 # In a copy of the tree, one `level >= N` or `level < N` of the state machine after the other is decided as at N. Then a
 # unit test that has to do with levels must fail, or a random log of the last release must leave another state than it
 # did there. A line that says "alike at level" is left out: below N both ways do the same.
-# WORD: only places whose file or line has it. Needs released.sh to have run.
+# WORD: only places whose file or line has it. PART: only every Nth place, from the Ith on.
+# Needs `replay` of release 0.1.0 from released.sh.
 set -euo pipefail
 build=$(cd "$1" && pwd) cc=$2
 shift 2
@@ -52,7 +53,8 @@ make_tests
 ! test=$(noticed) || { echo "levels: with nothing changed there fails: $test" >&2; exit 1; }
 
 bad=0
-for place in "${places[@]}"; do
+for ((i = ${PART:-1} - 1; i < ${#places[@]}; i += ${PARTS:-1})); do
+    place=${places[i]}
     file=${place%:*} line=${place#*:}
     text=$(sed -n "${line}s/^ *//p" "$file")
     [ $# = 0 ] || grep -qF "$(printf '%s\n' "$@")" <<<"$place $text" || continue

@@ -4,8 +4,10 @@
 #
 # usage: [LEVEL=N] tests/upgrade/make_stored.sh RELEASED OUT.tar.xz
 #
-# RELEASED is a folder as released.sh makes it, such as build/released/0.2.0.
-# Needs lmdb-utils. Run it once for each release, with the highest level that it knows, and
+# RELEASED is a folder as released.sh makes it, such as build/released/0.2.0, with
+# --targets=holdfastd,holdfast,holdfast-gateway,holdfast_shared.
+# Needs lmdb-utils and an idle machine.
+# Run it once for each release, with the highest level that it knows, and
 # commit the file, which is never made again. scenario.sh says what is in it; there is a
 # record in every tree of the state.
 set -euo pipefail
@@ -15,7 +17,7 @@ command -v mdb_stat >/dev/null || { echo "make_stored: install lmdb-utils" >&2; 
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-"$(dirname "$0")/scenario.sh" "$1/holdfastd" "$1/holdfast" "$1/source" "$work"
+HOLDFAST_TIMING=1 "$(dirname "$0")/scenario.sh" "$1/holdfastd" "$1/holdfast" "$1/source" "$work"
 empty=$(mdb_stat -a "$work"/ended/state-* |
     awk '/^Status of/ {tree = $3} /Entries: 1$/ {printf " %s", tree}')
 [ -z "$empty" ] || { echo "make_stored: nothing in$empty" >&2; exit 1; }

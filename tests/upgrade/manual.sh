@@ -7,6 +7,8 @@
 # A machine is a folder with its own /usr/local, and a `systemctl` that starts and ends one process. Needs released.sh to
 # have run.
 set -euo pipefail
+# shellcheck source=tests/lib/harness.sh
+. "$(dirname "$0")/../lib/harness.sh"
 build=$(cd "$1" && pwd)
 page=$(cd "$(dirname "$0")/../.." && pwd)/docs/operations/upgrade.md
 work=$(mktemp -d)
@@ -17,10 +19,7 @@ declare -A node=()
 trap '[ ${#node[@]} = 0 ] || kill -KILL "${node[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
 die() { tail -n 5 n*/log >&2 || true; printf 'manual: %s\n' "$*" >&2; exit 1; }
 
-# Addresses of loopback that no other run has at this time.
-net=127.$(($$ / 250 % 250 + 1)).$(($$ % 250 + 1))
-port=${HOLDFAST_TEST_PORTS:-7400}
-port=${port%-*}
+own_addresses
 export HOLDFAST_CLUSTER=$net.1:$port,$net.2:$port,$net.3:$port
 
 # Of the machine $here.
@@ -75,7 +74,7 @@ END
     systemctl start
 done
 hf() { "$build/holdfast" "$@"; }
-end=$((SECONDS + 60))
+end=$((SECONDS + HOLDFAST_PATIENCE))
 until hf queue create mail 2>/dev/null; do [ $SECONDS -lt $end ] || die "no cluster was founded"; done
 leader=$(hf cluster status --json | sed -n 's/.*"leader":\([1-9]\).*/\1/p' | tail -n 1)
 

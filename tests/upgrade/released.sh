@@ -1,43 +1,49 @@
 #!/usr/bin/env bash
-# Build the programs of every release from the history of this repository.
+# Build programs of a release from the history of this repository, and then run a test that needs them.
 #
-# usage: tests/upgrade/released.sh BUILD CC [COMMAND...]
+# usage: [HOLDFAST_RELEASE=VERSION] tests/upgrade/released.sh BUILD CC [--targets=NAME,...] [COMMAND...]
 #
-# BUILD/released/VERSION then holds the source of that release, its programs, libholdfast, nemesis and examples,
-# and replay/ compiled against it. The releases are listed in tests/upgrade/releases. Each is built once per
-# build folder, at the lowest priority. Afterwards COMMAND, a test that needs these programs, is run.
+# VERSION is listed in tests/upgrade/releases; the default is the last one. BUILD/released/VERSION becomes its build
+# folder, with the source in source/. The default targets are holdfastd and holdfast. Besides the release's own targets,
+# there are `examples`, and `replay` of this tree. Nothing is optimized, because that costs more than the tests gain.
 #
-# In a source tree without that history (a tarball, a shallow clone) the script says what is missing and does not run
-# COMMAND. It exits with 77 if there is a COMMAND, which ctest reports as a skipped test.
+# In a source tree without that history (a tarball, a shallow clone) the script says what is missing and exits with 77,
+# which counts as a skipped test.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd -P)
+version=${HOLDFAST_RELEASE:-$(awk 'END {print $1}' "$root/tests/upgrade/releases")}
+commit=$(awk -v version="$version" '$1 == version {print $2}' "$root/tests/upgrade/releases")
+[ -n "$commit" ] || { echo "tests/upgrade/releases does not list $version" >&2; exit 2; }
 mkdir -p "$1/released"
-released=$(cd "$1/released" && pwd)
+out=$(cd "$1/released" && pwd)/$version
 compiler=$2
 shift 2
-skip_code=$(($# > 0 ? 77 : 0))
-
-# Several tests may ask at the same time.
-exec 9>"$released/lock"
-flock 9
+wanted=holdfastd,holdfast
+if [[ ${1:-} == --targets=* ]]; then
+    wanted=${1#*=}
+    shift
+fi
 
 missing()
 {
-    echo "skipped, the programs of earlier releases cannot be built: $1"
-    exit $skip_code
+    echo "skipped: the programs of release $version cannot be built: $1"
+    exit 77
 }
 
 # The clone may belong to another user than the one who runs the tests.
 history() { git -c safe.directory='*' -C "$root" "$@"; }
 
-# build_release VERSION COMMIT
-build_release()
+logged()
 {
-    local out=$released/$1 commit=$2 mark built examples programs=(holdfastd holdfast nemesis replay)
+    "$@" >"$out/build.log" 2>&1 && return
+    grep -E -A8 'error|Error' "$out/build.log" >&2 || tail -n 40 "$out/build.log" >&2
+    echo "the programs of release $version cannot be built: $out/build.log" >&2
+    exit 1
+}
 
-    mark="$commit $(cat "$root"/tests/upgrade/replay/* | cksum)"
-    [ "$(cat "$out/made" 2>/dev/null)" != "$mark" ] || return 0
+configure()
+{
     command -v git >/dev/null || missing "git is not installed"
     [ "$(history rev-parse --show-toplevel 2>/dev/null)" = "$root" ] || missing "this source tree has no history (.git)"
     history cat-file -e "$commit^{commit}" 2>/dev/null ||
@@ -45,33 +51,35 @@ build_release()
 
     rm -rf "$out"
     mkdir -p "$out/source"
-    history archive "$commit" | tar -x -C "$out/source"
+    # With the commit's time on the files, a machine whose clock is behind would build them again and again.
+    history archive "$commit" | tar -x --touch -C "$out/source"
     rm -rf "$out/source/tests/upgrade"
     cp -r "$root/tests/upgrade/replay" "$out/source/tests/"
-
-    [ ! -d "$out/source/broker/gateway" ] || programs+=(holdfast-gateway)
-    mapfile -t examples < <(cd "$out/source/docs/examples" && ls ./*.c | sed 's|./\(.*\)\.c|example_\1|')
-    # A build type that the release does not know turns off link-time optimisation, which would compile the node twice.
+    # A build type that the release does not know has no debug information and no link-time optimisation.
     # -w: warnings of a later compiler must not stop the build.
-    built="$out/build"
-    {
-        cmake -S "$out/source" -B "$built" -DCMAKE_BUILD_TYPE=Plain '-DCMAKE_C_FLAGS=-O1 -w' \
-            -DCMAKE_C_COMPILER="$compiler" '-DHOLDFAST_TEST_FOLDERS=attack;replay' &&
-            nice -n 19 cmake --build "$built" -j "$(nproc)" --target \
-                "${programs[@]}" holdfast_static holdfast_shared "${examples[@]}"
-    } >"$out/build.log" 2>&1 || {
-        grep -E -A8 'error|Error' "$out/build.log" >&2 || tail -n 40 "$out/build.log" >&2
-        echo "the programs of release $1 cannot be built: $out/build.log" >&2
-        exit 1
-    }
-    mv "${programs[@]/#/$built/}" "$built/examples" "$built"/libholdfast.* "$out/"
-    rm -rf "$built" "$out/build.log"
-    echo "$mark" >"$out/made"
+    logged cmake -S "$out/source" -B "$out" -G Ninja -DCMAKE_BUILD_TYPE=Plain '-DCMAKE_C_FLAGS=-O0 -w' \
+        -DCMAKE_C_COMPILER="$compiler" '-DHOLDFAST_TEST_FOLDERS=attack;replay'
 }
 
-while read -r version commit _ <&3; do
-    build_release "$version" "$commit" 3<&-
-done 3< <(grep '^[0-9]' "$root/tests/upgrade/releases")
+# Several tests may ask at the same time.
+exec 9>"$out.lock"
+flock 9
+
+mark="$commit $(cat "$root"/tests/upgrade/replay/* | cksum)"
+if [ "$(cat "$out/configured" 2>/dev/null)" != "$mark" ]; then
+    configure
+    echo "$mark" >"$out/configured"
+fi
+
+targets=()
+for target in ${wanted//,/ }; do
+    case $target in
+        examples) for file in "$out"/source/docs/examples/*.c; do targets+=("example_$(basename "$file" .c)"); done ;;
+        holdfast-gateway) [ ! -d "$out/source/broker/gateway" ] || targets+=("$target") ;; # 0.1.0 has none
+        *) targets+=("$target") ;;
+    esac
+done
+logged cmake --build "$out" -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target "${targets[@]}"
 
 exec 9>&-
 [ $# = 0 ] || exec "$@"

@@ -3,15 +3,15 @@
 # leaves the same bytes: random logs of each are applied by both. Needs released.sh to
 # have run.
 #
-# usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/replay.sh BUILD EPISODES COMMANDS
+# usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/replay.sh BUILD FIRST_SEED EPISODES
 set -euo pipefail
-build=$1 episodes=$2 commands=$3
+build=$1 first=$2 episodes=$3 commands=3000
 released=$build/released/$HOLDFAST_RELEASE level=$HOLDFAST_RELEASE_LEVEL
 [ ! -w /dev/shm ] || export TMPDIR=/dev/shm # nothing here must outlive a crash
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for ((seed = 1; seed <= episodes; seed++)); do
+for ((seed = first; seed < first + episodes; seed++)); do
     for writer in "$build" "$released"; do
         "$writer/replay" draw $seed "$commands" "$level" "$work/log"
         for reader in "$build" "$released"; do

@@ -18,6 +18,8 @@
 #   digest      of the state, which is the same in all three
 #   time        when all this was made, in seconds since 1970
 set -euo pipefail
+# shellcheck source=tests/lib/harness.sh
+. "$(dirname "$0")/../lib/harness.sh"
 [ $# = 4 ] || { sed -n '2,/^set -euo/p' "$0" | sed '$d; s/^# \{0,1\}//'; exit 2; }
 daemon=$(realpath "$1") tool=$(realpath "$2") source=$(realpath "$3")
 level=${LEVEL:-1} here=$(realpath "$(dirname "$0")")
@@ -27,10 +29,7 @@ cd "$4"
 declare -A node=()
 trap '[ ${#node[@]} = 0 ] || kill -KILL "${node[@]}"' EXIT
 
-# Addresses of loopback that no other run has at this time.
-net=127.$(($$ / 250 % 250 + 1)).$(($$ % 250 + 1))
-port=${HOLDFAST_TEST_PORTS:-7400}
-port=${port%-*}
+own_addresses
 address() { echo "$net.$1:$((port + $2))"; }
 export HOLDFAST_CLUSTER
 HOLDFAST_CLUSTER=$(address 1 0),$(address 2 0),$(address 3 0)
@@ -39,18 +38,19 @@ HOLDFAST_CLUSTER=$(address 1 0),$(address 2 0),$(address 3 0)
 start()
 {
     "$daemon" --node-id "$1" --data "$2" --listen "$(address "$1" 0)" \
-        --peer-listen "$(address "$1" 1)" --http-listen off --bootstrap \
+        --peer-listen "$(address "$1" 1)" --http-listen off --bootstrap --election-ms 1000 \
         --peers "1@$(address 1 1),2@$(address 2 1),3@$(address 3 1)" \
         "${@:3}" >>"node$1.log" 2>&1 &
     node[$1]=$!
 }
-hf() { "$tool" "$@"; }
-# await COMMAND...: until it succeeds, a minute at most.
+hf() { "$tool" --timeout "${HOLDFAST_PATIENCE}s" "$@"; }
+# await COMMAND...: until it succeeds.
 await()
 {
-    local end=$((SECONDS + 60))
+    local end=$((SECONDS + HOLDFAST_PATIENCE))
     until "$@"; do
         [ $SECONDS -lt $end ] || { echo "scenario: in vain: $*" >&2; tail node*.log >&2; exit 1; }
+        sleep 0.05
     done
 }
 # field NAME: of the first line of JSON on stdin.
@@ -115,8 +115,12 @@ await redrives '"state":"done"'
 hf reject work "$(take work)" # twice given up
 hf redrive start dead --rate 1 --filter nothing-has-this-tag
 hf redrive start dead --rate 1 --to any --limit 2
-await redrives '"target":"any".*"moved":1'
-hf redrive pause 3
+if [ "${HOLDFAST_TIMING:-}" = 1 ]; then # the pause must come within a second
+    await redrives '"target":"any".*"moved":1'
+    hf redrive pause 3
+else
+    await redrives '"target":"any".*"moved":2'
+fi
 
 hf send work "acked"
 hf ack work "$(take work)"
@@ -135,7 +139,7 @@ receipt=$(take work --lease 1h)
 hf extend work "$receipt" 11h
 echo "work $receipt" >>receipts
 hf send work "on time" --delay 10ms --priority 1
-hf reject work "$(take work --wait 10s)" --reason "not wanted"
+hf reject work "$(take work --wait 60s)" --reason "not wanted"
 hf send work "acked, and again"
 receipt=$(take work)
 hf tx <<END
@@ -225,7 +229,7 @@ if [ "$level" -ge 2 ]; then
     hf queue create before
     hf queue create after
     hf send before "moved with its queue" --ttl 300d
-    hf queue move before after --wait 10s
+    hf queue move before after --wait 60s
     hf policy set 'mail/*,!*-dead' max_failures=5 --max-queues 9 --priority 3
     hf policy set 'mail/out*' lease=1h --override
     hf queue create mail/out --set delete_unused_after=300d
@@ -386,8 +390,10 @@ if [ "$level" -ge 2 ]; then
         # A rule that fires again although its last message is parked.
         hf queue create again
         hf recur set again twice tick --every 1s --overlap skip
-        for _ in 1 2; do settle again park "$(receipt_of again '"wait": "20s"')"; done
-        hf recur remove again twice
+        settle again park "$(receipt_of again '"wait": "60s"')"
+        receipt=$(receipt_of again '"wait": "60s"')
+        hf recur remove again twice # while the lease keeps it from firing a third time
+        settle again park "$receipt"
         # A schedule that is large enough for runs. They begin after the checkpoint of the next restart.
         hf queue create scattered max_delay=3650d
         for batch in $(seq 0 16); do

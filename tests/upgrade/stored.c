@@ -19,7 +19,7 @@ char *stored_unpack(const char *archive)
     struct run r;
 
     snprintf(line, sizeof line, "-xJf %s -C %s", archive, dir);
-    run_words("/bin/tar", line, "", 0, 60000, &r);
+    run_words("/bin/tar", line, "", 0, PATIENCE_MS, &r);
     if (r.exit_code != 0) {
         fail_msg("tar %s: %s", line, r.err);
     }

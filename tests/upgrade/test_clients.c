@@ -14,8 +14,7 @@
 
 #define RELEASED    release_daemon()
 #define RUNS_MAX    32
-#define RUN_MS      90000
-#define SCENARIO_MS 120000
+#define SCENARIO_MS (5 * PATIENCE_MS) /* hundreds of commands */
 
 static const char *folder;
 
@@ -50,7 +49,7 @@ static void start_all(struct runs *r, const char *from, const char *name)
 static void wait_all(struct runs *r)
 {
     for (int i = 0; i < r->count; i++) {
-        int status = probe_wait(r->pid[i], RUN_MS);
+        int status = probe_wait(r->pid[i], PATIENCE_MS);
 
         if (status != 0) {
             cluster_show_logs(r->c);

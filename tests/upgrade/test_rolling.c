@@ -1,6 +1,8 @@
 /* test_rolling.c: a cluster of an earlier release is upgraded while it runs, node by node,
  * and taken back. Whoever leads whom, no client notices, and all nodes hold the same
- * after each step. */
+ * after each step.
+ *
+ * With --raise it needs no release: nodes of this tree raise the level of stored data. */
 #include "raftlog/level.h"
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"
@@ -11,7 +13,6 @@
 #define RELEASED release_daemon()
 #define TODAY    "holdfastd"
 #define STORED   HOLDFAST_SOURCE "/tests/upgrade/stored/%s.tar.xz"
-#define LONG_MS  20000
 
 #define BACKUP_BYTES_MAX (64u << 20)
 
@@ -24,7 +25,7 @@ static struct cluster *released_cluster(void)
 
 static void start_ready(struct cluster *c, int node, const char *program)
 {
-    int64_t end = probe_mono_ms() + LONG_MS;
+    int64_t end = probe_deadline();
 
     c->node_program[node] = program;
     node_start(c, node);
@@ -50,7 +51,7 @@ static void change(struct cluster *c, int node, const char *program, bool dies)
 
 static void more_sends(struct load *l)
 {
-    if (!load_wait_confirmed(l, load_confirmed(l) + 50, LONG_MS)) {
+    if (!load_wait_confirmed(l, load_confirmed(l) + 50, PATIENCE_MS)) {
         fail_msg("nothing is confirmed any more");
     }
 }
@@ -118,7 +119,7 @@ static void fill_and_empty(struct caller *k, const char *queue)
         assert_status(queue_later(k, queue, "acked", 300).status, HF_OK);
     }
     for (uint32_t taken = 0; taken < 3; taken += a.reply.receive.count) {
-        assert_status(queue_receive(k, queue, 3, 10000, NO_LEASE, &a), HF_OK);
+        assert_status(queue_receive(k, queue, 3, 60000, NO_LEASE, &a), HF_OK);
         assert_status(queue_ack_all(k, queue, &a), HF_OK);
     }
     answer_done(&a);
@@ -144,9 +145,9 @@ static void due_messages_are_moved_alike(void **state)
     }
     caller_done(&k);
     node_kill(c, 3);
-    (void)cluster_leader(c, LONG_MS);
+    (void)cluster_leader(c, PATIENCE_MS);
     cluster_caller(c, &k, "small");
-    assert_status(queue_receive(&k, "small", 10, 10000, NO_LEASE, &a), HF_OK);
+    assert_status(queue_receive(&k, "small", 10, 60000, NO_LEASE, &a), HF_OK);
     assert_int_equal(a.reply.receive.count, 3);
     for (uint32_t i = 0; i < 3; i++) {
         assert_true(
@@ -172,7 +173,7 @@ static const char *tool(struct cluster *c, int code, const char *text,
     bool ok;
 
     snprintf(line, sizeof line, "--cluster %s %s", cluster_addresses(c), words);
-    run_words(cluster_program("holdfast"), line, "", 0, 2 * LONG_MS, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     ok = r.exit_code == code &&
          (strstr(r.out, text) != NULL || strstr(r.err, text) != NULL);
     snprintf(wrong, sizeof wrong, "holdfast %s: exit code %d, not %d and '%s': %s%s",
@@ -197,7 +198,7 @@ static void released_program_refuses(struct cluster *c, int node, const char *se
 {
     c->node_program[node] = RELEASED;
     node_start(c, node);
-    assert_int_equal(node_reap(c, node, LONG_MS), 1);
+    assert_int_equal(node_reap(c, node, PATIENCE_MS), 1);
     if (!node_log_contains(c, node, sentence)) {
         cluster_show_logs(c);
         fail_msg("node %d did not say: %s", node, sentence);
@@ -226,7 +227,7 @@ static void released_program_restores_nothing(struct cluster *c)
     expect(c, 0, "", words);
     snprintf(words, sizeof words, "--restore %s --data %s/restored", file, c->dir);
     for (int i = 0; i < 2; i++) {
-        run_words(cluster_program(RELEASED), words, "", 0, LONG_MS, &r);
+        run_words(cluster_program(RELEASED), words, "", 0, PATIENCE_MS, &r);
         if (r.exit_code != 1 || strstr(r.err, sentences[i]) == NULL) {
             fail_msg("%s %s: exit code %d: %s", RELEASED, words, r.exit_code, r.err);
         }
@@ -252,8 +253,8 @@ static void caught_up(struct cluster *c, int node)
 {
     struct answer a = {0};
 
-    assert_status(node_status(c, cluster_leader(c, LONG_MS), false, &a), HF_OK);
-    node_wait_applied(c, node, a.reply.node_status.applied, LONG_MS);
+    assert_status(node_status(c, cluster_leader(c, PATIENCE_MS), false, &a), HF_OK);
+    node_wait_applied(c, node, a.reply.node_status.applied, PATIENCE_MS);
     answer_done(&a);
 }
 
@@ -296,7 +297,7 @@ static void a_raised_level_is_for_good(void **state)
     node_kill(c, 3); /* its disk will not know of it */
     more_sends(l);
     expect(c, 0, "", "cluster upgrade");
-    leader = cluster_leader(c, LONG_MS);
+    leader = cluster_leader(c, PATIENCE_MS);
     released_program_refuses(
         c, 3, first_release ? "a newer version wrote what is to be applied" : later);
     node_kill(c, leader);
@@ -320,7 +321,7 @@ static void a_raised_level_is_for_good(void **state)
 /* Take a node in as soon as it has knocked; returns when it votes. */
 static void add(struct cluster *c, int node)
 {
-    int64_t end = probe_mono_ms() + LONG_MS;
+    int64_t end = probe_deadline();
     char words[64];
 
     node_start(c, node);
@@ -332,28 +333,36 @@ static void add(struct cluster *c, int node)
     expect(c, 0, "", words);
 }
 
+/* One node of `program` on the stored backup of a release, and two spares. */
+static struct cluster *restored_cluster(const char *program, const char *version)
+{
+    const struct cluster_options o = {.nodes = 1, .spares = 2, .program = program};
+    struct cluster *c = cluster_prepare(&o);
+    char *stored;
+    char line[1024];
+    struct run r;
+
+    snprintf(line, sizeof line, STORED, version);
+    stored = stored_unpack(line);
+    snprintf(line, sizeof line, "--restore %s/backup --data %s", stored,
+             c->node[1].data);
+    run_words(cluster_program(program), line, "", 0, PATIENCE_MS, &r);
+    assert_int_equal(r.exit_code, 0);
+    run_done(&r);
+    probe_dir_remove(stored);
+    free(stored);
+    node_start(c, 1);
+    (void)cluster_leader(c, PATIENCE_MS);
+    return c;
+}
+
 /* A node with an empty disk is sent the whole state, here one with something of
  * everything in it: by a leader of the release, and then by one of today. */
 static void an_empty_disk_is_filled_by_either(void **state)
 {
-    struct cluster_options o = {.nodes = 1, .spares = 2, .program = RELEASED};
-    char *stored;
-    char line[1024], data[512];
-    struct cluster *c;
-    struct run r;
+    struct cluster *c = restored_cluster(RELEASED, release_version());
 
     (void)state;
-    snprintf(line, sizeof line, STORED, release_version());
-    stored = stored_unpack(line);
-    snprintf(data, sizeof data, "%s/data", stored);
-    snprintf(line, sizeof line, "--restore %s/backup --data %s", stored, data);
-    run_words(cluster_program(RELEASED), line, "", 0, LONG_MS, &r);
-    assert_int_equal(r.exit_code, 0);
-    run_done(&r);
-    o.data[1] = data;
-    c = cluster_prepare(&o);
-    node_start(c, 1);
-    (void)cluster_leader(c, LONG_MS);
     c->node_program[2] = TODAY;
     add(c, 2);
     add(c, 3);
@@ -362,14 +371,48 @@ static void an_empty_disk_is_filled_by_either(void **state)
     node_kill(c, 3);
     node_wipe(c, 3);
     node_start(c, 3);
-    assert_int_equal(cluster_leader(c, LONG_MS), 2);
+    assert_int_equal(cluster_leader(c, PATIENCE_MS), 2);
     cluster_agree(c);
     cluster_stop(c);
-    probe_dir_remove(stored);
-    free(stored);
 }
 
-int main(void)
+/* Clients go on while the level rises from 1 to the highest, also when the leader dies
+ * right afterwards. */
+static void a_running_cluster_raises_its_level(void **state)
+{
+    struct load_options o = {
+        .queue = "load", .senders = 2, .consumers = 2, .pause_ms = 1};
+    struct cluster *c = restored_cluster(TODAY, "0.1.0");
+    struct load *l;
+    char text[64];
+    int leader;
+
+    (void)state;
+    add(c, 2);
+    add(c, 3);
+    expect(c, 0, "", "queue create load --set lease=2s");
+    expect(c, 1, "cluster upgrade", "policy set * lease=1m");
+    expect(c, 1, "cluster upgrade", "user limit ann --connections 0");
+    expect(c, 1, "not every node supports the attribute wait yet",
+           "queue create late --set wait=5s");
+    expect(c, 0, "level 1 of the cluster", "cluster status");
+    l = load_start(c, &o);
+    more_sends(l);
+    expect(c, 0, "", "cluster upgrade");
+    leader = cluster_leader(c, PATIENCE_MS);
+    node_kill(c, leader);
+    more_sends(l);
+    start_ready(c, leader, TODAY);
+    load_stop(l);
+    load_check(l);
+    snprintf(text, sizeof text, "level %u of the cluster", LEVEL_HIGHEST);
+    expect(c, 0, text, "cluster status");
+    expect(c, 0, "", "queue create late --set wait=5s");
+    cluster_agree(c);
+    cluster_stop(c);
+}
+
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(due_messages_are_moved_alike),
@@ -379,8 +422,15 @@ int main(void)
     const struct CMUnitTest with_a_new_level[] = {
         cmocka_unit_test(a_raised_level_is_for_good),
     };
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const struct CMUnitTest without_a_release[] = {
+        cmocka_unit_test(a_running_cluster_raises_its_level),
+    };
+    int failed;
 
+    if (argc > 1 && strcmp(argv[1], "--raise") == 0) {
+        return cmocka_run_group_tests(without_a_release, NULL, NULL);
+    }
+    failed = cmocka_run_group_tests(tests, NULL, NULL);
     if (release_lacks_a_level()) {
         failed += cmocka_run_group_tests(with_a_new_level, NULL, NULL);
     }

@@ -5,13 +5,12 @@
 #include "tests/lib/situation.h"
 #include "tests/upgrade/release.h"
 
-#define RELEASED  release_daemon()
-#define TODAY     "holdfastd"
-#define WITHIN_MS 30000
+#define RELEASED release_daemon()
+#define TODAY    "holdfastd"
 
 static void become_today(struct cluster *c, int node)
 {
-    int64_t end = probe_mono_ms() + WITHIN_MS;
+    int64_t end = probe_deadline();
 
     assert_int_equal(node_term(c, node), 0);
     c->node_program[node] = TODAY;
@@ -86,7 +85,7 @@ static void new_level_is_used(struct cluster *c)
 
     (void)snprintf(line, sizeof line, "--cluster %s cluster upgrade",
                    cluster_addresses(c));
-    run_words(cluster_program("holdfast"), line, "", 0, 60000, &r);
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     run_done(&r);
 }

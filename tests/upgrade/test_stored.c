@@ -135,9 +135,9 @@ static void ask(struct cluster *c, int node, const char *words, bool stale,
 {
     char line[1024];
 
-    snprintf(line, sizeof line, "--cluster 127.0.0.1:%u --timeout 20s --json %s%s",
-             c->node[node].client_port, words, stale ? " --stale" : "");
-    run_words(cluster_program("holdfast"), line, "", 0, 60000, r);
+    snprintf(line, sizeof line, "--cluster 127.0.0.1:%u --timeout %dms --json %s%s",
+             c->node[node].client_port, PATIENCE_MS, words, stale ? " --stale" : "");
+    run_words(cluster_program("holdfast"), line, "", 0, PATIENCE_MS, r);
 }
 
 static void compare_line(const char *command, const char *then_text,
@@ -213,7 +213,7 @@ static void compare_digest(const struct stored *s, struct cluster *c, int node)
 
 static void wait_answers(struct cluster *c, int node)
 {
-    int64_t end = probe_mono_ms() + 20000;
+    int64_t end = probe_deadline();
     struct answer a = {0};
 
     while (node_status(c, node, false, &a) != HF_OK) {
@@ -248,7 +248,7 @@ static void make(const struct stored *s, const char *line)
 {
     struct run r;
 
-    run_words(cluster_program("holdfastd"), line, "", 0, 60000, &r);
+    run_words(cluster_program("holdfastd"), line, "", 0, PATIENCE_MS, &r);
     if (r.exit_code != 0 || strstr(r.out, s->digest) == NULL) {
         fail_msg("holdfastd %s: exit code %d, and not the digest %s: %s%s", line,
                  r.exit_code, s->digest, r.out, r.err);
@@ -310,7 +310,7 @@ static void serve(const struct stored *s, int node, const char *data)
     }
     c = open_node(s, node, data);
     back_to_now();
-    cluster_leader(c, 20000);
+    cluster_leader(c, PATIENCE_MS);
     compare_all(s, c, node, false);
     receipts_are_honoured(s, c, node);
     names_are_known(s, c, node);
