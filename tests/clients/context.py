@@ -4,9 +4,11 @@ import collections
 import copy
 
 from cluster import Cluster
-from support import PATIENCE, until
+from support import PATIENCE, TIMING, until
 from driver import Driver
 
+# For cases that wait for a renewal or an expiry. A worker has half of it to renew, also on a busy machine.
+LEASE_MS = 3000 if TIMING else 8000
 CASES = {}  # name: (function, the features that it needs)
 
 

@@ -8,12 +8,15 @@ import json
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import BUILD, FUTURE_YEAR, ROOT
+
+FUTURE = f"{FUTURE_YEAR}-01-01T00:00:00Z"
 PAGE = (ROOT / "docs/definitions.md").read_text()
 EXAMPLE, COMMANDS, OUTPUT = (re.search(rf"```{kind}\n(.*?)```", PAGE, re.S)[1] for kind in ("json", "sh", "text"))
 EMPTY = {"policies": [], "queues": [], "topics": [], "recurring": [], "push": [], "users": []}
@@ -155,14 +158,14 @@ class Apply(Case):
             "topic label t k=v --queue a",
             "topic label t owner=me",
             "recur set a k body --every 90s --count 5 --overlap skip --attr n=1 --attr f=1.0 --attr s=x --tag t --ttl 1h",
-            "recur set m é body --cron @daily --zone Asia/Tokyo --catch-up all --until 2040-01-01T00:00:00Z --key o",
+            f"recur set m é body --cron @daily --zone Asia/Tokyo --catch-up all --until {FUTURE} --key o",
             "user create ann --no-password",
             "user grant ann a* send receive",
             "user limit ann --connections 3",
         ):
             tool(line)
         Path("body").write_bytes(b"\xff\x00")
-        tool("recur set z binary --file body --every 1h --at 2030-01-01T00:00:00Z")
+        tool(f"recur set z binary --file body --every 1h --at {FUTURE}")
 
         def state():
             return [[attributes(name), rows(f"recur list {name}")[0].get("body_base64")] for name in "amz"]

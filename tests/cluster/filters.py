@@ -14,7 +14,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from support import BUILD, api, enter_temporary_folder, start_cluster
+from support import BUILD, PATIENCE, api, enter_temporary_folder, start_cluster
 
 QUOTA_MIB = 48
 MESSAGES = 72  # of 1 MiB
@@ -113,7 +113,7 @@ class Space(unittest.TestCase):
         self.assertEqual(consume("orders:mail")[0][:3], f"{MESSAGES - kept:03}")
 
     def wait_until_kept_is_below(self, count):
-        end = time.monotonic() + 60
+        end = time.monotonic() + PATIENCE
         while json.loads(tool("queue show orders:mail --json"))["acked"] >= count:
             self.assertLess(time.monotonic(), end)
             time.sleep(0.05)

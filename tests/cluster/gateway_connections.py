@@ -14,8 +14,10 @@ import sys
 import time
 import urllib.parse
 
+from support import PATIENCE
+
 CROWD = 64
-BOUND_S = 30
+BOUND_S = PATIENCE
 URL = urllib.parse.urlsplit(sys.argv[1])
 
 

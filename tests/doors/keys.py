@@ -15,6 +15,8 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from email.utils import formatdate
 
+from support import PATIENCE
+
 URL, GRPC, KEY_SECRET_FILE = (os.environ[name] for name in ("URL", "GRPC", "KEY_SECRET_FILE"))
 ROOT = {"Authorization": "Bearer " + os.environ["HOLDFAST_TOKEN"], "Content-Type": "application/json"}
 MNS, ROCKETMQ = (runpy.run_path(f"tests/doors/{door}/keys.py") for door in ("mns", "rocketmq"))
@@ -26,7 +28,7 @@ def holdfast(*words):
 
 def request(path, headers, body=None):
     try:
-        response = urllib.request.urlopen(urllib.request.Request(URL + path, body, headers), timeout=60)
+        response = urllib.request.urlopen(urllib.request.Request(URL + path, body, headers), timeout=PATIENCE)
     except urllib.error.HTTPError as error:
         response = error
     with response:
@@ -113,7 +115,7 @@ def revoke(user, _key):
 
 
 def expire(user, key):
-    store(user, "web", key[1], expires_at=int(time.time() * 1000) + 3000)
+    store(user, "web", key[1], expires_at=int(time.time() * 1000) + 8000)
 
 
 def delete_user(user, _key):
@@ -124,7 +126,7 @@ def delete_user(user, _key):
 class Keys(unittest.TestCase):
     def assert_ends(self, key):
         """The cluster closes the gateway's connection for the key, which takes a moment."""
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + PATIENCE
         while (last := outcomes(key)) != REJECTED and time.monotonic() < deadline:
             time.sleep(0.05)
         self.assertEqual(last, REJECTED, key[0])

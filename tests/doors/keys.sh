@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=tests/lib/door_day.sh
-. tests/lib/door_day.sh keys
+. tests/lib/door_day.sh keys 1
 
 PATH=$build:$PATH PYTHONPATH=tests/doors/mns:tests/doors/rocketmq:$PYTHONPATH URL=$url GRPC=$endpoints KEY_SECRET_FILE=$work/keys \
     python3 -B tests/doors/keys.py

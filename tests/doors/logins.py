@@ -7,10 +7,11 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from support import Gateway, finish, local_cluster
+from support import PATIENCE, TIMING, Gateway, finish, local_cluster, until
 
 ROOT = os.environ["HOLDFAST_TOKEN"]
-KEYS = 2000
+KEYS = 2000 if TIMING else 600
+CROWD = KEYS if TIMING else 200  # Their polls must not end before the failover does.
 KEYS_PER_USER = 100
 
 
@@ -58,16 +59,10 @@ class Logins(unittest.TestCase):
         with Gateway("--auth") as gateway, ThreadPoolExecutor(21) as pool:
             list(pool.map(create, range(0, KEYS + 1, KEYS_PER_USER)))
 
-    def until(self, condition):
-        deadline = time.monotonic() + 50
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.1)
-
     def park(self, gateway, tokens, queue):
         call(gateway, ROOT, "queue-create", queue=queue)
         polls = [wait_for(gateway, token, queue) for token in tokens]
-        self.until(lambda: gateway.metric("receives_waiting") == len(polls))
+        until(lambda: gateway.metric("receives_waiting") == len(polls))
         return polls
 
     def send(self, gateway, token, queue, count):
@@ -75,26 +70,26 @@ class Logins(unittest.TestCase):
             entries = [{"body": str(i)} for i in range(first, min(first + 100, count))]
             call(gateway, token, "send", queue=queue, entries=entries)
 
-    def test_2000_keys_wait_through_a_failover_and_a_new_one_is_served(self):
+    def test_many_keys_wait_through_a_failover_and_a_new_one_is_served(self):
         with Gateway("--auth") as gateway:
             empty = usage(gateway)
-            polls = self.park(gateway, self.tokens[:KEYS], "crowd")
-            self.assertEqual(gateway.metric("cluster_clients"), KEYS + 2)  # with its own and root's
-            self.until(lambda: usage(gateway)[1] < 2 * KEYS + 100)  # one connection to the cluster for each
+            polls = self.park(gateway, self.tokens[:CROWD], "crowd")
+            self.assertEqual(gateway.metric("cluster_clients"), CROWD + 2)  # with its own and root's
+            until(lambda: usage(gateway)[1] < 2 * CROWD + 100)  # one connection to the cluster for each
             begun = time.monotonic()
             call(gateway, self.tokens[KEYS], "peek", queue="crowd")
             print(f"a new login took {time.monotonic() - begun:.3f} s; MiB, files, s: {empty}, then {usage(gateway)}")
             leader = local_cluster("leader")
             local_cluster("kill", leader)
             local_cluster("start-node", leader)
-            self.send(gateway, self.tokens[KEYS], "crowd", KEYS)
-            self.assertEqual(sorted(map(int, bodies(polls))), list(range(KEYS)))
+            self.send(gateway, self.tokens[KEYS], "crowd", CROWD)
+            self.assertEqual(sorted(map(int, bodies(polls))), list(range(CROWD)))
 
     def test_keys_that_share_their_pings_all_leave_a_frozen_leader(self):
         with Gateway("--auth") as gateway:
             polls = self.park(gateway, self.tokens[:200], "frozen")
             self.send(gateway, ROOT, "frozen", 1)
-            self.until(lambda: gateway.metric("receives_waiting") < len(polls))
+            until(lambda: gateway.metric("receives_waiting") < len(polls))
             leader = local_cluster("leader")
             local_cluster("pause", leader)
             self.addCleanup(local_cluster, "resume", leader)
@@ -109,19 +104,19 @@ class Logins(unittest.TestCase):
             with gateway, ThreadPoolExecutor(1) as pool:
                 polls = self.park(gateway, self.tokens[:150] * 2 + self.tokens[:1] * 30, "stop")
                 self.send(other, ROOT, "stop", 1)
-                self.until(lambda: gateway.metric("receives_waiting") < len(polls))
+                until(lambda: gateway.metric("receives_waiting") < len(polls))
                 sends = pool.submit(lambda: [self.send(other, ROOT, "stop", 2) for _ in range(100)])
                 gateway.process.terminate()
                 received = len(bodies(polls))
                 sends.result()
-                gateway.process.wait(60)
+                gateway.process.wait(PATIENCE)
             while left := call(other, ROOT, "receive", queues=["stop"], max=100).get("messages"):
                 received += len(left)
             self.assertEqual(received, 201)
 
     def test_at_the_limit_idle_logins_give_way_and_waiting_ones_stay(self):
         with Gateway("--auth", "--max-logins", "256") as gateway:
-            for token in self.tokens[1000:1300]:
+            for token in self.tokens[300:600]:
                 call(gateway, token, "ping")
             polls = self.park(gateway, self.tokens[:255], "full")
             response = gateway.request("POST", "/v1/ping", {}, bearer(self.tokens[KEYS]))

@@ -16,7 +16,7 @@ from urllib.parse import quote
 from botocore import auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from support import Gateway, finish
+from support import PATIENCE, Gateway, finish
 
 URL, GRPC = os.environ["URL"], os.environ["GRPC"]
 HOST = URL.removeprefix("http://")
@@ -43,7 +43,7 @@ def sign(target=LIST, body=b"", headers=(), *, age=0, expires=None, service="sqs
 
 
 def send(request, address=HOST):
-    connection = http.client.HTTPConnection(address, timeout=60)
+    connection = http.client.HTTPConnection(address, timeout=PATIENCE)
     connection.putrequest(request.method, request.target, skip_host=True)
     for name, value in (("Host", request.host), ("Content-Length", len(request.data)), *request.headers.items()):
         connection.putheader(name, value)
@@ -67,7 +67,7 @@ def by_rocketmq(address, headers):
 def by_mns(address, key):
     now = int(time.time())
     headers = {"Authorization": MNS["first_form"](*key, now), "Date": formatdate(now, usegmt=True)}
-    connection = http.client.HTTPConnection(address, timeout=60)
+    connection = http.client.HTTPConnection(address, timeout=PATIENCE)
     connection.request("GET", "/queues", headers={**headers, "x-mns-version": "2015-06-06"})
     return connection.getresponse().read().decode()
 
@@ -157,7 +157,7 @@ class Signatures(unittest.TestCase):
             for form, path in itertools.product(("first_form", "second_form"), ("/queues", "/mq/queues")):
                 headers = {"Authorization": MNS[form](*KEY, now, path), "Date": formatdate(now, usegmt=True)}
                 headers |= {"x-mns-version": "2015-06-06"}
-                connection = http.client.HTTPConnection(gateway.address, timeout=60)
+                connection = http.client.HTTPConnection(gateway.address, timeout=PATIENCE)
                 connection.request("GET", "/mq/queues", headers=headers)
                 self.assertEqual(finish(connection).status, 200, (form, path))
 

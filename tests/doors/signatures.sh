@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=tests/lib/door_day.sh
-. tests/lib/door_day.sh signatures
+. tests/lib/door_day.sh signatures 1
 
 if can_use_tool boto3; then
     PATH=$build:$PATH PYTHONPATH=tests/doors/mns:tests/doors/rocketmq:$PYTHONPATH URL=$url GRPC=$endpoints LOG=$work/gateway \

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from drills import BUILD, PATIENT, Drills, observed, reason, until
 from sites import rows, tool
-from support import local_cluster
+from support import PATIENCE, local_cluster
 
 
 class Real(Drills):
@@ -33,14 +33,9 @@ class Real(Drills):
         return self.drill("--yes", *PATIENT, *commands, *flags)
 
     def passes_break(self, *flags, **commands):
-        """On a busy machine, a short hold can end before the election does."""
-        for hold in "2s", "10s", "1m":
-            drill = self.breaking("--hold", hold, *flags, **commands)
-            result = drill.result("PASS", "INCONCLUSIVE")
-            if not re.search("no other node took over|not seen to fail", reason(result)):
-                break
-        self.assertEqual(result["verdict"], "PASS", drill.told())
-        return drill, result
+        """The hold has a fixed length, and the election must end within it, also on a busy machine."""
+        drill = self.breaking("--hold", f"{PATIENCE // 6}s", *flags, **commands)
+        return drill, drill.result("PASS")
 
 
 class Quick(Real):

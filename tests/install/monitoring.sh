@@ -43,7 +43,7 @@ has() {
     grep -qxF "holdfast_$1" "$work/metrics"
 }
 expect() {
-    local end=$((SECONDS + 60))
+    local end=$((SECONDS + HOLDFAST_PATIENCE))
     until has "$1"; do
         [ $SECONDS -lt $end ] || fail "no node reports $1"
         sleep 0.05
@@ -77,7 +77,7 @@ keda_ready() {
     done >"$work/series"
     [ "$(grep -c 'queue="mail",state="scheduled"} 4$' "$work/series")" = 3 ] && grep -q '^holdfast_leader.* 1$' "$work/series"
 }
-end=$((SECONDS + 60))
+end=$((SECONDS + HOLDFAST_PATIENCE))
 until keda_ready; do
     [ $SECONDS -lt $end ] || fail "the nodes do not agree on the queue mail"
     sleep 0.05

@@ -61,7 +61,7 @@ endforeach()
 CMAKE
 
 env -u DESTDIR cmake --install "$build" --prefix "$work/installed" >/dev/null
-start_cluster --dir "$work/cluster" --build "$build"
+start_cluster --nodes 1 --dir "$work/cluster" --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
 for way in git installed; do

@@ -5,6 +5,8 @@
 # usage: HOLDFAST_BUILD=build tests/install/setup.sh
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/lib/harness.sh
+own_addresses # holdfast-setup always uses the default ports
 root=$PWD
 build=$(realpath "${HOLDFAST_BUILD:-build}")
 work=$(mktemp -d)
@@ -22,7 +24,7 @@ on() # HOST COMMAND...: as on that host
 setup=$root/deploy/holdfast-setup
 mkdir -p "$work"/{1,2,3}
 cd "$work"
-on 1 "$setup" begin --no-start 127.0.99.1 127.0.99.2 127.0.99.3 >said
+on 1 "$setup" begin --no-start "$net".1 "$net".2 "$net".3 >said
 for i in 2 3; do
     grep -q "holdfast-setup join --no-start holdfast-$i.tar" said || fail "it does not say what to do on host $i"
     on $i "$setup" join --no-start holdfast-$i.tar >/dev/null
@@ -33,12 +35,12 @@ done
 for i in 1 2 3; do
     mkdir -p $i/data-member
     # One loopback and one file system for three.
-    sed -i -e "s/^http-listen.*/http-listen = 127.0.99.$i:7402/" -e "s|$work/1/|$work/$i/|" $i/etc/holdfastd.conf
+    sed -i -e "s/^http-listen.*/http-listen = $net.$i:7402/" -e "s|$work/1/|$work/$i/|" $i/etc/holdfastd.conf
     holdfastd --config $i/etc/holdfastd.conf --allow-insecure >$i/log 2>&1 &
     pids+=($!)
 done
-until curl -fsS http://127.0.99.1:7402/readyz >/dev/null 2>&1; do
-    [ $SECONDS -lt 60 ] || fail "$(cat ./*/log)"
+until curl -fsS http://"$net".1:7402/readyz >/dev/null 2>&1; do
+    [ $SECONDS -lt "$HOLDFAST_PATIENCE" ] || fail "$(cat ./*/log)"
     sleep 0.1
 done
 # The lines for the first user; the password is not typed here.
@@ -72,9 +74,9 @@ refused 'named twice' 4 begin --no-start a b a
 refused 'without a port' 4 begin --no-start a:7400 b c
 refused 'not a node ID' 1 invite 65536 a
 refused 'on the first host' 2 invite 4 a
-refused 'is the address of node 3' 1 invite 2 127.0.99.3
+refused 'is the address of node 3' 1 invite 2 "$net".3
 [ ! -e holdfast-2.tar ] || fail 'a refused invitation left a file'
-on 1 "$setup" invite 3 127.0.99.3 >/dev/null
+on 1 "$setup" invite 3 "$net".3 >/dev/null
 refused 'is for node 3' 2 renew --no-start holdfast-3.tar
 cp 3/etc/clients.crt before.crt
 on 3 "$setup" renew --no-start holdfast-3.tar >/dev/null
@@ -84,8 +86,8 @@ holdfastd --config 3/etc/holdfastd.conf --check-config >/dev/null
 # After the loss of all hosts, clients trust the nodes that are made with the saved authority.
 mkdir -p 5/etc/authority
 cp 1/etc/authority/clients-ca.* 5/etc/authority/
-refused 'has no nodes-ca.key' 5 begin --no-start 127.0.99.{1,2,3}
+refused 'has no nodes-ca.key' 5 begin --no-start "$net".{1,2,3}
 cp 1/etc/authority/nodes-ca.* 5/etc/authority/
-on 5 "$setup" begin --no-start 127.0.99.{1,2,3} >/dev/null
+on 5 "$setup" begin --no-start "$net".{1,2,3} >/dev/null
 openssl verify -CAfile 1/etc/clients-ca.crt 5/etc/clients.crt >/dev/null || fail 'the saved authority was not used'
 echo 'setup: three hosts with TLS, logins, a user, a backup, an archive and a renewed certificate'

@@ -3,6 +3,7 @@
 harness.sh puts this folder on PYTHONPATH. A test that runs without it adds the folder to sys.path.
 """
 
+import calendar
 import http.client
 import json
 import os
@@ -19,21 +20,25 @@ ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
 PATIENCE = int(os.environ.setdefault("HOLDFAST_PATIENCE", "120"))  # seconds; only ends a test that hangs
 TIMING = os.environ.get("HOLDFAST_TIMING") == "1"  # the machine is idle, so upper bounds on durations are checked
+FUTURE_YEAR = time.gmtime().tm_year + 2
+FUTURE_MS = calendar.timegm((FUTURE_YEAR, 1, 1, 0, 0, 0)) * 1000  # when that year begins
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-def until(condition, what="the condition", patience=PATIENCE):
+def until(condition, what="the condition", patience=PATIENCE, interval=0.01):
     """Poll until the result is true, and return it."""
     start = time.monotonic()
     while not (result := condition()):
         waited = time.monotonic() - start
         assert waited < patience, f"timed out waiting for: {what}"
-        time.sleep(0.01 + waited / 200)
+        time.sleep(interval + waited / 200)
     return result
 
 
 def local_cluster(command, *words):
     """Run deploy/local-cluster on the cluster in CLUSTER_DIR, or else in ./cluster."""
+    if not TIMING:  # With the default election timeout, the load of other tests can depose a leader.
+        os.environ.setdefault("HOLDFASTD_ELECTION_MS", "1000")
     folder = Path(os.environ.get("CLUSTER_DIR", "cluster")).resolve()
     line = [ROOT / "deploy/local-cluster", command, "--dir", folder, *words]
     return subprocess.check_output(line, text=True).strip()

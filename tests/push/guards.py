@@ -79,7 +79,7 @@ class Guards(unittest.TestCase):
         Path("wrong").write_text("# ours\n* http://127.0.0.1:* adresses=127.0.0.1\n")
         for file, said in (("wrong", "wrong, line 2: 'adresses' is not an option"), ("missing", "No such file")):
             done = subprocess.run(
-                ["holdfast-gateway", "--push-allow", file], capture_output=True, text=True, timeout=60
+                ["holdfast-gateway", "--push-allow", file], capture_output=True, text=True, timeout=support.PATIENCE
             )
             self.assertEqual(done.returncode, 2)
             self.assertIn(said, done.stderr)
@@ -123,7 +123,7 @@ class Guards(unittest.TestCase):
         self.assertRegex(queue.peek("parked")[0]["last_error"], "^403 .*Holdfast-Delivery")
 
         host, port = support.local_cluster("gateway").removeprefix("http://").split(":")
-        with socket.create_connection((host, int(port) + 2), timeout=60) as beanstalk:
+        with socket.create_connection((host, int(port) + 2), timeout=support.PATIENCE) as beanstalk:
             beanstalk.sendall(b"POST / HTTP/1.1\r\nHoldfast-Delivery: 1\r\n\r\nuse smuggled\r\n")
             self.assertEqual(beanstalk.makefile("rb").read(), b"UNKNOWN_COMMAND\r\n")
 

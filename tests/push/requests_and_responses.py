@@ -255,7 +255,7 @@ class Responses(unittest.TestCase):
 
     def test_the_lease_is_renewed_and_its_loss_aborts_the_request(self):
         endpoint = Endpoint(self, lambda request: HANG if request.delivery == 1 else 204)
-        queue = Queue(self, lease=3000).push(endpoint.url, timeout=3_600_000)
+        queue = Queue(self, lease=10_000).push(endpoint.url, timeout=3_600_000)
         (sent,) = queue.send("x")
         (request,) = endpoint.wait(1)
         first = queue.peek("leased")[0]["next_visible_at"]

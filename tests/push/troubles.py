@@ -193,7 +193,7 @@ class Failures(unittest.TestCase):
         going = threading.Event()
         endpoint = Endpoint(self, lambda _: (len(endpoint.requests) < 3000 or going.wait()) and 204)
         self.addCleanup(going.set)
-        queue = Queue(self, lease=5000, max_inflight=32).push(endpoint.url, timeout=3_600_000)
+        queue = Queue(self, lease=10_000, max_inflight=32).push(endpoint.url, timeout=3_600_000)
         for gateway in gateways:
             self.assertEqual(gateway.report(queue), "active")
         queue.send(*range(10_000))
@@ -272,7 +272,7 @@ class Failures(unittest.TestCase):
         until(lambda: "stopping" in gateway.log())
         queue.send("late")
         stopping.set()
-        self.assertEqual(gateway.process.wait(60), 0)
+        self.assertEqual(gateway.process.wait(support.PATIENCE), 0)
         self.assertGreaterEqual(time.monotonic() - begun, 9.9)
         queue.wait(acked_total=1, ready=2, failed=0)
         self.assertEqual({m["body"]: m["deliveries"] for m in queue.peek("ready")}, {"hangs": 1, "late": 0})

@@ -8,11 +8,10 @@ import re
 import time
 
 from support import PATIENCE
-from context import case
+from context import LEASE_MS, case
 from driver import body_of
 
 HOUR = 3_600_000
-LEASE_MS = 3000
 FIRE_NOW = 3
 REASONS = {"hang": "give_up_after", "crash": "lease_expired", "exit": "(?i)exit", "throw": "out of paper"}
 
@@ -83,7 +82,8 @@ def bad_jobs(t):
     bodies = bad + [f"ok {number}" for number in range(980)]
     random.Random(seed).shuffle(bodies)
     retry = {"retry": "fixed", "retry_initial": HOUR, "retry_max": HOUR}
-    t.create(lease=LEASE_MS, max_failures=3, dead_letter=t.create("-dead"), **retry)
+    # Each crash costs a lease. A good job may lose one, too, because it has three tries.
+    t.create(lease=3000, max_failures=3, dead_letter=t.create("-dead"), **retry)
     for at in range(0, len(bodies), 250):
         t.put(*bodies[at : at + 250])
 

@@ -4,7 +4,7 @@ import re
 import time
 
 from support import until
-from context import case
+from context import LEASE_MS, case
 from driver import body_of
 from wire import STATUSES
 
@@ -61,9 +61,9 @@ def give_up_after_counts_from_the_start_of_the_handler(t):
 
 @case()
 def hung_handler_without_a_lease_frees_its_slot(t):
-    t.create(lease=3000)
+    t.create(lease=LEASE_MS)
     first, _ = t.put("first", "second")
-    client = t.worker(give_up_after_ms=2500)
+    client = t.worker(give_up_after_ms=LEASE_MS - 500)
     client.begun()
     t.cluster.call("MODIFY", queue=t.queue, kind=1, id=first, revoke=True)
     assert body_of(client.begun()) == "second"

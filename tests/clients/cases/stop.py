@@ -3,7 +3,7 @@
 import signal
 
 from support import PATIENCE, until
-from context import case
+from context import LEASE_MS, case
 from driver import body_of
 
 
@@ -18,7 +18,7 @@ def close(t, client):
 
 def start_run(t, **options):
     """One message is being worked on, and two of its group wait behind it."""
-    t.create(lease=3000)
+    t.create(lease=LEASE_MS)
     t.put("1", "2", "3", group="g")
     client = t.driver()
     work = client.start("work", queue=t.queue, concurrency=3, **options)

@@ -5,27 +5,28 @@ import signal
 import time
 
 from support import until
-from context import case
+from context import LEASE_MS, case
 from driver import body_of, message
 from proxy import CUT
 
 HOUR = 3_600_000
-LEASE_MS = 3000
+HOLD_MS = max(9000, 2 * LEASE_MS)  # needs several renewals
+BURN_MS = 9000  # longer than a lease
 
 
 def has_messages(passing):
     return passing.is_reply("SUBSCRIBE") and passing.frame.fields.get("messages")
 
 
-def hold_for_three_leases(t, meanwhile=lambda: None, burn=False):
+def hold_beyond_the_lease(t, meanwhile=lambda: None, burn=False):
     t.create(lease=LEASE_MS)
     t.put("long")
     client = t.worker()
     received = client.begun()
     meanwhile()
     if not burn:
-        time.sleep(3 * LEASE_MS / 1000)
-    client.finish(received, burn_ms=3 * LEASE_MS * burn)
+        time.sleep(HOLD_MS / 1000)
+    client.finish(received, burn_ms=BURN_MS * burn)
     t.await_stats(acked_total=1)
     t.expect_stats(received=1, failed=0)
     assert client.inbox("cancelled").empty() and not t.network.requests("HEARTBEAT")
@@ -78,17 +79,17 @@ def ack_and_send_in_one_transaction(t):
 
 @case()
 def long_job(t):
-    hold_for_three_leases(t)
+    hold_beyond_the_lease(t)
 
 
 @case()
 def long_job_that_burns_the_processor(t):
-    hold_for_three_leases(t, burn=True)
+    hold_beyond_the_lease(t, burn=True)
 
 
 @case()
 def long_job_across_a_failover(t):
-    hold_for_three_leases(t, lambda: t.cluster.kill(t.cluster.leader()))
+    hold_beyond_the_lease(t, lambda: t.cluster.kill(t.cluster.leader()))
 
 
 @case()

@@ -60,10 +60,10 @@ def test_the_page(programs, client):
 def test_long_tasks_and_countdowns_outlast_the_lease_in_each_pool(app, programs, client, prefix):
     queues = {pool: client.queue(f"{prefix}/{pool}") for pool in ("prefork", "threads", "solo")}
     for pool, queue in queues.items():
-        queue.create(lease=1)
+        queue.create(lease=8)
         programs.start(*CELERY, "worker", "-c2", "-P", pool, "-n", pool, "-Q", pool, "--without-mingle")
-        app.send_task("note", [f"long {pool}", 5], queue=pool)
-        app.send_task("note", [f"delayed {pool}"], queue=pool, countdown=5)
+        app.send_task("note", [f"long {pool}", 17], queue=pool)
+        app.send_task("note", [f"delayed {pool}"], queue=pool, countdown=17)
         assert queue.stats().scheduled == 1
     for queue in queues.values():
         await_stats(queue, acked_total=2)
@@ -151,7 +151,7 @@ def test_a_dead_worker_leaves_no_queue(app, programs, client, prefix):
 
 
 def test_sigterm_repeats_nothing_and_sigkill_only_the_running_tasks(app, programs, queue):
-    queue.create(lease=2)
+    queue.create(lease=8)
     for number in range(8):
         app.send_task("note", [str(number)], {"gate": "first" if number < 2 else "second"})
     [worker] = start_workers(programs, "prefork")

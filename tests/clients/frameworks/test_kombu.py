@@ -131,7 +131,7 @@ def hold_one(connection):
 
 def test_an_ack_counts_after_the_lease_has_expired(connect, client, prefix):
     stored = client.queue(f"{prefix}/q")
-    stored.create(lease=1, max_lease_total=1)
+    stored.create(lease=5, max_lease_total=5)
     message = hold_one(connect())
     await_stats(stored, ready=1, failed=1)
     time.sleep(0.3)  # for the worker to notice too; without that, the test is only weaker
@@ -152,12 +152,12 @@ def test_an_ack_in_a_deleted_queue_logs_no_warning(connect, caplog):
 @pytest.mark.slow
 def test_a_lease_is_renewed_after_a_long_outage(connect, client, prefix):
     stored = client.queue(f"{prefix}/q")
-    stored.create(lease=2)
+    stored.create(lease=8)
     message = hold_one(connect(timeout=3))
     local_cluster("stop")
-    time.sleep(2 + 5 + 2)  # beyond the lease and the grace period of a failover
+    time.sleep(8 + 5 + 2)  # beyond the lease and the grace period of a failover
     local_cluster("start")
-    time.sleep(2 + 5 + 2)
+    time.sleep(8 + 5 + 2)
     await_stats(stored, leased=1, received=1)
     message.ack()
     await_stats(stored, acked_total=1, received=1)

@@ -84,12 +84,12 @@ scenario("anything may be thrown", { retryInitial: "1h" }, async (queue, server)
   assert.equal(messages.filter((message) => message.failures === 1 && message.lastError).length, 3);
 });
 
-scenario("a handler that has settled its message is not cancelled", { lease: "3s" }, async (queue, server) => {
+scenario("a handler that has settled its message is not cancelled", { lease: "8s" }, async (queue, server) => {
   await queue.send("x");
   const events = [];
   const handle = async (message) => {
     await message.finish();
-    await sleep(2500); // past the first renewal, which is rejected
+    await sleep(6000); // past the first renewal, which is rejected
     events.push(message.signal.aborted);
   };
   await server.drain("q", handle, { onError: (error) => events.push(error) });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startServer } from "holdfast-client/testing";
 
-const PATIENCE = 120_000;
+const PATIENCE = 1000 * (process.env.HOLDFAST_PATIENCE ?? 120);
 
 /** A test with a new node and an empty queue "q". */
 export function scenario(name, attributes, body) {

@@ -13,6 +13,7 @@ import subprocess
 import time
 
 from generator.load import load
+from support import PATIENCE
 from wire import Call, encode
 
 SPEC = load(pathlib.Path.cwd())
@@ -25,12 +26,12 @@ STATUSES = {status.number: status.name for status in SPEC.statuses}
 
 
 def connect(address):
-    return socket.create_connection(address, 60, (CLIENT, 0))
+    return socket.create_connection(address, PATIENCE, (CLIENT, 0))
 
 
 def request(method, path, token, body=None, **headers):
     """The status and the body; of a stream, only the status."""
-    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60, source_address=(CLIENT, 0))
+    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=PATIENCE, source_address=(CLIENT, 0))
     connection.request(method, path, body, {"Authorization": "Bearer " + token, **headers})
     with connection.getresponse() as response:
         text = "" if path == "/v1/subscribe" and response.status == 200 else response.read().decode()

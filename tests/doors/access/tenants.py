@@ -20,6 +20,7 @@ from servers import (
     root,
     sqs,
 )
+from support import PATIENCE
 
 # A search finds a queue only after the next sample, so these are created before any test runs.
 SEARCHED = ["mine-found", "theirs-found"]
@@ -242,7 +243,7 @@ class Names(Tenant):
 
     def test_a_search_shows_only_the_users_queues(self):
         grant(self.user, SEARCHED[0], "send")
-        deadline = time.monotonic() + 60
+        deadline = time.monotonic() + PATIENCE
         while len(root("QUEUE_SEARCH", contains="-found").get("queue_infos", [])) < 2:  # until the next sample
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.2)

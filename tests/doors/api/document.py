@@ -9,6 +9,7 @@ import time
 import unittest
 
 from rejections import LARGE, SMALL, call, create, openapi, post
+from support import PATIENCE
 
 
 class Responses(unittest.TestCase):
@@ -25,7 +26,7 @@ class Responses(unittest.TestCase):
         call("recur-set", queue="unknown", key="k", every="1h", template=SMALL)
         self.assertNotIn("count", call("recur-list", queue="unknown")["recurs"][0])  # no limit
         self.assertNotIn("memory", call("node-status"))
-        deadline = time.monotonic() + 60  # a search finds a queue after the next sample
+        deadline = time.monotonic() + PATIENCE  # a search finds a queue after the next sample
         while not (found := call("queue-search", limit=1, names_only=True).get("queue_infos")):
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.1)

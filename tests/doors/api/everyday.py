@@ -4,8 +4,6 @@ usage: URL=http://HOST:PORT python3 tests/doors/api/everyday.py
 """
 
 import base64
-import calendar
-import datetime
 import http.client
 import json
 import os
@@ -18,6 +16,7 @@ from pathlib import Path
 from urllib.parse import quote, urlsplit
 
 from rejections import call, create, openapi
+from support import FUTURE_MS, FUTURE_YEAR, PATIENCE
 
 ADDRESS = urlsplit(os.environ["URL"]).netloc
 READY, LEASED, SCHEDULED, PARKED = 1, 2, 3, 4
@@ -25,7 +24,7 @@ READY, LEASED, SCHEDULED, PARKED = 1, 2, 3, 4
 
 def request(path, body=b"", method="POST", headers=None):
     """Returns the HTTP status, the decoded body (None if it is empty) and the headers."""
-    connection = http.client.HTTPConnection(ADDRESS, timeout=60)
+    connection = http.client.HTTPConnection(ADDRESS, timeout=PATIENCE)
     try:
         connection.request(method, "/v1/" + path, body, headers or {})
         response = connection.getresponse()
@@ -85,10 +84,8 @@ class Routes(unittest.TestCase):
 
     def test_a_time_may_have_an_unescaped_plus(self):
         queue = create("plus", max_delay="3650d")
-        year = datetime.date.today().year + 2
-        due = calendar.timegm((year, 1, 1, 0, 0, 0)) * 1000
-        for time in (f"{year}-01-01T01:00:00+01:00", f"{year}-01-01T01:00:00%2B01:00", due):
-            self.assertEqual(self.send(queue, f"deliver_at={time}")["due"], due)
+        for time in (f"{FUTURE_YEAR}-01-01T01:00:00+01:00", f"{FUTURE_YEAR}-01-01T01:00:00%2B01:00", FUTURE_MS):
+            self.assertEqual(self.send(queue, f"deliver_at={time}")["due"], FUTURE_MS)
 
     def test_a_duplicate_is_200(self):
         first = self.send(create("twice"), "dedup_id=1")
@@ -228,7 +225,7 @@ class Routes(unittest.TestCase):
     def test_a_query_that_overflows_the_header_buffer_leaves_the_gateway_running(self):
         host, port = ADDRESS.rsplit(":", 1)
         for query in (b"key=k&" * 1000, (b"attribute=a=" + b"b" * 210 + b"&") * 60):
-            with socket.create_connection((host, int(port)), timeout=60) as connection:
+            with socket.create_connection((host, int(port)), timeout=PATIENCE) as connection:
                 connection.sendall(b"POST /v1/queues/q/messages?" + query + b" HTTP/1.1\r\nHost: x\r\n\r\n")
                 self.ok("ping")  # by now the gateway has read it; it may never respond
                 connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

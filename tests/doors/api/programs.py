@@ -15,11 +15,11 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from support import until
+from support import PATIENCE, TIMING, until
 
 FOLDER = Path(sys.argv.pop(1))
 URL = os.environ["URL"]
-TIMEOUT = 300 if "Backlog" in sys.argv else 60
+TIMEOUT = 3 * PATIENCE
 INTERPRETERS = {"jobs.py": sys.executable, "jobs.mjs": "node", "jobs.sh": "bash"}
 # The line of each program that stands for the work.
 WORK = {"jobs.py": "time.sleep(1)\n    print", "jobs.mjs": "await sleep(1000);", "jobs.sh": "sleep 1 &&"}
@@ -39,7 +39,7 @@ def create(queue, bodies=(), **attributes):
 
 
 def while_working(condition, *workers):
-    until(lambda: condition() or any(worker.poll() is not None for worker in workers), patience=TIMEOUT)
+    until(lambda: condition() or any(worker.poll() is not None for worker in workers), patience=TIMEOUT, interval=0.5)
     assert condition(), "a worker has exited"
 
 
@@ -189,10 +189,11 @@ class Errors(SideBySide):
 class Backlog(SideBySide):
     def backlog(self, program, queue, url):
         """Four streams that leased the whole backlog would need a minute for it, and lose half of the leases."""
-        bodies = [f"job {n:03}" for n in range(250)]
+        jobs = 30 if program == "jobs.sh" and not TIMING else 250  # it has no stream, and starts five programs a job
+        bodies = [f"job {n:03}" for n in range(jobs)]
         create(queue, bodies)
         with contextlib.ExitStack() as stack:
-            processes = {"jobs.py": 4, "jobs.mjs": 2, "jobs.sh": 10}[program]
+            processes = {"jobs.py": 4, "jobs.mjs": 2, "jobs.sh": 10 if TIMING else 3}[program]
             workers = [stack.enter_context(running(program, queue, "work", url=url)) for _ in range(processes)]
             while_working(lambda: count(queue, "failed") > 0 or count(queue, "acked_total") == len(bodies), *workers)
             results = stop(*workers)

@@ -12,6 +12,8 @@ import urllib.request
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+from support import FUTURE_MS, FUTURE_YEAR, PATIENCE
+
 URL = os.environ["URL"]
 SMALL, LARGE = {"body": "x"}, {"body": "x" * 2000}
 
@@ -23,7 +25,7 @@ def post(operation, **fields):
 def post_bytes(operation, body):
     """Returns the HTTP status, the body and the headers."""
     try:
-        response = urllib.request.urlopen(f"{URL}/v1/{operation}", body, timeout=60)
+        response = urllib.request.urlopen(f"{URL}/v1/{operation}", body, timeout=PATIENCE)
     except urllib.error.HTTPError as error:
         response = error
     with response:
@@ -159,9 +161,9 @@ class OrdinaryInput(unittest.TestCase):
         queue = create("fractions", lease=1500.5, max_delay="3650d", max_messages=9.0, retry_max="1h30m")
         attributes = call("queue-show", queue=queue)["queue_infos"][0]["attributes"]
         self.assertEqual([attributes[name] for name in ("lease", "max_messages", "retry_max")], [1501, 9, 5400000])
-        for value in (1924992000000.25, "2031-01-01T00:00:00.000001Z", "2031-01-01T00:00:00.001000Z"):
+        for value in (FUTURE_MS + 0.25, *(f"{FUTURE_YEAR}-01-01T00:00:00.{us:06}Z" for us in (1, 1000))):
             [result] = call("send", queue=queue, entries=[{"body": "x", "deliver_at": value}])["results"]
-            self.assertEqual(result["due"], 1924992000001)
+            self.assertEqual(result["due"], FUTURE_MS + 1)
         entries = [{"body": "x", "delay": delay} for delay in (1800000, 1800000.25, "30m0s", "1h30m")]
         first, *others = (result["due"] for result in call("send", queue=queue, entries=entries)["results"])
         self.assertEqual([due - first for due in others], [1, 0, 3600000])
@@ -209,7 +211,7 @@ class OrdinaryInput(unittest.TestCase):
             body = b'\xef\xbb\xbf{"reason":"\\ud83e","entries":[' + b",".join([entry] * count) + b"]}"
             for path, headers in (("/v1/send", {}), ("/", sqs)):
                 with self.assertRaises(urllib.error.HTTPError) as caught:
-                    urllib.request.urlopen(urllib.request.Request(URL + path, body, headers), timeout=60)
+                    urllib.request.urlopen(urllib.request.Request(URL + path, body, headers), timeout=PATIENCE)
                 with caught.exception as error:
                     self.assertEqual(error.code, 400)
                     self.assertIn("more than 65536 values", json.load(error)["message"])

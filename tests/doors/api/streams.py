@@ -13,8 +13,10 @@ import threading
 import unittest
 from urllib.parse import urlsplit
 
+from support import PATIENCE
+
 FIRST, SECOND, PROXY = (urlsplit(os.environ[name]).netloc for name in ("URL", "SECOND_URL", "PROXY_URL"))
-TIMEOUT = 60
+TIMEOUT = PATIENCE
 
 
 def request(path, body="", address=FIRST, headers=None, method="POST"):
@@ -141,7 +143,7 @@ class Credit(unittest.TestCase):
 
     def test_an_extended_lease_counts_beyond_its_first_deadline(self):
         queue = fill("extended", 0)
-        stream = Stream(self, queue=queue, credit=2, lease="5s")
+        stream = Stream(self, queue=queue, credit=2, lease="10s")
         call("send", queue=queue, entries=[{"body": "kept"}])
         (kept,) = stream.take(1)
         settle("extend", kept, delay="10m")

@@ -12,11 +12,13 @@ import sys
 import time
 import traceback
 
+from support import PATIENCE
+
 
 class Connection:
     def __init__(self, address):
         host, port = address.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)), timeout=30)
+        self.socket = socket.create_connection((host, int(port)), timeout=PATIENCE)
         self.file = self.socket.makefile("rb")
 
     def ask(self, text):
@@ -70,7 +72,7 @@ def waits_for(tube):
     def step(speaker, connection):
         connection.ask(f"watch {tube}\r\n".replace("@", speaker.prefix).encode())
         connection.socket.sendall(b"reserve\r\n")
-        end = time.monotonic() + 30
+        end = time.monotonic() + PATIENCE
         while "current-waiting: 1" not in speaker.say("onlooker", f"stats-tube {tube}\r\n"):
             assert time.monotonic() < end, "the reserve does not wait"
 
@@ -85,7 +87,7 @@ def times_out(job):
     """A step that ends when the job's time to run is over. beanstalkd can miss that on a silent connection."""
 
     def step(speaker, _):
-        end = time.monotonic() + 30
+        end = time.monotonic() + PATIENCE
         while "timeouts: 0" in speaker.say("a", f"stats-job {job}\r\n"):
             assert time.monotonic() < end, "the job does not time out"
             time.sleep(0.05)
@@ -180,14 +182,15 @@ CONVERSATIONS = {
     ],
     "jobs_come_back_when_a_connection_closes": [
         ("a", "use @close\r\n"), ("a", put("x")), ("b", "watch @close\r\n"), ("b", "reserve\r\n"), ("b", None),
-        ("a", "watch @close\r\n"), ("a", "reserve-with-timeout 5\r\n"), ("a", "stats-job %1\r\n", only("id", "tube", "state", "pri", "ttr", "reserves")),
+        ("a", "watch @close\r\n"), ("a", "reserve-with-timeout 60\r\n"), ("a", "stats-job %1\r\n", only("id", "tube", "state", "pri", "ttr", "reserves")),
     ],
-    # The margin is one second. With both reserves in one write, a slow test does not use it up.
+    # The margin is one second. With both reserves in one write, a slow test does not use it up. The tube is ignored
+    # between them, so that a slow server cannot deliver the job again.
     "deadline_soon_at_once": [
-        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=1)), *in_one_write("reserve\r\n", "reserve\r\n"),
+        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=1)), *in_one_write("reserve\r\n", "ignore @soon\r\n", "reserve\r\n"),
     ],
     "deadline_soon_while_waiting": [
-        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=2)), *in_one_write("reserve\r\n", "reserve\r\n"),
+        ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=2)), *in_one_write("reserve\r\n", "ignore @soon\r\n", "reserve\r\n"),
     ],
     "a_ready_job_goes_before_deadline_soon": [
         ("a", "use @soon\r\n"), ("a", "watch @soon\r\n"), ("a", put("x", ttr=1)), ("a", "reserve\r\n"),
@@ -223,7 +226,7 @@ CONVERSATIONS = {
     ],
     "pauses": [
         ("a", "use @pause\r\n"), ("a", "watch @pause\r\n"), ("a", put("x")), ("a", "pause-tube @pause 100\r\n"), ("a", "reserve-with-timeout 0\r\n"),
-        ("a", "pause-tube @pause 0\r\n"), ("a", "reserve-with-timeout 5\r\n"),
+        ("a", "pause-tube @pause 0\r\n"), ("a", "reserve-with-timeout 60\r\n"),
     ],
     "commands_need_not_wait_for_answers": [
         ("a", "use @pipe\r\n"), ("a", put("x")),

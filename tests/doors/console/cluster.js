@@ -10,7 +10,7 @@ const { promisify } = require("node:util");
 
 const { HOLDFAST_BUILD: BUILD, WORK, HOLDFAST_LONG: LONG, BASE_PORT } = process.env;
 const ROOT_TOKEN = "a-token-of-the-root-of-this-test";
-const PATIENCE_MS = 90000; // only ends a test that hangs
+const PATIENCE_MS = 1000 * (process.env.HOLDFAST_PATIENCE ?? 120); // only ends a test that hangs
 const agent = new http.Agent({ keepAlive: true });
 const gateway = {}; // {url, process}
 
@@ -79,7 +79,8 @@ async function start() {
   fs.writeFileSync(`${WORK}/push-allow`, "* http://127.0.0.1:*/jobs addresses=127.0.0.1\n", { mode: 0o600 });
   process.env.HOLDFAST_TOKEN = ROOT_TOKEN;
   const ports = BASE_PORT ? ["--base-port", BASE_PORT] : [];
-  await local("start", ...ports, "--build", BUILD, "--", "--auth", "yes", "--root-token-file", `${WORK}/root`);
+  const flags = ["--election-ms", "1000", "--auth", "yes", "--root-token-file", `${WORK}/root`];
+  await local("start", ...ports, "--build", BUILD, "--", ...flags);
   process.env.HOLDFAST_CLUSTER = await local("addresses");
   await startGateway();
   await until(async () => (await call("node-status")).level > 1);

@@ -11,6 +11,6 @@ trap 'deploy/local-cluster stop --dir "$work/cluster" >/dev/null 2>&1 || true; r
 need python3
 
 start_cluster --dir "$work/cluster" --build "$build" --nodes 1 ${HOLDFAST_BASE_PORT:+--base-port "$HOLDFAST_BASE_PORT"}
-HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") PYTHONPATH=tests/doors/rocketmq \
+HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster") PYTHONPATH=tests/doors/rocketmq:$PYTHONPATH \
     python3 -B tests/doors/messages/messages.py "$(deploy/local-cluster gateway --dir "$work/cluster")" \
     "$build/holdfast" "$@"

@@ -18,6 +18,7 @@ import xml.etree.ElementTree as xml
 from xml.sax.saxutils import escape
 
 from frames import Connection
+from support import PATIENCE
 
 MARKER = "Holdfast.Encoded"
 NOT_XML = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
@@ -160,7 +161,7 @@ class Way:
         self.tool = tool
         self.host, port = urllib.parse.urlsplit(url).netloc.split(":")
         self.port = int(port)
-        self.http = http.client.HTTPConnection(self.host, self.port, timeout=60)
+        self.http = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE)
 
     def request(self, method, path, body=None, headers=None):
         self.http.request(method, path, body, headers or {})
@@ -441,7 +442,7 @@ class RocketMq(Way):
 class Beanstalk(Way):
     def __init__(self, url, tool):
         super().__init__(url, tool)
-        self.socket = socket.create_connection((self.host, self.port + 2), 60)
+        self.socket = socket.create_connection((self.host, self.port + 2), PATIENCE)
         self.file = self.socket.makefile("rb")
 
     def ask(self, command):

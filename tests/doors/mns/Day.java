@@ -51,7 +51,7 @@ public class Day {
             if (message == null) {
                 continue;
             }
-            String receipt = queue.changeMessageVisibilityTimeout(message.getReceiptHandle(), 10);
+            String receipt = queue.changeMessageVisibilityTimeout(message.getReceiptHandle(), 60);
             queue.deleteMessage(receipt);
             DONE.add(message.getMessageBody());
             if (DONE.size() >= TASKS / 2 && HALF.compareAndSet(false, true)) {
@@ -136,8 +136,8 @@ public class Day {
         String[] receipt = {queue.popMessage(30).getReceiptHandle()};
         ScheduledExecutorService manager = Executors.newSingleThreadScheduledExecutor();
         manager.scheduleAtFixedRate(
-            () -> receipt[0] = queue.changeMessageVisibilityTimeout(receipt[0], 4), 0, 500, TimeUnit.MILLISECONDS);
-        if (queue.popMessage(6) != null) {
+            () -> receipt[0] = queue.changeMessageVisibilityTimeout(receipt[0], 10), 0, 500, TimeUnit.MILLISECONDS);
+        if (queue.popMessage(12) != null) {
             throw new IllegalStateException("a message came again while its visibility was renewed");
         }
         manager.shutdown();
@@ -150,10 +150,11 @@ public class Day {
         MNSClient client = new CloudAccount(arguments[1], arguments[2], arguments[0]).getMNSClient();
         QueueMeta meta = new QueueMeta();
         meta.setQueueName("day-java");
-        meta.setVisibilityTimeout(5L);
+        meta.setVisibilityTimeout(60L);
         meta.setPollingWaitSeconds(30);
         CloudQueue queue = client.createQueue(meta);
         meta.setQueueName("day-java-long");
+        meta.setVisibilityTimeout(10L);
         CloudQueue slow = client.createQueue(meta);
         List<Thread> threads = List.of(
             start(() -> renew(slow)), start(() -> produce(queue)), start(() -> work(queue)), start(() -> work(queue)));

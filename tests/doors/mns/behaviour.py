@@ -14,6 +14,8 @@ import urllib.parse
 import xml.etree.ElementTree as xml
 from xml.sax.saxutils import escape
 
+from support import PATIENCE
+
 NAMESPACE = "http://mns.aliyuncs.com/doc/v1"
 
 
@@ -44,7 +46,7 @@ class Mns:
 
     def __init__(self, url):
         self.host = urllib.parse.urlsplit(url).netloc
-        self.connection = http.client.HTTPConnection(self.host, timeout=60)
+        self.connection = http.client.HTTPConnection(self.host, timeout=PATIENCE)
 
     def raw(self, method, path, body=None, **headers):
         headers = {name.replace("_", "-"): value for name, value in headers.items()}
@@ -136,7 +138,7 @@ def attributes_of_a_queue(mns):
     queue = Queue(mns, "attributes")
     status, attributes = mns("GET", queue.path)
     times = [int(attributes.pop(name)) for name in ("CreateTime", "LastModifyTime")]
-    assert all(abs(at - time.time()) < 60 for at in times), times
+    assert all(abs(at - time.time()) < PATIENCE for at in times), times
     assert (status, attributes) == (200, {
         "QueueName": "attributes", "DelaySeconds": "0", "MaximumMessageSize": "65536",
         "MessageRetentionPeriod": "345600", "VisibilityTimeout": "30", "PollingWaitSeconds": "0",
@@ -218,7 +220,7 @@ def a_message_comes_as_it_was_sent(mns):
     ]  # fmt: skip
     assert (message["MessageId"], message["MessageBody"], message["MessageBodyMD5"]) == (number, text, md5(text))
     assert (message["DequeueCount"], message["Priority"]) == ("1", "3")
-    assert abs(int(message["EnqueueTime"]) / 1000 - time.time()) < 60
+    assert abs(int(message["EnqueueTime"]) / 1000 - time.time()) < PATIENCE
     assert 25000 < int(message["NextVisibleTime"]) - int(message["FirstDequeueTime"]) <= 30000
     assert len(number) == 32 and number == number.upper()
 
@@ -321,10 +323,10 @@ def a_delayed_message_has_a_receipt(mns):
 def a_receive_waits_as_it_or_its_queue_says(mns):
     queue = Queue(mns, "waits", PollingWaitSeconds=10)
     for query in ("", "?waitseconds=10", "?WaitSeconds=10"):
-        queue.send("x", DelaySeconds=1)
         begun = time.monotonic()
+        queue.send("x", DelaySeconds=1)
         assert queue.receive(query)["MessageBody"] == "x"
-        assert 0.5 < time.monotonic() - begun
+        assert 0.99 < time.monotonic() - begun
     refused("MessageNotExist", queue.receive, "?waitseconds=0")
 
 

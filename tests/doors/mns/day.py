@@ -45,7 +45,7 @@ def work():
         except MNSExceptionBase as error:
             assert error.type == "MessageNotExist", error
             continue
-        changed = queue.change_message_visibility(message.receipt_handle, 10)
+        changed = queue.change_message_visibility(message.receipt_handle, 60)
         queue.delete_message(changed.receipt_handle)
         with lock:
             before = len(done)
@@ -101,7 +101,7 @@ def empty_body_in_a_batch():
 
 
 def main():
-    meta = QueueMeta(vis_timeout=5, polling_wait_sec=30)
+    meta = QueueMeta(vis_timeout=60, polling_wait_sec=30)
     account().get_queue("day-python").create(meta)
     threads = [threading.Thread(target=guarded, args=(f,)) for f in (forget, produce, work, work)]
     for thread in threads:

@@ -55,7 +55,7 @@ def certificate_url(request):
 
 
 def fetch(address, path):
-    connection = http.client.HTTPConnection(address, timeout=60)
+    connection = http.client.HTTPConnection(address, timeout=support.PATIENCE)
     connection.request("GET", path)
     return support.finish(connection)
 
@@ -408,7 +408,7 @@ class Subscriptions(unittest.TestCase):
 
     def test_only_one_of_overlapping_subscribes_succeeds(self):
         endpoint, topic = Endpoint(self), self.topic()
-        connections = [http.client.HTTPConnection(self.gateway.address, timeout=60) for _ in range(8)]
+        connections = [http.client.HTTPConnection(self.gateway.address, timeout=support.PATIENCE) for _ in range(8)]
         self.gateway.process.send_signal(signal.SIGSTOP)  # so that it finds all requests at once
         try:
             for number, connection in enumerate(connections):
@@ -427,7 +427,7 @@ class Subscriptions(unittest.TestCase):
         """Send each through a gateway of its own, so that all read before one writes. Returns the responses."""
         options = (LOOPBACK, "--token-file", "root", *KEY)
         gateways = [self.enterContext(rig.Gateway(*options, secret=False)) for _ in requests]
-        connections = [http.client.HTTPConnection(gateway.address, timeout=60) for gateway in gateways]
+        connections = [http.client.HTTPConnection(gateway.address, timeout=support.PATIENCE) for gateway in gateways]
         node = int(Path("cluster/n1/pid").read_text())
         for gateway in gateways:
             gateway.request("POST", "/v1/queue-list", {})  # it connects
@@ -515,7 +515,9 @@ class Subscriptions(unittest.TestCase):
         ):
             options = ["--mns-signing-cert", certificate, *(("--mns-signing-key", key) if key else ())]
             options += ["--http-listen", support.free_address(), "--grpc-listen=off", "--beanstalk-listen=off"]
-            ended = subprocess.run(["holdfast-gateway", *options], capture_output=True, text=True, timeout=60)
+            ended = subprocess.run(
+                ["holdfast-gateway", *options], capture_output=True, text=True, timeout=support.PATIENCE
+            )
             self.assertEqual(ended.returncode, 2)
             self.assertIn(said, ended.stderr)
 

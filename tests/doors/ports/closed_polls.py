@@ -19,14 +19,14 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("push", "doors/rocketmq")]
+sys.path += [str(Path(__file__).resolve().parents[2] / folder) for folder in ("lib", "push", "doors/rocketmq")]
 
 import protocols  # noqa: E402
 import rig  # noqa: E402
 import support  # noqa: E402
 from rig import until  # noqa: E402
 
-POLLS = 2000
+POLLS = 2000 if support.TIMING else 300  # All must begin and end within one long poll.
 SPEC = support.ROOT / "proto/spec"
 FIELDS = tomllib.loads((SPEC / "fields.toml").read_text())
 OPERATIONS = {name: op for path in SPEC.glob("operations/*") for name, op in tomllib.loads(path.read_text()).items()}

@@ -191,8 +191,7 @@ def a_client_that_does_not_read_is_held_back_and_then_disconnected(protocol, nam
         for _ in range(count):
             control("send", queue=queue, entries=[{"body": "x" * 1000000}])
         client = gateway.connect(receive_buffer=4096).greet()
-        for _ in range(count):
-            client.begin_receive(name)
+        client.begin_receives(name, count)
         first = count // 2 if protocol.concurrent else 1
         until(lambda: count_of(queue, "received") >= first, "responses are waiting")
         gateway.ping()

@@ -15,13 +15,15 @@ import json
 import socket
 import ssl
 import struct
+import types
 
 import frames
 import remoting
+from support import PATIENCE
 
 LEASE_S = 600
 WAIT_S = 60
-BOUND_S = 60
+BOUND_S = PATIENCE
 
 
 class Client:
@@ -55,6 +57,19 @@ class Client:
 
     def prepare(self, name):
         return name
+
+    def begin_receives(self, name, count):
+        """In one write. Otherwise the gateway may stop reading, because of the first responses, before it has all."""
+        self.watch(name)
+        connection, pieces = self.socket, []
+        self.socket = types.SimpleNamespace(sendall=pieces.append)
+        for _ in range(count):
+            self.begin_receive(name)
+        self.socket = connection
+        self.socket.sendall(b"".join(pieces))
+
+    def watch(self, name):
+        """The round trips that must precede a connection's first receive."""
 
     def close(self):
         if self.file:
@@ -124,11 +139,14 @@ class Beanstalk(Client):
             self.used = self.command("use " + name)[1]
         return self.command(f"put 1 0 {LEASE_S} {len(body)}\r\n{body}")[0] == "INSERTED"
 
-    def begin_receive(self, name):
+    def watch(self, name):
         if self.watched != name:
             self.watched = name
             self.command("watch " + name)
             self.command("ignore default")
+
+    def begin_receive(self, name):
+        self.watch(name)
         self.socket.sendall(b"reserve-with-timeout %d\r\n" % WAIT_S)
 
     def end_receive(self):
@@ -198,10 +216,13 @@ class Remoting(Client, remoting.Connection):
     def send(self, name, body):
         return self.produce(name, body.encode()).code == 0
 
-    def begin_receive(self, name):
-        """Pulls that overlap use further queues, because a later one would replace the first."""
+    def watch(self, name):
         if self.consumed != name:
             self.prepare(name)
+
+    def begin_receive(self, name):
+        """Pulls that overlap use further queues, because a later one would replace the first."""
+        self.watch(name)
         self.pulls.append(self.begin_pull("readers", name, len(self.pulls), self.offset, self.offset, 1, WAIT_S))
 
     def end_receive(self):

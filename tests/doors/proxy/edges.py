@@ -15,9 +15,9 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urljoin
 
 import frames
-from support import Gateway, until
+from support import PATIENCE, Gateway, until
 
-BOUND_S = 60
+BOUND_S = PATIENCE
 FORM = "Content-Type: application/x-www-form-urlencoded\r\n"
 HEALTH = "/grpc.health.v1.Health/Check"
 EMPTY = bytes(5)

@@ -16,13 +16,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import quote, urlencode, urlsplit
 
-from support import Gateway, until
+from support import PATIENCE, Gateway, until
 
 WORK, PORT = Path(os.environ["WORK"]), int(os.environ["PORT"])
 PROXIES = {"nginx": PORT + 2, "haproxy": PORT + 3}
 TLS = ssl.create_default_context(cafile=WORK / "proxy.crt")
 CLIENT = "127.0.0.7"  # the proxies are at 127.0.0.1
-BOUND_S = 60
+BOUND_S = PATIENCE
 PADDING = "x" * 12000
 
 

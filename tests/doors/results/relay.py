@@ -8,6 +8,8 @@ from pathlib import Path
 
 import tomllib
 
+from support import PATIENCE
+
 OPERATIONS = {
     table["number"]: name
     for path in Path("proto/spec/operations").glob("*.toml")
@@ -54,7 +56,7 @@ class Relay:
         self.lost.clear()
         self.victim, self.meanwhile = operation, meanwhile
         yield
-        assert self.lost.wait(60), f"no reply to {operation} was lost"
+        assert self.lost.wait(PATIENCE), f"no reply to {operation} was lost"
 
     def accept(self):
         while True:

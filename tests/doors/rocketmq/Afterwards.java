@@ -71,7 +71,7 @@ public class Afterwards {
 
     static List<MessageView> receive(SimpleConsumer consumer, int count) throws Exception {
         List<MessageView> messages = new ArrayList<>();
-        long end = System.currentTimeMillis() + 180000;
+        long end = System.currentTimeMillis() + 2 * Day.PATIENCE_MS;
         while (messages.size() < count && System.currentTimeMillis() < end) {
             messages.addAll(consumer.receive(16, Duration.ofMinutes(10)));
         }
@@ -95,7 +95,7 @@ public class Afterwards {
                 return text(message).endsWith("paid") ? TransactionResolution.COMMIT : TransactionResolution.ROLLBACK;
             }).build();
         long fetchedMs = lateness(receive(timers, 1).get(0));
-        long pushedMs = pushed.get(60, TimeUnit.SECONDS);
+        long pushedMs = pushed.get(Day.PATIENCE_MS, TimeUnit.MILLISECONDS);
         List<MessageView> paid = receive(payments, 2);
         paid.addAll(payments.receive(16, Duration.ofMinutes(10)));
         List<String> bodies = new ArrayList<>();

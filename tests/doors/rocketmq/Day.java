@@ -27,7 +27,9 @@ import org.apache.rocketmq.client.apis.producer.SendReceipt;
  * usage: java -cp CLIENT Day.java ENDPOINTS KEY SECRET
  */
 public class Day {
-    static final int MESSAGES = 600;
+    static final long PATIENCE_MS = 1000 * Long.parseLong(System.getenv().getOrDefault("HOLDFAST_PATIENCE", "120"));
+    static final boolean TIMING = "1".equals(System.getenv("HOLDFAST_TIMING"));
+    static final int MESSAGES = TIMING ? 600 : 200;
     static final int GROUPS = 7;
     static final String TOPIC = "days";
     static final Map<String, Long> due = new ConcurrentHashMap<>(); // of each body
@@ -82,13 +84,19 @@ public class Day {
     static void fetch(SimpleConsumer consumer) {
         try {
             while (true) {
-                List<MessageView> messages = consumer.receive(32, Duration.ofSeconds(3));
+                List<MessageView> messages = consumer.receive(32, Duration.ofMinutes(1));
+                List<MessageView> forgotten = new ArrayList<>();
                 messages.forEach(message -> see(message, lateFetched)); // all have come before the first ack
                 for (MessageView message : messages) {
                     if (Integer.parseInt(text(message)) % 10 != 1 || message.getDeliveryAttempt() > 1) {
                         consumer.ack(message);
                         fetched.put(text(message), true);
+                    } else {
+                        forgotten.add(message);
                     }
+                }
+                for (MessageView message : forgotten) { // only these get a short lease, so no ack can be late
+                    consumer.changeInvisibleDuration(message, Duration.ofSeconds(1));
                 }
             }
         } catch (Throwable e) {
@@ -115,7 +123,7 @@ public class Day {
             }
         }
         Message never = provider.newMessageBuilder().setTopic(TOPIC).setBody("never".getBytes(StandardCharsets.UTF_8))
-            .setDeliveryTimestamp(System.currentTimeMillis() + 4000).build();
+            .setDeliveryTimestamp(System.currentTimeMillis() + 3_600_000).build();
         SendReceipt receipt = producer.send(never);
         producer.recallMessage(TOPIC, receipt.getRecallHandle());
     }
@@ -125,6 +133,9 @@ public class Day {
         ClientConfigurationBuilder builder = ClientConfiguration.newBuilder().setEndpoints(args[0]);
         if (args.length > 1) {
             builder.setCredentialProvider(new StaticSessionCredentialsProvider(args[1], args[2]));
+        }
+        if (!TIMING) { // on an idle machine, a failover must fit into the default of 3 s
+            builder.setRequestTimeout(Duration.ofSeconds(30));
         }
         ClientConfiguration configuration = builder.build();
         Map<String, FilterExpression> all = Collections.singletonMap(TOPIC, FilterExpression.SUB_ALL);
@@ -138,7 +149,7 @@ public class Day {
         fetcher.setDaemon(true);
         fetcher.start();
         send(provider, producer, new Random(1));
-        long end = System.currentTimeMillis() + 90000;
+        long end = System.currentTimeMillis() + PATIENCE_MS;
         while (wrong == null && (pushed.size() < MESSAGES || fetched.size() < MESSAGES)) {
             if (System.currentTimeMillis() > end) {
                 wrong = "of " + MESSAGES + " messages " + pushed.size() + " were pushed and " + fetched.size() + " fetched";

@@ -17,7 +17,7 @@ import org.apache.rocketmq.client.apis.producer.Producer;
 /**
  * A push consumer and a simple consumer with an SQL filter. The last message has a body of 4 MiB and a long tag.
  *
- * usage: java -cp CLIENT Filters.java ENDPOINTS KEY SECRET
+ * usage: java -cp CLIENT Filters ENDPOINTS KEY SECRET
  */
 public class Filters {
     static final String TOPIC = "sql-java";
@@ -58,7 +58,7 @@ public class Filters {
         SimpleConsumer simple = provider.newSimpleConsumerBuilder().setClientConfiguration(configuration)
             .setConsumerGroup("fetched").setAwaitDuration(Duration.ofSeconds(1)).setSubscriptionExpressions(filter).build();
         send(provider, provider.newProducerBuilder().setClientConfiguration(configuration).setTopics(TOPIC).build());
-        long end = System.currentTimeMillis() + 90000;
+        long end = System.currentTimeMillis() + Day.PATIENCE_MS;
         while (!(pushed.containsAll(WANTED) && fetched.containsAll(WANTED)) && System.currentTimeMillis() < end) {
             for (MessageView message : simple.receive(16, Duration.ofSeconds(60))) {
                 fetched.add(priceOf(message));

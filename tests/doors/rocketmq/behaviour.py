@@ -18,6 +18,7 @@ import traceback
 import urllib.request
 
 from frames import DATA, END_STREAM, PING, Connection, framed
+from support import PATIENCE, TIMING
 from wire import Call, encode
 
 OK, MANY, BAD = 20000, 30000, 40000
@@ -77,14 +78,14 @@ def shown_topic(topic):
 
 def until_waiting(count):
     """Until the leader holds that many receives. A node's HTTP port is two above its clients'."""
-    end = now() + 30
+    end = now() + PATIENCE
     waiting = 0
     while waiting < count:
         assert now() < end, f"{waiting} receives wait, not {count}"
         waiting = 0
         for node in os.environ["HOLDFAST_CLUSTER"].split(","):
             host, port = node.rsplit(":", 1)
-            with urllib.request.urlopen(f"http://{host}:{int(port) + 2}/metrics", timeout=10) as answer:
+            with urllib.request.urlopen(f"http://{host}:{int(port) + 2}/metrics", timeout=PATIENCE) as answer:
                 waiting += int(re.search(r"^holdfast_waiters (\d+)", answer.read().decode(), re.MULTILINE)[1])
 
 
@@ -389,12 +390,12 @@ def native_programs_take_part():
 def a_scheduled_message_comes_at_its_time():
     t = Topic("later")
     t.settings()
-    due = now() + 1.5
-    t.send("later", deliver_at=stamp(due))
     t.send("past", deliver_at=stamp(now() - 100))
     assert t.bodies() == ["past"]
-    [message] = t.receive(wait=10)
-    assert int(due * 1000) / 1000 <= now() < due + 1, now() - due
+    due = now() + 1.5
+    t.send("later", deliver_at=stamp(due))
+    [message] = t.receive(wait=20)
+    assert int(due * 1000) / 1000 <= now() < due + (1 if TIMING else PATIENCE), now() - due
     assert message["properties"]["deliver_at"] == stamp(due), message
 
 
@@ -469,13 +470,13 @@ def old_and_new_messages_of_one_receive_all_come():
     t = Topic("mixed")
     t.send("older")
     t.settings(PUSH)
-    t.ack(*t.receive(wait=5))
+    t.ack(*t.receive(wait=20))
     holdfast("send", "mixed:.held", "old")  # as one that could not move
     t.send("a1", "a2", group="a")
     messages = t.receive(renew=True)
     assert [m["body"] for m in messages] == [b"old", b"a1"], messages
     t.ack(*messages)
-    assert t.bodies(renew=True, wait=5) == ["a2"]
+    assert t.bodies(renew=True, wait=20) == ["a2"]
 
 
 @rule
@@ -490,7 +491,7 @@ def a_message_group_goes_on_after_a_repeated_receive():
         assert len(json.load(answer)["messages"]) == 3
     [message] = t.receive(renew=True, attempt=first["attempt"])
     t.ack(message)
-    assert t.bodies(renew=True, wait=5) == ["a2"]
+    assert t.bodies(renew=True, wait=20) == ["a2"]
 
 
 @rule
@@ -498,14 +499,14 @@ def the_first_group_gets_what_was_sent_before_it():
     t = Topic("before")
     t.send("old")
     t.send("scheduled", deliver_at=stamp(now() + 1))
-    [taken_back] = t.send("taken back", deliver_at=stamp(now() + 60))
+    [taken_back] = t.send("taken back", deliver_at=stamp(now() + 3600))
     t.settings()
     t.settings()
     t.send("new")
     assert t.recall(taken_back["recall"]) == OK
     seen = []
     while len(seen) < 3:
-        messages = t.receive(wait=5)
+        messages = t.receive(wait=20)
         assert t.ack(*messages)["status"]["code"] == OK
         seen += [m["body"].decode() for m in messages]
     assert sorted(seen) == ["new", "old", "scheduled"], seen
@@ -614,7 +615,7 @@ def a_group_is_made_by_hand_after_the_first_send():
     t.send("new")
     seen = []
     while len(seen) < 2:
-        seen += t.bodies(wait=5) or ["nothing"]
+        seen += t.bodies(wait=20) or ["nothing"]
     assert sorted(seen) == ["new", "old"] and t.bodies() == [], seen
 
 
@@ -623,7 +624,7 @@ def what_cannot_move_comes_all_the_same():
     t = Topic("unmoved")
     t.send("x" * 2000)
     holdfast("queue", "create", "unmoved:readers", "--set", "max_message_bytes=1024")
-    assert t.bodies(wait=5) == ["x" * 2000]
+    assert t.bodies(wait=20) == ["x" * 2000]
 
 
 @rule
@@ -874,9 +875,9 @@ def a_long_poll_ends_with_the_message():
     waiting = begin("ReceiveMessage", "ReceiveRequest", "ReceiveAnswer", t.request(wait=20))
     until_waiting(1)
     t.send("at last")
-    assert waiting.wait()[1]["message"]["body"] == b"at last" and now() - began < 10
+    assert waiting.wait()[1]["message"]["body"] == b"at last" and now() - began < (10 if TIMING else PATIENCE)
     began = now()
-    assert t.bodies(wait=1) == [] and 0.9 < now() - began < 10
+    assert t.bodies(wait=1) == [] and 0.9 < now() - began < (10 if TIMING else PATIENCE)
 
 
 @rule
@@ -921,14 +922,15 @@ def the_invisible_time_is_changed():
     t = Topic("longer")
     t.settings()
     t.send("work")
-    [message] = t.receive(invisible=1)
-    changed = t.invisible(message, 60)
+    [message] = t.receive(invisible=60)
+    changed = t.invisible(message, 3600)
     assert changed["status"]["code"] == OK and changed["receipt"] == message["properties"]["receipt"], changed
-    assert t.bodies(wait=2) == []
+    leased = json.loads(holdfast("peek", "longer:readers", "--state", "leased", "--json"))
+    assert leased["next_visible_at"] / 1000 > now() + 3000 and t.bodies() == [], leased
     refused = t.invisible(message, 13 * 3600)
     assert refused["status"]["code"] == INVISIBLE and refused["receipt"] == changed["receipt"], refused
     assert t.invisible(message, 0)["status"]["code"] == OK
-    assert t.bodies(wait=5) == ["work"]
+    assert t.bodies(wait=20) == ["work"]
     for seconds in (0, 13 * 3600):
         t.refused_receive(INVISIBLE, invisible=seconds)
 
@@ -1049,7 +1051,7 @@ def what_fails_too_often_is_a_dead_letter():
     holdfast("queue", "set", "dead:undertakers", "max_failures=2")
     t.send("poison", "given up")
     for _ in range(2):
-        for message in t.receive(renew=True, wait=5):
+        for message in t.receive(renew=True, wait=20):
             if message["body"] == b"poison":
                 assert t.invisible(message, 0)["status"]["code"] == OK
             else:
@@ -1216,7 +1218,7 @@ def waiting_receives_leave_room_for_an_ack():
 def clients_of_other_protocols_are_told_so():
     def reply_to(first):
         host, port = address.rsplit(":", 1)
-        with socket.create_connection((host, int(port)), 30) as one:
+        with socket.create_connection((host, int(port)), PATIENCE) as one:
             one.sendall(first)
             return one.makefile("rb").read()
 

@@ -33,16 +33,18 @@ else
 fi
 # Both write their logs to the home folder.
 if can_use javac && can_use_tool rocketmq-java; then
-    # In so short a run the second compiler of Java only takes the processor from the consumers.
-    day Java java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$tools/rocketmq-java/jars/*" \
-        tests/doors/rocketmq/Day.java "$endpoints" "$key_id" "$key_secret"
-    java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work" -cp "$tools/rocketmq-java/jars/*" \
-        tests/doors/rocketmq/Filters.java "$endpoints" "$key_id" "$key_secret"
-    javac -d "$work/classes" -cp "$tools/rocketmq-java/jars/*" tests/doors/rocketmq/Afterwards.java
-    afterwards=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work"
-        -cp "$work/classes:$tools/rocketmq-java/jars/*" Afterwards "$endpoints" "$key_id" "$key_secret")
-    "${afterwards[@]}" produce
-    day 'Java, after its producer has exited' "${afterwards[@]}" consume
+    javac -proc:none -d "$work/classes" -cp "$tools/rocketmq-java/jars/*" tests/doors/rocketmq/*.java
+    program()
+    {
+        java -Duser.home="$work" -cp "$work/classes:$tools/rocketmq-java/jars/*" "$1" \
+            "$endpoints" "$key_id" "$key_secret" "${@:2}"
+    }
+    day Java program Day
+    left=$("$build/holdfast" schedule list days --topic --json)
+    [ -z "$left" ] || fail "the recalled message is still scheduled: $left"
+    program Filters
+    program Afterwards produce
+    day 'Java, after its producer has exited' program Afterwards consume
 fi
 if can_use_tool rocketmq-python; then
     day Python env HOME="$work" "$tools/rocketmq-python/bin/python" tests/doors/rocketmq/day.py \

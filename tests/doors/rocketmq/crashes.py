@@ -23,6 +23,7 @@ from processes import BUILD, Servers
 import behaviour
 from behaviour import OK, Topic, holdfast, shown_topic
 from frames import Connection, framed
+from support import PATIENCE
 
 COUNT, KILLS = (10000, 40) if os.environ.get("HOLDFAST_LONG") else (600, 6)
 SEED = int(sys.argv[1]) if len(sys.argv) > 1 else 1
@@ -122,7 +123,7 @@ class Producer:
 
 
 def wait_until(condition, producers):
-    end = time.monotonic() + 120
+    end = time.monotonic() + PATIENCE
     while not condition():
         for producer in producers:
             if producer.done():

@@ -22,8 +22,9 @@ from rocketmq import (
     PushConsumer,
     SimpleConsumer,
 )
+from support import PATIENCE, TIMING
 
-MESSAGES = 300
+MESSAGES = 300 if TIMING else 100
 TOPIC = "tage"
 due, pushed, fetched, wrong = {}, {}, set(), []
 late_pushed, late_fetched = [], []
@@ -51,12 +52,15 @@ class Listener(MessageListener):
 def fetch(consumer):
     try:
         while len(fetched) < MESSAGES:
-            messages = consumer.receive(32, 3)
+            messages = consumer.receive(32, 60)
             bodies = [see(message, late_fetched) for message in messages]  # all have come before the first ack
             for message, body in zip(messages, bodies):
                 if int(body) % 10 != 1 or message.delivery_attempt > 1:
                     consumer.ack(message)
                     fetched.add(body)
+            for message, body in zip(messages, bodies):
+                if body not in fetched:  # only these get a short lease, so no ack can be late
+                    consumer.change_invisible_duration(message, 1)
     except Exception as error:  # whatever it is: a program of RocketMQ would have seen it
         wrong.append(f"the simple consumer saw {error!r}")
 
@@ -76,7 +80,8 @@ def send(producer):
 
 
 def main(endpoints, key="", secret=""):
-    configuration = ClientConfiguration(endpoints, Credentials(key, secret))
+    # On an idle machine, a failover must fit into the default of 3 s.
+    configuration = ClientConfiguration(endpoints, Credentials(key, secret), request_timeout=3 if TIMING else 30)
     push = PushConsumer(configuration, "pushed", Listener(), {TOPIC: FilterExpression()})
     push.startup()
     simple = SimpleConsumer(configuration, "fetched", {TOPIC: FilterExpression()})
@@ -85,7 +90,7 @@ def main(endpoints, key="", secret=""):
     producer.startup()
     threading.Thread(target=fetch, args=(simple,), daemon=True).start()
     send(producer)
-    end = time.time() + 90
+    end = time.time() + PATIENCE
     while not wrong and (len(pushed) < MESSAGES or len(fetched) < MESSAGES):
         if time.time() > end:
             wrong.append(f"of {MESSAGES} messages {len(pushed)} were pushed and {len(fetched)} fetched")

@@ -20,6 +20,7 @@ from rocketmq import (
     SimpleConsumer,
 )
 from rocketmq.grpc_protocol import FilterType
+from support import PATIENCE
 
 TOPIC = "sql-python"
 WANTED = {4, 6, 8, 10}
@@ -46,7 +47,7 @@ def run(endpoints, key, secret):
         message.add_property("region", "us" if price % 2 else "eu")
         message.add_property("price", str(price))
         producer.send(message)
-    end = time.time() + 90
+    end = time.time() + PATIENCE
     while not (pushed >= WANTED and fetched >= WANTED) and time.time() < end:
         for message in simple.receive(16, 60):
             fetched.add(int(message.body))

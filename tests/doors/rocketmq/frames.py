@@ -1,6 +1,7 @@
 """One connection of HTTP/2, frame by frame: for what curl does not do, such as streams that stay half open or are reset,
 and calls without the start of a process. Headers of answers are not read."""
 
+import os
 import socket
 import struct
 
@@ -29,7 +30,7 @@ class Connection:
     def __init__(self, address):
         host, port = address.rsplit(":", 1)
         self.address = address
-        self.socket = socket.create_connection((host, int(port)), 30)
+        self.socket = socket.create_connection((host, int(port)), int(os.environ.get("HOLDFAST_PATIENCE", 120)))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = self.socket.makefile("rb")
         self.data, self.ended = {}, set()

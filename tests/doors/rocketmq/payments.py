@@ -18,6 +18,7 @@ from rocketmq import (
     TransactionChecker,
     TransactionResolution,
 )
+from support import PATIENCE
 
 TOPIC = "payments-python"
 OPEN = {b"open, failed": TransactionResolution.ROLLBACK, b"open, paid": TransactionResolution.COMMIT}
@@ -44,7 +45,7 @@ def run(endpoints, key, secret):
             transaction.rollback()
     consumer = SimpleConsumer(configuration, "fetched", {TOPIC: FilterExpression()}, await_duration=1)
     consumer.startup()
-    end = time.time() + 90
+    end = time.time() + PATIENCE
     while not (len(fetched) >= 2 and checked >= set(OPEN)) and time.time() < end:
         fetched.extend(message.body for message in consumer.receive(16, 600))
     fetched.extend(message.body for message in consumer.receive(16, 600))

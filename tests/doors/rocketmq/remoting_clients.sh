@@ -13,7 +13,7 @@ cd "$(dirname "$0")/../../.."
 # shellcheck source=tests/lib/door_day.sh
 . tests/lib/door_day.sh remoting 1
 programs=$PWD/tests/doors/rocketmq/remoting_clients
-java=(java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$work")
+java=(java -Duser.home="$work")
 server=127.0.0.1:$((port + 40))
 
 # run CLIENT PREFIX [ACCESS_KEY SECRET_KEY]

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """The rules of RocketMQ's remoting protocol, on one node and without a RocketMQ client.
 
-usage: HOLDFAST_BUILD=build tests/doors/rocketmq/remoting_rules.py [Rules.test_NAME...]
+usage: HOLDFAST_BUILD=build tests/doors/rocketmq/remoting_rules.py [Rules.test_NAME | -k PART_OF_A_NAME]...
 """
 
 import contextlib
 import gzip
+import itertools
 import json
 import os
 import select
@@ -524,4 +525,10 @@ class Keys(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    for option, word in itertools.pairwise(sys.argv):  # unittest ignores a -k that selects nothing
+        if option == "-k":
+            loader = unittest.TestLoader()
+            loader.testNamePatterns = [f"*{word}*"]
+            if not loader.loadTestsFromModule(sys.modules[__name__]).countTestCases():
+                sys.exit(f"no such case: {word}")
     unittest.main()

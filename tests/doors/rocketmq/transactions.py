@@ -14,6 +14,7 @@ import time
 import behaviour
 from behaviour import BAD, NO_TOPIC, OK, TOO_LARGE, Topic, ask, holdfast, now, rule, shown_topic, stamp
 from frames import Connection
+from support import PATIENCE
 from wire import Call, encode
 
 COMMIT, ROLLBACK = 1, 2
@@ -59,7 +60,7 @@ class Ledger(Topic):
             listener.join()
 
     def check(self):
-        return self.checks.get(timeout=60)
+        return self.checks.get(timeout=PATIENCE)
 
     def prepare(self, body, client="sender", **properties):
         message = self.message(body, type=TRANSACTION, **properties)
@@ -197,7 +198,7 @@ def checks_are_counted_and_then_an_operator_decides():
     checks = [t.check() for _ in range(3)]
     assert [number(check) for check in checks] == [1, 2, 3] and checks[2]["at"] >= began + 2, checks
     while not shown_topic(t.title).get("parked"):
-        assert now() < began + 60
+        assert now() < began + PATIENCE
         time.sleep(0.2)
     t.disconnect()
     assert t.checks.empty() and t.bodies() == [] and [m["id"] for m in t.undecided()] == [transaction]

@@ -14,6 +14,8 @@ import traceback
 import urllib.parse
 import xml.etree.ElementTree as xml
 
+from support import PATIENCE
+
 NAMESPACE = "{http://queue.amazonaws.com/doc/2012-11-05/}"
 
 
@@ -30,7 +32,7 @@ class Sqs:
 
     def __init__(self, url):
         self.host = urllib.parse.urlsplit(url).netloc
-        self.connection = http.client.HTTPConnection(self.host, timeout=60)
+        self.connection = http.client.HTTPConnection(self.host, timeout=PATIENCE)
 
     def request(self, method, path, body=None, headers=None):
         self.connection.request(method, path, body, headers or {})
@@ -467,9 +469,10 @@ def delays(sqs):
     queue = Queue(sqs, "delays", DelaySeconds="900")
     queue.send("later")
     queue.send("now", DelaySeconds=0)
+    assert queue.bodies(VisibilityTimeout=600) == ["now"]
+    began = time.monotonic()
     queue.send("soon", DelaySeconds=1)
-    assert queue.bodies() == ["now"]
-    assert queue.bodies(WaitTimeSeconds=10) == ["soon"]
+    assert queue.bodies(WaitTimeSeconds=20) == ["soon"] and time.monotonic() - began >= 0.99
     refused("InvalidParameterValueException", queue.send, "x", DelaySeconds=901)
     refused("InvalidParameterValueException", queue.send, "x", DelaySeconds=-1)
 
@@ -574,7 +577,7 @@ def a_late_delete_counts(sqs):
     queue = Queue(sqs, "late", VisibilityTimeout="1")
     queue.send("x")
     message = queue.receive()[0]
-    until = time.monotonic() + 30
+    until = time.monotonic() + PATIENCE
     while queue.get("ApproximateNumberOfMessages")["ApproximateNumberOfMessages"] != "1":
         assert time.monotonic() < until
     queue.delete(message)
@@ -682,7 +685,7 @@ def an_expired_fifo_handle_is_refused(sqs):
     queue = Queue(sqs, "strict.fifo", VisibilityTimeout="1")
     send_group(queue, "a1")
     message = queue.receive()[0]
-    until = time.monotonic() + 30
+    until = time.monotonic() + PATIENCE
     while queue.get("ApproximateNumberOfMessages")["ApproximateNumberOfMessages"] != "1":
         assert time.monotonic() < until
     refused("InvalidParameterValueException", queue.delete, message)
@@ -765,7 +768,7 @@ def dead_letters_are_moved_back(sqs):
     refused("ResourceNotFoundException", sqs, "StartMessageMoveTask", SourceArn=dead.arn + "-missing")
     handle = sqs("StartMessageMoveTask", SourceArn=dead.arn)["TaskHandle"]
     assert json.loads(base64.b64decode(handle))["sourceArn"] == dead.arn
-    until = time.monotonic() + 30
+    until = time.monotonic() + PATIENCE
     while (task := sqs("ListMessageMoveTasks", SourceArn=dead.arn)["Results"][0])["Status"] == "RUNNING":
         assert time.monotonic() < until
     assert (task["Status"], task["ApproximateNumberOfMessagesMoved"]) == ("COMPLETED", 3)
@@ -798,7 +801,7 @@ def a_move_fails_without_its_destination(sqs):
     given = {"SourceArn": dead.arn, "DestinationArn": target.arn, "MaxNumberOfMessagesPerSecond": 1}
     handle = sqs("StartMessageMoveTask", **given)["TaskHandle"]
     target("DeleteQueue")
-    end = time.monotonic() + 30
+    end = time.monotonic() + PATIENCE
     while (task := sqs("ListMessageMoveTasks", SourceArn=dead.arn)["Results"][0])["Status"] == "RUNNING":
         assert time.monotonic() < end, task
         time.sleep(0.05)

@@ -11,6 +11,7 @@ import time
 from urllib.parse import quote, urlsplit
 
 from celery import Celery
+from support import PATIENCE
 
 TASKS = 200
 
@@ -47,8 +48,8 @@ def main():
         try:
             for number in range(TASKS):
                 note.delay(number)
-            half, until = False, time.monotonic() + 90
-            while len(done := numbers_in(path)) < TASKS:
+            half, until = False, time.monotonic() + PATIENCE
+            while len(done := numbers_in(path)) < TASKS or not half:
                 if not half and len(done) >= TASKS // 2:
                     half = True
                     print("half", flush=True)

@@ -10,11 +10,11 @@ import subprocess
 import unittest
 
 from queues import Queue, cli
-from support import until
+from support import FUTURE_MS, FUTURE_YEAR, PATIENCE, until
 from servers import PORT, ROOT, api, grant, holdfast, new_user
 
 TRACE = 'Traceback (most recent call last):\n  File "a.py", line 1\nValueError: no such customer'
-UNTIL_2031 = {"until": 1924992000000}
+UNTIL = {"until": FUTURE_MS}
 SITUATIONS = []
 running = contextlib.ExitStack()
 
@@ -48,7 +48,7 @@ def busy_worker(q, token=ROOT):
 
 
 def stream(q, **fields):
-    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=60)
+    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=PATIENCE)
     body = json.dumps({"queue": q.name, "credit": 1, **fields})
     connection.request("POST", "/v1/subscribe", body, {"Authorization": "Bearer " + ROOT})
     response = connection.getresponse()
@@ -63,8 +63,8 @@ def reason_of(q, **question):
 
 @situation("scheduled", max_delay="3650d")
 def scheduled(q):
-    message = q.send(deliver_at="2031-01-01T00:00:00Z")
-    return {"id": message}, f"scheduled for 2031-01-01 00:00:00 UTC .*schedule fire {q.name} {message}", UNTIL_2031
+    message = q.send(deliver_at=f"{FUTURE_YEAR}-01-01T00:00:00Z")
+    return {"id": message}, f"scheduled for {FUTURE_YEAR}-01-01 00:00:00 UTC .*schedule fire {q.name} {message}", UNTIL
 
 
 @situation("retrying")
@@ -145,8 +145,8 @@ def ready_for_a_busy_stream(q):
 
 @situation("paused")
 def paused(q):
-    q.call("PAUSE", mode="receive", reason="upgrade", **UNTIL_2031)
-    return {"id": q.send()}, f'paused until 2031-01-01 .*"upgrade".*queue resume {q.name}', UNTIL_2031
+    q.call("PAUSE", mode="receive", reason="upgrade", **UNTIL)
+    return {"id": q.send()}, f'paused until {FUTURE_YEAR}-01-01 .*"upgrade".*queue resume {q.name}', UNTIL
 
 
 @situation("no_consumer")
