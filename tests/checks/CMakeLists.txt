@@ -12,7 +12,6 @@ endfunction()
 
 add_check(layers ${CMAKE_SOURCE_DIR}/tests/layers.sh)
 add_check(docs ${CMAKE_CURRENT_SOURCE_DIR}/docs.sh $<TARGET_FILE:holdfastd>)
-set_tests_properties(check_docs PROPERTIES REQUIRED_FILES "$<TARGET_FILE:holdfast>;$<TARGET_FILE:holdfast-gateway>")
 add_check(new_files ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh)
 # Only the product: the tests would double the time.
 add_check(clang ${CMAKE_CURRENT_SOURCE_DIR}/clang.py proto raftlog broker deploy docs)
