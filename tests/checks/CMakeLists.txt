@@ -33,6 +33,7 @@ foreach(selftest ${selftests})
     get_filename_component(name ${selftest} NAME_WE)
     add_check(${name} ${selftest})
 endforeach()
+add_layer_test(checks manual_build ${CMAKE_SOURCE_DIR}/tests/manual/build.sh full)
 add_check(runner ${CMAKE_SOURCE_DIR}/tests/runner/test_runner.py)
 set_property(TEST check_runner APPEND PROPERTY LABELS full)
 

@@ -140,6 +140,7 @@ add_cluster_test(rocketmq_crashes_long ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/
 add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh)
 add_cluster_test(remoting_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_rules.py)
 add_cluster_test(remoting_losses ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_losses.py slow)
+add_cluster_test(remoting_client "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh;--short")
 add_cluster_test(remoting_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh slow)
 # Push delivery, to endpoints on loopback.
 add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_responses.py)
@@ -220,6 +221,8 @@ add_cluster_test(manual "${CMAKE_SOURCE_DIR}/tests/install/manual/story.py;all_n
 foreach(release bookworm trixie)
     add_cluster_test(manual_${release} "${CMAKE_SOURCE_DIR}/tests/install/manual/run;${CMAKE_BINARY_DIR};${release}" slow)
 endforeach()
+# The built manual in a browser.
+add_cluster_test(manual_browser ${CMAKE_SOURCE_DIR}/tests/manual/browser.sh slow)
 # The README's two commands in an empty Debian.
 foreach(release bookworm trixie)
     add_cluster_test(readme_${release} "${CMAKE_SOURCE_DIR}/tests/install/debian;${CMAKE_BINARY_DIR};${release}" slow)
