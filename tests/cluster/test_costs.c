@@ -107,8 +107,10 @@ static void expect_costs(struct cluster *c, const char *queue, unsigned rounds,
     seconds = (double)(probe_mono_ms() - began_ms) / 1000 / lives;
     expect_cost("tree writes", after.tree_writes - before.tree_writes, lives,
                 most.tree_writes);
+    /* Even the shortest run can meet a periodic checkpoint. That costs four writes for each
+     * message of the batch that is under way. */
     expect_cost("writes in LMDB", after.file_writes - before.file_writes, lives,
-                most.file_writes + batch * seconds);
+                most.file_writes + 4 * batch / lives + batch * seconds);
     expect_cost("syncs", after.syncs - before.syncs, lives, most.syncs);
     expect_cost("bytes", after.bytes - before.bytes, lives,
                 most.bytes + BYTES_A_SECOND * seconds);
