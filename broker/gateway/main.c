@@ -9,8 +9,8 @@
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "broker/base/streams.h"
-#include "broker/gateway/call/call.h"
 #include "broker/gateway/call/logins.h"
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/console/console.h"
 #include "broker/gateway/loop.h"
 #include "broker/gateway/net/http.h"
@@ -216,7 +216,7 @@ int main(int argc, char **argv)
     int rc;
 
     streams_occupy();
-    call_watch_json(malloc);
+    json_memory_watch(malloc);
     rc = (int)options_read(&g.options, argc, argv);
     if (rc != OPTIONS_RUN) {
         return rc == OPTIONS_SHOWN ? 0 : EXIT_WRONG_OPTIONS;

@@ -7,6 +7,7 @@
 
 #include "broker/json/numbers.h"
 #include "broker/base/units.h"
+#include "broker/message/json_memory.h"
 #include "broker/message/view_json.h"
 #include "proto/check.h"
 #include "proto/encoding.h"
@@ -58,16 +59,13 @@ refuse(struct writer *w, const char *element, const char *format, ...)
 {
     char text[768];
     va_list args;
-    size_t len;
 
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    len = strlen(text);
     w->error->status = HF_E_INVALID_ARGUMENT;
-    w->error->message = slice_of(arena_copy(w->arena, text, len), len);
-    len = strlen(element);
-    w->error->element = slice_of(arena_copy(w->arena, element, len), len);
+    w->error->message = slice_text(arena_print(w->arena, "%s", text));
+    w->error->element = slice_text(arena_print(w->arena, "%s", element));
     return HF_E_INVALID_ARGUMENT;
 }
 
@@ -534,6 +532,10 @@ int api_read_request(const json_t *object, enum op_code op, struct arena *arena,
                           : op_decode_request(slice_of(copy, w.out.len), arena, out,
                                               NULL, error);
     }
+    /* A request that exceeds its arena's limit does not mean that memory is short. */
+    if (rc == HF_E_MEMORY_LOW && w.out.len <= arena->max_bytes - arena->used_bytes) {
+        json_memory_count_failure();
+    }
     op_buffer_done(&w.out);
     return rc;
 }
@@ -546,6 +548,7 @@ static json_t *json_of_hex(struct slice bytes)
     json_t *json;
 
     if (text == NULL) {
+        json_memory_count_failure();
         return NULL;
     }
     json = json_stringn_nocheck(text, encoding_to_hex(bytes, text));
@@ -686,7 +689,8 @@ static json_t *json_of_record(struct pack_reader *r, const struct record *record
     struct slice attributes = {0}, keys = {0};
     uint32_t count;
 
-    if (object == NULL || pack_read_map(r, &count) != HF_OK) {
+    /* Without an object the fields are still read, so that the caller can go on. */
+    if (pack_read_map(r, &count) != HF_OK) {
         return object;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -721,6 +725,7 @@ static json_t *json_of_record(struct pack_reader *r, const struct record *record
 static json_t *json_of_encoded(const struct op_reply *reply,
                                const struct record *record)
 {
+    const uint64_t failures = json_memory_failures();
     struct op_buffer bytes = {0};
     struct pack_reader r;
     json_t *json = NULL;
@@ -735,6 +740,10 @@ static json_t *json_of_encoded(const struct op_reply *reply,
         json = json_of_record(&r, record);
     }
     op_buffer_done(&bytes);
+    if (json_memory_failures() != failures) {
+        json_decref(json);
+        return NULL;
+    }
     return json;
 }
 
@@ -764,9 +773,10 @@ json_t *api_json_of_error(const struct op_error *error)
 
     CHECK(error->status != HF_OK);
     json = json_of_encoded(&reply, record_of_error());
-    if (json != NULL) {
-        (void)json_object_set_new(json, "status",
-                                  json_string(status_name(error->status)));
+    if (json_object_set_new(json, "status", json_string(status_name(error->status))) !=
+        0) {
+        json_decref(json);
+        return NULL;
     }
     return json;
 }

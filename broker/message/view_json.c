@@ -1,6 +1,7 @@
 /* view_json.c: see view_json.h. */
 #include "broker/message/view_json.h"
 
+#include "broker/message/json_memory.h"
 #include "broker/message/text.h"
 #include "broker/message/view.h"
 #include "proto/encoding.h"
@@ -83,9 +84,12 @@ bool view_json_add(json_t *message, struct slice attributes, struct slice keys)
     }
     if (added && view.marker.data != NULL) {
         json_t *marker =
-            json_loadb((const char *)view.marker.data, view.marker.len, 0, NULL);
+            json_memory_load((const char *)view.marker.data, view.marker.len, 0, NULL);
 
         added = json_object_set_new(message, VIEW_JSON_MARKER, marker) == 0;
+    }
+    if (arena.failed) {
+        json_memory_count_failure();
     }
     arena_done(&arena);
     return added;
@@ -102,6 +106,7 @@ bool view_json_add_bytes(json_t *object, const char *name, struct slice bytes)
     }
     text = malloc(BASE64_BYTES(bytes.len));
     if (text == NULL) {
+        json_memory_count_failure();
         return false;
     }
     json = view_json_text(slice_of(text, encoding_to_base64(bytes, text)));

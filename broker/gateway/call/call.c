@@ -5,12 +5,10 @@
 #include "broker/base/creator.h"
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/call/release.h"
+#include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/net/http.h"
 #include "proto/check.h"
 #include "proto/client/embed.h"
-
-#include <jansson.h>
-#include <stdlib.h>
 
 /* One request to the cluster. It has either `done` or `on_reply`. */
 struct step {
@@ -29,34 +27,9 @@ static const struct op_error no_memory = {
     .status = HF_E_MEMORY_LOW,
     .message = {(const uint8_t *)no_memory_text, sizeof no_memory_text - 1}};
 
-/* jansson's allocator has no context. */
-static void *(*json_allocate)(size_t bytes);
-static _Atomic uint64_t json_failures; /* workers allocate too */
-
-static void *allocate_counted(size_t bytes)
-{
-    void *memory = json_allocate(bytes);
-
-    if (memory == NULL) {
-        json_failures++;
-    }
-    return memory;
-}
-
-void call_watch_json(void *(*allocate)(size_t bytes))
-{
-    json_allocate = allocate;
-    json_set_alloc_funcs(allocate_counted, free);
-}
-
-uint64_t call_json_failures(void)
-{
-    return json_failures;
-}
-
 bool call_json_is_whole(const struct call *call)
 {
-    return call->json_failures == json_failures;
+    return call->json_failures == json_memory_failures();
 }
 
 void *call_open_http(struct http_request *http, size_t bytes, call_refuse_fn refuse)
@@ -70,7 +43,7 @@ void *call_open_http(struct http_request *http, size_t bytes, call_refuse_fn ref
     }
     *call = (struct call){.refuse = refuse,
                           .arena = &http->arena,
-                          .json_failures = json_failures,
+                          .json_failures = json_memory_failures(),
                           .http = http,
                           .visitor = &http->visitor,
                           .gone = &http->gone,
@@ -361,7 +334,7 @@ static void begin(struct step wanted, const struct op_request *request)
     call->pending++;
     step = arena_copy(call->arena, &wanted, sizeof wanted);
     if (step == NULL || !name_consumer(call, &named) || !name_origin(call, &named) ||
-        call->arena->failed) {
+        call->arena->failed || (call->http != NULL && !call_json_is_whole(call))) {
         finish(&wanted, &no_memory, NULL);
         return;
     }

@@ -49,7 +49,7 @@ struct call {
     bool ended;
     bool retried;           /* the last answer came after an earlier one was lost */
     uint32_t pending;       /* requests to the cluster that have no answer yet */
-    uint64_t json_failures; /* their count when the call was opened */
+    uint64_t json_failures; /* json_memory_failures when the call was opened */
 };
 
 /* Allocate a door's zeroed request struct in the arena of `http`, and set up its call.
@@ -105,15 +105,6 @@ bool call_keep_message(struct call *call, struct op_message *m);
 /* Encode a map, which is absent if it has no pairs. Takes `pairs`, also on error. */
 bool call_keep_pairs(struct call *call, struct pairs *pairs, struct slice *out);
 
-/* ---- JSON when memory is short ----
- *
- * jansson leaves out a member for which it has no memory, and a response is built in many
- * places. So failed allocations are counted, and checked once before the response. */
-
-/* Call once, before any JSON value exists. `allocate` is malloc, except in tests. */
-void call_watch_json(void *(*allocate)(size_t bytes));
-/* How many JSON allocations have failed so far. */
-uint64_t call_json_failures(void);
 /* False if a JSON allocation, of any call, has failed since call_open_http. */
 bool call_json_is_whole(const struct call *call);
 

@@ -40,7 +40,7 @@ json_t *json_read(struct slice text, size_t flags, json_error_t *error)
         text = slice_of(text.data + mark, text.len - mark);
     }
     if (text.len <= JSON_VALUES_MAX || !has_too_many_values(text)) {
-        return json_loadb((const char *)text.data, text.len, flags, error);
+        return json_memory_load((const char *)text.data, text.len, flags, error);
     }
     if (error != NULL) {
         *error = (json_error_t){.line = -1, .column = -1};

@@ -5,6 +5,7 @@
 #ifndef HF_BROKER_GATEWAY_CODEC_JSON_READ_H
 #define HF_BROKER_GATEWAY_CODEC_JSON_READ_H
 
+#include "broker/message/json_memory.h"
 #include "proto/slice.h"
 
 #include <jansson.h>
@@ -13,8 +14,8 @@
  * keys and retry settings. A test derives that size from the protocol's tables. */
 #define JSON_VALUES_MAX 65536u
 
-/* Like json_loadb, but skips a UTF-8 byte order mark. Gives the value, or returns NULL and
- * fills *error, which may be NULL. For a text with more than JSON_VALUES_MAX values,
+/* Like json_memory_load, but skips a UTF-8 byte order mark. Gives the value, or returns NULL
+ * and fills *error, which may be NULL. For a text with more than JSON_VALUES_MAX values,
  * error->line is -1. */
 json_t *json_read(struct slice text, size_t flags, json_error_t *error);
 

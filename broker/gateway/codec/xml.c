@@ -119,6 +119,7 @@ const struct xml *xml_read(struct slice document, struct arena *arena)
     bool read;
 
     if (r.parser == NULL) {
+        arena->failed = true;
         return NULL;
     }
     XML_SetUserData(r.parser, &r);
@@ -130,6 +131,7 @@ const struct xml *xml_read(struct slice document, struct arena *arena)
     read = XML_Parse(r.parser, (const char *)document.data, (int)document.len, 1) ==
                XML_STATUS_OK &&
            !r.failed;
+    arena->failed |= r.text.failed || XML_GetErrorCode(r.parser) == XML_ERROR_NO_MEMORY;
     XML_ParserFree(r.parser);
     op_buffer_done(&r.text);
     return read ? r.root : NULL;

@@ -133,6 +133,8 @@ uint64_t http_stream_added(const struct http_request *request);
 uint64_t http_stream_taken(const struct http_request *request);
 /* After what was added. */
 void http_stream_end(struct http_request *request);
+/* A line is missing for lack of memory: close the connection, as if the client had left. */
+void http_stream_fail(struct http_request *request);
 
 /* Before the answer: a header of it. Without memory for it, the answer becomes a 503. */
 void http_add_header(struct http_request *request, const char *name, const char *value);

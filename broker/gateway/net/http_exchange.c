@@ -373,10 +373,10 @@ static void note_answer(struct exchange *x, unsigned code, const char *type)
 void exchange_answer(struct exchange *x, unsigned code, const char *type,
                      struct MHD_Response *response)
 {
-    CHECK(response != NULL); /* not even a few hundred bytes are left */
     note_answer(x, code, type);
     x->response = response;
-    for (unsigned i = 0; i < x->headers; i++) {
+    x->header_lost |= response == NULL;
+    for (unsigned i = 0; response != NULL && i < x->headers; i++) {
         x->header_lost |=
             MHD_add_response_header(response, x->names[i], x->values[i]) != MHD_YES;
     }
@@ -392,7 +392,8 @@ void http_answer(struct http_request *request, unsigned code, const char *type,
     struct exchange *x = exchange_of(request);
 
     CHECK(x->handed && !x->answered);
-    if (body->failed || x->header_lost) {
+    /* After a failure in the arena, a text may be missing or the request may only seem wrong. */
+    if (body->failed || x->header_lost || (request->arena.failed && code < 500)) {
         x->header_lost = false;
         type = "application/json";
         op_buffer_done(body);
@@ -404,5 +405,8 @@ void http_answer(struct http_request *request, unsigned code, const char *type,
     exchange_answer(
         x, code, type,
         MHD_create_response_from_buffer(body->len, body->data, MHD_RESPMEM_MUST_FREE));
+    if (x->response == NULL) {
+        op_buffer_done(body);
+    }
     *body = (struct op_buffer){0};
 }

@@ -85,13 +85,15 @@ static size_t decode(char *text, size_t len)
 }
 
 /* libmicrohttpd's reader rejects a "=" in a value and a name without one, which forms allow. */
-static bool read_urlencoded(struct slice body, http_form_fn visit, void *ctx)
+static bool read_urlencoded(struct http_request *request, http_form_fn visit, void *ctx)
 {
+    const struct slice body = request->body;
     char *copy = malloc((size_t)body.len + 1);
     bool valid = true;
     char *end;
 
     if (copy == NULL) {
+        request->arena.failed = true;
         return false;
     }
     end = mempcpy(copy, body.data, body.len);
@@ -130,7 +132,7 @@ bool http_form(const struct http_request *request, http_form_fn visit, void *ctx
         return true;
     }
     if (type != NULL && strncasecmp(type, URLENCODED, strlen(URLENCODED)) == 0) {
-        return read_urlencoded(request->body, visit, ctx);
+        return read_urlencoded(&exchange_of(request)->request, visit, ctx);
     }
     reader = MHD_create_post_processor(connection, HTTP_FORM_BYTES, on_form, &f);
     read = reader != NULL && MHD_post_process(reader, (const char *)request->body.data,
@@ -138,6 +140,7 @@ bool http_form(const struct http_request *request, http_form_fn visit, void *ctx
     /* The last value ends with the reader. */
     read = reader != NULL && MHD_destroy_post_processor(reader) == MHD_YES && read;
     form_flush(&f);
+    exchange_of(request)->request.arena.failed |= f.value.failed;
     read = read && !f.value.failed;
     op_buffer_done(&f.value);
     return read;

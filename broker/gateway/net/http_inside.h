@@ -98,7 +98,7 @@ void exchange_suspend(struct exchange *x);
 void exchange_resume(struct exchange *x);
 /* The client of a suspended request has hung up. */
 void exchange_lose_client(struct exchange *x);
-/* Begin the response. Takes `response`. */
+/* Begin the response. Takes `response`; NULL (out of memory) closes the connection. */
 void exchange_answer(struct exchange *x, unsigned code, const char *type,
                      struct MHD_Response *response);
 /* Once a second, or more often during a stop. */

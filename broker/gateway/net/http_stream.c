@@ -33,6 +33,10 @@ static ssize_t stream_read(void *ctx, uint64_t at, char *room, size_t size)
     size_t len = x->out.len - x->out_taken;
 
     (void)at;
+    if (x->out
+            .failed) { /* libmicrohttpd would close the socket only at its next event */
+        net_stream_abort(x->client->stream);
+    }
     if (x->request.gone || x->out.failed) {
         return MHD_CONTENT_READER_END_WITH_ERROR;
     }
@@ -154,4 +158,10 @@ void http_stream_end(struct http_request *request)
     if (x->suspended) {
         exchange_resume(x);
     }
+}
+
+void http_stream_fail(struct http_request *request)
+{
+    exchange_of(request)->out.failed = true;
+    http_stream_end(request);
 }

@@ -1,6 +1,7 @@
 /* test_gateway_openapi.c: the OpenAPI document is built once, and only a whole one is kept. */
 #include "broker/gateway/call/call.h"
 #include "broker/gateway/doors/api/api.h"
+#include "broker/message/json_memory.h"
 #include "tests/lib/test.h"
 
 static unsigned allocations, failing; /* the allocation of this number fails; 0: none */
@@ -36,7 +37,7 @@ static void the_document_is_built_once_and_whole(void **state)
     json_t *document;
 
     (void)state;
-    call_watch_json(allocate);
+    json_memory_watch(allocate);
     failing = 1000;
     assert_false(fetch());
     failing = 0;

@@ -1,6 +1,7 @@
 /* test_gateway_sqs_failures.c: an SQS call of which one request or one allocation fails gives
  * the whole response or an error. This file takes the place of the HTTP port. */
 #include "broker/gateway/doors/sqs/sqs.h"
+#include "broker/message/json_memory.h"
 #include "tests/lib/fake_cluster.h"
 #include "tests/lib/fake_http.h"
 #include "tests/lib/test.h"
@@ -105,7 +106,7 @@ static void no_response_lacks_a_part_when_memory_is_short(void **state)
     char whole[sizeof t.body];
 
     (void)state;
-    call_watch_json(allocate);
+    json_memory_watch(allocate);
     for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
         unsigned allocations;
 

@@ -11,6 +11,7 @@
 #include "broker/gateway/doors/api/request_body.h"
 #include "broker/gateway/doors/api/subscribe.h"
 #include "broker/gateway/codec/json_write.h"
+#include "broker/message/json_memory.h"
 #include "proto/check.h"
 #include "proto/field.h"
 
@@ -137,12 +138,12 @@ static struct slice openapi_text(void)
     static struct op_buffer text;
 
     if (text.len == 0) {
-        const uint64_t failures = call_json_failures();
+        const uint64_t failures = json_memory_failures();
         json_t *document = api_openapi_document();
 
         json_write(&text, document);
         json_decref(document);
-        if (text.failed || call_json_failures() != failures) {
+        if (text.failed || json_memory_failures() != failures) {
             op_buffer_done(&text);
             return (struct slice){0};
         }
@@ -195,6 +196,7 @@ static void answer_result(struct http_request *http, const struct api_route *rou
                           const struct op_reply *reply)
 {
     const struct op_error *error = api_batch_outcome_of(reply).error;
+    const uint64_t failures = json_memory_failures();
     json_t *json;
     json_t *result;
     bool created;
@@ -211,6 +213,7 @@ static void answer_result(struct http_request *http, const struct api_route *rou
     result = json_incref(api_route_result(route, json));
     json_decref(json);
     api_complete_numbers(result, api_route_record(route), true);
+    http->arena.failed |= json_memory_failures() != failures;
     created = api_route_takes_body(route) &&
               !json_is_true(json_object_get(result, "duplicate"));
     answer_json(http, created ? 201 : 200, result);
@@ -335,7 +338,8 @@ static void run_request(struct hf_client *cluster, struct http_request *http,
     if (op == OP_SUBSCRIBE && json_is_object(object) &&
         (json_object_get(object, "credit") == NULL ||
          json_is_null(json_object_get(object, "credit")))) {
-        (void)json_object_set_new(object, "credit", json_integer(SUBSCRIBE_CREDIT));
+        http->arena.failed |=
+            json_object_set_new(object, "credit", json_integer(SUBSCRIBE_CREDIT)) != 0;
     }
     rc = api_read_request(object, op, &http->arena, &request, &error);
     json_decref(object);
@@ -356,8 +360,10 @@ static void run_operation(struct hf_client *cluster, struct http_request *http,
                           enum op_code op)
 {
     struct op_error error;
+    const uint64_t failures = json_memory_failures();
     json_t *object = api_parse_body(http->body, &http->arena, &error);
 
+    http->arena.failed |= json_memory_failures() != failures;
     if (object == NULL) {
         answer_refusal(http, &error);
         return;
@@ -369,8 +375,10 @@ static void run_route(struct hf_client *cluster, struct http_request *http,
                       const struct api_route *route, struct slice name)
 {
     struct op_error error;
+    const uint64_t failures = json_memory_failures();
     json_t *object = api_route_request(route, name, http, &error);
 
+    http->arena.failed |= json_memory_failures() != failures;
     if (object == NULL) {
         answer_refusal(http, &error);
         return;

@@ -113,22 +113,21 @@ static void on_leases_ended(void *ctx, struct slice receipts)
 
 /* ---- lines ---- */
 
-/* Takes json; NULL: out of memory. False: it could not be written. */
-static bool add_line(struct stream *s, json_t *json)
+/* Takes json; NULL: out of memory. */
+static void add_line(struct stream *s, json_t *json)
 {
     struct op_buffer line = {0};
-    bool whole;
 
     json_write(&line, json);
     op_buffer_append(&line, "\n", 1);
-    whole = !line.failed;
-    if (whole) {
+    if (line.failed) {
+        http_stream_fail(s->http);
+    } else {
         http_stream_add(s->http, line.data, line.len);
         s->line_bytes = line.len > s->line_bytes ? line.len : s->line_bytes;
     }
     op_buffer_done(&line);
     json_decref(json);
-    return whole;
 }
 
 static void count_visit(const struct stream *s, const struct op_receive_reply *got)
@@ -148,8 +147,7 @@ static void on_messages(void *ctx, struct hf_messages *messages)
 
     for (uint32_t i = 0; i < got->count; i++) {
         if (s->http != NULL) {
-            (void)add_line(
-                s, api_json_of_message(&got->messages[i])); /* else it comes again */
+            add_line(s, api_json_of_message(&got->messages[i]));
         }
         /* Without memory it is not counted, and its lease is left to expire. */
         (void)api_delivered_add(&s->delivered, &got->messages[i],
@@ -268,7 +266,7 @@ static void on_refused(void *ctx, const struct hf_error *error)
         return;
     }
     if (s->begun) {
-        (void)add_line(s, api_refusal(error)); /* it ends all the same */
+        add_line(s, api_refusal(error));
         on_stop(s);
         return;
     }

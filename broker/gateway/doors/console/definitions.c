@@ -44,6 +44,9 @@ static void explain(struct job *job, int status, json_int_t line, const char *te
 
 static void explain_failure(struct job *job, const struct definitions *d)
 {
+    if (d->arena.failed) {
+        return; /* a job without a status has run out of memory */
+    }
     for (size_t i = 0; i < json_array_size(d->problems) && i < PROBLEMS_SHOWN; i++) {
         const json_t *problem = json_array_get(d->problems, i);
 

@@ -43,6 +43,7 @@ static void end(struct sqs_call *c, unsigned code, struct op_buffer *body)
                        : asks_for_json(c) ? "application/json"
                                           : "text/xml";
 
+    body->failed |= !call_json_is_whole(&c->call);
     call_close(&c->call);
     json_decref(c->input);
     c->input = NULL;
@@ -108,7 +109,7 @@ void sqs_answer(struct sqs_call *c, json_t *output)
 
     request_id(id);
     http_add_header(c->call.http, "x-amzn-RequestId", id);
-    if (output == NULL || !call_json_is_whole(&c->call)) {
+    if (output == NULL) {
         body.failed = true;
     } else if (c->form && asks_for_json(c)) {
         write_json(&body, nest(c, output, id));

@@ -45,8 +45,8 @@ static void add_counted(struct op_buffer *b, struct slice s)
     op_buffer_append(b, s.data, s.len);
 }
 
-/* The items must be in the order of their names. */
-static void digest_of(const struct item *items, uint32_t count,
+/* The items must be in the order of their names. False: out of memory. */
+static bool digest_of(const struct item *items, uint32_t count,
                       char out[MD5_TEXT_BYTES])
 {
     struct op_buffer b = {0};
@@ -62,6 +62,7 @@ static void digest_of(const struct item *items, uint32_t count,
         md5_write(slice_of(b.data, b.len), out);
     }
     op_buffer_done(&b);
+    return count == 0 || out[0] != '\0';
 }
 
 /* ---- from SQS ---- */
@@ -267,8 +268,8 @@ bool sqs_contents_write(struct sqs_call *c, const json_t *entry, struct slice de
     }
     failed = types.failed;
     op_buffer_done(&types);
-    digest_of(items, count, out->digest);
-    digest_of(system, system_count, out->system_digest);
+    failed |= !digest_of(items, count, out->digest);
+    failed |= !digest_of(system, system_count, out->system_digest);
     out->attributes = pairs_close(&map, c->call.arena, &failed);
     return !failed || sqs_fault_set(refusal, FAULT_UNAVAILABLE, "out of memory");
 }
@@ -369,7 +370,10 @@ json_t *sqs_contents_show(const struct sqs_call *c, json_t *shown,
         items[i] = item_of(&view.attributes[i]);
     }
     qsort(items, view.count, sizeof *items, by_name);
-    digest_of(items, view.count, digest);
+    if (!digest_of(items, view.count, digest)) {
+        json_decref(shown);
+        return NULL;
+    }
     shown = sqs_with_ascii(shown, "MD5OfMessageAttributes", digest);
     return sqs_with(shown, "MessageAttributes", show_items(items, view.count));
 }

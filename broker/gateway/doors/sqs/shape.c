@@ -2,6 +2,7 @@
 #include "broker/gateway/doors/sqs/shape.h"
 
 #include "broker/gateway/codec/xml.h"
+#include "broker/message/json_memory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -135,6 +136,9 @@ static json_t *gather(const json_t *elements, const struct shape *shape)
     size_t i = 0;
     bool sound = list != NULL && whole != NULL;
 
+    if (list == NULL) {
+        json_memory_count_failure();
+    }
     json_object_foreach((json_t *)(uintptr_t)elements, name, value)
     {
         char *end;

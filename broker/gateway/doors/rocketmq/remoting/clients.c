@@ -50,6 +50,7 @@ static json_t *read_body(struct remoting_request *r)
 
     if (!json_is_object(json)) {
         json_decref(json);
+        r->arena.failed |= !call_json_is_whole(&r->c.call);
         rocketmq_refuse(&r->c, CODE_BAD_REQUEST,
                         "the body must be a JSON object of at most 1 MiB");
         return NULL;

@@ -8,6 +8,7 @@
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
+#include "broker/message/json_memory.h"
 #include "broker/message/text.h"
 #include "proto/clock.h"
 
@@ -333,7 +334,7 @@ void remoting_dispatch(struct remoting_request *r, enum remoting_body body)
                                          .gone = &r->gone,
                                          .on_gone = &r->on_gone,
                                          .stopping = &config->listener->net->stopping,
-                                         .json_failures = call_json_failures()},
+                                         .json_failures = json_memory_failures()},
                                 .respond = on_answer,
                                 .client = r->connection->name,
                                 .space = frame_text(&r->frame, "ns"),
