@@ -159,6 +159,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     set_property(TEST sqs_clients mns_clients rocketmq_clients http_workers console APPEND PROPERTY LABELS unsanitized)
     # Only here, where the generated requests can also find memory errors.
     add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh EXAMPLES=5)
+    include(${CMAKE_SOURCE_DIR}/tests/doors/ports/allocations/tests.cmake)
     return()
 endif()
 
