@@ -15,7 +15,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
 from sites import Site, crc32c, outcome, restored, rows, run, tool
-from support import ROOT
+from support import BUILD, ROOT
 
 STORED = sorted((ROOT / "tests/upgrade/stored/archives").glob("*.tar.xz"))
 FACTS = ("index", "digest", "queues", "messages")
@@ -88,7 +88,9 @@ class Stored(Site):
             for entry, wanted in json.loads(Path("facts.json").read_text()).items():
                 self.assertEqual(facts(*(() if entry == "end" else ("--entry", entry))), wanted, stored.name)
             self.assertGreater(rows("archive verify archive --all")[0]["compared"], 0)
-            (event,) = rows("archive events archive --since 3650d")
+            # --since counts back from the present, so the CLI gets a clock from before the first release.
+            events = run("faketime", "2020-01-01", BUILD / "holdfast", "archive", "events", "archive", "--json")
+            (event,) = map(json.loads, events.stdout.splitlines())
             plan = rows(f"archive recover archive --entry {event['entry']} --dry-run")[0]
             self.assertEqual((plan["queue"], plan["messages"], plan["scheduled"]), ("archived", 2, 1))
 
