@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The client library from outside of this tree, as programs take it: from git by FetchContent, and installed, by
-# find_package. With each, a program and every example are built, and do their work on three nodes.
+# find_package. With each, a program and every example are built, and do their work on one node.
 #
 # usage: HOLDFAST_BUILD=build tests/install/outside.sh
 set -euo pipefail

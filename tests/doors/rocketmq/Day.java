@@ -24,7 +24,7 @@ import org.apache.rocketmq.client.apis.producer.SendReceipt;
  * A day of a shop, after the samples of RocketMQ's documents: a producer, a push consumer whose listener fails now and
  * then, and a simple consumer that forgets to ack now and then. Prints "half" when half of the messages are sent.
  *
- * usage: java -cp CLIENT Day.java ENDPOINTS KEY SECRET
+ * usage: java -cp CLIENT Day ENDPOINTS KEY SECRET
  */
 public class Day {
     static final long PATIENCE_MS = 1000 * Long.parseLong(System.getenv().getOrDefault("HOLDFAST_PATIENCE", "120"));

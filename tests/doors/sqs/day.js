@@ -2,7 +2,7 @@
 const { SQSClient, CreateQueueCommand, SendMessageCommand } = require("@aws-sdk/client-sqs");
 const { Consumer } = require("sqs-consumer");
 
-const TASKS = 400;
+const TASKS = process.env.HOLDFAST_TIMING === "1" ? 400 : 200;
 const done = new Set();
 
 const main = async () => {

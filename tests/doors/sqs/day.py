@@ -9,8 +9,9 @@ import sys
 import threading
 
 import boto3
+from support import TIMING
 
-TASKS = 400
+TASKS = 400 if TIMING else 200
 QUEUE = "day-" + sys.argv[1]
 
 # The older ones do not read the endpoint from the environment.
