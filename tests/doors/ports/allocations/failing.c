@@ -12,13 +12,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <microhttpd.h>
-#include <sanitizer/common_interface_defs.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
+/* Declared here, because clang-tidy may lack the headers of the sanitizers. */
+void print_stack(void) __asm__("__sanitizer_print_stack_trace");
 
 static _Atomic uint64_t *countdown;
 
@@ -43,7 +45,7 @@ static bool fails(struct arena *arena)
         return false;
     }
     if (getenv("FAILING_TRACE") != NULL) {
-        __sanitizer_print_stack_trace();
+        print_stack();
     }
     if (arena != NULL) {
         arena->failed = true;
