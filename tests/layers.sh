@@ -65,7 +65,7 @@ broker/tool/archive: proto embed proto/client rules broker/base broker/archive b
 broker/tool/bench:  proto embed proto/client broker/base broker/tool
 broker/tool/drill:  proto embed proto/client broker/base broker/tool
 broker/gateway/codec: proto broker/message
-broker/gateway/net: proto broker/base
+broker/gateway/net: proto broker/base broker/message
 broker/gateway/call: proto embed broker/base broker/gateway/codec broker/gateway/net
 broker/gateway/push: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/api: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/json

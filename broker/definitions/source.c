@@ -6,6 +6,7 @@
 #include "broker/definitions/source.h"
 
 #include "broker/base/text_input.h"
+#include "broker/message/json_memory.h"
 #include "proto/encoding.h"
 
 #include <string.h>
@@ -122,7 +123,8 @@ static bool read_lines(struct source *s, FILE *in)
     ok = file.input.why == NULL && !s->text.failed;
     if (ok) {
         s->text.len--;
-    } else if (s->text.failed) {
+    } else if (s->text.failed || strcmp(file.input.why, "out of memory") == 0) {
+        json_memory_count_failure();
         (void)snprintf(s->error, sizeof s->error, "out of memory");
     } else {
         (void)snprintf(s->error, sizeof s->error, "%s: %s", file.input.why,
@@ -144,8 +146,8 @@ bool source_read(struct source *s, FILE *in)
         (void)snprintf(s->error, sizeof s->error, "the file is empty");
         return false;
     }
-    s->root = json_loadb(text_of(s), s->text.len,
-                         JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
+    s->root = json_memory_load(text_of(s), s->text.len,
+                               JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
     if (s->root == NULL) {
         explain(s, &error);
     }

@@ -10,6 +10,7 @@
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
+#include "broker/gateway/net/deferred.h"
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/pack.h"
@@ -301,6 +302,7 @@ static size_t run(const uint8_t *data, size_t size, size_t arena_bytes)
     if (call.kept != NULL) { /* a producer's stream stays open for checks */
         scene.ended = 0;
         rocketmq_checks_turn(&door);
+        (void)deferred_run();
         rocketmq_producers_closed(call.kept);
     }
     check_answers();

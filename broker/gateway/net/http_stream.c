@@ -33,8 +33,8 @@ static ssize_t stream_read(void *ctx, uint64_t at, char *room, size_t size)
     size_t len = x->out.len - x->out_taken;
 
     (void)at;
-    if (x->out
-            .failed) { /* libmicrohttpd would close the socket only at its next event */
+    if (x->out.failed) {
+        /* libmicrohttpd would close the socket only at its next event. */
         net_stream_abort(x->client->stream);
     }
     if (x->request.gone || x->out.failed) {

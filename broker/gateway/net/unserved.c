@@ -8,6 +8,7 @@
 #include "broker/gateway/net/unserved.h"
 
 #include "broker/base/log.h"
+#include "broker/message/json_memory.h"
 #include "proto/bytes.h"
 
 #include <jansson.h>
@@ -41,7 +42,7 @@ static bool read_opaque(struct slice first, int32_t *out)
         *out = found ? (int32_t)bytes_get_u32(header + BINARY_OPAQUE_AT) : 0;
         return found;
     }
-    json = json_loadb((const char *)header, len, 0, NULL);
+    json = json_memory_load((const char *)header, len, 0, NULL);
     found = json_is_integer(json_object_get(json, "code"));
     *out = (int32_t)json_integer_value(json_object_get(json, "opaque"));
     json_decref(json);

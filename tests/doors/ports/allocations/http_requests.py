@@ -109,6 +109,7 @@ def console(gateway):
     case("POST /console/push", {"queue": "q"})
     case("POST /console/push-secret", {"queue": "q"})
     case("POST /console/export", {"prefix": "q"})
+    case("POST /console/import", {"holdfast_definitions": 1, "queues": [{"name": "q"}]})
     case("POST /console/key", {"user": "ann", "name": new_name})
     case("DELETE /console/session", headers=sign_in)
     case("POST /console/session", token, headers=plain)
