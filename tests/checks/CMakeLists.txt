@@ -12,10 +12,15 @@ endfunction()
 
 add_check(layers ${CMAKE_SOURCE_DIR}/tests/layers.sh)
 add_check(docs ${CMAKE_CURRENT_SOURCE_DIR}/docs.sh $<TARGET_FILE:holdfastd>)
-add_check(new_files ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh)
+add_check(new_files ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh --analyze-changed)
+add_check(new_files_long ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh)
 # Only the product: the tests would double the time.
 add_check(clang ${CMAKE_CURRENT_SOURCE_DIR}/clang.py proto raftlog broker deploy docs)
 add_check(scripts ${CMAKE_CURRENT_SOURCE_DIR}/scripts.sh)
+set_property(TEST check_new_files_long check_clang APPEND PROPERTY LABELS slow)
+# Also the programs that no test runs, such as the benchmarks.
+add_layer_test(checks check_build "${CMAKE_COMMAND};--build;${CMAKE_BINARY_DIR}" slow)
+set_tests_properties(check_build PROPERTIES RUN_SERIAL ON)
 
 # Every static library of the product, except the client library, which is a copy of proto.
 get_directory_property(targets DIRECTORY ${CMAKE_SOURCE_DIR} BUILDSYSTEM_TARGETS)
@@ -33,7 +38,7 @@ foreach(selftest ${selftests})
     get_filename_component(name ${selftest} NAME_WE)
     add_check(${name} ${selftest})
 endforeach()
-add_layer_test(checks manual_build ${CMAKE_SOURCE_DIR}/tests/manual/build.sh full)
+add_layer_test(lint manual_build ${CMAKE_SOURCE_DIR}/tests/manual/build.sh full)
 add_check(runner ${CMAKE_SOURCE_DIR}/tests/runner/test_runner.py)
 set_property(TEST check_runner APPEND PROPERTY LABELS full)
 

@@ -9,10 +9,15 @@
 # clang-format 14 and 19 (Debian 12 and 13) agree but for two things: a macro that is a list in braces, and an operator
 # behind a cast. Write those otherwise, or put them between /* clang-format off */ and /* clang-format on */.
 #
-# usage: tests/checks/new_files.sh [ROOT]      needs a configured build folder in the tree that it comes from: build, or $BUILD
+# usage: tests/checks/new_files.sh [--analyze-changed] [ROOT]
+#
+# --analyze-changed runs the static analyzer, which takes most of the time, only on files that have changed since the last
+# release. The other checks always run on every new file. Needs a configured build folder: build, or $BUILD.
 set -euo pipefail
 home=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(realpath "${BUILD:-$home/build}")
+release=""
+[ "${1:-}" != --analyze-changed ] || { release=$(awk 'END { print $2 }' "$home/tests/upgrade/releases"); shift; }
 cd "${1:-$home}"
 
 bad=0
@@ -35,6 +40,14 @@ if [ ${#new[@]} -gt 0 ] && ! clang-format --dry-run -Werror "${new[@]}" 2>/dev/n
     done
 fi
 
+analyzed=("${new[@]}")
+if [ -n "$release" ] && changed=$(git diff --name-only "$release" -- && git ls-files --others -- '*.[ch]'); then
+    mapfile -t analyzed < <(printf '%s\n' "${new[@]}" | grep -xF "$changed")
+    found=$(printf '%s\n' "${new[@]}" | { grep -vxF "$changed" || true; } | xargs -r -n 40 -P "$(nproc)" \
+        clang-tidy -p "$build" --quiet --extra-arg=-w --checks='-clang-analyzer-*' --warnings-as-errors='*' 2>&1) ||
+        refuse "$found"
+fi
+
 # One process a file: the analyzer carries errors of its own from one to the next. It takes seconds for each, so what
 # passed once, with the same headers and checks, is not looked at again. max-nodes bounds its search in one function:
 # with the default of 225,000 the check takes three times as long.
@@ -42,7 +55,7 @@ passed=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/clang-tidy/$(clang-tidy --versio
 mkdir -p "$passed"
 export passed
 # shellcheck disable=SC2016 # the inner shell's variables
-printf '%s\0' ${new[@]+"${new[@]}"} | xargs -0 -r -n 1 -P "$(nproc)" bash -c '
+printf '%s\n' "${analyzed[@]}" | xargs -r -n 1 -P "$(nproc)" bash -c '
     set -o pipefail
     key=$(cc -E -w -I. -D_GNU_SOURCE "$1" 2>/dev/null | cat - "$1" | sha256sum) && [ -e "$passed/${key%% *}" ] && exit 0
     found=$(clang-tidy -p "$0" --quiet --extra-arg={-w,-Xclang,-analyzer-config,-Xclang,max-nodes=15000} \

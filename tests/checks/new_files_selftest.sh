@@ -19,4 +19,15 @@ for plant in 'proto/a.c|int  a;|clang-format -i proto/a.c' 'proto/a.h|int  a;|cl
         rc=1
     fi
 done
+
+# The analyzer sees a file that the last release lacks, and the other checks also see one that has not changed since.
+cd "$folder/tree"
+mkdir tests/upgrade
+cp "$OLDPWD/tests/checks/new_files.sh" tests/checks/
+echo '0.0.0 HEAD 1' >tests/upgrade/releases
+printf 'void b(int i)\n{\n    while (i < 1) {\n    }\n}\n' >proto/b.c
+git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm release
+printf 'int a(int *p)\n{\n    return p == 0 ? *p : 0;\n}\n' >proto/a.c
+said=$(BUILD=${BUILD:-$OLDPWD/build} tests/checks/new_files.sh --analyze-changed 2>&1) || true
+[[ $said == *infinite-loop*core.NullDereference* ]] || { echo "--analyze-changed misses a mistake: $said" >&2; rc=1; }
 exit $rc

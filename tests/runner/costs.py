@@ -11,6 +11,7 @@ class Cost(NamedTuple):
     cpu: float
 
 
+STEP_SECONDS = 15 * 60  # the limit of a step of --long
 UNKNOWN = Cost(wall=30, cpu=10)
 
 

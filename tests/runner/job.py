@@ -21,7 +21,8 @@ EXIT_SKIPPED = 77
 # A failed cmocka case, or the report of a sanitizer. cmocka exits with its count of failures, which may be 77.
 FAILURE = re.compile(r"^\[ +(FAILED|ERROR) +\]|^==\d+==ERROR: |WARNING: ThreadSanitizer|: runtime error: ", re.M)
 SKIP_REASON = re.compile(r"^(?:[a-z_ ]+: )?skipped[:,] (.*)", re.M)
-SKIPPED_CASE = re.compile(r"^\[ +SKIPPED +\] (\w+)$", re.M)
+# The skipped cases of cmocka, unittest and pytest.
+SKIPPED_CASE = re.compile(r"(?<=^\[  SKIPPED \] )\w+$|(?<=^OK \()skipped=\d+|\d+ skipped(?=.* in [\d.]+s)", re.M)
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 CLEANUP_SECONDS = 5  # between SIGTERM and SIGKILL
 # A higher value would let any other busy process starve the builds.

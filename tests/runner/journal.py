@@ -2,12 +2,12 @@
 
 import os
 import subprocess
+import zlib
 from pathlib import Path
 from typing import NamedTuple
 
+from costs import STEP_SECONDS
 from job import ROOT, Result
-
-STEP_SECONDS = 15 * 60
 
 
 class Entry(NamedTuple):
@@ -18,9 +18,15 @@ class Entry(NamedTuple):
     failures: str  # in this long run, so that a later pass does not hide them
 
 
+def git(*arguments: str) -> bytes:
+    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True).stdout
+
+
 def current_commit() -> str:
-    command = ["git", "-c", "safe.directory=*", "describe", "--always", "--dirty", "--exclude=*"]
-    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True).stdout.strip() or "unknown"
+    """With a checksum of the uncommitted changes, if there are any."""
+    commit = git("rev-parse", "--short", "HEAD").decode().strip() or "unknown"
+    changes = git("diff", "HEAD", "--")
+    return f"{commit}+{zlib.crc32(changes):08x}" if changes else commit
 
 
 class Journal:

@@ -60,9 +60,11 @@ def parse(arguments: list[str]) -> argparse.Namespace:
 def is_named(step: Step, pattern: str, tier: Tier) -> bool:
     if "@" in pattern:
         return fnmatch(step.name, pattern)
-    return fnmatch(step.test.name, pattern) and (
-        step.build is plan.RELEASE if tier == Tier.QUICK else tier in step.tiers
-    )
+    if tier > Tier.QUICK:
+        return fnmatch(step.test.name, pattern) and tier in step.tiers
+    if "slow" in step.test.labels:
+        return step.name == pattern
+    return fnmatch(step.name, pattern) and step.build is plan.RELEASE
 
 
 def select(steps: list[Step], options: argparse.Namespace) -> list[Step]:
@@ -73,7 +75,7 @@ def select(steps: list[Step], options: argparse.Namespace) -> list[Step]:
     groups = groups or {"*": [step for step in steps if options.tier in step.tiers]}
     for name, group in groups.items():
         if not group:
-            print(f"tests/run: no test matches '{name}'; --list shows the tests", file=sys.stderr)
+            print(f"tests/run: no test matches '{name}'; --long --list shows all tests", file=sys.stderr)
             sys.exit(EXIT_USAGE)
     return list({step.name: step for group in groups.values() for step in group}.values())
 
@@ -83,11 +85,10 @@ def builds_for(options: argparse.Namespace) -> list[plan.Build]:
     return [build for build in plan.BUILDS[Tier.LONG] if build in plan.BUILDS[options.tier] or build.name in asked]
 
 
-def installations(options: argparse.Namespace) -> list[Job]:
-    """tests/run itself has installed what the first tier needs."""
-    if options.list or (options.tier == Tier.QUICK and "lint" not in options.only):
-        return []
-    return [Job("tools", "install", ["tests/tools/install", *(["--optional"] if options.long else [])])]
+def installation(steps: list[Step]) -> Job:
+    """The third-party clients of steps beyond the first tier."""
+    optional = ["--optional"] if any("slow" in step.test.labels for step in steps) else []
+    return Job("tools", "install", ["tests/tools/install", *optional])
 
 
 @contextlib.contextmanager
@@ -127,20 +128,26 @@ def run(options: argparse.Namespace, report: Report) -> list[str]:
     deadline = time.monotonic() + options.limit
     recorded = costs.read()
     builds = builds_for(options)
-    schedule.run(installations(options) + [build.configure(options.tier) for build in builds], recorded, report.add)
+    schedule.run([build.configure(options.tier) for build in builds], recorded, report.add)
     if report.failures():
         return []
     steps = select(plan.steps_of({build: catalog.read(build.folder) for build in builds}), options)
     names = left = [step.name for step in steps]
     journal = Journal(plan.RELEASE.folder / "long-tests.tsv", options.seed, current_commit()) if options.long else None
     if journal and not options.names:
-        if not options.list and (options.restart or not journal.left(names)):
+        if not options.list and options.restart:
             journal.forget(names)
         left = journal.left(names)
         print(f"tests/run: {len(left)} of {len(names)} steps are left; results are in {journal.path}")
     if options.list:
         print_list(left, recorded)
         sys.exit(0)
+
+    report.skips_fail = options.tier > Tier.QUICK or any(Tier.QUICK not in step.tiers for step in steps)
+    if options.tier > Tier.QUICK or "lint" in options.only:
+        schedule.run([installation(steps)], recorded, report.add)
+    longest = costs.Cost(costs.STEP_SECONDS, costs.STEP_SECONDS)
+    expected = {step.name: longest for step in steps if "slow" in step.test.labels} | recorded
 
     def ended(result: Result) -> None:
         if journal and result.job.name in names:
@@ -150,8 +157,10 @@ def run(options: argparse.Namespace, report: Report) -> list[str]:
     for lint in True, False:
         if not report.failures():
             phase = [step for step in steps if step.name in left and (step.layer == "lint") == lint]
-            schedule.run(plan.jobs_of(phase, options.tier, options.repeat), recorded, ended, deadline)
+            schedule.run(plan.jobs_of(phase, options.tier, options.repeat), expected, ended, deadline)
     if journal:
+        if not left:
+            print("tests/run: every step has already passed; --restart runs them again")
         print("".join(f"\n{line}" for line in journal.remarks(names)))
     if options.record:
         costs.write(costs.RECORDED, recorded | report.measured())
@@ -165,7 +174,7 @@ def main(arguments: list[str]) -> int:
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, lambda caught, _: sys.exit(128 + caught))
     print(f"tests/run: HOLDFAST_SEED={options.seed}")
-    report = Report(plan.RELEASE.folder / "test-logs", skips_fail=options.tier > Tier.QUICK)
+    report = Report(plan.RELEASE.folder / "test-logs")
     with surroundings(options):
         left = run(options, report)
         cost = process_cost()

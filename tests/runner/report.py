@@ -12,8 +12,9 @@ SHOWN_LINES = 200
 
 
 class Report:
-    def __init__(self, logs: Path, skips_fail: bool) -> None:
-        self.logs, self.skips_fail = logs, skips_fail
+    def __init__(self, logs: Path) -> None:
+        self.logs = logs
+        self.skips_fail = True
         self.results: list[Result] = []
         logs.mkdir(parents=True, exist_ok=True)
 

@@ -87,6 +87,12 @@ class Runner(unittest.TestCase):
         self.expect(1, "--long")
         self.assertIn("t0", self.expect(1, "--long"))
 
+    def test_a_skipped_python_case_fails_a_test_of_a_later_tier_that_is_run_by_name(self):
+        self.given("unittest", "echo 'OK (skipped=1)'", "cluster;full")
+        self.given("pytest", "echo '3 passed, 1 skipped, 2 deselected in 0.5s'", "cluster;full")
+        self.expect(1, "unittest")
+        self.expect(1, "pytest")
+
     def test_the_sanitizer_report_of_a_server_fails_a_passing_test(self):
         self.given("passes", 'echo overflow >"${ASAN_OPTIONS##*log_path=}.holdfastd.1"')
         self.expect(1, "--all")
@@ -101,6 +107,7 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.expect(0, "--all"), ["costs", "full-sanitize", "quick-sanitize"])
         self.assertRegex((self.root / "settings").read_text(), r"^20,\n\d{9,},\n$")
         self.assertEqual(len(self.expect(0, "--long")), 7)
+        self.assertEqual(self.expect(0, "*"), ["costs", "full", "quick"])
         self.assertEqual(self.expect(2, "quick", "misspelled"), [])
 
     def test_a_test_without_a_layer_is_an_error(self):
@@ -124,7 +131,7 @@ class Runner(unittest.TestCase):
         self.given("a", labels="cluster;slow")
         self.given("b", "[ -e pipe ] || exit 0; setsid sleep 600 >pipe & wait", "cluster;slow")
         self.given("c", "[ -e repaired ]", "cluster;slow")
-        self.assertEqual(self.expect(3, "--long", "--for", "0s"), [])
+        self.assertEqual(self.expect(3, "--long", "--for", "5m"), [])
         for number in signal.SIGINT, signal.SIGKILL:
             with self.start("--long") as process, open(self.root / "pipe") as pipe:
                 process.send_signal(number)
@@ -135,7 +142,8 @@ class Runner(unittest.TestCase):
         (self.root / "repaired").touch()
         self.assertEqual(self.expect(0, "--long"), ["c"])
         self.assertIn("failed 1 time(s) before: c", self.output)
-        self.assertEqual(self.expect(0, "--long"), ["a", "b", "c"])
+        self.assertEqual(self.expect(0, "--long"), [])
+        self.assertEqual(self.expect(0, "--long", "--restart"), ["a", "b", "c"])
 
 
 unittest.main()
