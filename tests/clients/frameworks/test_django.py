@@ -78,7 +78,11 @@ class Project:
         return self.programs.start("manage.py", "holdfast_worker", *options)
 
 
-@pytest.fixture(params=["django_tasks", "django.tasks"])
+# Debian 12 has no Python for Django 6. There, only tests/run --long asks for it.
+DJANGO_6 = pytest.param("django.tasks", marks=() if os.environ.get("HOLDFAST_DJANGO_6") else pytest.mark.slow)
+
+
+@pytest.fixture(params=["django_tasks", DJANGO_6])
 def project(request, programs, prefix):
     if request.param == "django.tasks":
         if not os.environ.get("HOLDFAST_DJANGO_6"):
