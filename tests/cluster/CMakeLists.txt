@@ -214,7 +214,7 @@ add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/install/monitoring.sh)
 set(packages ${CMAKE_SOURCE_DIR}/tests/install/packages ${CMAKE_BINARY_DIR})
 add_cluster_test(packages "${packages}" slow)
 foreach(release bookworm trixie)
-    add_cluster_test(packages_${release} "${released};${packages};${release}" slow)
+    add_cluster_test(packages_${release} "${packages};${release}" slow)
 endforeach()
 
 # Every command of the operator's pages has its place in a story; with `slow` that story is typed on machines.

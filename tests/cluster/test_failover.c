@@ -340,7 +340,7 @@ static void kills_under_load_lose_nothing(void **state)
     cluster_agree(c);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cluster_unit_test(kill_to_next_confirmed_send),
@@ -354,9 +354,6 @@ int main(int argc, char **argv)
         cluster_unit_test(kills_under_load_lose_nothing),
     };
 
-    if (argc > 1) {
-        cmocka_set_test_filter(argv[1]);
-    }
     if (probe_timing()) {
         cluster_use_default_election_timeout();
     }

@@ -620,6 +620,7 @@ static void a_later_client_is_told_so(void **state)
         memmem(answer, (size_t)len, "the client is newer than this node", 32));
     assert_true(probe_closed(fd, PATIENCE_MS));
     close(fd);
+    assert_false(node_log_contains(c, 1, "timed out waiting for a hello"));
     raised("proto/op.h");
 }
 

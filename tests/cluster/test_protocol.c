@@ -113,6 +113,7 @@ static void w01_length_beyond_any_limit(void **state)
             close(fd);
         }
     }
+    assert_false(node_log_contains(c, node, "timed out waiting for a hello"));
     free(junk);
     watch_end(c, &w);
     cluster_agree(c);
@@ -179,6 +180,7 @@ static void malformed_frames_end_the_connection(void **state)
             close(fd);
         }
     }
+    assert_false(node_log_contains(c, node, "timed out waiting for a hello"));
     free(nested);
     watch_end(c, &w);
     cluster_agree(c);
