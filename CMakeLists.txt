@@ -53,6 +53,10 @@ check_linker_flag(C -fuse-ld=gold HAVE_GOLD)
 if(HAVE_GOLD)
     string(APPEND CMAKE_EXE_LINKER_FLAGS_SANITIZE " -fuse-ld=gold")
 endif()
+if(CMAKE_BUILD_TYPE STREQUAL Sanitize)
+    # OpenSSL allocates in each iteration of a password's hash, which is very slow under the sanitizers.
+    add_compile_definitions(SCRAM_ITERATIONS=4096u)
+endif()
 set(CMAKE_C_FLAGS_THREAD
     "-O1 -g -Wno-format-truncation -Wno-maybe-uninitialized -fno-omit-frame-pointer -fsanitize=thread")
 set(CMAKE_EXE_LINKER_FLAGS_THREAD "-fsanitize=thread")

@@ -15,7 +15,9 @@
 #include "proto/secret.h"
 
 #define SCRAM_MECHANISM  "SCRAM-SHA-256"
+#ifndef SCRAM_ITERATIONS
 #define SCRAM_ITERATIONS 100000u  /* of new passwords */
+#endif
 #define SCRAM_PATIENCE   2000000u /* a client refuses to be kept busy for longer */
 #define SCRAM_SALT_BYTES 16u      /* of new passwords */
 #define SCRAM_NONCE_BYTES 18u     /* of each side; 24 characters */

@@ -157,6 +157,8 @@ add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     # Their time goes into other people's clients; the rules of the same doors run under sanitizers every time.
     set_property(TEST sqs_clients mns_clients rocketmq_clients http_workers console APPEND PROPERTY LABELS unsanitized)
+    # These measure the memory of the gateway, and the CPU time of its logins.
+    set_property(TEST gateway_ports console_sessions APPEND PROPERTY LABELS unsanitized)
     # Only here, where the generated requests can also find memory errors.
     add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh EXAMPLES=5)
     include(${CMAKE_SOURCE_DIR}/tests/doors/ports/allocations/tests.cmake)

@@ -24,7 +24,7 @@ add_executable(make_seeds make_seeds.c)
 target_link_libraries(make_seeds PRIVATE episode testlib)
 # It can make a seed for every tree. The folder does not exist, so nothing is written.
 add_test(NAME make_seeds COMMAND make_seeds ${CMAKE_CURRENT_BINARY_DIR}/no-corpus)
-set_tests_properties(make_seeds PROPERTIES LABELS fuzz TIMEOUT 900)
+set_tests_properties(make_seeds PROPERTIES LABELS "fuzz;slow" TIMEOUT 900)
 
 # The rounds of each target in the first two tiers. --long has ten times as many.
 set(rounds 30000)

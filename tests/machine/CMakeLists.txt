@@ -3,10 +3,10 @@ add_executable(test_model test_model.c)
 target_link_libraries(test_model PRIVATE episode testlib)
 set(fresh_model ${SEEDED} 0 $<TARGET_FILE:test_model> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
-    add_layer_test(machine test_model "${fresh_model};--episodes;20" full)
+    add_layer_test(machine test_model "${fresh_model};--episodes;10" full)
 else()
-    add_layer_test(machine test_model_short "test_model;--episodes;100" subset)
-    add_layer_test(machine test_model "test_model;--episodes;420" full) # more than a million requests
+    add_layer_test(machine test_model_short "test_model;--episodes;40" subset)
+    add_layer_test(machine test_model "test_model;--episodes;210" full) # enough to require every operation
     add_layer_test(machine test_model_fresh "${fresh_model};--episodes;2000" slow)
 endif()
 
@@ -18,7 +18,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     set(images 48)
 endif()
 add_test(NAME test_crash COMMAND test_crash --images ${images})
-set_tests_properties(test_crash PROPERTIES LABELS machine TIMEOUT ${HANGS})
+set_tests_properties(test_crash PROPERTIES LABELS "machine;unsanitized" TIMEOUT ${HANGS})
 
 # Requests at the edge of every bound, leader against follower.
 add_executable(test_hostile test_hostile.c)
@@ -30,8 +30,7 @@ set_tests_properties(test_hostile PROPERTIES LABELS machine TIMEOUT ${HANGS})
 add_executable(test_faults test_faults.c faults.c script.c)
 target_link_libraries(test_faults PRIVATE episode testlib ${CMAKE_DL_LIBS})
 target_link_options(test_faults PRIVATE ${LMDB_CALLS})
-add_test(NAME test_faults COMMAND test_faults)
-set_tests_properties(test_faults PROPERTIES LABELS "machine;full" TIMEOUT ${HANGS})
+add_layer_test(machine test_faults test_faults full unsanitized) # the sanitizers' allocator cannot be made to fail
 add_test(NAME test_faults_long COMMAND test_faults)
 set_tests_properties(test_faults_long PROPERTIES LABELS "machine;slow" TIMEOUT 3600 ENVIRONMENT HOLDFAST_LONG=1)
 

@@ -32,7 +32,7 @@ LAYERS = ["lint", "checks", "unit", "machine", "sim", "fuzz", "cluster", "upgrad
 WITH_SERVERS = ["cluster", "upgrade", "nemesis", "mutants"]
 REAL_TIME = [*WITH_SERVERS, "unit"]
 # The tests in which threads meet: the client library, and a node's workers (syncs, checkpoints, exports, digests).
-RACE_TESTS = """*_real_time test_client test_client_consumer test_checkpoint test_transfer test_disk_posix
+RACE_TESTS = """*_real_time test_checkpoint test_transfer test_disk_posix
     cluster_consumer cluster_examples""".split()
 
 

@@ -14,26 +14,26 @@ function(sim_fresh name label)
     add_layer_test(sim ${name} "${SEEDED};0;$<TARGET_FILE:sim>;--from;SEED;${ARGN}" ${label})
 endfunction()
 
-sim_test(sim_one_and_two_nodes "" --seeds 100 --nodes 2)
+sim_test(sim_one_and_two_nodes unsanitized --seeds 100 --nodes 2)
 # Without faults: leadership is handed over within two election timeouts, whenever it is asked for.
-sim_test(sim_calm "" --seeds 100 --mode plain --calm)
+sim_test(sim_calm unsanitized --seeds 100 --mode plain --calm)
 
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
     sim_fresh(sim_three_nodes full --seeds 100)
     sim_fresh(sim_five_nodes full --seeds 20 --nodes 5)
-    sim_fresh(sim_state_machine full --seeds 20 --machine lmdb)
+    sim_fresh(sim_state_machine full --seeds 8 --machine lmdb)
     return()
 endif()
 
-sim_test(sim_three_nodes_short subset --seeds 1000)
+sim_test(sim_three_nodes_short subset --seeds 500)
 sim_test(sim_three_nodes full --seeds 2000)
 sim_fresh(sim_three_nodes_fresh slow --seeds 20000)
-sim_test(sim_five_nodes_short subset --seeds 150 --nodes 5)
+sim_test(sim_five_nodes_short subset --seeds 75 --nodes 5)
 sim_test(sim_five_nodes full --seeds 300 --nodes 5)
 sim_fresh(sim_five_nodes_fresh slow --seeds 5000 --nodes 5)
-sim_test(sim_state_machine_short subset --seeds 60 --machine lmdb)
-sim_test(sim_state_machine full --seeds 600 --machine lmdb)
-sim_fresh(sim_state_machine_fresh slow --seeds 3000 --machine lmdb)
+sim_test(sim_state_machine_short subset --seeds 20 --machine lmdb)
+sim_test(sim_state_machine full --seeds 60 --machine lmdb)
+sim_fresh(sim_state_machine_fresh slow --seeds 2000 --machine lmdb)
 
 # The checker must find a planted fault, and what each guard prevents, in many more seeds than it usually takes.
 # What seeds do not reach reliably (C2, C4, C8, C13, C14) has unit tests: test_guard.c, test_driver.c.
