@@ -51,6 +51,8 @@ foreach(source ${UNIT_SOURCES})
     get_filename_component(name ${source} NAME_WE)
     add_unit_test(${name} ${source})
 endforeach()
+# These repeat a few requests very often.
+set_property(TEST test_attempt test_many_queues APPEND PROPERTY LABELS unsanitized)
 target_link_libraries(test_where PRIVATE message_model)
 target_link_libraries(test_saved_text PRIVATE daemon)
 foreach(name test_memory test_client test_client_consumer) # they fail allocations one by one

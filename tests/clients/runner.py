@@ -1,6 +1,7 @@
 """Run the cases on one driver. tests/clients/run starts this."""
 
 import importlib
+import os
 import pathlib
 import shutil
 import signal
@@ -22,6 +23,8 @@ LACKS = {
     "js": {"exit", "fork"},
     "java": {"exit", "fork"},
 }
+# Without HOLDFAST_LONG, these cases of heavy load run only with the C client.
+HEAVY = {"bad_jobs", "only_the_killer_collects_further_failures", "twenty_thousand_messages"}
 
 
 def run(name, cluster, lacks):
@@ -54,6 +57,8 @@ def main():
         sys.exit(f"no such case: {' '.join(unknown)}")
     lacks = LACKS[driver] | ({"c", "js"} - {driver})  # what only that library offers or promises
     names = chosen or [name for name, (_, needs) in CASES.items() if not needs & lacks]
+    if not (chosen or driver == "c" or os.environ.get("HOLDFAST_LONG")):
+        names = [name for name in names if name not in HEAVY]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))
     cluster = Cluster(folder / "cluster")

@@ -3,8 +3,8 @@
 # These run a second time with --long, and last longer or go further with HOLDFAST_LONG set.
 set(ALSO_LONG bad_disks dedup delays failover gateway partition redrives restart
     retries schedules snapshots space topics words)
-# These measure memory, page faults or other costs that sanitizers change.
-set(UNSANITIZED large_costs)
+# These measure memory, page faults or other costs that sanitizers change, or repeat a few requests very often.
+set(UNSANITIZED delays hot large_costs space words write_once)
 
 # A node whose calls of LMDB can fail: test_store.
 add_executable(holdfastd_failing ${CMAKE_SOURCE_DIR}/broker/daemon/main.c failing_store.c)
@@ -65,14 +65,15 @@ foreach(source ${CLUSTER_SOURCES})
     endif()
     if(name MATCHES "^slow_")
         add_cluster_test(${program} ${program} slow HOLDFAST_LONG=1)
-    elseif(area IN_LIST UNSANITIZED)
-        add_cluster_test(${program} ${program} unsanitized)
     elseif(area STREQUAL status)
         foreach(walk three_nodes with_logins five_nodes)
             add_cluster_test(${program}_${walk} "${program};${walk}")
         endforeach()
     else()
         add_cluster_test(${program} ${program})
+        if(area IN_LIST UNSANITIZED)
+            set_property(TEST ${program} APPEND PROPERTY LABELS unsanitized)
+        endif()
         if(area IN_LIST ALSO_LONG)
             add_cluster_test(${program}_long ${program} slow HOLDFAST_LONG=1)
         endif()
@@ -159,8 +160,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     set_property(TEST sqs_clients mns_clients rocketmq_clients http_workers console APPEND PROPERTY LABELS unsanitized)
     # These measure the memory of the gateway, and the CPU time of its logins.
     set_property(TEST gateway_ports console_sessions APPEND PROPERTY LABELS unsanitized)
-    # Only here, where the generated requests can also find memory errors.
-    add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh EXAMPLES=5)
+    # Only here, where the generated requests can also find memory errors. The label leaves it to --long.
+    add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh unsanitized EXAMPLES=5)
     include(${CMAKE_SOURCE_DIR}/tests/doors/ports/allocations/tests.cmake)
     return()
 endif()
@@ -201,12 +202,12 @@ add_cluster_test(drill_hosts ${drill}/hosts.py slow)
 add_cluster_test(setup ${CMAKE_SOURCE_DIR}/tests/install/setup.sh)
 # The portable archive in an empty root. Sanitizers need /proc.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
-    add_cluster_test(archive ${CMAKE_SOURCE_DIR}/tests/install/archive.py)
+    add_cluster_test(archive ${CMAKE_SOURCE_DIR}/tests/install/archive.py slow)
     add_cluster_test(wheels "${CMAKE_SOURCE_DIR}/tests/install/wheels/run;${CMAKE_BINARY_DIR}" slow)
     add_cluster_test(wheels_bookworm "${CMAKE_SOURCE_DIR}/tests/install/wheels/run;${CMAKE_BINARY_DIR};bookworm" slow)
 endif()
 # The client library from outside of this tree.
-add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh)
+add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh slow)
 # The pods of deploy/kubernetes, as processes.
 add_cluster_test(kubernetes ${CMAKE_SOURCE_DIR}/tests/install/kubernetes.sh slow)
 # Alarms and dashboard.

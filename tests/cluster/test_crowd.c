@@ -177,7 +177,7 @@ static void clients_leave_files_for_the_node(void **state)
     assert_int_equal(probe_http(http, "/readyz", body, sizeof body), 200);
     assert_true(probe_closed(fds[CONNECTIONS - 1], PATIENCE_MS));
     assert_int_equal(probe_http(http, "/metrics", body, sizeof body), 200);
-    assert_true(probe_metric(body, "holdfast_connections_refused_total", NULL) > 0);
+    assert_true(probe_metric(body, "holdfast_connections_refused_total", "") > 0);
     for (int i = 0; i < CONNECTIONS; i++) {
         if (fds[i] >= 0) {
             close(fds[i]);

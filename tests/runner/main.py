@@ -87,7 +87,7 @@ def builds_for(options: argparse.Namespace) -> list[plan.Build]:
 
 def installation(steps: list[Step]) -> Job:
     """The third-party clients of steps beyond the first tier."""
-    optional = ["--optional"] if any("slow" in step.test.labels for step in steps) else []
+    optional = ["--optional"] if any(step.tiers == {Tier.LONG} for step in steps) else []
     return Job("tools", "install", ["tests/tools/install", *optional])
 
 

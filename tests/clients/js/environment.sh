@@ -12,3 +12,4 @@ link_modules()
     mkdir -p "$1/node_modules"
     ln -s "$modules"/{msgpackr,@opentelemetry,@types} "$1/node_modules"
 }
+unset NODE_EXTRA_CA_CERTS # Node.js would parse these certificates at every start
