@@ -78,7 +78,7 @@ add_library(launcher OBJECT ${CMAKE_SOURCE_DIR}/deploy/launcher.c)
 
 # The generator of proto/spec: its files are up to date, and it rejects a wrong description.
 add_layer_test(unit spec_generated "${CMAKE_SOURCE_DIR}/proto/spec/generate;--check" CC=${CMAKE_C_COMPILER})
-add_layer_test(unit spec_generator ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/test_spec_generator.py CC=${CMAKE_C_COMPILER})
+add_layer_test(unit spec_generator ${CMAKE_CURRENT_SOURCE_DIR}/unit/proto/test_spec_generator.py full CC=${CMAKE_C_COMPILER})
 
 add_layer_test(unit test_replica_growing test_replica full HOLDFAST_LONG=1)
 add_layer_test(unit test_clocks_long test_clocks slow HOLDFAST_LONG=1)
