@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define ANSWER_BYTES (64u << 20)
-#define FROZEN_MS    2000 /* Without a hello for so long, another node is worth a try. */
+#define FROZEN_MS    2000 /* Try another node after this long without a hello. */
 
 /* An answer that came before it was asked for. */
 struct stray {
