@@ -4,8 +4,8 @@
 #   broker -> raftlog -> proto -> libc, msgpack, OpenSSL
 #
 # The rooms table below says for each folder which others its files may include. So no two folders include each other,
-# except for the subfolders of raftlog/machine, which count as part of it, and broker/daemon/inspect, which counts as
-# part of broker/daemon/request.
+# except for the subfolders of raftlog/machine and raftlog/node, which count as part of them, and
+# broker/daemon/inspect, which counts as part of broker/daemon/request.
 #
 # - broker sees of raftlog only raftlog.h and command.h (and machine.h, which raftlog.h brings); broker/tool is a client
 #   like any other, and sees only raftlog/rules: the state machine's checks that need no state. It may
@@ -97,14 +97,15 @@ room_of()
         raftlog/store/page_cache.h) room=page_cache ;;
         raftlog/rules/*) room=rules ;;
         raftlog/machine/*) room=raftlog/machine ;;
+        raftlog/node/*) room=raftlog/node ;;
         *) room=${1%/*} ;;
     esac
 }
 
 # The libuv half of raftlog: everything else must run on a simulator's loop.
 uv_half=' raftlog/raftlog.h raftlog/node/node.c raftlog/node/node.h raftlog/peer/peer.c raftlog/peer/peer.h
-    raftlog/node/preloader.h raftlog/log/disk_posix.c
-    raftlog/log/disk_posix.h raftlog/node/transfer.c raftlog/node/transfer.h '
+    raftlog/node/apply/preloader.h raftlog/log/disk_posix.c
+    raftlog/log/disk_posix.h raftlog/node/refill/transfer.c raftlog/node/refill/transfer.h '
 
 folders=()
 for folder in proto raftlog broker tests; do [ ! -d $folder ] || folders+=("$folder"); done

@@ -6,7 +6,7 @@
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"
-#include "raftlog/node/member_mark.h"
+#include "raftlog/node/members/member_mark.h"
 
 #include <errno.h>
 #include <inttypes.h>

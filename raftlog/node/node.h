@@ -25,24 +25,24 @@
 #ifndef HF_RAFTLOG_NODE_H
 #define HF_RAFTLOG_NODE_H
 
-#include "raftlog/node/cluster_time.h"
-#include "raftlog/node/compare.h"
+#include "raftlog/node/propose/cluster_time.h"
+#include "raftlog/node/apply/compare.h"
 #include "raftlog/log/disk_posix.h"
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/identity.h"
-#include "raftlog/node/exports.h"
-#include "raftlog/node/join.h"
-#include "raftlog/node/linger.h"
+#include "raftlog/node/recovery/exports.h"
+#include "raftlog/node/members/join.h"
+#include "raftlog/node/propose/linger.h"
 #include "raftlog/peer/peer.h"
-#include "raftlog/node/preloader.h"
-#include "raftlog/node/propose.h"
+#include "raftlog/node/apply/preloader.h"
+#include "raftlog/node/propose/propose.h"
 #include "raftlog/raftlog.h"
-#include "raftlog/node/reform.h"
-#include "raftlog/node/replica.h"
-#include "raftlog/node/seed.h"
-#include "raftlog/node/shrink_rule.h"
+#include "raftlog/node/members/reform.h"
+#include "raftlog/node/refill/replica.h"
+#include "raftlog/node/recovery/seed.h"
+#include "raftlog/node/space/shrink_rule.h"
 #include "raftlog/node/statedir.h"
-#include "raftlog/node/witness.h"
+#include "raftlog/node/members/witness.h"
 
 #define NODE_TICK_MS     10
 #define NODE_ALIVE_MS    2000 /* heard from within it: alive */

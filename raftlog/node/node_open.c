@@ -1,10 +1,10 @@
 /* node_open.c: a start: directory, identity, state, machine, then the log if this disk
  * has one, then the network. What is refused is refused here, with a sentence. */
 #include "raftlog/consensus/core_contract.h"
-#include "raftlog/node/damage.h"
-#include "raftlog/node/member_mark.h"
+#include "raftlog/node/apply/damage.h"
+#include "raftlog/node/members/member_mark.h"
 #include "raftlog/node/node.h"
-#include "raftlog/node/rescue.h"
+#include "raftlog/node/recovery/rescue.h"
 #include "raftlog/node/version_check.h"
 
 #include "proto/check.h"

@@ -6,9 +6,9 @@
 #include "raftlog/log/scan.h"
 #include "raftlog/log/snapmark.h"
 #include "raftlog/log/vote.h"
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 #include "raftlog/node/statedir.h"
-#include "raftlog/node/witness.h"
+#include "raftlog/node/members/witness.h"
 #include "raftlog/store/roots.h"
 
 #include <fcntl.h>

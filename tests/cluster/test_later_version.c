@@ -14,7 +14,7 @@
 #include "raftlog/log/identity.h"
 #include "raftlog/log/record.h"
 #include "raftlog/node/node.h"
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 #include "raftlog/peer/handshake.h"
 #include "raftlog/store/store.h"
 #include "tests/lib/cases.h"
@@ -107,7 +107,7 @@ struct format {
 #define IDENTITY "raftlog/log/identity.c"
 #define VOTE     "raftlog/log/vote.c"
 #define SNAPMARK "raftlog/log/snapmark.c"
-#define WITNESS  "raftlog/node/witness.c"
+#define WITNESS  "raftlog/node/members/witness.c"
 
 static const struct format formats[] = {
     {"identity", 1, raise_identity, IDENTITY, NULL},
@@ -122,7 +122,7 @@ static const struct format formats[] = {
     {"snapshot", 2, raise_membership, SNAPMARK, NULL},
     {"witness", 1, raise_magic, WITNESS, NULL},
     {"witness", 2, raise_byte, WITNESS, NULL},
-    {"seed", 0, raise_seed, "raftlog/node/seed.c",
+    {"seed", 0, raise_seed, "raftlog/node/recovery/seed.c",
      "seed of a restored or rescued state cannot be used"},
     {"state-1/checkpoint", 0, raise_checkpoint, "raftlog/store/roots.c",
      "the file is damaged"},
@@ -544,8 +544,8 @@ static void later_words_of_a_peer_are_known_as_such(void **state)
         size_t version; /* where it stands */
         const char *source;
     } words[] = {
-        {PURPOSE_KNOCK, FRAME_KNOCK, 0, "raftlog/node/join.c"},
-        {PURPOSE_RAFT, FRAME_REPORT, 0, "raftlog/node/report.c"},
+        {PURPOSE_KNOCK, FRAME_KNOCK, 0, "raftlog/node/members/join.c"},
+        {PURPOSE_RAFT, FRAME_REPORT, 0, "raftlog/node/health/report.c"},
         {PURPOSE_RAFT, FRAME_RAFT, 8, "raftlog/consensus/rpc.c"},
     };
     struct cluster *c = *state;

@@ -3,7 +3,7 @@
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
 #include "raftlog/image/digest.h"
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 #include "raftlog/node/statedir.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/rig.h"

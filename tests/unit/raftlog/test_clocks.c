@@ -5,7 +5,7 @@
  * at all, is a fault.
  *
  * HOLDFAST_SEED=N runs that seed alone; HOLDFAST_LONG=1 many more, and for longer. */
-#include "raftlog/node/cluster_time.h"
+#include "raftlog/node/propose/cluster_time.h"
 
 #include "tests/lib/op_random.h"
 
@@ -85,7 +85,7 @@ static int64_t wall_of(const struct node *n)
            (w.now_ms - n->wrong_from_ms) * n->wrong_ppm / 1000000;
 }
 
-/* ---- what nodes tell each other: as raftlog/node/report.c ---- */
+/* ---- what nodes tell each other: as raftlog/node/health/report.c ---- */
 
 static void look(struct node *n)
 {

@@ -1,5 +1,5 @@
 /* test_cluster_time.c: the time that entries are stamped with. */
-#include "raftlog/node/cluster_time.h"
+#include "raftlog/node/propose/cluster_time.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

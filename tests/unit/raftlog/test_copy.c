@@ -4,7 +4,7 @@
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/disk_posix.h"
 #include "raftlog/log/identity.h"
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 #include "tests/lib/nodes.h"
 
 #include <dirent.h>

@@ -1,6 +1,6 @@
 /* test_founding.c: a cluster is founded once: nodes that have been in one found no other,
  * also when all their disks are missing. */
-#include "raftlog/node/member_mark.h"
+#include "raftlog/node/members/member_mark.h"
 #include "tests/lib/nodes.h"
 
 #include <fcntl.h>

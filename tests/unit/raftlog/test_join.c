@@ -1,6 +1,6 @@
 /* test_join.c: who may found a cluster, and what knocks and answers carry. */
 #include "raftlog/log/identity.h"
-#include "raftlog/node/join.h"
+#include "raftlog/node/members/join.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

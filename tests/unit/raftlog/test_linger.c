@@ -1,5 +1,5 @@
 /* test_linger.c: loads on a clock of their own, and what lingering makes of them. */
-#include "raftlog/node/linger.h"
+#include "raftlog/node/propose/linger.h"
 #include "tests/lib/probe.h"
 
 #include <setjmp.h>

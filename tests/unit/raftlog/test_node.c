@@ -5,7 +5,7 @@
 #include "raftlog/log/disk_posix.h"
 #include "raftlog/peer/handshake.h"
 #include "raftlog/log/identity.h"
-#include "raftlog/node/transfer.h"
+#include "raftlog/node/refill/transfer.h"
 #include "raftlog/store/store.h"
 #include "tests/lib/nodes.h"
 

@@ -1,5 +1,5 @@
 /* test_propose.c: group commit: which commands share an entry, and who hears what. */
-#include "raftlog/node/propose.h"
+#include "raftlog/node/propose/propose.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

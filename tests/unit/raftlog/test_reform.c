@@ -1,6 +1,6 @@
 /* test_reform.c: the next change of the membership, from what a leader sees. */
 #include "raftlog/log/identity.h"
-#include "raftlog/node/reform.h"
+#include "raftlog/node/members/reform.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

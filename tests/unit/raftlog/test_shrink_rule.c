@@ -1,5 +1,5 @@
 /* test_shrink_rule.c: when a data file is shrunk, second by second. */
-#include "raftlog/node/shrink_rule.h"
+#include "raftlog/node/space/shrink_rule.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

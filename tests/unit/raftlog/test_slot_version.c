@@ -3,7 +3,7 @@
 #include "raftlog/log/identity.h"
 #include "raftlog/log/snapmark.h"
 #include "raftlog/log/vote.h"
-#include "raftlog/node/witness.h"
+#include "raftlog/node/members/witness.h"
 #include "tests/lib/raise.h"
 #include "tests/lib/simdisk.h"
 

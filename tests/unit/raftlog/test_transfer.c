@@ -1,6 +1,6 @@
 /* test_transfer.c: the record that begins a transfer. The stream itself is tested with
  * whole nodes, in test_node.c. */
-#include "raftlog/node/transfer.h"
+#include "raftlog/node/refill/transfer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* test_witness.c: a disk that went back in time is told from one that only started
  * again. */
-#include "raftlog/node/witness.h"
+#include "raftlog/node/members/witness.h"
 #include "tests/lib/simdisk.h"
 
 #include <setjmp.h>

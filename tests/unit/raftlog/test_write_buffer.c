@@ -1,6 +1,6 @@
 /* test_write_buffer.c: what stays in memory, what reaches LMDB, and when a checkpoint waits. */
 #include "proto/bytes.h"
-#include "raftlog/node/checkpoint_rule.h"
+#include "raftlog/node/apply/checkpoint_rule.h"
 #include "raftlog/store/store.h"
 #include "tests/lib/rig.h"
 

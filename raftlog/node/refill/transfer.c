@@ -1,5 +1,5 @@
 /* transfer.c: what both sides of a transfer say; see transfer.h. */
-#include "raftlog/node/transfer.h"
+#include "raftlog/node/refill/transfer.h"
 
 #include "proto/bytes.h"
 

@@ -4,11 +4,11 @@
  * log, so no answer waits for the store's file. A checkpoint makes the state durable
  * without stopping; the log is cut when it is longer than checkpoint_bytes or space is
  * scarce, and never above the newest checkpoint. */
-#include "raftlog/node/damage.h"
+#include "raftlog/node/apply/damage.h"
 
 #include "proto/check.h"
 #include "proto/later_version.h"
-#include "raftlog/node/checkpoint_rule.h"
+#include "raftlog/node/apply/checkpoint_rule.h"
 #include "raftlog/store/store.h"
 
 #include <stdio.h>

@@ -7,12 +7,12 @@
  *
  * The export and at most one other job are on workers; while they run nothing is freed: a
  * failure is remembered and the end comes with their return. */
-#include "raftlog/node/transfer.h"
+#include "raftlog/node/refill/transfer.h"
 
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/image/delta.h"
-#include "raftlog/node/spool.h"
+#include "raftlog/node/refill/spool.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* voter_clocks.c: see voter_clocks.h. */
-#include "raftlog/node/voter_clocks.h"
+#include "raftlog/node/propose/voter_clocks.h"
 
 #include "proto/check.h"
 #include "proto/planted.h"

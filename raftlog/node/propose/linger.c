@@ -1,5 +1,5 @@
 /* linger.c: see linger.h. */
-#include "raftlog/node/linger.h"
+#include "raftlog/node/propose/linger.h"
 
 #define WINDOW_US      ((int64_t)40000)
 #define LINGER_WINDOWS 200 /* then the rate without lingering is measured again */

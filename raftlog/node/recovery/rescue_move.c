@@ -1,6 +1,6 @@
 /* rescue_move.c: steps 2 to 4 of a rescue: old files out, new ones in, so that dying
  * anywhere loses neither. */
-#include "raftlog/node/rescue.h"
+#include "raftlog/node/recovery/rescue.h"
 
 #include "proto/status.h"
 #include "raftlog/store/roots.h"

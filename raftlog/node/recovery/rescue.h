@@ -15,7 +15,7 @@
 #ifndef HF_RAFTLOG_RESCUE_H
 #define HF_RAFTLOG_RESCUE_H
 
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 
 #include <stdbool.h>
 

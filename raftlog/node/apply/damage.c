@@ -1,5 +1,5 @@
 /* damage.c: see damage.h. */
-#include "raftlog/node/damage.h"
+#include "raftlog/node/apply/damage.h"
 
 #include "raftlog/store/roots.h"
 

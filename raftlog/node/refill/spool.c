@@ -1,5 +1,5 @@
 /* spool.c: see spool.h. */
-#include "raftlog/node/spool.h"
+#include "raftlog/node/refill/spool.h"
 
 #include "proto/check.h"
 #include "raftlog/image/stream.h"

@@ -1,5 +1,5 @@
 /* witness.c: see witness.h. */
-#include "raftlog/node/witness.h"
+#include "raftlog/node/members/witness.h"
 
 #include "proto/crc32c.h"
 #include "proto/planted.h"

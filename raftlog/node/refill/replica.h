@@ -12,7 +12,7 @@
 #ifndef HF_RAFTLOG_REPLICA_H
 #define HF_RAFTLOG_REPLICA_H
 
-#include "raftlog/node/transfer.h"
+#include "raftlog/node/refill/transfer.h"
 
 #define REPLICA_QUEUE        16u
 #define REPLICA_REMOVED_DIRS 4u

@@ -1,5 +1,5 @@
 /* checkpoint_rule.c: see checkpoint_rule.h. */
-#include "raftlog/node/checkpoint_rule.h"
+#include "raftlog/node/apply/checkpoint_rule.h"
 
 #define CHEAP_BYTES    (2U << 20) /* so little is not worth a longer log */
 #define LOG_PER_BYTE   10U        /* of log for each byte that a checkpoint writes */

@@ -1,5 +1,5 @@
 /* member_mark.c: see member_mark.h. */
-#include "raftlog/node/member_mark.h"
+#include "raftlog/node/members/member_mark.h"
 
 #include "proto/status.h"
 

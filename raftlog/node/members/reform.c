@@ -1,5 +1,5 @@
 /* reform.c: see reform.h. */
-#include "raftlog/node/reform.h"
+#include "raftlog/node/members/reform.h"
 
 #include "raftlog/log/identity.h"
 

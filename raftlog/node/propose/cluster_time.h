@@ -21,7 +21,7 @@
 #ifndef HF_RAFTLOG_CLUSTER_TIME_H
 #define HF_RAFTLOG_CLUSTER_TIME_H
 
-#include "raftlog/node/voter_clocks.h"
+#include "raftlog/node/propose/voter_clocks.h"
 
 #define CLUSTER_TIME_FORWARD_PER_MILLE 1
 #define CLUSTER_TIME_BACK_PER_MILLE    10

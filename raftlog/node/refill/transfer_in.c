@@ -8,7 +8,7 @@
  *
  * While the worker runs nothing is freed: a failure closes the pipe, and the end comes with the
  * worker's return. */
-#include "raftlog/node/transfer.h"
+#include "raftlog/node/refill/transfer.h"
 
 #include "proto/check.h"
 #include "proto/bytes.h"

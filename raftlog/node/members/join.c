@@ -1,5 +1,5 @@
 /* join.c: see join.h. */
-#include "raftlog/node/join.h"
+#include "raftlog/node/members/join.h"
 
 #include "proto/check.h"
 #include "proto/bytes.h"

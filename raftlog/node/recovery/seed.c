@@ -1,5 +1,5 @@
 /* seed.c: see seed.h. */
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 
 #include "proto/crc32c.h"
 #include "proto/status.h"

@@ -1,5 +1,5 @@
 /* shrink_rule.c: see shrink_rule.h. */
-#include "raftlog/node/shrink_rule.h"
+#include "raftlog/node/space/shrink_rule.h"
 
 #define GAIN_BYTES        (32ull << 20)
 #define SCARCE_GAIN_BYTES (4ull << 20)

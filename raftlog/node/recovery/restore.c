@@ -6,7 +6,7 @@
 #include "raftlog/image/digest.h"
 #include "raftlog/log/disk_files.h"
 #include "raftlog/store/roots.h"
-#include "raftlog/node/seed.h"
+#include "raftlog/node/recovery/seed.h"
 #include "raftlog/node/statedir.h"
 
 #include <dirent.h>

@@ -1,5 +1,5 @@
 /* propose.c: see propose.h. */
-#include "raftlog/node/propose.h"
+#include "raftlog/node/propose/propose.h"
 
 #include "proto/check.h"
 

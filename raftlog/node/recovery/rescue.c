@@ -1,6 +1,6 @@
 /* rescue.c: raftlog_rescue: look at a survivor's data directory, say what it holds, and
  * build the state that a new cluster goes on with. rescue_move.c puts it in place. */
-#include "raftlog/node/rescue.h"
+#include "raftlog/node/recovery/rescue.h"
 
 #include "proto/check.h"
 #include "proto/later_version.h"

@@ -11,7 +11,7 @@
 #ifndef HF_RAFTLOG_REFORM_H
 #define HF_RAFTLOG_REFORM_H
 
-#include "raftlog/node/join.h"
+#include "raftlog/node/members/join.h"
 
 enum reform_kind {
     REFORM_NOTHING,

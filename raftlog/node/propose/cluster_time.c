@@ -1,5 +1,5 @@
 /* cluster_time.c: see cluster_time.h. */
-#include "raftlog/node/cluster_time.h"
+#include "raftlog/node/propose/cluster_time.h"
 
 #include "proto/planted.h"
 
