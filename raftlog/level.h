@@ -69,12 +69,13 @@
  *      a release keeps its `reason`; a delivery that is taken back returns its share of `rate` and `group_rate`
  *      the breaker of a push target spreads its probes and reviews its waits (push/breaker.h)
  *      a node's data file may have runs (store/runs.h)
+ *   6  release 0.5.0:
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
 /* That this program knows. A release keeps at least the last two. */
 #define LEVEL_LOWEST  1u
-#define LEVEL_HIGHEST 5u
+#define LEVEL_HIGHEST 6u
 
 #endif
