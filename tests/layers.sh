@@ -13,7 +13,7 @@
 # - Of the client library, the gateway sees only holdfast.h and proto/client/embed.h, which is the room "embed".
 # - holdfast.h, which is installed, includes nothing of ours.
 # - The doors of the gateway (broker/gateway/doors/*/) stand on its floor and never on each other; its main.c opens them.
-# - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store/store.c, <raft.h> in raftlog/consensus/core.c, OpenSSL's
+# - <msgpack.h> lives in proto/pack.c, <lmdb.h> in raftlog/store, <raft.h> in raftlog/consensus/core.c, OpenSSL's
 #   hashes in proto/secret.c and raftlog/peer/handshake.c, its TLS in proto/tls.c, its RSA in
 #   broker/gateway/push/mns_key.c, and the alerts of libcurl's connections in tls_watch.c beside it.
 # - <nghttp2/nghttp2.h> lives in broker/gateway/net/grpc_inside.h.
@@ -139,7 +139,7 @@ while IFS=: read -r file line text; do
         esac
     fi
     case "$target" in
-        lmdb.h) [ "$file" = raftlog/store/store.c ] || refuse "$where" "<lmdb.h> belongs to raftlog/store/store.c" ;;
+        lmdb.h|*/store_lmdb.h) [ "${file%/*}" = raftlog/store ] || refuse "$where" "<lmdb.h> belongs to raftlog/store" ;;
         msgpack.h|msgpack/*)
             [ "$file" = proto/pack.c ] || refuse "$where" "<$target> belongs to proto/pack.c" ;;
         raft.h|raft/*)

@@ -1,4 +1,4 @@
-/* store_inside.h: what store.c (LMDB), records.c (reads and writes) and their neighbours share. */
+/* store_inside.h: what filed.c (LMDB), records.c (reads and writes) and their neighbours share. */
 #ifndef HF_RAFTLOG_STORE_INSIDE_H
 #define HF_RAFTLOG_STORE_INSIDE_H
 
@@ -98,7 +98,7 @@ static inline struct runs *store_runs(struct store *s, enum store_tree tree)
     return &s->runs[index];
 }
 
-/* The records of one table alone (store.c, runs.h), by its cursor in LMDB. A failure fails the
+/* The records of one table alone (filed.c, runs.h), by its cursor in LMDB. A failure fails the
  * store. Keys and values are borrowed until the next write to that table, or the commit. */
 bool filed_seek(struct store *s, unsigned table, struct slice from, struct slice *key,
                 struct slice *value);

@@ -14,7 +14,7 @@ target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 # A node whose state has one tree more, as one of a later release: test_later_version. All that knows how many there are.
 set(more_sources)
 foreach(source ${RAFTLOG_SOURCES})
-    file(STRINGS ${source} uses REGEX "STORE_TREES|STORE_TREE_MAP|store_inside\\.h")
+    file(STRINGS ${source} uses REGEX "STORE_TREES|STORE_TREE_MAP|store_(inside|lmdb)\\.h")
     if(uses)
         list(APPEND more_sources ${source})
     endif()
