@@ -96,16 +96,25 @@ class Workers(Drills):
 
 class Quick(Workers):
     def test_a_repeated_side_effect_fails_the_check(self):
-        Path("jobs.txt").write_text("ann\r\nbob\r\n")
+        Path("jobs.txt").write_text("ann\r\n \r\nbob\r\n\r\n")
         flags = "--fault", "crash", "--hold", "0", "--check", 'test -z "$(sort charged | uniq -d)"'
         drill = self.worker(
             *"holdfast worker mail --timeout 2m -- sh -c".split(), 'echo "$(cat)" >>charged', flags=flags
         )
         result = drill.result("FAIL")
         self.assertRegex(reason(result), "^--check exited with 1")
-        self.assertEqual([step["passed"] for step in result["worker"]["steps"]], [True] * 4)
+        self.assertEqual([step["passed"] for step in result["worker"]["steps"]], [True] * 3)
+        self.assertEqual(result["worker"]["jobs"], 2)
+        self.assertIn("jobs lost by sigterm (too few lines)", result["not_tested"])
         self.assertEqual(set(Path("charged").read_text().split()), {"ann", "bob"})
         self.assertIn("at least twice", drill.told().splitlines()[0])
+
+    def test_the_replay_does_not_hide_a_lost_job(self):
+        work = 'mkdir -p "seen/$DRILL_WORKER"; grep -q user19 && mkdir lost || mkdir -p "done/$HOLDFAST_ID"'
+        flags = "--fault", "crash", "--hold", "0", "--check", "test $(ls done | wc -l) = 20"
+        result = self.worker(*"holdfast worker mail --timeout 2m -- sh -c".split(), work, flags=flags).result("FAIL")
+        self.assertRegex(reason(result), "^--check exited with 1 before the replay")
+        self.assertEqual((len(os.listdir("done")), sorted(os.listdir("seen"))), (19, ["1", "2"]))
 
 
 class Bad(Workers):
@@ -154,6 +163,7 @@ class Good(Workers):
     def test_sqs(self):
         result = self.passes(self.tool("boto3") / "bin/python", "-c", SQS)
         self.assertIn("side effects were not checked", "\n".join(result["summary"]))
+        self.assertIn("early acks and other lost jobs", result["not_tested"])
 
 
 class Manual(Workers):

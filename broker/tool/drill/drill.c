@@ -144,7 +144,7 @@ static bool inject_faults(struct drill *d)
     case MODE_BREAK:
         return drill_break(d);
     case MODE_LOCAL:
-        return drill_pause(d, AFTER_MS) && drill_local_faults(d, NULL);
+        return drill_pause(d, AFTER_MS) && drill_local_faults(d);
     case MODE_WORKER:
         return worker_run(d);
     default:

@@ -49,6 +49,7 @@ struct drill {
     json_t *faults;
     unsigned leader_changes;
     int64_t longest_gap_ms; /* Real time without a confirmed send. */
+    bool hurries;           /* A step waits for only a millisecond. */
     bool draining;
     bool drained; /* It is known which messages are lost. */
     bool altered; /* The queues were changed, so no check applies. */
@@ -113,13 +114,12 @@ bool drill_await_others(struct drill *d);
 
 /* ---- faults_local.c ---- */
 
-/* Inject the chosen faults. `served`, which may be NULL, runs once in each of them, as
- * soon as the cluster serves again. */
-bool drill_local_faults(struct drill *d,
-                        bool (*served)(struct drill *d, const char *fault));
+bool drill_local_faults(struct drill *d);
 
 /* ---- finish.c ---- */
 
+/* Run --check. `when` is appended to its result in the timeline and the verdict. */
+bool drill_run_check(struct drill *d, const char *when);
 /* Receive what is left, run the last checks, and stop the workload. */
 void drill_finish(struct drill *d);
 

@@ -1,6 +1,7 @@
 /* faults_local.c: the faults of `drill --local`, in an order that the seed decides. */
 #include "broker/tool/drill/drill.h"
 
+#include "broker/tool/drill/worker.h"
 #include "proto/client/backoff.h"
 
 #define BETWEEN_MS 1000
@@ -59,8 +60,7 @@ static void repair(struct drill *d, enum drill_fault fault, unsigned node)
     }
 }
 
-static bool run_fault(struct drill *d, enum drill_fault fault, struct backoff *random,
-                      bool (*served)(struct drill *d, const char *fault))
+static bool run_fault(struct drill *d, enum drill_fault fault, struct backoff *random)
 {
     const char *name = drill_fault_names[fault];
     unsigned leader = (unsigned)d->monitor.leader;
@@ -74,23 +74,26 @@ static bool run_fault(struct drill *d, enum drill_fault fault, struct backoff *r
     bool observed;
 
     d->monitor.tells = false; /* The next line says it. */
-    observed = inject(d, fault, node) &&
-               (node != leader || drill_await_failover(d, leader, term));
-    if (observed && drill_pause(d, d->options.hold_ms) && served != NULL && node != 0) {
-        (void)served(d, name);
+    observed = inject(d, fault, node);
+    if (d->worker != NULL) {
+        worker_continue(d->worker);
+    }
+    observed = observed && (node != leader || drill_await_failover(d, leader, term));
+    if (observed && drill_pause(d, d->options.hold_ms) && d->worker != NULL &&
+        node != 0) {
+        (void)worker_after_fault(d, name);
     }
     repair(d, fault, node);
     drill_mark(d, entry, "repaired_ms");
     d->monitor.tells = true;
-    if (drill_await_recovery(d) && served != NULL && node == 0) {
-        (void)served(d, name);
+    if (drill_await_recovery(d) && d->worker != NULL && node == 0) {
+        (void)worker_after_fault(d, name);
     }
     drill_end_fault(d, entry, observed);
     return drill_goes_on(d);
 }
 
-bool drill_local_faults(struct drill *d,
-                        bool (*served)(struct drill *d, const char *fault))
+bool drill_local_faults(struct drill *d)
 {
     enum drill_fault order[FAULTS];
     struct backoff random;
@@ -109,7 +112,9 @@ bool drill_local_faults(struct drill *d,
     }
     for (int i = 0; i < count; i++) {
         if (!drill_pause(d, BETWEEN_MS) || !drill_await_health(d, "before a fault") ||
-            !run_fault(d, order[i], &random, served)) {
+            (d->worker != NULL && (!worker_catch(d, drill_fault_names[order[i]]) ||
+                                   !drill_await_health(d, "before a fault"))) ||
+            !run_fault(d, order[i], &random)) {
             return false;
         }
     }

@@ -133,7 +133,7 @@ static void compare_digests(struct drill *d)
     free(nodes);
 }
 
-static void run_check(struct drill *d)
+bool drill_run_check(struct drill *d, const char *when)
 {
     char cluster[sizeof d->sandbox.cluster + 32];
     const char *set[] = {cluster, NULL};
@@ -147,21 +147,21 @@ static void run_check(struct drill *d)
     error = process_start_shell(&check, d->options.check,
                                 d->options.local ? local : (struct process_setup){0});
     if (error != 0) {
-        journal_doubt(&d->journal, "cannot run --check: %s", strerror(error));
-        return;
+        return journal_doubt(&d->journal, "cannot run --check: %s", strerror(error));
     }
     while (process_runs(&check) && drill_step(d)) {
     }
     d->check_ran = !process_runs(&check);
     d->check_passed = process_succeeded(&check);
     if (d->check_passed) {
-        journal_note(&d->journal, "--check succeeded");
+        journal_note(&d->journal, "--check succeeded%s", when);
     } else if (d->check_ran) {
-        journal_fail(&d->journal, "--check %s: %s", process_end_text(&check, end),
-                     d->options.check);
+        journal_fail(&d->journal, "--check %s%s: %s", process_end_text(&check, end),
+                     when, d->options.check);
     }
     process_print_output(&check, d->journal.out, "--check");
     process_kill(&check);
+    return drill_goes_on(d);
 }
 
 static void judge_pauses(struct drill *d)
@@ -198,7 +198,7 @@ void drill_finish(struct drill *d)
                      json_string_value(json_object_get(d->checker.first, "text")));
     }
     if (drill_goes_on(d) && d->options.check != NULL) {
-        run_check(d);
+        (void)drill_run_check(d, "");
     }
     judge_pauses(d);
 }

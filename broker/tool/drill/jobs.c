@@ -1,6 +1,7 @@
 /* jobs.c: see jobs.h. */
 #include "broker/tool/drill/jobs.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,11 +26,20 @@ static int read_settings(struct jobs *j, struct tool *t)
     return TOOL_DONE;
 }
 
+static bool is_blank(const char *line, size_t len)
+{
+    while (len > 0 && isspace((unsigned char)line[len - 1])) {
+        len--;
+    }
+    return len == 0;
+}
+
 int jobs_read(struct jobs *j, struct tool *t, const char *queue, const char *path)
 {
     FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     const char *line;
     size_t len;
+    size_t number = 0;
     bool read;
 
     if (in == NULL) {
@@ -44,10 +54,14 @@ int jobs_read(struct jobs *j, struct tool *t, const char *queue, const char *pat
     j->items = calloc(JOBS_MAX, sizeof *j->items);
     while (read && j->items != NULL &&
            (line = text_file_line(&j->file, &len)) != NULL) {
+        number++;
+        if (is_blank(line, len)) {
+            continue;
+        }
         if (j->count == JOBS_MAX) {
             return tool_usage(t, "--lines %s has more than %u lines", path, JOBS_MAX);
         }
-        j->items[j->count++].body = hf_data(line, len);
+        j->items[j->count++] = (struct job){.body = hf_data(line, len), .line = number};
     }
     if (j->file.input.why != NULL) {
         return tool_usage(t, "--lines %s: %s: %s", path, j->file.input.why,
@@ -61,6 +75,28 @@ void jobs_done(struct jobs *j)
 {
     text_file_done(&j->file);
     free(j->items);
+}
+
+void jobs_share(struct jobs *j, size_t steps_left)
+{
+    if (j->warm_up == 0) {
+        j->warm_up = j->sent;
+    }
+    /* Rounding down leaves scarce lines to the last steps, which find the most losses. */
+    j->allowed = j->sent + (j->count - j->sent) / steps_left;
+    if (j->allowed == 0) {
+        j->allowed = 1;
+    }
+}
+
+bool jobs_is_sent_once(const struct jobs *j, struct hf_id id)
+{
+    for (size_t i = j->warm_up; i < j->sent; i++) {
+        if (memcmp(&j->items[i].id, &id, sizeof id) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 int jobs_create_queue(struct jobs *j, struct hf_client *client, struct hf_error *error)
@@ -103,9 +139,10 @@ int jobs_feed(struct jobs *j, struct hf_client *client, struct hf_error *error)
     struct hf_send_result result;
     int rc;
 
-    if (j->sent == j->count) {
+    if (j->sent == j->allowed) {
+        size_t choice = j->warm_up > 0 ? j->warm_up : j->sent;
         struct hf_replay replay = {.has_id = 1,
-                                   .id = j->items[j->replays++ % j->count].id};
+                                   .id = j->items[j->replays++ % choice].id};
 
         (void)hf_replay(client, j->queue, &replay, NULL,
                         NULL); /* It may not be acked. */

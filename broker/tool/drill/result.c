@@ -111,8 +111,8 @@ static json_t *not_tested(const struct drill *d)
     } else if (mode == MODE_WATCH && d->leader_changes == 0) {
         json_array_append_new(all, json_string("failover"));
     }
-    if (mode == MODE_WORKER && !d->check_ran) {
-        json_array_append_new(all, json_string("the worker's side effects"));
+    if (mode == MODE_WORKER) {
+        worker_not_tested(d, all);
     }
     return all;
 }

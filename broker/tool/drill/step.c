@@ -168,7 +168,8 @@ static bool check_returns(struct drill *d, int64_t ms)
 
 bool drill_step(struct drill *d)
 {
-    (void)hf_poll(d->monitor.client, NULL, 0, STEP_MS); /* Errors reach the calls. */
+    /* Errors reach the calls. */
+    (void)hf_poll(d->monitor.client, NULL, 0, d->hurries ? 1 : STEP_MS);
     if (signals > 0 && !d->told.interrupt) {
         d->told.interrupt = true;
         journal_doubt(&d->journal, "the drill was interrupted");

@@ -2,8 +2,9 @@
  *
  * The drill knows nothing about the worker's language or protocol. It sees the process
  * and the queue, and a lease does not say which process holds it. So SIGTERM goes to both
- * workers at once, and SIGKILL to one that has run alone. To catch even a fast worker with
- * a message, the drill stops it with SIGSTOP, looks for leases, and then sends the signal. */
+ * workers at once, SIGKILL goes to one that has run alone, and one must ack while SIGSTOP
+ * holds the other. To catch even a fast worker with a message, the drill stops it with
+ * SIGSTOP, looks for leases, injects the fault, and lets it continue. */
 #include "broker/tool/drill/worker.h"
 
 #include "broker/tool/drill/jobs.h"
@@ -13,11 +14,13 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define COPIES    2
-#define BACKLOG   4 /* Jobs that are ready or leased while the workers are kept busy. */
-#define FEED_MS   50
-#define SETTLE_MS 150 /* For the requests that a worker wrote before it was stopped. */
+#define FEED_MS   100
+#define BEGIN_MS  50   /* For a worker to begin a job that it has received. */
+#define ALONE_MS  1000 /* The first period in which a worker must ack alone. */
+#define SETTLE_MS 150  /* For the requests that a worker wrote before it was stopped. */
 #define HELD_MAX  64u
 /* How long a gateway or a node may take to release the messages of a closed connection. */
 #define RELEASE_MS 15000
@@ -34,8 +37,11 @@ struct worker {
     struct process copies[COPIES];
     bool may_exit;
     bool has_acked;
-    bool feeding;
-    int64_t fed_ms;
+    bool is_standby[COPIES]; /* It took no job even before the first fault. */
+    int64_t job_ms;          /* The longest wait for an ack so far. */
+    int blamed;              /* Whose output is printed after a failure. */
+    size_t shares;           /* Steps that have yet to get their lines. */
+    json_t *unjudged; /* Names of the steps in which --check could see no loss. */
     struct jobs_counts counts; /* As of the last look. */
     struct held held[HELD_MAX];
     size_t held_count;
@@ -58,6 +64,7 @@ int worker_open(struct drill *d)
     d->worker = w;
     w->argv = memcpy(argv, t->words, t->word_count * sizeof *argv);
     w->steps = json_array();
+    w->unjudged = json_array();
     w->program = spawn_find_program(argv[0]);
     if (w->program == NULL) {
         return tool_usage(t, "%s was not found, or is not executable", argv[0]);
@@ -70,6 +77,7 @@ static void kill_all(struct worker *w)
     for (int i = 0; i < COPIES; i++) {
         process_kill(&w->copies[i]);
     }
+    w->may_exit = false;
 }
 
 void worker_close(struct worker *w)
@@ -78,6 +86,7 @@ void worker_close(struct worker *w)
         kill_all(w);
         jobs_done(&w->jobs);
         json_decref(w->steps);
+        json_decref(w->unjudged);
         free(w->program);
         free(w->argv);
         free(w);
@@ -90,6 +99,29 @@ json_t *worker_json(const struct worker *w)
                      "jobs", (json_int_t)w->jobs.count, "steps", w->steps);
 }
 
+void worker_not_tested(const struct drill *d, json_t *list)
+{
+    const struct worker *w = d->worker;
+
+    json_array_append_new(list, json_string("jobs that fail or kill their process"));
+    if (!d->check_ran) {
+        json_array_append_new(list, json_string("the worker's side effects"));
+        json_array_append_new(list, json_string("early acks and other lost jobs"));
+    }
+    for (size_t i = 0; i < json_array_size(w->unjudged) && d->check_ran; i++) {
+        json_array_append_new(
+            list, journal_text("jobs lost by %s (too few lines)",
+                               json_string_value(json_array_get(w->unjudged, i))));
+    }
+    for (int i = 0; i < COPIES; i++) {
+        if (w->is_standby[i]) {
+            json_array_append_new(
+                list, journal_text("the failover of worker %d (it took no job before)",
+                                   i + 1));
+        }
+    }
+}
+
 /* ---- processes ---- */
 
 static bool start(struct drill *d, int copy)
@@ -100,8 +132,9 @@ static bool start(struct drill *d, int copy)
     struct worker *w = d->worker;
     char cluster[sizeof d->sandbox.cluster + 32];
     char endpoint[SANDBOX_ADDRESS + 32];
-    const char *set[3 + sizeof defaults / sizeof *defaults] = {cluster, endpoint};
-    size_t count = 2;
+    const char *set[4 + sizeof defaults / sizeof *defaults] = {
+        cluster, endpoint, copy == 0 ? "DRILL_WORKER=1" : "DRILL_WORKER=2"};
+    size_t count = 3;
     int error;
 
     (void)snprintf(cluster, sizeof cluster, "HOLDFAST_CLUSTER=%s", d->sandbox.cluster);
@@ -172,8 +205,8 @@ static bool feed(struct drill *d)
 
     return jobs_feed(jobs, patient_client(d), &error) == HF_OK ||
            journal_doubt(&d->journal, "cannot send line %zu to the queue %s: %s, %s",
-                         jobs->sent + 1, jobs->queue, hf_status_name(error.status),
-                         error.sentence);
+                         jobs->items[jobs->sent].line, jobs->queue,
+                         hf_status_name(error.status), error.sentence);
 }
 
 /* A step, and then fresh counts. */
@@ -197,7 +230,6 @@ static bool look(struct drill *d)
 void worker_step(struct drill *d)
 {
     struct worker *w = d->worker;
-    struct jobs_counts counts;
     char end[PROCESS_END_TEXT];
 
     for (int i = 0; i < COPIES && !w->may_exit; i++) {
@@ -206,6 +238,7 @@ void worker_step(struct drill *d)
         if (p->pid == 0 || process_runs(p)) {
             continue;
         }
+        w->blamed = i;
         if (w->has_acked) {
             journal_fail(&d->journal, "the worker %s, although it must keep running",
                          process_end_text(p, end));
@@ -215,36 +248,26 @@ void worker_step(struct drill *d)
         }
         return;
     }
-    /* Without a leader a request would block, and the fault might never be repaired. */
-    if (w->feeding && drill_now_ms(d) - w->fed_ms >= FEED_MS &&
-        d->monitor.leader != 0 && d->monitor.health.serves &&
-        d->view.served_ms > w->fed_ms) {
-        w->fed_ms = drill_now_ms(d);
-        if (jobs_count(&w->jobs, drill_client(d), &counts) == HF_OK &&
-            counts.ready + counts.leased < BACKLOG) {
-            (void)feed(d);
-        }
-    }
 }
 
-/* False if the drill stops, or the workers ack nothing for --recover-within. */
-static bool await_acks(struct drill *d, uint64_t more)
+/* Wait for one more ack. A stopped worker may get some jobs, so more follow, ever slower. */
+static bool feed_until_ack(struct drill *d, int64_t limit_ms)
 {
     struct worker *w = d->worker;
-    uint64_t wanted = w->counts.acked + more;
-    uint64_t seen = w->counts.acked;
-    int64_t seen_ms = drill_now_ms(d);
+    uint64_t acked = w->counts.acked;
+    int64_t began_ms = drill_now_ms(d);
+    int64_t due_ms = 0;
 
-    while (w->counts.acked < wanted) {
-        if (!look(d) || drill_now_ms(d) - seen_ms >= d->options.recover_ms) {
-            return false;
+    for (int64_t ms = 0; ms < limit_ms; ms = drill_now_ms(d) - began_ms) {
+        if (w->counts.ready == 0 && ms >= due_ms && feed(d)) {
+            due_ms = 4 * ms + FEED_MS;
         }
-        if (w->counts.acked != seen) {
-            seen = w->counts.acked;
-            seen_ms = drill_now_ms(d);
+        if (!look(d) || w->counts.acked > acked) {
+            w->job_ms = MAX(w->job_ms, ms);
+            return drill_goes_on(d);
         }
     }
-    return true;
+    return false;
 }
 
 /* `name` is for the error. */
@@ -276,18 +299,42 @@ static bool await_ack_of(struct drill *d, struct hf_id id, int64_t limit_ms,
     return false;
 }
 
+static bool await_job(struct drill *d, const struct job *job)
+{
+    char name[48];
+
+    (void)snprintf(name, sizeof name, "the job of line %zu", job->line);
+    return await_ack_of(d, job->id, d->options.recover_ms, name);
+}
+
 static bool await_sent_jobs(struct drill *d)
 {
     struct jobs *jobs = &d->worker->jobs;
-    char name[48];
 
     for (size_t i = 0; i < jobs->sent; i++) {
-        (void)snprintf(name, sizeof name, "the job of line %zu", i + 1);
-        if (!await_ack_of(d, jobs->items[i].id, d->options.recover_ms, name)) {
+        if (!await_job(d, &jobs->items[i])) {
             return false;
         }
     }
-    return true;
+    return look(d);
+}
+
+/* The other worker is stopped while it is idle, and at first only briefly, so that its
+ * leases do not expire. */
+static bool acks_alone(struct drill *d, int copy)
+{
+    struct process *other = &d->worker->copies[1 - copy];
+    int64_t left_ms = d->options.recover_ms;
+    bool acked = false;
+
+    for (int64_t ms = ALONE_MS + d->worker->job_ms;
+         !acked && left_ms > 0 && await_sent_jobs(d); ms *= 2) {
+        process_signal_group(other, SIGSTOP);
+        acked = feed_until_ack(d, MIN(ms, d->options.recover_ms));
+        process_signal_group(other, SIGCONT);
+        left_ms -= ms;
+    }
+    return acked;
 }
 
 static void list_held(struct drill *d)
@@ -312,32 +359,66 @@ static void list_held(struct drill *d)
     hf_messages_free(leased);
 }
 
-/* Afterwards all workers are stopped by SIGSTOP, and `held` has their messages. */
-static bool catch_with_message(struct drill *d)
+/* Give each worker a job, and wait until one is received. */
+static bool occupy(struct drill *d, int64_t end_ms)
+{
+    struct worker *w = d->worker;
+    uint64_t received = w->counts.received;
+
+    for (int i = 0; i < COPIES; i++) {
+        if (w->copies[i].pid != 0 && !feed(d)) {
+            return false;
+        }
+    }
+    d->hurries = true;
+    while (look(d) && w->counts.received == received && drill_now_ms(d) < end_ms) {
+    }
+    d->hurries = false;
+    return drill_goes_on(d);
+}
+
+static bool holds_message(struct drill *d)
+{
+    if (!drill_pause(d, SETTLE_MS)) {
+        return false;
+    }
+    list_held(d);
+    return d->worker->held_count > 0;
+}
+
+/* The first attempt stops the workers within a job. Later ones stop them as they wait or
+ * as they receive, in turn. */
+bool worker_catch(struct drill *d, const char *step)
 {
     struct worker *w = d->worker;
     int64_t end_ms = drill_now_ms(d) + DRILL_PATIENCE_MS;
-    uint64_t received = w->counts.received;
+    bool shows_loss = false;
 
-    w->feeding = true;
-    while (drill_now_ms(d) < end_ms && look(d)) {
-        if (w->counts.received == received) {
-            continue;
+    jobs_share(&w->jobs, w->shares--);
+    for (int attempt = 0;; attempt++) {
+        if (drill_now_ms(d) >= end_ms) {
+            return journal_doubt(&d->journal,
+                                 "the worker was never seen holding a message");
         }
-        signal_groups(w, SIGSTOP);
-        if (!drill_pause(d, SETTLE_MS) || !look(d)) {
+        if (!await_sent_jobs(d) ||
+            !(attempt % 2 == 0 ? occupy(d, end_ms)
+                               : drill_pause(d, (int64_t)attempt * SETTLE_MS)) ||
+            (attempt == 0 && !drill_pause(d, BEGIN_MS))) {
             return false;
         }
-        list_held(d);
-        if (w->held_count > 0) {
-            w->feeding = false;
-            return true;
+        signal_groups(w, SIGSTOP);
+        if (holds_message(d) || (feed(d) && holds_message(d))) {
+            break;
         }
-        received = w->counts.received;
         signal_groups(w, SIGCONT);
     }
-    return drill_goes_on(d) &&
-           journal_doubt(&d->journal, "the worker was never seen holding a message");
+    for (size_t i = 0; i < w->held_count; i++) {
+        shows_loss |= jobs_is_sent_once(&w->jobs, w->held[i].id);
+    }
+    if (!shows_loss) {
+        json_array_append_new(w->unjudged, json_string(step));
+    }
+    return true;
 }
 
 /* ---- the steps ---- */
@@ -376,8 +457,14 @@ static bool begin(struct drill *d)
     }
     journal_note(&d->journal, "start two workers for %zu job%s in the queue %s",
                  w->jobs.count, w->jobs.count == 1 ? "" : "s", w->jobs.queue);
-    w->feeding = true;
-    w->has_acked = drill_step(d) && start(d, 0) && start(d, 1) && await_acks(d, 1);
+    w->shares = 4; /* The warm-up, SIGTERM, SIGKILL, and the kill after an ack. */
+    for (int fault = 0; fault < FAULTS; fault++) {
+        w->shares += d->options.faults[fault];
+    }
+    jobs_share(&w->jobs, w->shares--);
+    w->has_acked = drill_step(d) && start(d, 0) && start(d, 1) &&
+                   feed_until_ack(d, d->options.recover_ms);
+    w->job_ms = 0; /* That was mostly its start. */
     if (!w->has_acked && drill_goes_on(d)) {
         format_span(d->options.recover_ms, span);
         journal_doubt(
@@ -387,25 +474,39 @@ static bool begin(struct drill *d)
                                    : "check that it connects to HOLDFAST_CLUSTER or "
                                      "AWS_ENDPOINT_URL_SQS, and uses this queue");
     }
-    return w->has_acked;
+    for (int i = 0; i < COPIES && drill_goes_on(d); i++) {
+        w->is_standby[i] = !acks_alone(d, i) && drill_goes_on(d);
+    }
+    if (w->is_standby[0] && w->is_standby[1]) {
+        return journal_doubt(&d->journal,
+                             "neither worker acks while the other is stopped");
+    }
+    return drill_goes_on(d);
 }
 
-/* More acks than there are leases prove that the workers also receive again. */
-static bool acks_continue(struct drill *d, const char *fault)
+void worker_continue(struct worker *w)
+{
+    signal_groups(w, SIGCONT);
+}
+
+bool worker_after_fault(struct drill *d, const char *fault)
 {
     struct worker *w = d->worker;
     char span[FORMAT_SPAN];
 
     begin_step(w, fault);
-    if (look(d) && await_acks(d, w->counts.leased + 1)) {
-        journal_note(&d->journal, "the workers keep running, and acks continue");
-        return pass_step(w);
+    for (int i = 0; i < COPIES; i++) {
+        if (!w->is_standby[i] && !acks_alone(d, i)) {
+            format_span(d->options.recover_ms, span);
+            w->blamed = i;
+            return drill_goes_on(d) &&
+                   journal_fail(&d->journal,
+                                "worker %d acked nothing for %s after the fault (%s)",
+                                i + 1, span, fault);
+        }
     }
-    format_span(d->options.recover_ms, span);
-    return drill_goes_on(d) &&
-           journal_fail(&d->journal,
-                        "the worker acked nothing for %s after the fault (%s)", span,
-                        fault);
+    journal_note(&d->journal, "the workers keep running, and acks continue");
+    return pass_step(w);
 }
 
 /* No worker runs, so a lease that is not released now can only expire. */
@@ -436,9 +537,7 @@ static bool step_sigterm(struct drill *d)
     json_t *fault;
     bool exited;
 
-    /* A lease whose response was lost in a failover must not be blamed on this step. */
-    w->feeding = false;
-    if (!await_sent_jobs(d) || !look(d) || !catch_with_message(d)) {
+    if (!worker_catch(d, "sigterm")) {
         return false;
     }
     begin_step(w, "sigterm");
@@ -467,7 +566,6 @@ static bool step_sigterm(struct drill *d)
     journal_note(&d->journal, "the workers exited after %s, and no lease expired",
                  span);
     kill_all(w);
-    w->may_exit = false;
     return pass_step(w);
 }
 
@@ -477,7 +575,7 @@ static bool step_sigkill(struct drill *d)
     json_t *fault;
     bool ok = true;
 
-    if (!start(d, 0) || !catch_with_message(d) || !start(d, 1)) {
+    if (!start(d, 0) || !worker_catch(d, "sigkill") || !start(d, 1)) {
         return false;
     }
     begin_step(w, "sigkill");
@@ -496,20 +594,74 @@ static bool step_sigkill(struct drill *d)
     return ok && pass_step(w);
 }
 
+/* Send all lines but the last `kept`, and wait for their acks. */
+static bool finish_lines(struct drill *d, size_t kept)
+{
+    struct jobs *jobs = &d->worker->jobs;
+
+    jobs_share(jobs, 1);
+    while (jobs->sent + kept < jobs->count) {
+        if (!feed(d) || (jobs->sent % 16 == 0 && !drill_step(d))) {
+            return false;
+        }
+    }
+    return await_sent_jobs(d);
+}
+
+/* A worker that acks a job before it is done loses the last line here. */
+static bool kill_after_ack(struct drill *d)
+{
+    struct worker *w = d->worker;
+    bool acked;
+
+    if (w->jobs.sent == w->jobs.count) {
+        json_array_append_new(w->unjudged, json_string("early acks"));
+        return true;
+    }
+    d->hurries = true;
+    acked = feed(d) && await_job(d, &w->jobs.items[w->jobs.count - 1]);
+    d->hurries = false;
+    if (!acked) {
+        return false;
+    }
+    kill_all(w);
+    journal_note(&d->journal, "SIGKILL to a worker that has just acked a job");
+    return start(d, 0) && feed(d) && await_sent_jobs(d);
+}
+
+/* Let the worker finish the jobs that it has sent itself, and complete its side effects. */
+static bool stop_for_check(struct drill *d)
+{
+    struct worker *w = d->worker;
+    int64_t end_ms = drill_now_ms(d) + d->options.grace_ms;
+
+    while (look(d) && w->counts.ready + w->counts.leased > 0 &&
+           drill_now_ms(d) < end_ms) {
+    }
+    if (drill_goes_on(d)) {
+        (void)terminate(d);
+        kill_all(w);
+    }
+    return drill_goes_on(d);
+}
+
+/* It comes before the replay, which would do the lost jobs. */
+static bool check_for_losses(struct drill *d)
+{
+    if (!finish_lines(d, 1) || !kill_after_ack(d) || !stop_for_check(d) ||
+        !drill_run_check(d, " before the replay")) {
+        return false;
+    }
+    d->check_ran = d->check_passed = false; /* It must also pass at the end. */
+    return start(d, 0);
+}
+
 static bool step_replay(struct drill *d)
 {
     struct worker *w = d->worker;
     struct hf_error error;
     uint64_t replayed;
 
-    while (w->jobs.sent < w->jobs.count) {
-        if (!feed(d) || (w->jobs.sent % 16 == 0 && !drill_step(d))) {
-            return false;
-        }
-    }
-    if (!await_sent_jobs(d)) {
-        return false;
-    }
     begin_step(w, "replay");
     journal_note(&d->journal, "every job is acked; deliver all of them again");
     if (hf_replay(patient_client(d), w->jobs.queue, &(struct hf_replay){0}, &replayed,
@@ -536,17 +688,16 @@ bool worker_run(struct drill *d)
 {
     struct worker *w = d->worker;
 
-    if (begin(d) && drill_local_faults(d, acks_continue) && step_sigterm(d) &&
-        step_sigkill(d) && step_replay(d)) {
-        (void)terminate(d); /* So that its side effects are complete for --check. */
+    if (begin(d) && drill_local_faults(d) && step_sigterm(d) && step_sigkill(d) &&
+        (d->options.check != NULL ? check_for_losses(d) : finish_lines(d, 0)) &&
+        step_replay(d)) {
+        (void)stop_for_check(d);
     }
     if (!drill_goes_on(d) && !d->told.interrupt) {
-        bool first = w->copies[0].pid != 0 &&
-                     (!process_runs(&w->copies[0]) || process_runs(&w->copies[1]));
+        int copy = w->copies[w->blamed].pid != 0 ? w->blamed : 1 - w->blamed;
 
-        process_print_output(&w->copies[first ? 0 : 1], d->journal.out, "the worker");
+        process_print_output(&w->copies[copy], d->journal.out, "the worker");
     }
-    w->feeding = false;
     kill_all(w);
     return drill_goes_on(d);
 }
