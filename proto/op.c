@@ -1680,6 +1680,8 @@ static int check_request(struct decode *d, struct op_request *request)
         return check_reclaim(d, &request->reclaim);
     case OP_REDRIVE_START:
         return check_redrive_start(d, &request->redrive_start);
+    case OP_RECOVER:
+        return check_send_entries(d, request->recover.entries, request->recover.count);
     case OP_PUBLISH:
         return check_publish(d, &request->publish);
     case OP_TOPIC_PREPARE:

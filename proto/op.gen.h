@@ -96,6 +96,7 @@
     X(FAILED_LIST, 94, READ) \
     X(FAILED_RETRY, 95, LOGGED) \
     X(FAILED_DELETE, 96, LOGGED) \
+    X(RECOVER, 110, LOGGED) \
     X(RECEIVE_WITHDRAW, 127, OTHER)
 
 #define OP_AUDITED_MAP(X) \
@@ -138,7 +139,8 @@
     X(TOPIC_MODIFY) \
     X(TOPIC_SET) \
     X(FAILED_RETRY) \
-    X(FAILED_DELETE)
+    X(FAILED_DELETE) \
+    X(RECOVER)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
  * ack. */
@@ -1452,6 +1454,22 @@ struct op_failed_delete {
     struct slice cursor;
 };
 
+struct op_recover {
+    /* the queue that gets the messages, or with `route_when_due` the topic;
+     * 1..LIMIT_QUEUE_NAME bytes */
+    struct slice queue;
+    struct slice hash; /* together with `queue`, it identifies the undo; 32 bytes */
+    /* raise it to start over; absent = only report the progress; 1..UINT32_MAX */
+    uint32_t epoch;
+    uint64_t total; /* number of messages of the whole undo; 0..INT64_MAX */
+    uint64_t offset; /* number of messages before `entries`; 0..INT64_MAX */
+    struct op_send_entry *entries; /* the messages, as in SEND; 1..LIMIT_BATCH */
+    uint32_t count;
+    bool park; /* as in SEND */
+    bool route_when_due; /* store the messages as timers of a topic, as in PUBLISH */
+    bool done; /* mark the undo as finished if all its messages are stored */
+};
+
 struct op_receive_withdraw {
     uint64_t request_id; /* id of the request that waits */
 };
@@ -2302,6 +2320,16 @@ struct op_failed_reply {
     struct slice cursor;
 };
 
+struct op_recover_reply {
+    uint32_t epoch; /* as recorded; 0 or absent = the undo is unknown */
+    uint64_t total; /* as recorded */
+    uint64_t offset; /* number of messages that are stored */
+    bool done; /* the undo is finished */
+    /* one for each entry that was tried; 0..LIMIT_BATCH */
+    struct op_send_result *results;
+    uint32_t count;
+};
+
 #define OP_REQUEST_MEMBERS \
     struct op_hello hello; \
     struct op_node_status node_status; \
@@ -2390,6 +2418,7 @@ struct op_failed_reply {
     struct op_failed_list failed_list; \
     struct op_failed_retry failed_retry; \
     struct op_failed_delete failed_delete; \
+    struct op_recover recover; \
     struct op_receive_withdraw receive_withdraw;
 
 #define OP_REPLY_MEMBERS \
@@ -2433,6 +2462,7 @@ struct op_failed_reply {
     struct op_topic_decide_reply topic_decide; /* TOPIC_DECIDE */ \
     struct op_explain_reply explain; /* EXPLAIN */ \
     struct op_failed_list_reply failed_list; /* FAILED_LIST */ \
-    struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */
+    struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */ \
+    struct op_recover_reply recover; /* RECOVER */
 
 #endif

@@ -1723,6 +1723,37 @@ static const struct field op_failed_delete_fields[] = {
      .meaning = "from the previous response; not together with `entries`"},
 };
 
+static const struct field op_recover_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_recover, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "the queue that gets the messages, or with `route_when_due` the topic"},
+    {.number = FIELD_HASH, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_recover, hash), .low = 32, .high = 32,
+     .meaning = "together with `queue`, it identifies the undo"},
+    {.number = FIELD_EPOCH, .kind = KIND_U32,
+     .offset = offsetof(struct op_recover, epoch), .low = 1, .high = UINT32_MAX,
+     .meaning = "raise it to start over; absent = only report the progress"},
+    {.number = FIELD_TOTAL, .kind = KIND_U64,
+     .offset = offsetof(struct op_recover, total), .high = INT64_MAX,
+     .meaning = "number of messages of the whole undo"},
+    {.number = FIELD_OFFSET, .kind = KIND_U64,
+     .offset = offsetof(struct op_recover, offset), .high = INT64_MAX,
+     .meaning = "number of messages before `entries`"},
+    {.number = FIELD_ENTRIES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_recover, entries),
+     .offset_more = offsetof(struct op_recover, count), .low = 1, .high = LIMIT_BATCH,
+     .record = &op_send_entry_record, .meaning = "the messages, as in SEND"},
+    {.number = FIELD_PARK, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_recover, park), .high = 1, .meaning = "as in SEND"},
+    {.number = FIELD_ROUTE_WHEN_DUE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_recover, route_when_due), .high = 1,
+     .meaning = "store the messages as timers of a topic, as in PUBLISH"},
+    {.number = FIELD_DONE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_recover, done), .high = 1,
+     .meaning = "mark the undo as finished if all its messages are stored"},
+};
+
 static const struct field op_receive_withdraw_fields[] = {
     {.number = FIELD_REQUEST_ID, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
@@ -3463,6 +3494,24 @@ static const struct field op_failed_reply_fields[] = {
      .meaning = "repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"},
 };
 
+static const struct field op_recover_reply_fields[] = {
+    {.number = FIELD_EPOCH, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_recover_reply, epoch), .high = UINT32_MAX,
+     .meaning = "as recorded; 0 or absent = the undo is unknown"},
+    {.number = FIELD_TOTAL, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_recover_reply, total), .meaning = "as recorded"},
+    {.number = FIELD_OFFSET, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_recover_reply, offset),
+     .meaning = "number of messages that are stored"},
+    {.number = FIELD_DONE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_recover_reply, done), .high = 1,
+     .meaning = "the undo is finished"},
+    {.number = FIELD_RESULTS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_recover_reply, results),
+     .offset_more = offsetof(struct op_recover_reply, count), .high = LIMIT_BATCH,
+     .record = &op_send_result_record, .meaning = "one for each entry that was tried"},
+};
+
 static const struct record requests[OP_NUMBERS] = {
     [OP_HELLO] = RECORD(op_hello),
     [OP_PING] = {.name = "ping"},
@@ -3553,6 +3602,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_FAILED_LIST] = RECORD(op_failed_list),
     [OP_FAILED_RETRY] = RECORD(op_failed_retry),
     [OP_FAILED_DELETE] = RECORD(op_failed_delete),
+    [OP_RECOVER] = RECORD(op_recover),
     [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw),
 };
 
@@ -3646,6 +3696,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_FAILED_LIST] = RECORD(op_failed_list_reply),
     [OP_FAILED_RETRY] = RECORD(op_failed_reply),
     [OP_FAILED_DELETE] = RECORD(op_failed_reply),
+    [OP_RECOVER] = RECORD(op_recover_reply),
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 

@@ -50,9 +50,10 @@
     X(TOPIC_MODIFY, topic_modify, LIMIT_FIRE, false) \
     X(TOPIC_SET, topic_set, 1, true) \
     X(FAILED_RETRY, failed_retry, LIMIT_FIRE, true) \
-    X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false)
+    X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false) \
+    X(RECOVER, recover, request->recover.count, true)
 
 /* The highest level that any operation or field needs. */
-#define COMMAND_LEVEL_NEEDED 5u
+#define COMMAND_LEVEL_NEEDED 6u
 
 #endif

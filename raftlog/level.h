@@ -70,6 +70,7 @@
  *      the breaker of a push target spreads its probes and reviews its waits (push/breaker.h)
  *      a node's data file may have runs (store/runs.h)
  *   6  release 0.5.0:
+ *      the command RECOVER, and the progress of undos (recovery.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

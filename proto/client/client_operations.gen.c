@@ -65,6 +65,7 @@ bool client_may_repeat(const struct op_request *r)
     case OP_TOPIC_SET:
     case OP_EXPLAIN:
     case OP_FAILED_LIST:
+    case OP_RECOVER:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||

@@ -539,6 +539,14 @@ func (o Ops) FailedDelete(ctx context.Context, request wire.FailedDeleteRequest)
 	return ask[wire.FailedReply](ctx, o.client, &request)
 }
 
+// Recover: Store the next messages of an undo, and record its progress in the same step. A request takes effect
+// only if its epoch, total and offset are the recorded ones, or if its epoch is higher. So any number of callers
+// store each message once. The first rejected message ends the batch, which keeps the order. The cluster
+// remembers the 4,096 undos that changed last.
+func (o Ops) Recover(ctx context.Context, request wire.RecoverRequest) (*wire.RecoverReply, error) {
+	return ask[wire.RecoverReply](ctx, o.client, &request)
+}
+
 // ReceiveWithdraw: End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response
 // as if its wait were over, so it may still return messages that were being leased. Nothing is logged, and an
 // unknown request is not an error.

@@ -19,6 +19,7 @@
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/sign_in.h"
+#include "raftlog/machine/recovery.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/retrying.h"
@@ -155,6 +156,9 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     }
     switch (tree) {
     case TREE_META:
+        if (key.data[0] == RECOVERY_TAG) {
+            return recovery_is_sound(key, value);
+        }
         return key.data[0] == POLICY_TAG ? policy_is_sound(key, value) : key.len <= 5;
     case TREE_READY:
         return (key.len == READY_KEY_BYTES || key.len == GROUPED_KEY_BYTES) &&

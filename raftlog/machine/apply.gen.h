@@ -205,4 +205,8 @@ int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
                         struct op_error *error);
 void apply_failed_delete(struct machine *m, const struct apply *a);
 
+int check_recover(struct machine *m, const struct op_recover *op,
+                  struct op_error *error);
+void apply_recover(struct machine *m, const struct apply *a);
+
 #endif

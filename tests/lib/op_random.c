@@ -547,6 +547,11 @@ static void make_consistent(struct dice *r, struct arena *arena,
         }
         make_numbering(&send->session, &send->epoch, &send->sequence);
         break;
+    case OP_RECOVER:
+        for (uint32_t i = 0; i < request->recover.count; i++) {
+            make_send_entry(r, &request->recover.entries[i]);
+        }
+        break;
     case OP_PUBLISH:
         for (uint32_t i = 0; i < publish->count; i++) {
             make_send_entry(r, &publish->entries[i]);

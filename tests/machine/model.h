@@ -331,6 +331,10 @@ struct model_attempt {
 
 struct model {
     uint32_t level;
+    struct model_recovery {
+        char name[LIMIT_QUEUE_NAME + 1]; /* "" = unused */
+        struct op_recover_reply progress;
+    } recoveries[32];
     struct model_queue queues[MODEL_QUEUES];
     /* For all queues, for q..., for q1...: the index is the length of the prefix. Then the
      * same again for those that override. */

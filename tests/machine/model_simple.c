@@ -5,6 +5,7 @@
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_failed.h"
 #include "tests/machine/model_inside.h"
+#include "tests/machine/model_recovery.h"
 
 static void draw_noop(struct episode *e, struct op_request *q)
 {
@@ -78,6 +79,7 @@ static const struct {
     {OP_RECEIVE_CANCEL, 4, draw_receive_cancel, model_receive_cancel},
     {OP_FAILED_RETRY, 4, draw_failed, model_failed},
     {OP_FAILED_DELETE, 4, draw_failed, model_failed},
+    {OP_RECOVER, 6, draw_recover, model_recover},
 };
 
 #define ROWS (sizeof rows / sizeof rows[0])

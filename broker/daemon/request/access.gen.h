@@ -94,6 +94,7 @@
     [OP_FAILED_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(failed_list.queue)}, \
     [OP_FAILED_RETRY] = {.needs = RIGHT_MANAGE, .name = OF(failed_retry.queue)}, \
     [OP_FAILED_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(failed_delete.queue)}, \
+    [OP_RECOVER] = {.needs = RIGHT_MANAGE, .name = OF(recover.queue)}, \
     [OP_RECEIVE_WITHDRAW] = {.needs = ANYBODY},
 
 #endif

@@ -186,6 +186,8 @@ const (
 	OpFailedRetry Op = 95
 	// OpFailedDelete: FAILED_DELETE.
 	OpFailedDelete Op = 96
+	// OpRecover: RECOVER.
+	OpRecover Op = 110
 	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
 	OpReceiveWithdraw Op = 127
 )
@@ -370,6 +372,8 @@ func (v Op) String() string {
 		return "FAILED_RETRY"
 	case OpFailedDelete:
 		return "FAILED_DELETE"
+	case OpRecover:
+		return "RECOVER"
 	case OpReceiveWithdraw:
 		return "RECEIVE_WITHDRAW"
 	}

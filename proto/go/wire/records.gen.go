@@ -4551,6 +4551,92 @@ func (r *FailedDeleteRequest) decode(d *decoder) {
 	}
 }
 
+// RecoverRequest is the protocol's record recover.
+type RecoverRequest struct {
+	// Queue: the queue that gets the messages, or with route_when_due the topic.
+	Queue string
+	// Hash: together with queue, it identifies the undo.
+	Hash []byte
+	// Epoch: raise it to start over; absent = only report the progress.
+	Epoch uint32
+	// Total: number of messages of the whole undo.
+	Total uint64
+	// Offset: number of messages before entries.
+	Offset uint64
+	// Entries: the messages, as in SEND.
+	Entries []SendEntry
+	// Park: as in SEND.
+	Park bool
+	// RouteWhenDue: store the messages as timers of a topic, as in PUBLISH.
+	RouteWhenDue bool
+	// Done: mark the undo as finished if all its messages are stored.
+	Done bool
+}
+
+func (r *RecoverRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 181)
+	e.bytes(r.Hash)
+	if r.Epoch != 0 {
+		e.field(&m, 15)
+		e.uint(uint64(r.Epoch))
+	}
+	if r.Total != 0 {
+		e.field(&m, 132)
+		e.uint(r.Total)
+	}
+	if r.Offset != 0 {
+		e.field(&m, 214)
+		e.uint(r.Offset)
+	}
+	if len(r.Entries) > 0 {
+		e.field(&m, 2)
+		encodeList(e, r.Entries)
+	}
+	if r.Park {
+		e.field(&m, 642)
+		e.bool(r.Park)
+	}
+	if r.RouteWhenDue {
+		e.field(&m, 450)
+		e.bool(r.RouteWhenDue)
+	}
+	if r.Done {
+		e.field(&m, 170)
+		e.bool(r.Done)
+	}
+	e.endRecord(m)
+}
+
+func (r *RecoverRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 181:
+			r.Hash = d.bytes()
+		case 15:
+			r.Epoch = uint32(d.uint())
+		case 132:
+			r.Total = d.uint()
+		case 214:
+			r.Offset = d.uint()
+		case 2:
+			r.Entries = decodeList[SendEntry](d)
+		case 642:
+			r.Park = d.bool()
+		case 450:
+			r.RouteWhenDue = d.bool()
+		case 170:
+			r.Done = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // ReceiveWithdrawRequest is the protocol's record receive_withdraw.
 type ReceiveWithdrawRequest struct {
 	// RequestID: id of the request that waits.
@@ -9336,6 +9422,64 @@ func (r *FailedReply) decode(d *decoder) {
 			r.Explanation = d.text()
 		case 30:
 			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// RecoverReply is the protocol's record recover_reply.
+type RecoverReply struct {
+	// Epoch: as recorded; 0 or absent = the undo is unknown.
+	Epoch uint32
+	// Total: as recorded.
+	Total uint64
+	// Offset: number of messages that are stored.
+	Offset uint64
+	// Done: the undo is finished.
+	Done bool
+	// Results: one for each entry that was tried.
+	Results []SendResult
+}
+
+func (r *RecoverReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Epoch != 0 {
+		e.field(&m, 15)
+		e.uint(uint64(r.Epoch))
+	}
+	if r.Total != 0 {
+		e.field(&m, 132)
+		e.uint(r.Total)
+	}
+	if r.Offset != 0 {
+		e.field(&m, 214)
+		e.uint(r.Offset)
+	}
+	if r.Done {
+		e.field(&m, 170)
+		e.bool(r.Done)
+	}
+	if len(r.Results) > 0 {
+		e.field(&m, 86)
+		encodeList(e, r.Results)
+	}
+	e.endRecord(m)
+}
+
+func (r *RecoverReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 15:
+			r.Epoch = uint32(d.uint())
+		case 132:
+			r.Total = d.uint()
+		case 214:
+			r.Offset = d.uint()
+		case 170:
+			r.Done = d.bool()
+		case 86:
+			r.Results = decodeList[SendResult](d)
 		default:
 			d.skip()
 		}

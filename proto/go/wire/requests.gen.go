@@ -183,6 +183,8 @@ func Records(op Op) (Request, Record) {
 		return &FailedRetryRequest{}, &FailedReply{}
 	case OpFailedDelete:
 		return &FailedDeleteRequest{}, &FailedReply{}
+	case OpRecover:
+		return &RecoverRequest{}, &RecoverReply{}
 	case OpReceiveWithdraw:
 		return &ReceiveWithdrawRequest{}, &Empty{}
 	}
@@ -1527,6 +1529,21 @@ func (r *FailedDeleteRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *FailedDeleteRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpRecover.
+func (r *RecoverRequest) Op() Op {
+	return OpRecover
+}
+
+// Repeatable implements [Request].
+func (r *RecoverRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *RecoverRequest) ReadOnly() bool {
 	return false
 }
 

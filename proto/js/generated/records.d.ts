@@ -1119,6 +1119,27 @@ export interface FailedDeleteInput {
   cursor?: Uint8Array;
 }
 
+export interface RecoverInput {
+  /** the queue that gets the messages, or with `route_when_due` the topic */
+  queue: string;
+  /** together with `queue`, it identifies the undo */
+  hash: Uint8Array;
+  /** raise it to start over; absent = only report the progress */
+  epoch?: number | bigint;
+  /** number of messages of the whole undo */
+  total?: number | bigint;
+  /** number of messages before `entries` */
+  offset?: number | bigint;
+  /** the messages, as in SEND */
+  entries?: SendEntryInput[];
+  /** as in SEND */
+  park?: boolean;
+  /** store the messages as timers of a topic, as in PUBLISH */
+  routeWhenDue?: boolean;
+  /** mark the undo as finished if all its messages are stored */
+  done?: boolean;
+}
+
 export interface ReceiveWithdrawInput {
   /** id of the request that waits */
   requestId: number | bigint;
@@ -2265,6 +2286,19 @@ export interface FailedReply {
   cursor: Buffer;
 }
 
+export interface RecoverReply {
+  /** as recorded; 0 or absent = the undo is unknown */
+  epoch: number;
+  /** as recorded */
+  total: number;
+  /** number of messages that are stored */
+  offset: number;
+  /** the undo is finished */
+  done: boolean;
+  /** one for each entry that was tried */
+  results: SendResult[];
+}
+
 export interface Ops {
   /** Check that the node responds. Every node answers at once, so an idle client can use it to test its connection. */
   ping(): Promise<unknown>;
@@ -2666,6 +2700,13 @@ export interface Ops {
    * kept. While the response has a `cursor`, repeat the request with it.
    */
   failedDelete(request: FailedDeleteInput): Promise<FailedReply>;
+  /**
+   * Store the next messages of an undo, and record its progress in the same step. A request takes effect only if
+   * its `epoch`, `total` and `offset` are the recorded ones, or if its `epoch` is higher. So any number of callers
+   * store each message once. The first rejected message ends the batch, which keeps the order. The cluster
+   * remembers the 4,096 undos that changed last.
+   */
+  recover(request: RecoverInput): Promise<RecoverReply>;
   /**
    * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait`
    * were over, so it may still return messages that were being leased. Nothing is logged, and an unknown request

@@ -767,6 +767,19 @@ const failedDeleteRecord = {
 };
 
 /** @type {Table} */
+const recoverRecord = {
+  queue: { number: 1, type: "text" },
+  hash: { number: 181, type: "bytes" },
+  epoch: { number: 15, type: "uint" },
+  total: { number: 132, type: "uint" },
+  offset: { number: 214, type: "uint" },
+  entries: { number: 2, type: "maps", record: sendEntryRecord },
+  park: { number: 642, type: "bool" },
+  routeWhenDue: { number: 450, type: "bool" },
+  done: { number: 170, type: "bool" },
+};
+
+/** @type {Table} */
 const receiveWithdrawRecord = {
   requestId: { number: 600, type: "uint" },
 };
@@ -1492,6 +1505,15 @@ const failedReplyRecord = {
   cursor: { number: 30, type: "bytes" },
 };
 
+/** @type {Table} */
+const recoverReplyRecord = {
+  epoch: { number: 15, type: "uint" },
+  total: { number: 132, type: "uint" },
+  offset: { number: 214, type: "uint" },
+  done: { number: 170, type: "bool" },
+  results: { number: 86, type: "maps", record: sendResultRecord },
+};
+
 const Op = {
   HELLO: {
     number: 1,
@@ -2116,6 +2138,13 @@ const Op = {
     reply: failedReplyRecord,
     mayRepeat: () => false,
   },
+  RECOVER: {
+    number: 110,
+    readOnly: false,
+    request: recoverRecord,
+    reply: recoverReplyRecord,
+    mayRepeat: () => true,
+  },
   RECEIVE_WITHDRAW: {
     number: 127,
     readOnly: false,
@@ -2208,6 +2237,7 @@ const publicOperations = {
   failedList: Op.FAILED_LIST,
   failedRetry: Op.FAILED_RETRY,
   failedDelete: Op.FAILED_DELETE,
+  recover: Op.RECOVER,
   receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
 
@@ -2403,6 +2433,7 @@ module.exports = {
   failedEntryRecord,
   failedRetryRecord,
   failedDeleteRecord,
+  recoverRecord,
   receiveWithdrawRecord,
   helloReplyRecord,
   memberRecord,
@@ -2472,6 +2503,7 @@ module.exports = {
   errorCountRecord,
   failedListReplyRecord,
   failedReplyRecord,
+  recoverReplyRecord,
   Op,
   publicOperations,
   Limit,

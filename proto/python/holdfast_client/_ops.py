@@ -1787,6 +1787,44 @@ def failed_delete(
     return records.FailedReply.decode((yield Request(Op.FAILED_DELETE, fields)).fields)
 
 
+def recover(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    hash: bytes,
+    epoch: int | None = None,
+    total: int | None = None,
+    offset: int | None = None,
+    entries: list[records.SendEntry] | None = None,
+    park: bool | None = None,
+    route_when_due: bool | None = None,
+    done: bool | None = None,
+) -> Plan[records.RecoverReply]:
+    """Store the next messages of an undo, and record its progress in the same step. A request takes effect only if its
+    `epoch`, `total` and `offset` are the recorded ones, or if its `epoch` is higher. So any number of callers store
+    each message once. The first rejected message ends the batch, which keeps the order. The cluster remembers the 4,096
+    undos that changed last."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[181] = hash
+    if epoch is not None:
+        fields[15] = epoch
+    if total is not None:
+        fields[132] = total
+    if offset is not None:
+        fields[214] = offset
+    if entries is not None:
+        fields[2] = [item.encode() for item in entries]
+    if park is not None:
+        fields[642] = park
+    if route_when_due is not None:
+        fields[450] = route_when_due
+    if done is not None:
+        fields[170] = done
+    return records.RecoverReply.decode((yield Request(Op.RECOVER, fields)).fields)
+
+
 def receive_withdraw(
     _: Caller,
     /,
@@ -1885,6 +1923,7 @@ class Ops(SyncCaller):
     failed_list = blocking(failed_list)
     failed_retry = blocking(failed_retry)
     failed_delete = blocking(failed_delete)
+    recover = blocking(recover)
     receive_withdraw = blocking(receive_withdraw)
 
 
@@ -1972,4 +2011,5 @@ class AsyncOps(AsyncCaller):
     failed_list = awaitable(failed_list)
     failed_retry = awaitable(failed_retry)
     failed_delete = awaitable(failed_delete)
+    recover = awaitable(recover)
     receive_withdraw = awaitable(receive_withdraw)

@@ -2535,3 +2535,27 @@ class FailedReply:
             explanation=fields.get(490, ""),
             cursor=fields.get(30, b""),
         )
+
+
+@dataclass(slots=True, kw_only=True)
+class RecoverReply:
+    epoch: int
+    """as recorded; 0 or absent = the undo is unknown"""
+    total: int
+    """as recorded"""
+    offset: int
+    """number of messages that are stored"""
+    done: bool
+    """the undo is finished"""
+    results: list[SendResult]
+    """one for each entry that was tried"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            epoch=fields.get(15, 0),
+            total=fields.get(132, 0),
+            offset=fields.get(214, 0),
+            done=fields.get(170, False),
+            results=[SendResult.decode(item) for item in fields.get(86, [])],
+        )

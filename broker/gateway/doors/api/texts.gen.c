@@ -822,6 +822,15 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
     },
+    [OP_RECOVER] = {
+        "Troubleshooting",
+        "Store the next messages of an [undo](operations/disaster-recovery.md#undo-a-purge-or-delete), and record its progress in the same step",
+        "A request takes effect only if its `epoch`, `total` and `offset` are the recorded ones, or if its `epoch`\n"
+        "is higher. So any number of callers store each message once. The first rejected message ends the batch, which keeps the\n"
+        "order. The cluster remembers the 4,096 undos that changed last.\n"
+        "\n"
+        "Permission: `manage` on `queue`.\n",
+    },
     [OP_RECEIVE_WITHDRAW] = {
         "Consuming",
         "End the wait of a RECEIVE or TOPIC_CHECK of this connection",

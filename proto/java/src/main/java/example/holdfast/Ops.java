@@ -671,6 +671,16 @@ public final class Ops {
     }
 
     /**
+     * Store the next messages of an undo, and record its progress in the same step. A request takes effect
+     * only if its epoch, total and offset are the recorded ones, or if its epoch is higher. So any number of
+     * callers store each message once. The first rejected message ends the batch, which keeps the order. The
+     * cluster remembers the 4,096 undos that changed last.
+     */
+    public Wire.RecoverReply recover(Wire.RecoverRequest request) {
+        return caller.call(request);
+    }
+
+    /**
      * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its
      * wait were over, so it may still return messages that were being leased. Nothing is logged, and an
      * unknown request is not an error.

@@ -5591,6 +5591,89 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record recover. */
+    public static final class RecoverRequest extends Request<RecoverReply> {
+        String queue;
+        /** The queue that gets the messages, or with route_when_due the topic. */
+        public String queue() { return queue == null ? "" : queue; }
+        public RecoverRequest queue(String value) { queue = value; return this; }
+
+        byte[] hash;
+        /** Together with queue, it identifies the undo. */
+        public byte[] hash() { return hash == null ? new byte[0] : hash; }
+        public RecoverRequest hash(byte[] value) { hash = value; return this; }
+
+        Long epoch;
+        /** Raise it to start over; absent = only report the progress. */
+        public long epoch() { return epoch == null ? 0 : epoch; }
+        public RecoverRequest epoch(long value) { epoch = value; return this; }
+
+        Long total;
+        /** Number of messages of the whole undo. */
+        public long total() { return total == null ? 0 : total; }
+        public RecoverRequest total(long value) { total = value; return this; }
+
+        Long offset;
+        /** Number of messages before entries. */
+        public long offset() { return offset == null ? 0 : offset; }
+        public RecoverRequest offset(long value) { offset = value; return this; }
+
+        List<SendEntry> entries;
+        /** The messages, as in SEND. */
+        public List<SendEntry> entries() { return entries == null ? List.of() : entries; }
+        public RecoverRequest entries(List<SendEntry> value) { entries = value; return this; }
+
+        Boolean park;
+        /** As in SEND. */
+        public boolean park() { return park == null ? false : park; }
+        public RecoverRequest park(boolean value) { park = value; return this; }
+
+        Boolean routeWhenDue;
+        /** Store the messages as timers of a topic, as in PUBLISH. */
+        public boolean routeWhenDue() { return routeWhenDue == null ? false : routeWhenDue; }
+        public RecoverRequest routeWhenDue(boolean value) { routeWhenDue = value; return this; }
+
+        Boolean done;
+        /** Mark the undo as finished if all its messages are stored. */
+        public boolean done() { return done == null ? false : done; }
+        public RecoverRequest done(boolean value) { done = value; return this; }
+
+        @Override public int operation() { return 110; }
+        @Override public RecoverReply newReply() { return new RecoverReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, hash, epoch, total, offset, entries, park, routeWhenDue, done});
+            out.text(1, queue);
+            out.bytes(181, hash);
+            out.unsigned(15, epoch);
+            out.unsigned(132, total);
+            out.unsigned(214, offset);
+            out.records(2, entries);
+            out.bool(642, park);
+            out.bool(450, routeWhenDue);
+            out.bool(170, done);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 181 -> hash = in.bytes();
+                case 15 -> epoch = in.unsigned();
+                case 132 -> total = in.unsigned();
+                case 214 -> offset = in.unsigned();
+                case 2 -> entries = in.records(SendEntry::new);
+                case 642 -> park = in.bool();
+                case 450 -> routeWhenDue = in.bool();
+                case 170 -> done = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record receive_withdraw. */
     public static final class ReceiveWithdrawRequest extends Request<Empty> {
         Long requestId;
@@ -9525,6 +9608,54 @@ public final class Wire {
                 case 165 -> skipped = in.unsigned();
                 case 490 -> explanation = in.text();
                 case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record recover_reply. */
+    public static final class RecoverReply extends Fields {
+        Long epoch;
+        /** As recorded; 0 or absent = the undo is unknown. */
+        public long epoch() { return epoch == null ? 0 : epoch; }
+        public RecoverReply epoch(long value) { epoch = value; return this; }
+
+        Long total;
+        /** As recorded. */
+        public long total() { return total == null ? 0 : total; }
+        public RecoverReply total(long value) { total = value; return this; }
+
+        Long offset;
+        /** Number of messages that are stored. */
+        public long offset() { return offset == null ? 0 : offset; }
+        public RecoverReply offset(long value) { offset = value; return this; }
+
+        Boolean done;
+        /** The undo is finished. */
+        public boolean done() { return done == null ? false : done; }
+        public RecoverReply done(boolean value) { done = value; return this; }
+
+        List<SendResult> results;
+        /** One for each entry that was tried. */
+        public List<SendResult> results() { return results == null ? List.of() : results; }
+        public RecoverReply results(List<SendResult> value) { results = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {epoch, total, offset, done, results});
+            out.unsigned(15, epoch);
+            out.unsigned(132, total);
+            out.unsigned(214, offset);
+            out.bool(170, done);
+            out.records(86, results);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 15 -> epoch = in.unsigned();
+                case 132 -> total = in.unsigned();
+                case 214 -> offset = in.unsigned();
+                case 170 -> done = in.bool();
+                case 86 -> results = in.records(SendResult::new);
                 default -> in.skip();
             }
         }
