@@ -20,7 +20,7 @@
 #endif
 /* A full map ends the node, so those who refuse sends before need time: what is in flight
  * when they say so still comes. A smaller map is a bound for them alone. */
-#define MAP_BYTES_LEAST   (128ull << 20)
+#define MAP_BYTES_LEAST   SCALED(128ull << 20)
 #define STRANGE_TREES     64u /* of later versions: room to look at them */
 #define ENV_FLAGS         (MDB_NOSYNC | MDB_NOTLS | MDB_NORDAHEAD)
 

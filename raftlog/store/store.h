@@ -32,6 +32,7 @@
 
 #include "proto/slice.h"
 #include "proto/status.h"
+#include "raftlog/store/scale.h"
 
 #include <stdatomic.h>
 #include <stddef.h>
@@ -112,8 +113,8 @@ enum store_tree {
 #define STORE_KEY_MAX 200u
 #define STORE_PAGE    4096u
 /* What store_trim leaves in memory, unless store_set_buffer allows more. */
-#define STORE_YOUNG_RECORDS 8192u        /* of one tree */
-#define STORE_YOUNG_BYTES   (8ull << 20) /* of all trees */
+#define STORE_YOUNG_RECORDS SCALED(8192u)      /* of one tree */
+#define STORE_YOUNG_BYTES   SCALED(8ull << 20) /* of all trees */
 
 struct store;
 

@@ -7,8 +7,8 @@
 
 #include <sys/param.h>
 
-#define TXN_WRITES 8192U /* each may cost the transaction the copy of a page */
-#define TXN_BYTES  (1U << 20)
+#define TXN_WRITES SCALED(8192U) /* each may cost the transaction the copy of a page */
+#define TXN_BYTES  SCALED(1U << 20)
 
 /* A tree may have one record for each of these in the buffer's size. This bounds the overhead of
  * small records, and is less than a page, so that the parts of large values can fill the buffer. */

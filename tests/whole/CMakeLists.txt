@@ -4,7 +4,17 @@
 # raftlog/log/disk_posix.c; what clients ask of the system is in posix.c.
 set(lib ${CMAKE_SOURCE_DIR}/tests/lib)
 file(GLOB WHOLE_SOURCES CONFIGURE_DEPENDS *.c)
-add_executable(whole ${WHOLE_SOURCES} ${lib}/folder.c ${lib}/probe.c ${lib}/simdisk.c ${lib}/wire.c)
+# These nodes have a sixteenth of the real sizes (raftlog/store/scale.h), so the files that know one are compiled again.
+set(scaled ${CMAKE_SOURCE_DIR}/raftlog/log/wal.c)
+foreach(source ${RAFTLOG_SOURCES})
+    file(STRINGS ${source} uses REGEX "SCALED|STORE_YOUNG_|write_buffer_has_room")
+    if(uses)
+        list(APPEND scaled ${source})
+    endif()
+endforeach()
+add_executable(whole ${WHOLE_SOURCES} ${scaled} ${lib}/backlog.c ${lib}/folder.c ${lib}/probe.c ${lib}/simdisk.c
+               ${lib}/wire.c)
+target_compile_definitions(whole PRIVATE SIZE_DIVISOR=16U DISK_SEGMENT_BYTES=1048576U)
 target_compile_definitions(whole PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
 target_include_directories(whole PRIVATE ${CMAKE_SOURCE_DIR})
 add_dependencies(whole daemon clients)
@@ -13,7 +23,7 @@ target_link_libraries(whole PRIVATE $<TARGET_FILE:clients> $<TARGET_FILE:daemon>
                       raft::archive PkgConfig::LMDB PkgConfig::MSGPACK PkgConfig::OPENSSL PkgConfig::CMOCKA
                       Threads::Threads m)
 set(wrapped read poll socket close connect setsockopt getsockopt getpeername send recv clock_gettime getrandom
-    getrusage pthread_create pthread_timedjoin_np requests_take)
+    getrusage pthread_create pthread_timedjoin_np requests_take store_set_runs unlink)
 list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
 target_link_options(whole PRIVATE ${wrapped})
 
@@ -36,7 +46,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some six times slower
 endif()
 
 whole_test(whole_three_nodes_short subset --seeds 12)
-whole_test(whole_three_nodes full --seeds 50)
+whole_test(whole_three_nodes full --seeds 50 --all-mechanisms)
 whole_fresh(whole_three_nodes_fresh slow --seeds 400)
 whole_test(whole_five_nodes_short subset --seeds 2 --nodes 5)
 whole_test(whole_five_nodes full --seeds 8 --nodes 5)

@@ -2,6 +2,7 @@
 #include "tests/whole/disk.h"
 #include "tests/whole/loop.h"
 #include "tests/whole/net.h"
+#include "tests/whole/volume.h"
 
 #include "proto/check.h"
 #include "raftlog/log/disk_posix.h"
@@ -10,7 +11,6 @@
 #include <string.h>
 
 #define SLOW_MS    800
-#define FREE_BYTES (1ull << 40)
 
 static struct {
     struct chance chance;
@@ -211,7 +211,6 @@ uint64_t disk_posix_syncs(const struct disk_posix *d)
 
 int disk_posix_free_bytes(struct disk_posix *d, uint64_t *out)
 {
-    (void)d;
-    *out = FREE_BYTES;
+    *out = volume_free_bytes(d->host);
     return HF_OK;
 }

@@ -211,7 +211,7 @@ static bool are_level(unsigned nodes)
     return true;
 }
 
-static uint64_t digest_of(struct machine *m)
+uint64_t exact_digest(struct machine *m)
 {
     static const atomic_bool go_on = false;
     struct digest *d = NULL;
@@ -224,11 +224,20 @@ static uint64_t digest_of(struct machine *m)
     return value;
 }
 
+void exact_verify(unsigned host, const char *when)
+{
+    char why[512];
+
+    if (machine_verify(raftlog_machine(host_log(host)), why, sizeof why) != HF_OK) {
+        violation(exact.verdict, "the state of node %u is not sound %s: %s", host, when,
+                  why);
+    }
+}
+
 void exact_compare(unsigned nodes, const char *when)
 {
     int64_t end = clockwork_now() + LEVEL_MS;
     uint64_t first;
-    char why[512];
 
     while (!are_level(nodes)) {
         if (clockwork_now() > end) {
@@ -237,17 +246,14 @@ void exact_compare(unsigned nodes, const char *when)
         }
         probe_pause(10);
     }
-    first = digest_of(raftlog_machine(host_log(1)));
+    first = exact_digest(raftlog_machine(host_log(1)));
     for (unsigned i = 1; i <= nodes; i++) {
         struct machine *m = raftlog_machine(host_log(i));
 
-        if (digest_of(m) != first) {
+        if (exact_digest(m) != first) {
             violation(exact.verdict, "I7: node %u holds another state than node 1 %s",
                       i, when);
         }
-        if (machine_verify(m, why, sizeof why) != HF_OK) {
-            violation(exact.verdict, "the state of node %u is not sound %s: %s", i,
-                      when, why);
-        }
+        exact_verify(i, when);
     }
 }

@@ -25,5 +25,9 @@ void exact_judge(const struct history *h, bool skewed);
 /* At rest: all nodes hold the same, and it is sound. Waits until they are level; only
  * from a task. */
 void exact_compare(unsigned nodes, const char *when);
+/* Check the invariants of one running node. */
+void exact_verify(unsigned host, const char *when);
+struct machine;
+uint64_t exact_digest(struct machine *m);
 
 #endif

@@ -21,6 +21,12 @@ struct file {
 };
 
 static struct file *files;
+static bool always_powered;
+
+void files_never_lose_power(void)
+{
+    always_powered = true;
+}
 
 static struct file *find(ino_t inode)
 {
@@ -71,7 +77,7 @@ static int synced(int fd)
     if (fstat(fd, &st) != 0) {
         return -1;
     }
-    if (!S_ISREG(st.st_mode)) {
+    if (!S_ISREG(st.st_mode) || always_powered) {
         return 0;
     }
     f = find(st.st_ino);
@@ -150,6 +156,7 @@ void files_lose_power(const char *dir, struct chance *c)
 {
     static const unsigned shares[] = {0, 500, 900, 1000};
 
+    CHECK(!always_powered);
     chance = c;
     kept = shares[chance_below(c, 4)];
     CHECK(nftw(dir, lose_one, 16, FTW_PHYS) == 0);

@@ -11,5 +11,7 @@
 /* Of each page in the files under `dir` that was written since its file was synced: it
  * is there, or what was there before. Nobody has them open. */
 void files_lose_power(const char *dir, struct chance *chance);
+/* This run never calls files_lose_power, so syncs need not copy the files. */
+void files_never_lose_power(void);
 
 #endif

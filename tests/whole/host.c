@@ -3,21 +3,23 @@
 #include "tests/whole/disk.h"
 #include "tests/whole/files.h"
 #include "tests/whole/loop.h"
+#include "tests/whole/mechanism.h"
 #include "tests/whole/net.h"
 #include "tests/whole/posix.h"
+#include "tests/whole/volume.h"
 
 #include "broker/daemon/request/conn.h"
 #include "broker/daemon/server.h"
 #include "proto/check.h"
 #include "raftlog/machine/state.h"
+#include "tests/lib/folder.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define SWEEP_MS  1000
-#define MAP_BYTES (256ull << 20)
+#define SWEEP_MS 1000
 
 /* One life of a node. */
 struct process {
@@ -54,7 +56,7 @@ static struct {
     struct chance chance;
 } hosts;
 
-static char *host_dir(unsigned host, char dir[256])
+char *host_dir(unsigned host, char dir[256])
 {
     snprintf(dir, 256, "%s/node-%u", hosts.options.dir, host);
     return dir;
@@ -93,6 +95,44 @@ void host_pace(unsigned host, uint64_t look_ns)
     if (hosts.hosts[host].process != NULL) {
         loop_pace(hosts.hosts[host].process->loop, look_ns);
     }
+}
+
+void host_delay_jobs(unsigned host, int64_t ms)
+{
+    if (hosts.hosts[host].process != NULL) {
+        loop_delay_jobs(hosts.hosts[host].process->loop, ms);
+    }
+}
+
+/* ---- options ---- */
+
+void host_default_options(struct host_options *o)
+{
+    static struct config c;
+
+    config_init(&c);
+    o->checkpoint_bytes = SCALED((uint64_t)c.checkpoint_bytes);
+    o->trailing_bytes = SCALED((uint64_t)c.trailing_bytes);
+    o->cache_bytes = SCALED((uint64_t)c.cache_bytes);
+    o->write_buffer_bytes = SCALED((uint64_t)c.write_buffer_bytes);
+    o->map_bytes = SCALED((uint64_t)c.map_bytes);
+    o->quota_bytes = SCALED((uint64_t)c.quota_bytes);
+    o->disk_refuse_bytes = SCALED((uint64_t)c.disk_refuse_bytes);
+    o->disk_stop_bytes = SCALED((uint64_t)c.disk_stop_bytes);
+    o->refill_rate = SCALED((uint64_t)c.refill_rate);
+    o->refill_delegate_bytes = SCALED(SERVER_DELEGATE_BYTES);
+    o->compare_ms = (uint64_t)c.compare_ms;
+    o->checkpoint_ms = SERVER_CHECKPOINT_MS;
+    o->run_records = SCALED(STORE_RUN_RECORDS);
+    o->disk_bytes = SCALED(100ull << 30);
+}
+
+void __real_store_set_runs(struct store *s, uint32_t least_records);
+void __wrap_store_set_runs(struct store *s, uint32_t least_records);
+
+void __wrap_store_set_runs(struct store *s, uint32_t least_records)
+{
+    __real_store_set_runs(s, least_records != 0 ? hosts.options.run_records : 0);
 }
 
 void host_init(const struct host_options *o)
@@ -173,6 +213,7 @@ static void on_note(void *ctx, enum raftlog_level level, const char *text)
     const struct process *p = ctx;
 
     (void)level;
+    mechanism_note(text);
     if (hosts.options.verbose) {
         printf("%8" PRId64 " node %u %s\n", clockwork_now() - CLOCKWORK_BEGIN_MS,
                p->number, text);
@@ -327,8 +368,13 @@ static int open_log(struct process *p, char *why, size_t size)
         .trailing_bytes = o->trailing_bytes,
         .refill_rate = o->refill_rate,
         .refill_delegate_bytes = o->refill_delegate_bytes,
-        .cache_bytes = 1u << 20,
-        .map_bytes = MAP_BYTES,
+        .cache_bytes = o->cache_bytes,
+        .write_buffer_bytes = o->write_buffer_bytes,
+        .map_bytes = o->map_bytes,
+        .quota_bytes = o->quota_bytes,
+        .disk_refuse_bytes = o->disk_refuse_bytes,
+        .disk_stop_bytes = o->disk_stop_bytes,
+        .compare_ms = o->compare_ms,
         .clock = &hosts.hosts[p->number].clock,
     };
 
@@ -420,8 +466,20 @@ void host_kill(unsigned host, bool power)
         net_process_ended(host);
     }
     disk_crash(host);
+    volume_process_ended(host);
     hosts.hosts[host].again = false;
     hosts.hosts[host].process = NULL; /* its memory is left: a run is a process */
+}
+
+void host_wipe(unsigned host)
+{
+    char dir[256];
+
+    host_kill(host, false);
+    folder_remove(host_dir(host, dir));
+    simdisk_done(disk_of_host(host));
+    simdisk_init(disk_of_host(host), hosts.options.seed);
+    disk_of_host(host)->recycles = true;
 }
 
 static void on_member(void *ctx, int status, const char *why)

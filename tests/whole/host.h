@@ -18,7 +18,11 @@ struct host_options {
     const char *dir; /* for the states */
     uint64_t checkpoint_bytes, trailing_bytes;
     uint64_t refill_rate, refill_delegate_bytes;
+    uint64_t cache_bytes, write_buffer_bytes, map_bytes, quota_bytes;
+    uint64_t disk_bytes, disk_refuse_bytes, disk_stop_bytes;
+    uint64_t compare_ms;
     uint32_t checkpoint_ms;
+    uint32_t run_records; /* store_set_runs */
     int64_t work_us;  /* loop_new */
     uint64_t look_ns; /* loop_pace, at first */
     bool verbose;     /* print what nodes note */
@@ -28,10 +32,14 @@ struct host_options {
     void (*serving)(unsigned host, uint64_t term, int64_t outage_ms);
 };
 
+/* Set the options of the node to holdfastd's defaults, with scaled sizes, on a large disk. */
+void host_default_options(struct host_options *o);
 void host_init(const struct host_options *o);
 void host_start(unsigned host); /* without effect while it runs */
 /* The process ends at once; or the machine loses its power. */
 void host_kill(unsigned host, bool power);
+/* The process ends, and its disk is empty. */
+void host_wipe(unsigned host);
 /* As SIGTERM: in order. It runs until it has stopped. */
 void host_term(unsigned host);
 /* Leadership goes from it to this one; 0 = to whoever is most up to date. */
@@ -44,6 +52,8 @@ void host_freeze(unsigned host, int64_t ms);
 /* Its wall clock is so much ahead, and gains so much (parts per million). */
 void host_skew(unsigned host, int64_t ahead_ms, int64_t drift_ppm);
 void host_pace(unsigned host, uint64_t look_ns);
+void host_delay_jobs(unsigned host, int64_t ms); /* loop_delay_jobs */
+char *host_dir(unsigned host, char dir[256]);
 
 /* NULL while it does not run. */
 struct raftlog *host_log(unsigned host);

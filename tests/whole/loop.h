@@ -32,5 +32,7 @@ void loop_freeze(uv_loop_t *loop, int64_t ms);
 void loop_post(uv_loop_t *loop, void (*run)(void *ctx), void *ctx);
 /* Each look at uv_hrtime costs so much: a slow machine gets less done in a turn. */
 void loop_pace(uv_loop_t *loop, uint64_t look_ns);
+/* Jobs that are queued from now on, except preloads, begin this much later. */
+void loop_delay_jobs(uv_loop_t *loop, int64_t ms);
 
 #endif

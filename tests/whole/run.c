@@ -7,8 +7,11 @@
 #include "tests/whole/exact.h"
 #include "tests/whole/host.h"
 #include "tests/whole/net.h"
+#include "tests/whole/operator.h"
 #include "tests/whole/posix.h"
 #include "tests/whole/rates.h"
+#include "tests/whole/space.h"
+#include "tests/whole/volume.h"
 
 #include "broker/base/log.h"
 #include "proto/check.h"
@@ -106,7 +109,6 @@ static void start_trouble(void)
                                 .without = run.options.without_faults,
                                 .speed = run.speed,
                                 .history = run.history,
-                                .dir = run.options.dir,
                                 .verbose = run.options.verbose};
 
     trouble_start(&o);
@@ -121,6 +123,9 @@ static bool work_in_trouble(void)
     run.workload = workload_start(&run.cluster, run.history, run.verdict, &o);
     if (run.workload == NULL) {
         return false;
+    }
+    if (run.options.seed % 3 == 1) {
+        operator_start(&run.options, run.verdict, 1000);
     }
     start_trouble();
     probe_pause((int)run.options.trouble_ms);
@@ -141,6 +146,7 @@ static void work_in_peace(void)
             judge_run(calm_from_ms);
         }
         exact_compare(run.options.nodes, "at rest");
+        operator_finish();
     }
 }
 
@@ -158,6 +164,12 @@ static void conduct(void *ctx)
     } else if (run.options.rates) {
         if (wait_well()) {
             rates_conduct(&run.cluster, run.verdict, run.speed->late_ms);
+        }
+    } else if (run.options.space) {
+        net_weather(&(struct net_weather){.travel_us = run.speed->travel_us});
+        disk_weather(&(struct disk_weather){.write_us = run.speed->write_us});
+        if (wait_well()) {
+            space_conduct(&run.options, &run.cluster, run.verdict);
         }
     } else if (wait_well() && work_in_trouble()) {
         work_in_peace();
@@ -179,6 +191,8 @@ static void draw_log(struct host_options *o, const struct speed *speed)
     /* So slowly that faults meet it. */
     o->refill_rate = chance_is(&c, 250) ? 0 : 30000 + (uint64_t)chance_below(&c, 200000);
     o->refill_delegate_bytes = chance_is(&c, 500) ? 0 : 1;
+    o->compare_ms = chance_is(&c, 300) ? 2000 + (uint64_t)chance_below(&c, 8000) : o->compare_ms;
+    o->run_records = chance_is(&c, 300) ? 1 : o->run_records;
 }
 
 static void begin(const struct run_options *o)
@@ -198,9 +212,17 @@ static void begin(const struct run_options *o)
     posix_init(o->seed, o->without_clients);
     srandom((unsigned)o->seed);
     log_set_level(LOG_ERROR);
-    draw_log(&hosts, run.speed);
+    host_default_options(&hosts);
+    if (o->space) {
+        hosts.work_us = run.speed->work_us;
+        hosts.look_ns = run.speed->look_ns;
+        space_draw(&hosts);
+    } else {
+        draw_log(&hosts, run.speed);
+    }
     host_init(&hosts);
     run.verdict = verdict_open(o->out);
+    volume_init(hosts.disk_bytes, run.verdict);
     exact_init(run.verdict, run.speed->late_ms);
     run.history = history_open(o->dir, HISTORY_MAX);
     run.cluster.count = run.cluster.total = (int)o->nodes;
@@ -212,6 +234,7 @@ static void begin(const struct run_options *o)
 uint64_t run_seed(const struct run_options *o, struct run_figures *figures)
 {
     begin(o);
+    mechanism_watch(figures->mechanisms, o->nodes, run.verdict);
     wire_expect_frozen_nodes();
     (void)task_start(conduct, NULL);
     clockwork_run();

@@ -2,6 +2,7 @@
 #ifndef HF_TESTS_WHOLE_RUN_H
 #define HF_TESTS_WHOLE_RUN_H
 
+#include "tests/whole/mechanism.h"
 #include "tests/whole/speed.h"
 #include "tests/whole/trouble.h"
 
@@ -25,6 +26,7 @@ struct run_figures {
     RUN_FIGURES_MAP(X)
 #undef X
     uint64_t faults[TROUBLES];
+    uint64_t mechanisms[MECHANISMS];
 };
 
 struct run_options {
@@ -37,6 +39,7 @@ struct run_options {
     uint64_t without_clients; /* bits: which of the workload's */
     bool clocks;              /* instead of trouble: clocks.h */
     bool rates;               /* or rates.h */
+    bool space;               /* or space.h */
     bool verbose;
     const char *dir; /* empty; for the states of the nodes */
     FILE *out;       /* violations, with the histories of their messages */

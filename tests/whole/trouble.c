@@ -5,7 +5,6 @@
 #include "tests/whole/net.h"
 
 #include "proto/check.h"
-#include "tests/lib/folder.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -122,18 +121,6 @@ static void start_all(void)
     }
 }
 
-static void wipe(unsigned node)
-{
-    char dir[300];
-
-    host_kill(node, false);
-    snprintf(dir, sizeof dir, "%s/node-%u", trouble.options.dir, node);
-    folder_remove(dir);
-    simdisk_done(disk_of_host(node));
-    simdisk_init(disk_of_host(node), trouble.options.seed);
-    disk_of_host(node)->recycles = true;
-}
-
 static void skew(struct fault *f)
 {
     static const int64_t by_ms[] = {200, 2000, 30000, 3600000};
@@ -213,10 +200,10 @@ static void begin(struct fault *f)
         break;
     case TROUBLE_REPLACE:
         host_remove_member(f->node);
-        wipe(f->node);
+        host_wipe(f->node);
         break;
     case TROUBLE_WIPE:
-        wipe(f->node);
+        host_wipe(f->node);
         break;
     case TROUBLE_RESET:
         for (unsigned i = 1; i <= trouble.options.nodes; i++) {

@@ -52,7 +52,6 @@ struct trouble_options {
     uint32_t without; /* bits: kinds that are left out */
     const struct speed *speed;
     struct history *history;
-    const char *dir; /* of the states */
     bool verbose;
 };
 

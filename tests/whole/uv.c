@@ -18,6 +18,7 @@ struct loop {
     unsigned host;
     struct chance chance;
     int64_t work_us;
+    int64_t job_delay_us;
     struct handle *handles;
     struct handle *closing;
     struct post *posts;
@@ -304,6 +305,11 @@ void loop_pace(uv_loop_t *loop, uint64_t look_ns)
     loop_of(loop)->look_ns = look_ns;
 }
 
+void loop_delay_jobs(uv_loop_t *loop, int64_t ms)
+{
+    loop_of(loop)->job_delay_us = ms * 1000;
+}
+
 uint64_t uv_now(const uv_loop_t *loop)
 {
     return (uint64_t)loop_of(loop)->now_ms;
@@ -507,6 +513,7 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb run,
 {
     struct loop *l = loop_of(loop);
     struct job *j = malloc(sizeof *j);
+    const int64_t delay_us = preloads ? 0 : l->job_delay_us;
 
     CHECK(j != NULL);
     *j = (struct job){.work = work, .run = run, .after = after, .loop = loop};
@@ -514,7 +521,7 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb run,
     preloads = false;
     l->pending++;
     work->loop = loop;
-    clockwork_after_us(chance_below(&l->chance, j->most_us), on_job_begins, j);
+    clockwork_after_us(delay_us + chance_below(&l->chance, j->most_us), on_job_begins, j);
     return 0;
 }
 

@@ -4,7 +4,7 @@
  *     whole [--seeds N] [--from K] [--nodes N] [--jobs N] [--seconds N]
  *           [--trouble MS] [--faults N] [--without KIND]... [--without-clients HEX]
  *           [--speed fast|usual|slow] [--clocks] [--rates] [--as-it-is] [--expect-found]
- *           [--verbose]
+ *           [--space] [--all-mechanisms] [--verbose]
  *
  * --trouble: how long faults may begin; --faults: at most so many; --without: none of
  * this kind (KILL, POWER, ... of trouble.h); --without-clients: bits of those of the
@@ -12,6 +12,8 @@
  * --seconds: of real time, as many seeds as fit. --clocks: instead of clients and faults
  * by chance the wrong clocks of clocks.h, on three to five nodes by seed.
  * --rates: instead of those, the rate limits of rates.h.
+ * --space: instead of those, the full disks of space.h.
+ * --all-mechanisms: fail if no seed ran one of mechanism.h; the default without arguments.
  * --as-it-is: a failing seed is not made smaller. --expect-found: success is a
  * violation. Exit code 1: one was found. */
 #include "tests/whole/shrink.h"
@@ -23,6 +25,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -44,6 +47,7 @@ static struct arguments {
     struct run_options options;
     bool as_it_is;
     bool expect_found;
+    bool all_mechanisms;
 } arguments = {
     .seeds = 20,
     .from = 1,
@@ -56,6 +60,7 @@ static _Noreturn void usage(void)
             "             [--trouble MS] [--faults N] [--without KIND]...\n"
             "             [--without-clients HEX] [--speed fast|usual|slow]\n"
             "             [--clocks] [--rates] [--as-it-is] [--expect-found] [--verbose]\n"
+            "             [--space] [--all-mechanisms]\n"
             "kinds of faults:");
     for (int i = 1; i < TROUBLES; i++) {
         fprintf(stderr, " %s", kinds[i]);
@@ -121,6 +126,7 @@ static bool set_value(const char *name, const char *value)
 
 static void parse(int argc, char **argv)
 {
+    arguments.all_mechanisms = argc == 1;
     for (int i = 1; i < argc; i++) {
         if (i + 1 < argc && set_value(argv[i], argv[i + 1])) {
             i++;
@@ -130,6 +136,12 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--rates") == 0) {
             arguments.options.rates = true;
             arguments.as_it_is = true;
+        } else if (strcmp(argv[i], "--space") == 0) {
+            arguments.options.space = true;
+            arguments.options.speed = SPEED_USUAL;
+            arguments.as_it_is = true;
+        } else if (strcmp(argv[i], "--all-mechanisms") == 0) {
+            arguments.all_mechanisms = true;
         } else if (strcmp(argv[i], "--as-it-is") == 0) {
             arguments.as_it_is = true;
         } else if (strcmp(argv[i], "--expect-found") == 0) {
@@ -162,6 +174,9 @@ static void print_again(const struct run_options *o)
         if ((o->without_faults >> i & 1) != 0) {
             printf(" --without %s", kinds[i]);
         }
+    }
+    if (o->space) {
+        printf(" --space");
     }
     if (o->speed != SPEED_BY_SEED) {
         printf(" --speed %s", speeds[o->speed].text);
@@ -265,6 +280,16 @@ static struct trial *wait_for_one(void)
     return NULL;
 }
 
+/* A container may have only 64 MiB of it. */
+static bool shared_memory_has_room(void)
+{
+    const uint64_t job_bytes = arguments.options.space ? 512u << 20 : 0;
+    struct statvfs fs;
+
+    return access("/dev/shm", W_OK) == 0 && statvfs("/dev/shm", &fs) == 0 &&
+           fs.f_bavail * fs.f_frsize >= arguments.jobs * job_bytes;
+}
+
 int main(int argc, char **argv)
 {
     struct run_figures total = {0};
@@ -277,7 +302,7 @@ int main(int argc, char **argv)
     parse(argc, argv);
     next = arguments.from;
     end = arguments.seconds > 0 ? UINT64_MAX : arguments.from + arguments.seeds;
-    if (access("/dev/shm", W_OK) == 0) {
+    if (shared_memory_has_room()) {
         (void)setenv("TMPDIR", "/dev/shm", 0); /* without: slower, nothing else */
     }
     trial_catch_signals();
@@ -299,5 +324,10 @@ int main(int argc, char **argv)
         }
     }
     print_figures(&total, seeds);
+    if (!mechanism_report(total.mechanisms, found || !arguments.all_mechanisms ? 0
+                                            : arguments.options.space          ? IN_SPACE
+                                                                               : IN_TROUBLE)) {
+        return 1;
+    }
     return trial_interrupted() || found != arguments.expect_found;
 }

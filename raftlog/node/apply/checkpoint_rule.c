@@ -1,8 +1,10 @@
 /* checkpoint_rule.c: see checkpoint_rule.h. */
 #include "raftlog/node/apply/checkpoint_rule.h"
 
-#define CHEAP_BYTES    (2U << 20) /* so little is not worth a longer log */
-#define LOG_PER_BYTE   10U        /* of log for each byte that a checkpoint writes */
+#include "raftlog/store/scale.h"
+
+#define CHEAP_BYTES    SCALED(2U << 20) /* so little is not worth a longer log */
+#define LOG_PER_BYTE   10U /* of log for each byte that a checkpoint writes */
 #define WAIT_INTERVALS 3
 
 /* In a growing backlog, the messages reach the data file anyway. */

@@ -16,7 +16,7 @@
 #define ROOM_MS          10000 /* between two attempts for which a disk has no room */
 #define DELEGATE_MS      5000  /* for a follower to begin */
 #define DELEGATE_ONCE_MS 60000 /* for this long, no follower is asked again */
-#define GROWTH_BYTES_MIN (64ull << 20)
+#define GROWTH_BYTES_MIN SCALED(64ull << 20)
 
 static uint32_t level_of(const struct raftlog *r, uint64_t raft_id)
 {

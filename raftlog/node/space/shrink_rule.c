@@ -1,8 +1,10 @@
 /* shrink_rule.c: see shrink_rule.h. */
 #include "raftlog/node/space/shrink_rule.h"
 
-#define GAIN_BYTES        (32ull << 20)
-#define SCARCE_GAIN_BYTES (4ull << 20)
+#include "raftlog/store/scale.h"
+
+#define GAIN_BYTES        SCALED(32ull << 20)
+#define SCARCE_GAIN_BYTES SCALED(4ull << 20)
 
 uint64_t shrink_copy_bytes(uint64_t live_bytes)
 {

@@ -19,8 +19,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define SPACE_LOOK_BYTES (4u << 20)
-#define TRAILING_BYTES   (1u << 20) /* of the log, kept even when space is scarce */
+#define SPACE_LOOK_BYTES SCALED(4u << 20)
+#define TRAILING_BYTES   SCALED(1u << 20) /* of the log, kept even when space is scarce */
 
 static uint64_t reserve_bytes(const struct raftlog *r)
 {

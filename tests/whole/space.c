@@ -1,0 +1,363 @@
+/* space.c: see space.h. */
+#include "tests/whole/space.h"
+#include "tests/whole/exact.h"
+#include "tests/whole/files.h"
+#include "tests/whole/net.h"
+#include "tests/whole/operator.h"
+#include "tests/whole/volume.h"
+
+#include "raftlog/store/scale.h"
+#include "tests/lib/backlog.h"
+#include "tests/lib/probe.h"
+
+#include <inttypes.h>
+
+/* Sizes are written as they would be on a real node. */
+#define MIB        SCALED(1ULL << 20)
+#define ROOM_MS    60000
+#define WELL_MS    120000
+#define NEVER_FULL 1000000U /* More messages than any disk here holds. */
+
+enum limit { BY_DISK, BY_MAP, BY_QUOTA, BY_NOTHING };
+
+/* What happens during the removal, as bits. */
+enum { SLOW_JOBS = 1, SLOW_READERS = 2, REFILL = 4, POWER_LOSS = 8, HAZARDS = 16 };
+
+struct story {
+    void (*tell)(void);
+    enum limit limit;
+    enum removal removal;
+    unsigned hazards;
+};
+
+static struct {
+    struct story story;
+    struct chance chance;
+    unsigned nodes;
+    struct verdict *verdict;
+    struct backlog backlog;
+} scene;
+
+/* After a violation, the run ends here. */
+static void require(bool holds, const char *what, uint64_t figure)
+{
+    if (!holds) {
+        violation(scene.verdict, "%s (%" PRIu64 ")", what, figure);
+    }
+    while (verdict_count(scene.verdict) > 0) {
+        host_describe(stdout);
+        clockwork_stop();
+        task_wait(INT64_MAX);
+    }
+}
+
+static void expect(int status, int expected, const char *what)
+{
+    char text[256];
+
+    (void)snprintf(text, sizeof text, "%s: %s; messages sent", what,
+                   status_text(status));
+    require(status == expected, text, scene.backlog.sent);
+}
+
+static void await(bool (*holds)(void), const char *failure)
+{
+    const int64_t end = clockwork_now() + WELL_MS;
+
+    while (!holds()) {
+        require(clockwork_now() < end, failure, WELL_MS);
+        probe_pause(10);
+    }
+}
+
+static uint64_t largest_file_bytes(void)
+{
+    uint64_t largest = 0;
+
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        struct raftlog_status status = {0};
+
+        if (host_log(host) != NULL) {
+            raftlog_status(host_log(host), &status);
+        }
+        largest = status.file_bytes > largest ? status.file_bytes : largest;
+    }
+    return largest;
+}
+
+static uint64_t messages_in(uint64_t bytes)
+{
+    return bytes / scene.backlog.body_bytes;
+}
+
+/* ---- hazards ---- */
+
+static void delay_all_jobs(int64_t ms)
+{
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        host_delay_jobs(host, ms);
+    }
+}
+
+/* A digest on each node, and a backup where there is room. Nobody takes the results. */
+static void begin_slow_readers(void)
+{
+    delay_all_jobs(2000 + chance_below(&scene.chance, 6000));
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        struct op_request digest = {.op = OP_NODE_STATUS, .node_status.digest = true};
+        struct op_request backup = {.op = OP_BACKUP, .backup.at_least = 1};
+        struct wire *w = wire_open((uint16_t)(NET_CLIENT_PORT + host), "reader");
+
+        require(w != NULL && wire_post(w, &digest) != 0 && wire_post(w, &backup) != 0,
+                "a node takes no connection", host);
+    }
+    probe_pause(100);
+    delay_all_jobs(0);
+}
+
+static unsigned wipe_follower(void)
+{
+    unsigned follower;
+
+    await(host_all_well, "the nodes do not catch up");
+    follower = host_leader() % scene.nodes + 1;
+    host_wipe(follower);
+    host_start(follower);
+    return follower;
+}
+
+static void lose_power(void *ctx)
+{
+    (void)ctx;
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        host_kill(host, true);
+        host_start(host);
+    }
+}
+
+/* ---- stories ---- */
+
+/* Returns how many messages are gone. */
+static uint64_t remove_half(void)
+{
+    const struct story *s = &scene.story;
+    struct backlog *b = &scene.backlog;
+    const uint64_t kept = backlog_count(b, "keep");
+    const uint64_t dropped = backlog_count(b, "drop");
+
+    if ((s->hazards & REFILL) != 0) {
+        (void)wipe_follower();
+    }
+    if ((s->hazards & SLOW_READERS) != 0) {
+        begin_slow_readers();
+    }
+    if ((s->hazards & SLOW_JOBS) != 0) {
+        delay_all_jobs(500 + chance_below(&scene.chance, 2500));
+    }
+    if ((s->hazards & POWER_LOSS) != 0) {
+        clockwork_after(100 + chance_below(&scene.chance, 2000), lose_power, NULL);
+    }
+    expect(backlog_remove(b, s->removal), HF_OK, removal_name(s->removal));
+    probe_pause(5000);
+    delay_all_jobs(0);
+    if (s->removal >= REMOVAL_reject) {
+        require(backlog_count(b, "dead") == dropped, "dead letters are missing",
+                dropped);
+        expect(queue_purge(&b->caller, "dead"), HF_OK, "the purge of the dead letters");
+    }
+    require(backlog_count(b, "keep") == kept, "the other queue has changed", kept);
+    return dropped;
+}
+
+/* Checkpoints and cuts of the log make room for a while. */
+static void fill_up(void)
+{
+    for (int round = 0; round < 3; round++) {
+        expect(backlog_fill(&scene.backlog, NEVER_FULL), HF_E_DISK_LOW, "filling");
+        probe_pause(1500);
+    }
+}
+
+static void removal_makes_room(void)
+{
+    fill_up();
+    expect(backlog_send_more(&scene.backlog, remove_half() / 2, ROOM_MS), HF_OK,
+           "the removal has made too little room");
+}
+
+/* First during a backup. Then it takes the last byte while the nodes are down, so all of their room
+ * is in the data file, as after release 0.4.0 has filled a disk. */
+static void another_program_fills_the_disks(void)
+{
+    struct backlog *b = &scene.backlog;
+
+    expect(backlog_fill(b, messages_in(280 * MIB)), HF_OK, "filling");
+    probe_pause(6000);
+    begin_slow_readers();
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        volume_squeeze(host, 200 * MIB);
+    }
+    (void)remove_half();
+    expect(backlog_send_more(b, 1, ROOM_MS), HF_OK, "a send after the removal");
+    probe_pause(20000);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        host_kill(host, false);
+        volume_squeeze(host, 0);
+        host_start(host);
+    }
+    require(backlog_count(b, "keep") != UINT64_MAX, "the nodes do not serve", 0);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        volume_enlarge(host, 100 * MIB);
+    }
+}
+
+/* Scattered deletes copy many pages, but write little log. */
+static void cancels_keep_the_file_small(void)
+{
+    enum { TIMERS = 6000, STEP = 60, STEPS = 200 };
+    static struct message_id ids[TIMERS];
+    static const uint8_t body[200];
+    struct caller *k = &scene.backlog.caller;
+    struct answer a = {0};
+
+    for (int step = 0; step < TIMERS / STEP + STEPS; step++) {
+        const bool replaces = step >= TIMERS / STEP;
+        struct op_request cancel = {.op = OP_MODIFY};
+        struct op_send_entry entries[STEP] = {0};
+        uint64_t requests[STEP];
+
+        cancel.modify = (struct op_modify){
+            .queue = slice_text("keep"), .kind = MODIFY_CANCEL, .has_id = true};
+        for (int i = 0; i < STEP; i++) {
+            entries[i].body = slice_of(body, sizeof body);
+            entries[i].delay.set = true;
+            entries[i].delay.value = 3600000 + chance_below(&scene.chance, 3600000);
+        }
+        expect(queue_send_batch(k, "keep", entries, STEP, &a), HF_OK, "scheduling");
+        for (int i = 0; i < STEP; i++) {
+            const int64_t at =
+                replaces ? chance_below(&scene.chance, TIMERS) : step * STEP + i;
+
+            cancel.modify.id = ids[at];
+            ids[at] = a.reply.send.results[i].id;
+            requests[i] = replaces ? wire_post(k->wire, &cancel) : 0;
+        }
+        for (int i = 0; replaces && i < STEP; i++) {
+            expect(wire_take(k->wire, requests[i], OP_MODIFY, ROOM_MS, &a), HF_OK,
+                   "a cancel");
+        }
+        probe_pause(20);
+        require(largest_file_bytes() < 320 * MIB,
+                "a small state has a large file, in MiB", largest_file_bytes() / MIB);
+    }
+    answer_done(&a);
+}
+
+static bool refill_has_begun(void)
+{
+    return host_refilled() != 0;
+}
+
+static void pass_messages(uint64_t bytes)
+{
+    for (uint64_t sent = 0; sent < bytes; sent += 16 * MIB) {
+        expect(backlog_send_more(&scene.backlog, messages_in(16 * MIB), 0), HF_OK,
+               "a send");
+        expect(queue_purge(&scene.backlog.caller, "keep"), HF_OK, "a purge");
+        probe_pause(200);
+    }
+}
+
+static void a_stuck_refill_holds_no_log(void)
+{
+    unsigned stuck;
+
+    scene.backlog.body_bytes = BACKLOG_BODY_MAX;
+    expect(backlog_fill(&scene.backlog, messages_in(100 * MIB)), HF_OK, "filling");
+    pass_messages(600 * MIB);
+    stuck = wipe_follower();
+    host_delay_jobs(stuck, 120000);
+    await(refill_has_begun, "no refill begins");
+    host_delay_jobs(stuck, 0);
+    probe_pause(70000);
+    pass_messages(600 * MIB);
+    probe_pause(6000);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        require(volume_log_bytes(host) < 400 * MIB,
+                "the log is held for a stuck refill, in MiB",
+                volume_log_bytes(host) / MIB);
+    }
+}
+
+static const struct story stories[SPACE_STORIES] = {
+    {removal_makes_room, BY_DISK, REMOVAL_purge, SLOW_JOBS},
+    {removal_makes_room, BY_DISK, REMOVAL_delete, SLOW_READERS},
+    {removal_makes_room, BY_DISK, REMOVAL_drain, REFILL},
+    {removal_makes_room, BY_DISK, REMOVAL_expire, 0},
+    {removal_makes_room, BY_DISK, REMOVAL_reject, POWER_LOSS},
+    {removal_makes_room, BY_DISK, REMOVAL_expire_to_dead, 0},
+    {removal_makes_room, BY_MAP, REMOVAL_purge, SLOW_JOBS | SLOW_READERS},
+    {removal_makes_room, BY_QUOTA, REMOVAL_drain, POWER_LOSS},
+    {another_program_fills_the_disks, BY_NOTHING, REMOVAL_purge, 0},
+    {cancels_keep_the_file_small, BY_NOTHING, REMOVAL_purge, 0},
+    {a_stuck_refill_holds_no_log, BY_NOTHING, REMOVAL_purge, 0},
+};
+
+/* The first seeds follow the table. Later ones also draw their hazards and messages. */
+void space_draw(struct host_options *o)
+{
+    static const uint32_t body_bytes[] = {300, 600, 1000, 1500, 3000, 10000};
+    struct chance *c = &scene.chance;
+
+    scene.chance = chance_of(o->seed, 's');
+    scene.story = stories[(o->seed - 1) % SPACE_STORIES];
+    scene.backlog = (struct backlog){.body_bytes = 1000, .batch = 1};
+    if (o->seed > SPACE_STORIES && scene.story.limit != BY_NOTHING) {
+        scene.story.hazards = (unsigned)chance_below(c, HAZARDS);
+        scene.backlog.body_bytes = body_bytes[chance_below(c, 6)];
+        scene.backlog.batch = 1U << chance_below(c, 4);
+    }
+    if (scene.story.limit == BY_DISK) {
+        o->disk_bytes = (650 + (uint64_t)chance_below(c, 150)) * MIB;
+    } else if (scene.story.limit == BY_MAP) {
+        o->map_bytes = (500 + (uint64_t)chance_below(c, 100)) * MIB;
+    } else if (scene.story.limit == BY_QUOTA) {
+        o->quota_bytes = (100 + (uint64_t)chance_below(c, 100)) * MIB;
+    }
+    if ((scene.story.hazards & POWER_LOSS) == 0) {
+        files_never_lose_power();
+    }
+}
+
+/* Sends go on, so that the new file changes during its first checkpoint. */
+static bool files_are_small(void)
+{
+    (void)backlog_send_more(&scene.backlog, 1, 0);
+    probe_pause(500);
+    return largest_file_bytes() < 64 * MIB;
+}
+
+void space_conduct(const struct run_options *o, struct cluster *c, struct verdict *v)
+{
+    struct backlog *b = &scene.backlog;
+
+    scene.nodes = o->nodes;
+    scene.verdict = v;
+    cluster_caller(c, &b->caller, "space");
+    b->caller.timeout_ms = ROOM_MS;
+    b->caller.attempt_ms = ROOM_MS / 3;
+    expect(backlog_create(b), HF_OK, "creating the queues");
+    if (scene.story.limit != BY_NOTHING && o->seed % 2 == 0) {
+        operator_start(o, v, 8000);
+    }
+    scene.story.tell();
+    exact_verify(1, "after the removal");
+    expect(queue_purge(&b->caller, "keep"), HF_OK, "the last purge");
+    expect(backlog_send_more(b, 1, ROOM_MS), HF_OK, "a send to an empty cluster");
+    await(host_all_well, "the nodes do not catch up");
+    if (scene.story.limit == BY_DISK) {
+        await(files_are_small, "an empty node keeps its large file");
+    }
+    exact_compare(o->nodes, "at rest");
+    operator_finish();
+}
