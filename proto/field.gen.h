@@ -325,6 +325,7 @@
     X(ENSURE, 557, "ensure", "bool") \
     X(RETRYING, 558, "retrying", "uint") \
     X(ACCESS, 559, "access", "uint") \
+    X(CONDITION, 577, "condition", "uint") \
     X(REQUEST_ID, 600, "request_id", "uint") \
     X(UNREACHABLE, 601, "unreachable", "bool") \
     X(LOG_INDEX, 640, "log_index", "uint") \

@@ -14,7 +14,20 @@
 struct health {
     uint32_t voters;  /* nodes that vote */
     uint32_t working; /* of these, the ones that run and can confirm what is sent */
+    uint32_t lagging; /* the ones that run, but are stuck or catching up */
 };
+
+/* In rising order of severity. A slow node still confirms sends, so it counts as working. */
+enum health_grade { HEALTH_OK, HEALTH_SLOW, HEALTH_CATCHING_UP, HEALTH_STUCK };
+
+struct health_condition {
+    enum health_grade grade;
+    const char *state, *cause; /* Labels of the metric member_condition. */
+    const char *text;          /* Follows "node 3 is ". */
+};
+
+/* Describes an `enum condition`. One that this release does not know counts as ok. */
+const struct health_condition *health_condition(unsigned condition);
 
 /* Enough of them work to confirm what is sent. */
 bool health_serves(const struct health *h);

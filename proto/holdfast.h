@@ -1081,6 +1081,7 @@ struct hf_member {
     uint64_t match; /* as the leader knows it, else 0 */
     int reachable;  /* it works, as the node that answered knows; release 0.1.0: as the
                        leader knows */
+    int condition;  /* 0, or why it is slow or stuck: see NODE_STATUS in docs/protocol.md */
 };
 
 #define HF_MEMBERS_MAX 32

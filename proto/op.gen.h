@@ -291,6 +291,19 @@ enum node_role {
     NODE_VOTER = 3,
 };
 
+enum condition {
+    CONDITION_OK = 0,
+    CONDITION_CATCHING_UP = 1,
+    CONDITION_SLOW_SYNC = 2,
+    CONDITION_SLOW_APPLY = 3,
+    CONDITION_SLOW_CPU = 4,
+    CONDITION_SLOW_LINK = 5,
+    CONDITION_STUCK_SYNC = 6,
+    CONDITION_STUCK_APPLY = 7,
+    CONDITION_STUCK_CHECKPOINT = 8,
+    CONDITION_STUCK_BEHIND = 9,
+};
+
 enum dependent_kind {
     DEPENDENT_SUBSCRIPTION = 1,
     DEPENDENT_DEAD_LETTER = 2,
@@ -1495,9 +1508,12 @@ struct op_member {
     struct slice client_address; /* address for clients */
     /* last log index that the member is known to have; only the leader reports it */
     uint64_t match;
-    /* the member is up, as far as this node knows. In release 0.1.0 only the leader
-     * reports it */
+    /* the member is up, and neither stuck nor catching up, as far as this node
+     * knows. In release 0.1.0 only the leader reports it */
     bool reachable;
+    /* of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5
+     * links; stuck in 6 a sync, 7 applying, 8 a checkpoint, 9 replication */
+    enum condition condition;
 };
 
 /* Figures of a node's process at one time. */

@@ -24,6 +24,7 @@ _Static_assert(sizeof(enum recur_overlap) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum right) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum redrive_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum node_role) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum condition) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum dependent_kind) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
@@ -57,6 +58,8 @@ static const struct enumeration topic_access_names = {"topic_access",
                                                       "|shared|publisher"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
+static const struct enumeration condition_names = {"condition",
+                                                   "ok|catching_up|slow_sync|slow_apply|slow_cpu|slow_link|stuck_sync|stuck_apply|stuck_checkpoint|stuck_behind"};
 static const struct enumeration suspicion_names = {"suspicion", "none|first|repeated"};
 static const struct enumeration redrive_state_names = {"redrive_state",
                                                        "|running|paused|done|cancelled|failed"};
@@ -1805,7 +1808,11 @@ static const struct field op_member_fields[] = {
      .meaning = "last log index that the member is known to have; only the leader reports it"},
     {.number = FIELD_REACHABLE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_member, reachable), .high = 1,
-     .meaning = "the member is up, as far as this node knows. In release 0.1.0 only the leader reports it"},
+     .meaning = "the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only the leader reports it"},
+    {.number = FIELD_CONDITION, .kind = KIND_U32,
+     .offset = offsetof(struct op_member, condition), .high = UINT32_MAX,
+     .enumeration = &condition_names,
+     .meaning = "of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7 applying, 8 a checkpoint, 9 replication"},
 };
 
 static const struct record op_member_record = RECORD(op_member);

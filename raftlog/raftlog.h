@@ -190,6 +190,8 @@ struct raftlog_status {
     uint32_t level;         /* of the cluster, in the state applied here; 0 = no state */
     uint32_t level_highest; /* that this program knows */
     int64_t quorum_age_ms;
+    enum condition condition; /* of this node */
+    int64_t sync_wait_ms, apply_wait_ms, cpu_wait_ms, link_wait_ms; /* see pace_rule.h */
     struct health voters;   /* as this node sees them; all 0 while it is blank */
     uint32_t silent;        /* members that do not work, as this node sees it */
     struct op_member

@@ -37,6 +37,7 @@ static void convert_member(const struct op_member *from, struct hf_member *to)
     slice_copy_text(to->client_address, sizeof to->client_address, from->client_address);
     to->match = from->match;
     to->reachable = from->reachable;
+    to->condition = (int)from->condition;
 }
 
 static unsigned char refill_percent(const struct op_node_status_reply *from)

@@ -1181,6 +1181,58 @@ func (v NodeRole) String() string {
 	return fmt.Sprintf("NodeRole(%d)", uint32(v))
 }
 
+// Condition: the values of a field.
+type Condition uint32
+
+const (
+	// ConditionOK: ok.
+	ConditionOK Condition = 0
+	// ConditionCatchingUp: catching_up.
+	ConditionCatchingUp Condition = 1
+	// ConditionSlowSync: slow_sync.
+	ConditionSlowSync Condition = 2
+	// ConditionSlowApply: slow_apply.
+	ConditionSlowApply Condition = 3
+	// ConditionSlowCPU: slow_cpu.
+	ConditionSlowCPU Condition = 4
+	// ConditionSlowLink: slow_link.
+	ConditionSlowLink Condition = 5
+	// ConditionStuckSync: stuck_sync.
+	ConditionStuckSync Condition = 6
+	// ConditionStuckApply: stuck_apply.
+	ConditionStuckApply Condition = 7
+	// ConditionStuckCheckpoint: stuck_checkpoint.
+	ConditionStuckCheckpoint Condition = 8
+	// ConditionStuckBehind: stuck_behind.
+	ConditionStuckBehind Condition = 9
+)
+
+func (v Condition) String() string {
+	switch v {
+	case ConditionOK:
+		return "ok"
+	case ConditionCatchingUp:
+		return "catching_up"
+	case ConditionSlowSync:
+		return "slow_sync"
+	case ConditionSlowApply:
+		return "slow_apply"
+	case ConditionSlowCPU:
+		return "slow_cpu"
+	case ConditionSlowLink:
+		return "slow_link"
+	case ConditionStuckSync:
+		return "stuck_sync"
+	case ConditionStuckApply:
+		return "stuck_apply"
+	case ConditionStuckCheckpoint:
+		return "stuck_checkpoint"
+	case ConditionStuckBehind:
+		return "stuck_behind"
+	}
+	return fmt.Sprintf("Condition(%d)", uint32(v))
+}
+
 // DependentKind: the values of a field.
 type DependentKind uint32
 

@@ -4756,8 +4756,12 @@ type Member struct {
 	ClientAddress string
 	// Match: last log index that the member is known to have; only the leader reports it.
 	Match uint64
-	// Reachable: the member is up, as far as this node knows. In release 0.1.0 only the leader reports it.
+	// Reachable: the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0
+	// only the leader reports it.
 	Reachable bool
+	// Condition: of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync,
+	// 7 applying, 8 a checkpoint, 9 replication.
+	Condition Condition
 }
 
 func (r *Member) encode(e *encoder) {
@@ -4786,6 +4790,10 @@ func (r *Member) encode(e *encoder) {
 		e.field(&m, 117)
 		e.bool(r.Reachable)
 	}
+	if r.Condition != 0 {
+		e.field(&m, 577)
+		e.uint(uint64(r.Condition))
+	}
 	e.endRecord(m)
 }
 
@@ -4804,6 +4812,8 @@ func (r *Member) decode(d *decoder) {
 			r.Match = d.uint()
 		case 117:
 			r.Reachable = d.bool()
+		case 577:
+			r.Condition = Condition(d.uint())
 		default:
 			d.skip()
 		}

@@ -160,6 +160,19 @@ export const NodeRole: {
   readonly VOTER: 3;
 };
 
+export const Condition: {
+  readonly OK: 0;
+  readonly CATCHING_UP: 1;
+  readonly SLOW_SYNC: 2;
+  readonly SLOW_APPLY: 3;
+  readonly SLOW_CPU: 4;
+  readonly SLOW_LINK: 5;
+  readonly STUCK_SYNC: 6;
+  readonly STUCK_APPLY: 7;
+  readonly STUCK_CHECKPOINT: 8;
+  readonly STUCK_BEHIND: 9;
+};
+
 export const DependentKind: {
   readonly SUBSCRIPTION: 1;
   readonly DEAD_LETTER: 2;

@@ -139,6 +139,19 @@ const NodeRole = Object.freeze({
   VOTER: 3,
 });
 
+const Condition = Object.freeze({
+  OK: 0,
+  CATCHING_UP: 1,
+  SLOW_SYNC: 2,
+  SLOW_APPLY: 3,
+  SLOW_CPU: 4,
+  SLOW_LINK: 5,
+  STUCK_SYNC: 6,
+  STUCK_APPLY: 7,
+  STUCK_CHECKPOINT: 8,
+  STUCK_BEHIND: 9,
+});
+
 const DependentKind = Object.freeze({
   SUBSCRIPTION: 1,
   DEAD_LETTER: 2,
@@ -181,6 +194,7 @@ module.exports = {
   Right,
   RedriveState,
   NodeRole,
+  Condition,
   DependentKind,
   PushState,
   PushControl,

@@ -1181,8 +1181,16 @@ export interface Member {
   clientAddress: string;
   /** last log index that the member is known to have; only the leader reports it */
   match: number;
-  /** the member is up, as far as this node knows. In release 0.1.0 only the leader reports it */
+  /**
+   * the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only the
+   * leader reports it
+   */
   reachable: boolean;
+  /**
+   * of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7
+   * applying, 8 a checkpoint, 9 replication (see `Condition`)
+   */
+  condition: number;
 }
 
 export interface NodeSample {

@@ -804,6 +804,7 @@ const memberRecord = {
   clientAddress: { number: 115, type: "text" },
   match: { number: 116, type: "uint" },
   reachable: { number: 117, type: "bool" },
+  condition: { number: 577, type: "uint" },
 };
 
 /** @type {Table} */

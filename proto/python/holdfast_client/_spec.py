@@ -422,6 +422,7 @@ class Field:
     ENSURE: Final = 557
     RETRYING: Final = 558
     ACCESS: Final = 559
+    CONDITION: Final = 577
     REQUEST_ID: Final = 600
     UNREACHABLE: Final = 601
     LOG_INDEX: Final = 640

@@ -170,6 +170,19 @@ class NodeRole(OpenEnum):
     VOTER = 3
 
 
+class Condition(OpenEnum):
+    OK = 0
+    CATCHING_UP = 1
+    SLOW_SYNC = 2
+    SLOW_APPLY = 3
+    SLOW_CPU = 4
+    SLOW_LINK = 5
+    STUCK_SYNC = 6
+    STUCK_APPLY = 7
+    STUCK_CHECKPOINT = 8
+    STUCK_BEHIND = 9
+
+
 class DependentKind(OpenEnum):
     SUBSCRIPTION = 1
     DEAD_LETTER = 2
@@ -619,7 +632,11 @@ class Member:
     match: int
     """last log index that the member is known to have; only the leader reports it"""
     reachable: bool
-    """the member is up, as far as this node knows. In release 0.1.0 only the leader reports it"""
+    """the member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only the leader
+    reports it"""
+    condition: Condition
+    """of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7 applying, 8
+    a checkpoint, 9 replication"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -630,6 +647,7 @@ class Member:
             client_address=fields.get(115, ""),
             match=fields.get(116, 0),
             reachable=fields.get(117, False),
+            condition=Condition(fields.get(577, 0)),
         )
 
 

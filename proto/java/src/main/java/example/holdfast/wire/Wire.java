@@ -873,6 +873,56 @@ public final class Wire {
     }
 
     /** The values of a field. */
+    public enum Condition {
+        /** Ok. */
+        OK(0, "ok"),
+        /** Catching_up. */
+        CATCHING_UP(1, "catching_up"),
+        /** Slow_sync. */
+        SLOW_SYNC(2, "slow_sync"),
+        /** Slow_apply. */
+        SLOW_APPLY(3, "slow_apply"),
+        /** Slow_cpu. */
+        SLOW_CPU(4, "slow_cpu"),
+        /** Slow_link. */
+        SLOW_LINK(5, "slow_link"),
+        /** Stuck_sync. */
+        STUCK_SYNC(6, "stuck_sync"),
+        /** Stuck_apply. */
+        STUCK_APPLY(7, "stuck_apply"),
+        /** Stuck_checkpoint. */
+        STUCK_CHECKPOINT(8, "stuck_checkpoint"),
+        /** Stuck_behind. */
+        STUCK_BEHIND(9, "stuck_behind"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        Condition(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static Condition of(long number) {
+            return switch ((int) number) {
+                case 0 -> OK;
+                case 1 -> CATCHING_UP;
+                case 2 -> SLOW_SYNC;
+                case 3 -> SLOW_APPLY;
+                case 4 -> SLOW_CPU;
+                case 5 -> SLOW_LINK;
+                case 6 -> STUCK_SYNC;
+                case 7 -> STUCK_APPLY;
+                case 8 -> STUCK_CHECKPOINT;
+                case 9 -> STUCK_BEHIND;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** The values of a field. */
     public enum DependentKind {
         /** Subscription. */
         SUBSCRIPTION(1, "subscription"),
@@ -5801,18 +5851,30 @@ public final class Wire {
         public Member match(long value) { match = value; return this; }
 
         Boolean reachable;
-        /** The member is up, as far as this node knows. In release 0.1.0 only the leader reports it. */
+        /**
+         * The member is up, and neither stuck nor catching up, as far as this node knows. In release 0.1.0 only
+         * the leader reports it.
+         */
         public boolean reachable() { return reachable == null ? false : reachable; }
         public Member reachable(boolean value) { reachable = value; return this; }
 
+        Long condition;
+        /**
+         * Of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7
+         * applying, 8 a checkpoint, 9 replication.
+         */
+        public Condition condition() { return Condition.of(condition == null ? 0 : condition); }
+        public Member condition(Condition value) { condition = value.number(); return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {node, role, peerAddress, clientAddress, match, reachable});
+            out.begin(new Object[] {node, role, peerAddress, clientAddress, match, reachable, condition});
             out.unsigned(35, node);
             out.unsigned(113, role);
             out.text(114, peerAddress);
             out.text(115, clientAddress);
             out.unsigned(116, match);
             out.bool(117, reachable);
+            out.unsigned(577, condition);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5823,6 +5885,7 @@ public final class Wire {
                 case 115 -> clientAddress = in.text();
                 case 116 -> match = in.unsigned();
                 case 117 -> reachable = in.bool();
+                case 577 -> condition = in.unsigned();
                 default -> in.skip();
             }
         }
