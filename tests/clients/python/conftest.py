@@ -11,6 +11,7 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 
+import holdfast_client
 import pytest
 
 from support import PATIENCE, until
@@ -22,6 +23,13 @@ import holdfast_client as holdfast
 client = holdfast.Client()
 jobs = client.queue("jobs")
 """
+
+
+@pytest.fixture
+def holdfast(holdfast):
+    """The package's fixture. With the default timeout of its client, a stall of the machine would decide a test."""
+    with holdfast_client.Client(holdfast.address, tls=False, timeout=PATIENCE) as holdfast.client:
+        yield holdfast
 
 
 @pytest.fixture
