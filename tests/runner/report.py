@@ -9,6 +9,7 @@ from job import Result
 from plan import LAYERS
 
 SHOWN_LINES = 200
+REPEATED_LINES = 20  # in the summary, because a CI service may show only the end of the output
 
 
 class Report:
@@ -51,6 +52,9 @@ class Report:
         for result in self.results:
             if result.verdict != "passed":
                 print(f"  {result.verdict}: {result.job.name}: {result.reason}")
+            if result.verdict == "FAILED":
+                for line in result.output.splitlines()[-REPEATED_LINES:]:
+                    print(f"    {line}")
 
 
 def row(name: str, results: list[Result]) -> str:
