@@ -47,6 +47,16 @@
     X(own_clock_followed, "a leader draws cluster time to its own wall clock")          \
     X(disk_believed, "a disk that went back in time is taken for a sound one")         \
     X(read_deposed, "a leader that lost its majority goes on answering reads")         \
+    X(late_vote_dropped, "a vote that comes after the election timeout is ignored")    \
+    X(mark_on_loop, "the snapshot mark is synced on the event loop")                   \
+    X(stuck_unnoticed, "a node that responds counts as healthy")                       \
+    X(idle_disk_trusted, "the disk of an idle node is not probed")                     \
+    X(reports_unpadded, "a link that drops large packets counts as working")           \
+    X(slow_leader_stays, "a slow leader does not hand over")                           \
+    X(slow_uncompared, "a node is slow although all others are as slow")               \
+    X(slow_node_chosen, "elections and transfers ignore that a node is slow")          \
+    X(waiting_entries_kept, "entries that wait for reads all stay in memory")          \
+    X(ready_at_once, "a node that has just started counts as caught up")               \
     X(commit_trusted, "a remoting commit also acks what the client never got")         \
     X(client_trusts_silence, "a silent leader is waited for")                          \
     X(client_polls_for_leader, "the search for a leader does not use after_term")      \

@@ -1,5 +1,6 @@
 /* metrics.c: plain numbers, and the exposition format of Prometheus. */
 #include "broker/base/metrics.h"
+#include "proto/health.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -305,6 +306,20 @@ void metrics_leader_value(struct op_buffer *out, enum metrics_leader figure, str
     label_clean(queue, label, sizeof label);
     text(out, "holdfast_%s{queue=\"%s\"} %" PRIu32 "\n", leader_figures[figure].name, label,
          value);
+}
+
+void metrics_members(const struct op_member *members, uint32_t count, struct op_buffer *out)
+{
+    metrics_head(out, "member_condition", "gauge",
+                 "1 for each running member, with its state (ok, slow, catching_up, stuck) and the cause");
+    for (const struct op_member *m = members; m < members + count; m++) {
+        const struct health_condition *c = health_condition(m->condition);
+
+        if (m->reachable || c->grade != HEALTH_OK) {
+            text(out, "holdfast_member_condition{member=\"%" PRIu64 "\",state=\"%s\",cause=\"%s\"} 1\n",
+                 m->node, c->state, c->cause);
+        }
+    }
 }
 
 void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out)

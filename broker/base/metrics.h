@@ -137,6 +137,14 @@ struct metrics {
       "Members that this node considers down")                                         \
     X(may_fail, "may_fail",                                                            \
       "Voters that can still fail without stopping the service, as seen by this node") \
+    X(sync_wait_ms, "sync_wait_milliseconds",                                          \
+      "Recent duration of log syncs, including an unfinished one")                     \
+    X(apply_wait_ms, "apply_wait_milliseconds",                                        \
+      "Recent wait of committed entries and of reads from the state")                  \
+    X(cpu_wait_ms, "cpu_wait_milliseconds",                                            \
+      "Recent length of pauses of the event loop")                                     \
+    X(link_wait_ms, "link_wait_milliseconds",                                          \
+      "Recent round trip to a majority of the voters")                                 \
     X(clock_gap_ms, "clock_gap_milliseconds", "Wall clock minus cluster time")         \
     X(connections, "connections", "Open client connections")                           \
     X(waiters, "waiters", "Waiting receives")                                          \
@@ -183,6 +191,8 @@ void metrics_histogram(struct op_buffer *out, const char *name, const char *labe
 void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
                   uint64_t node, const struct op_queue_list_reply *queues,
                   struct op_buffer *out);
+/* Append the condition of each member that is up. */
+void metrics_members(const struct op_member *members, uint32_t count, struct op_buffer *out);
 /* Append what topics hold. */
 void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out);
 

@@ -129,11 +129,13 @@ static json_t *json_members(const struct op_node_status_reply *node)
         const struct op_member *m = &node->members[i];
 
         json_array_append_new(
-            members, json_pack("{s:I, s:s, s:o, s:o, s:I, s:b}", "id",
+            members, json_pack("{s:I, s:s, s:o, s:o, s:I, s:b, s:s*}", "id",
                                (json_int_t)m->node, "role", role_name(m->role),
                                "client_address", json_slice(m->client_address),
                                "peer_address", json_slice(m->peer_address), "match",
-                               (json_int_t)m->match, "reachable", (int)m->reachable));
+                               (json_int_t)m->match, "reachable", (int)m->reachable,
+                               "condition",
+                               m->condition != CONDITION_OK ? health_condition(m->condition)->text : NULL));
     }
     return members;
 }

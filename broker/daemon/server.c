@@ -42,7 +42,6 @@
 #define SERVER_EXPIRY_NS     3600000000000u /* between two looks at certificates */
 #define SERVER_EXPIRY_S      (14 * 86400)   /* how long before it is warned of */
 #define SERVER_DELETIONS     16 /* queues a second that are warned of */
-#define SERVER_READY_LAG     10000u /* entries a ready node may be behind */
 #define SERVER_PATIENCE_NS   60000000000u /* of the service manager, with others missing */
 #define SERVER_METRIC_QUEUES 200u
 #define SERVER_ARENA_BYTES   (4u << 20)
@@ -527,6 +526,17 @@ static void server_on_connection(uv_stream_t *listener, int status)
 
 /* ---- HTTP ---- */
 
+/* The leader stays in office then, because stuck nodes still answer its heartbeats. */
+static bool server_majority_is_stuck(const struct raftlog_status *status)
+{
+    bool stuck = false;
+
+    for (uint32_t i = 0; i < status->member_count; i++) {
+        stuck |= health_condition(status->members[i].condition)->grade == HEALTH_STUCK;
+    }
+    return stuck && !health_serves(&status->voters);
+}
+
 static bool server_ready(void *ctx, char *why, size_t size)
 {
     struct server *s = ctx;
@@ -540,13 +550,14 @@ static bool server_ready(void *ctx, char *why, size_t size)
     } else if (strcmp(status.state, "leader") != 0 &&
                strcmp(status.state, "follower") != 0) {
         snprintf(why, size, "this node is %s", status.state);
+    } else if (health_condition(status.condition)->grade > HEALTH_SLOW) {
+        snprintf(why, size, "this node is %s", health_condition(status.condition)->text);
     } else if (leader == 0) {
         snprintf(why, size, "no leader is known: is a majority of the nodes running?");
     } else if (strcmp(status.state, "leader") == 0 && !leader_active(s->leader)) {
         snprintf(why, size, "elected, but not serving yet");
-    } else if (status.commit > status.applied + SERVER_READY_LAG) {
-        snprintf(why, size, "%" PRIu64 " entries behind",
-                 status.commit - status.applied);
+    } else if (server_majority_is_stuck(&status)) {
+        snprintf(why, size, "too many nodes are stuck: see 'holdfast cluster status'");
     } else {
         /* Ready all the same: receives and acks go on, and bring the space back. */
         snprintf(why, size, "%s", status.disk_why);
@@ -603,6 +614,10 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
             status->quorum_age_ms == INT64_MAX ? -1 : status->quorum_age_ms,
         .members_silent = status->silent,
         .may_fail = health_may_fail(&status->voters),
+        .sync_wait_ms = status->sync_wait_ms,
+        .apply_wait_ms = status->apply_wait_ms,
+        .cpu_wait_ms = status->cpu_wait_ms,
+        .link_wait_ms = status->link_wait_ms,
         .clock_gap_ms = clock->wall_ms(clock->ctx) - raftlog_now_ms(s->log),
         .connections = s->conns.count,
         .waiters = (int64_t)leader_waiters(s->leader),
@@ -685,6 +700,7 @@ static void server_metrics(void *ctx, struct op_buffer *out)
     server_gauges(s, &status, &gauges);
     metrics_text(&s->metrics, &gauges, (uint64_t)s->config->node_id,
                  reply.error.status == HF_OK ? &reply.queue_list : NULL, out);
+    metrics_members(status.members, status.member_count, out);
     dispatch_push_metrics(s->dispatch, out);
     if (reply.error.status == HF_OK) {
         dispatch_consumer_metrics(s->dispatch, &reply.queue_list, out);

@@ -51,8 +51,10 @@ static void print_refill(const struct hf_refill *refill)
     printf("\n");
 }
 
-static void print_node(struct tool *t, const struct hf_node *n, const char *role)
+static void print_node(struct tool *t, const struct hf_node *n, const struct tool_health *h)
 {
+    const struct health_condition *condition = tool_health_condition(h, n->node);
+    const char *role = tool_health_role(h, n);
     struct hf_refill refill = ask_refill(t, n);
     char digest[17];
     char cluster[17];
@@ -64,7 +66,7 @@ static void print_node(struct tool *t, const struct hf_node *n, const char *role
     if (t->json && n->error.status == HF_OK) {
         tool_print(json_pack(
             "{s:I, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:I, s:s, "
-            "s:i, s:i, s:I, s:I, s:I, s:I}",
+            "s:i, s:i, s:I, s:I, s:I, s:I, s:s, s:s}",
             "id",
             (json_int_t)n->node, "address", n->address, "role", role, "state", n->state,
             "term", (json_int_t)n->term, "applied", (json_int_t)n->applied, "commit",
@@ -76,7 +78,8 @@ static void print_node(struct tool *t, const struct hf_node *n, const char *role
             (int)n->refill_percent, "refill_bytes", (json_int_t)refill.bytes,
             "refill_total_bytes", (json_int_t)refill.total_bytes, "refill_bytes_per_second",
             (json_int_t)refill.bytes_per_second, "refill_remaining_seconds",
-            (json_int_t)refill.remaining_seconds));
+            (json_int_t)refill.remaining_seconds, "condition", condition->state, "cause",
+            condition->cause));
     } else if (t->json) {
         tool_print(json_pack("{s:I, s:s, s:s, s:s, s:s}", "id", (json_int_t)n->node,
                              "address", n->address, "role", role, "state",
@@ -323,7 +326,7 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
         print_summary(t, &health, agreement, answered, earlier);
     }
     for (size_t i = 0; i < count; i++) {
-        print_node(t, &nodes[i], tool_health_role(&health, &nodes[i]));
+        print_node(t, &nodes[i], &health);
     }
     if (!t->json) {
         print_summary(t, &health, agreement, answered, earlier);

@@ -185,12 +185,44 @@ static bool is_heard(const struct hf_node *nodes, size_t count, uint64_t node)
     return false;
 }
 
+static const struct hf_member *named_by(const struct hf_node *n, uint64_t node)
+{
+    for (size_t i = 0; i < n->member_count; i++) {
+        if (n->members[i].node == node) {
+            return &n->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* The worse of two views: the leader's may be a moment old, and release 0.4.0 has none. */
+const struct health_condition *tool_health_condition(const struct tool_health *h, uint64_t node)
+{
+    const struct hf_node *views[] = {find_node(h->nodes, h->members, node), h->best};
+    const struct health_condition *worst = health_condition(0);
+
+    for (size_t i = 0; i < 2; i++) {
+        const struct hf_member *m =
+            views[i] != NULL && answered(views[i]) ? named_by(views[i], node) : NULL;
+
+        if (m != NULL && health_condition((unsigned)m->condition)->grade > worst->grade) {
+            worst = health_condition((unsigned)m->condition);
+        }
+    }
+    return worst;
+}
+
+static bool lags(const struct tool_health *h, const struct hf_member *m)
+{
+    return tool_health_condition(h, m->node)->grade > HEALTH_SLOW;
+}
+
 static bool works(const struct hf_node *nodes, const struct tool_health *h,
                   const struct hf_member *m)
 {
     const struct hf_node *n = find_node(nodes, h->members, m->node);
 
-    if (n != NULL && answered(n) && !is_fit(n->state)) {
+    if ((n != NULL && answered(n) && !is_fit(n->state)) || lags(h, m)) {
         return false;
     }
     if (h->leader != NULL) {
@@ -244,7 +276,15 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
                          const struct hf_member *m)
 {
     const struct hf_node *n = find_node(nodes, h->members, m->node);
+    const struct health_condition *condition = tool_health_condition(h, m->node);
 
+    if (condition->grade != HEALTH_OK && (n == NULL || !answered(n) || is_fit(n->state))) {
+        say(h, lags(h, m), "node %" PRIu64 " is %s", m->node, condition->text);
+        h->doubt |= condition->grade == HEALTH_CATCHING_UP;
+        if (lags(h, m)) {
+            return;
+        }
+    }
     if (n != NULL && answered(n) && h->leader != NULL && h->leader->level > 1 &&
         n->level_highest < h->leader->level) {
         say(h, true,
@@ -291,16 +331,6 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
     }
 }
 
-static const struct hf_member *named_by(const struct hf_node *n, uint64_t node)
-{
-    for (size_t i = 0; i < n->member_count; i++) {
-        if (n->members[i].node == node) {
-            return &n->members[i];
-        }
-    }
-    return NULL;
-}
-
 /* Does one that works say that it misses the other? Nodes of release 0.1.0 say nothing of it,
  * not even that they hear themselves. */
 static bool misses(const struct hf_node *nodes, const struct tool_health *h,
@@ -314,7 +344,7 @@ static bool misses(const struct hf_node *nodes, const struct tool_health *h,
         self = named_by(n, node);
         m = named_by(n, other);
     }
-    return self != NULL && self->reachable && m != NULL && !m->reachable;
+    return self != NULL && self->reachable && m != NULL && !m->reachable && m->condition == 0;
 }
 
 /* The leader hears both, so nothing is missing now. But they could not elect another one. */
@@ -370,6 +400,7 @@ void tool_health_judge(struct hf_node *nodes, size_t count, struct tool_health *
 
         out->voters.voters += m->role == HF_ROLE_VOTER;
         out->voters.working += m->role == HF_ROLE_VOTER && works(nodes, out, m);
+        out->voters.lagging += m->role == HF_ROLE_VOTER && lags(out, m);
     }
     out->serves = out->leader_id != 0 && health_serves(&out->voters);
     judge_voters(out, count);

@@ -27,7 +27,7 @@ struct tool_health {
     bool serves; /* somebody leads, with a majority */
     bool well;   /* nothing is wrong; `findings` may tell of what is under way */
     bool doubt;  /* a node does not answer here, and the leader does not miss it: it has
-                     just died, or is out of reach from here only */
+                     just died, or is out of reach from here only; or one is catching up */
     size_t count; /* of findings */
     char findings[HEALTH_FINDINGS_MAX]
                  [HEALTH_FINDING]; /* sentences without a full stop */
@@ -38,6 +38,8 @@ size_t tool_health_sort(struct hf_node *nodes, size_t count);
 /* Sort the nodes and judge them. Borrows them. */
 void tool_health_judge(struct hf_node *nodes, size_t count, struct tool_health *out);
 
+/* Whether this member is slow, stuck or catching up. */
+const struct health_condition *tool_health_condition(const struct tool_health *h, uint64_t node);
 /* It did not answer, but says that it runs. */
 bool tool_health_refused(const struct hf_node *n);
 /* "voter", "foreign", "none", ... */

@@ -2,6 +2,7 @@
 #include "raftlog/consensus/core.h"
 
 #include "proto/check.h"
+#include "proto/planted.h"
 #include "proto/status.h"
 #include "raftlog/consensus/guard.h"
 
@@ -28,6 +29,9 @@ struct core {
     struct raft raft;
     int64_t heard_ms; /* when a leader of the present term was last heard */
     bool stepping;
+    /* C17. The election that timed out, while this node stays a candidate; term 0 = none. */
+    uint64_t granted_term;
+    bool granted[MEMBERS_MAX];
 };
 
 /* ---- life ---- */
@@ -274,6 +278,9 @@ static int step(struct core *c, int64_t now_ms, struct raft_event *event, bool s
     if (before == RAFT_FOLLOWER && c->raft.state == RAFT_LEADER && guarded(c, 1)) {
         take_new_term(c, update);
     }
+    if (c->raft.state != RAFT_CANDIDATE) {
+        c->granted_term = 0;
+    }
     rc = hands_back(event, update) ? perform(c, update, stale) : HF_E_INTERNAL;
     c->stepping = false;
     return rc;
@@ -361,11 +368,55 @@ int core_start(struct core *c, int64_t now_ms, const struct core_state *state)
     return rc;
 }
 
+static unsigned voter_count(const struct core *c)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < c->raft.configuration.n; i++) {
+        count += c->raft.configuration.servers[i].role == RAFT_VOTER;
+    }
+    return count;
+}
+
+/* C17. The core reuses its tally for the pre-vote. */
+static void suspend_election(struct core *c)
+{
+    if (!c->raft.candidate_state.in_pre_vote && !PLANTED(late_vote_dropped)) {
+        c->granted_term = c->raft.current_term;
+        for (unsigned i = 0; i < voter_count(c); i++) {
+            c->granted[i] = c->raft.candidate_state.votes[i].grant;
+        }
+    }
+}
+
+/* C17. Term, vote, log and membership are unchanged, so this equals a longer timeout. */
+static void resume_election(struct core *c, const struct rpc *result)
+{
+    if (c->raft.candidate_state.in_pre_vote && !result->vote_result.pre_vote &&
+        result->vote_result.granted && result->term == c->granted_term &&
+        result->term == c->raft.current_term) {
+        c->raft.candidate_state.in_pre_vote = false;
+        for (unsigned i = 0; i < voter_count(c); i++) {
+            c->raft.candidate_state.votes[i].grant = c->granted[i];
+        }
+    }
+}
+
+void core_restart_timer(struct core *c, int64_t now_ms)
+{
+    if (c->raft.state == RAFT_LEADER) {
+        c->raft.leader_state.transfer_start = (raft_time)now_ms;
+    } else {
+        c->raft.election_timer_start = (raft_time)now_ms;
+    }
+}
+
 /* C14. Ask again before raising the term again. */
 static void ask_again(struct core *c, int64_t now_ms)
 {
     if (c->raft.state == RAFT_CANDIDATE &&
         (raft_time)now_ms >= raft_timeout(&c->raft)) {
+        suspend_election(c);
         c->raft.candidate_state.in_pre_vote = true;
         c->raft.candidate_state.disrupt_leader = false;
     }
@@ -546,6 +597,7 @@ static int receive_vote_result(struct core *c, int64_t now_ms, uint64_t from,
     if (c->raft.state != RAFT_CANDIDATE) {
         return HF_OK; /* C9 */
     }
+    resume_election(c, in);
     message_init(&m, RAFT_REQUEST_VOTE_RESULT, from);
     m.request_vote_result.version = MESSAGE_VERSION;
     m.request_vote_result.term = in->term;

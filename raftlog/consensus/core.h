@@ -2,8 +2,8 @@
  * includes <raft.h>.
  *
  * One call feeds one event; its consequences come back through core_events before the
- * call returns, in the order the core's contract asks for: term and vote (durable on
- * return), entries to write, messages, role. The commit index is looked at afterwards
+ * call returns, in the order the core's contract asks for: term and vote,
+ * entries to write, messages, role. The commit index is looked at afterwards
  * (core_commit).
  *
  * The contract of raft_step that this file keeps, because the packaged library checks
@@ -19,7 +19,7 @@
  *  - CATCH_UP is fed only by a leader, for a member, when no other promotion or change
  * is under way.
  *
- * Guards that are about struct raft itself are here: C1, C9, C13, C14, C16 (guard.h has
+ * Guards that are about struct raft itself are here: C1, C9, C13, C14, C16, C17 (guard.h has
  * the list). */
 #ifndef HF_RAFTLOG_CORE_H
 #define HF_RAFTLOG_CORE_H
@@ -40,7 +40,8 @@ struct core_entry {
 };
 
 struct core_events {
-    /* Make them durable. Anything but HF_OK ends the step with that status. */
+    /* Make them durable before any later entry or message. Anything but HF_OK ends the step
+     * with that status. */
     int (*vote)(void *ctx, uint64_t term, uint64_t voted_for);
     /* Append at index, replacing from there on. Takes the payloads in any case. */
     int (*entries)(void *ctx, uint64_t index, struct core_entry *entries,
@@ -87,6 +88,8 @@ int core_start(struct core *c, int64_t now_ms, const struct core_state *state);
  * HF_E_INTERNAL (the library does not keep its contract) are final. */
 
 int core_tick(struct core *c, int64_t now_ms);
+/* The election timeout starts again; on a leader, the time limit of its transfer does. */
+void core_restart_timer(struct core *c, int64_t now_ms);
 /* This leader is gone: a follower of it may vote for others again. */
 void core_forget_leader(struct core *c, uint64_t raft_id);
 /* A voter that follows nobody asks for votes now, as if its time had come. As long as it has

@@ -11,6 +11,7 @@
 #include "proto/planted.h"
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 static const struct core_events driver_core_events;
 
@@ -85,6 +86,12 @@ static int on_vote(void *ctx, uint64_t term, uint64_t voted_for)
     if (driver_control(d, CONTROL_VOTE_UNSYNCED)) {
         return HF_OK;
     }
+    d->writer.term = term;
+    d->writer.voted_for = voted_for;
+    /* The first vote makes an empty disk a member's, which its identity says next (N3). */
+    if (!d->writer.blocking && d->journal.vote.generation > 0) {
+        return HF_OK;
+    }
     rc = journal_vote(&d->journal, term, voted_for);
     if (rc != HF_OK) {
         driver_fail_write(d, "term and vote cannot be written", rc);
@@ -149,20 +156,19 @@ static void on_append(void *ctx, uint64_t to, uint64_t previous, uint32_t count)
 static void on_send(void *ctx, uint64_t to, struct rpc *m)
 {
     struct driver *d = ctx;
-    uint8_t *frame;
-    size_t len;
 
+    if (m->type == RPC_VOTE && m->vote.pre_vote && driver_yields(d)) {
+        return;
+    }
     if (m->type == RPC_APPEND_RESULT && to == d->leader_id &&
         m->term == d->leader_term) {
         m->append_result.echo = d->leader_clock;
+        d->answered_ms = driver_now_ms(d);
     }
     if (m->type == RPC_TIMEOUT_NOW) {
         d->handed_term = m->term;
     }
-    frame = rpc_encode(m, &len);
-    if (frame != NULL) { /* otherwise as if it were lost on the way */
-        d->config.callbacks->send(d->config.ctx, to, frame, len);
-    }
+    driver_send(d, to, m);
 }
 
 static void on_need_state(void *ctx, uint64_t to)
@@ -242,7 +248,11 @@ static int start_core(struct driver *d, char *why, size_t size)
         }
     }
     state.entries = entries;
+    d->writer.term = state.term;
+    d->writer.voted_for = state.voted_for;
+    d->writer.blocking = true;
     rc = core_start(d->core, driver_now_ms(d), &state);
+    d->writer.blocking = false;
     free(entries);
     if (rc != HF_OK) {
         (void)snprintf(why, size, "the log cannot be started: %s", status_text(rc));
@@ -331,7 +341,7 @@ int driver_open(const struct driver_config *config, uint64_t applied,
     d->config.disabled_guards |= planted_controls();
     (void)snprintf(d->address, sizeof d->address, "%s", config->address);
     d->config.address = d->address;
-    d->leader_ms = -1;
+    d->leader_ms = d->campaign_ms = -1;
     d->opened_ms = driver_now_ms(d);
     rc = open_journal(d, applied, why, size);
     if (rc == HF_OK) {
@@ -361,12 +371,18 @@ void driver_close(struct driver *d)
 
 bool driver_idle(const struct driver *d)
 {
-    return wal_idle(d->journal.wal);
+    return !d->writer.busy && wal_idle(d->journal.wal);
 }
 
 void driver_abstain(struct driver *d, bool abstain)
 {
     d->abstains = abstain;
+}
+
+void driver_set_pace(struct driver *d, bool stands_last, int64_t sync_ms)
+{
+    d->stands_last = stands_last;
+    d->sync_ms = sync_ms;
 }
 
 /* ---- propose ---- */
@@ -477,13 +493,19 @@ int64_t driver_leader_age_ms(const struct driver *d)
     return d->leader_ms < 0 ? INT64_MAX : driver_now_ms(d) - d->leader_ms;
 }
 
-int64_t driver_stall_ms(const struct driver *d)
+uint64_t driver_durable_term(const struct driver *d)
 {
-    uint64_t stored = wal_stored(d->journal.wal);
+    return driver_vote_pending(d) ? d->journal.vote.term : core_term(d->core);
+}
 
-    return stored == d->stall_stored && core_commit(d->core) > stored
-               ? driver_now_ms(d) - d->stall_ms
-               : 0;
+struct driver_progress driver_progress(const struct driver *d)
+{
+    return (struct driver_progress){
+        .writes = d->writer.finished,
+        .stored = wal_stored(d->journal.wal),
+        .committed = MAX(d->leader_commit, driver_commit(d)),
+        .current = journal_term(&d->journal, d->applied) == core_term(d->core),
+    };
 }
 
 uint64_t driver_leader(const struct driver *d)

@@ -16,7 +16,7 @@
  *  - nothing is sent before the term and vote it depends on are durable.
  *  - submit callbacks run exactly once, in log order, with HF_OK right after apply of
  * that entry, or with HF_E_UNKNOWN_OUTCOME when leadership was lost before it was known
- * to be committed.
+ * to be committed, or the former leader takes long to apply it.
  *
  * Calls must not be made from inside the callbacks, except where noted. */
 #ifndef HF_RAFTLOG_DRIVER_H
@@ -109,6 +109,10 @@ bool driver_idle(const struct driver *d);
 /* While true this node follows, and takes part in no election. At first it is false. */
 void driver_abstain(struct driver *d, bool abstain);
 
+/* A node that `stands_last` votes as usual, but lets the others ask for votes first. `sync_ms` is
+ * how long a sync is expected to take on the others; a transfer of leadership allows for it. */
+void driver_set_pace(struct driver *d, bool stands_last, int64_t sync_ms);
+
 /* Every few ms (a fixed tick, at most election_ms / 20). */
 void driver_tick(struct driver *d);
 
@@ -157,14 +161,16 @@ int driver_member_move(struct driver *d, uint64_t raft_id,
                        const char *address); /* another address */
 int driver_transfer(struct driver *d,
                     uint64_t raft_id); /* 0 = the most up to date voter */
+/* How much longer than on fast disks a transfer may take. */
+int64_t driver_transfer_slack_ms(const struct driver *d);
 /* ms since driver_transfer was accepted last; INT64_MAX = never. */
 int64_t driver_transfer_age_ms(const struct driver *d);
 
 /* ---- snapshots ---- */
 
 /* The state machine's state at `index` is durable: log entries up to it may go. The
- * driver writes the mark, tells the core, and keeps `trailing_bytes` of entries before
- * it for followers that lag. */
+ * driver writes the mark in the background, then cuts the log, and keeps `trailing_bytes` of
+ * entries for followers that lag. HF_E_CONFLICT: not now. */
 int driver_snapshot(struct driver *d, uint64_t index, uint64_t trailing_bytes);
 /* Bytes of log entries above the newest snapshot: the owner checkpoints when this
  * passes its bound. */
@@ -198,7 +204,7 @@ int driver_install(struct driver *d, uint64_t from, uint64_t term,
 /* The same for a state from any node, whose term was `sender_term` when it took the state. It
  * holds only committed entries, and every leader of that term or a later one has them all. So it
  * is installed as if the present leader had sent it. HF_E_NO_LEADER: this node follows no such
- * leader yet; try again. */
+ * leader yet, or is writing its vote or mark; try again. */
 int driver_adopt(struct driver *d, uint64_t sender_term, const struct snapshot_mark *mark,
                  int (*swap)(void *ctx), void *ctx);
 
@@ -232,9 +238,20 @@ int64_t driver_quorum_age_ms(const struct driver *d);
 bool driver_may_read(const struct driver *d, int64_t since_ms);
 /* ms since a leader (or this node as leader) was last known to be alive. */
 int64_t driver_leader_age_ms(const struct driver *d);
-/* ms for which the own disk has stored nothing although a majority has committed more:
- * what waits for that is neither applied nor answered here. 0 = it keeps up. */
-int64_t driver_stall_ms(const struct driver *d);
+/* The term on disk. Only this one may be told to other nodes. */
+uint64_t driver_durable_term(const struct driver *d);
+
+struct driver_progress {
+    uint64_t writes;    /* Finished since the start, of any kind. */
+    uint64_t stored;    /* The last entry on this disk. */
+    uint64_t committed; /* As far as any leader has said; this log may be shorter. */
+    bool current;       /* An entry of the present term was applied. */
+};
+struct driver_progress driver_progress(const struct driver *d);
+bool driver_disk_busy(const struct driver *d);
+/* Let an idle disk sync once, which counts as a write. */
+void driver_probe_disk(struct driver *d);
+
 uint64_t driver_leader(const struct driver *d); /* raft id, 0 = unknown */
 uint64_t driver_term(const struct driver *d);
 uint64_t driver_applied(const struct driver *d);

@@ -104,7 +104,8 @@ bool driver_settle_transfer(struct driver *d)
     if (core_role(d->core) != CORE_LEADER ||
         (d->transfer_begun && core_transferee(d->core) == 0) ||
         (!d->transfer_begun &&
-         driver_now_ms(d) - d->transfer_ms >= 2 * (int64_t)d->config.election_ms)) {
+         driver_now_ms(d) - d->transfer_ms >=
+             2 * (int64_t)d->config.election_ms + driver_transfer_slack_ms(d))) {
         d->transferee = 0;
         return true;
     }
@@ -304,6 +305,12 @@ int driver_transfer(struct driver *d, uint64_t raft_id)
     driver_settle(d);
     driver_leave(d);
     return d->failed ? HF_E_IO : HF_OK;
+}
+
+/* The successor finishes a write, stores the rest of the log, and writes two copies of its vote. */
+int64_t driver_transfer_slack_ms(const struct driver *d)
+{
+    return 5 * d->sync_ms;
 }
 
 int64_t driver_transfer_age_ms(const struct driver *d)

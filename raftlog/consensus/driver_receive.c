@@ -19,14 +19,11 @@ static bool is_too_early_to_vote(const struct driver *d, const struct rpc *m)
            driver_now_ms(d) - d->opened_ms < (int64_t)d->config.election_ms;
 }
 
-static void note_stall(struct driver *d)
+/* Time spent on disks is not a sign of failure: on the own vote, or on that of a successor. */
+static bool waits_for_disk(const struct driver *d)
 {
-    uint64_t stored = wal_stored(d->journal.wal);
-
-    if (stored != d->stall_stored || core_commit(d->core) <= stored) {
-        d->stall_stored = stored;
-        d->stall_ms = driver_now_ms(d);
-    }
+    return driver_vote_pending(d) ||
+           (d->transferee != 0 && driver_transfer_age_ms(d) < driver_transfer_slack_ms(d));
 }
 
 void driver_tick(struct driver *d)
@@ -34,7 +31,9 @@ void driver_tick(struct driver *d)
     if (d->failed) {
         return;
     }
-    note_stall(d);
+    if (waits_for_disk(d)) {
+        core_restart_timer(d->core, driver_now_ms(d));
+    }
     driver_enter(d);
     if (!is_quiet(d)) {
         driver_succeed(d);
@@ -43,7 +42,7 @@ void driver_tick(struct driver *d)
         (void)driver_stepped(d, core_tick(d->core, driver_now_ms(d)));
     }
     if (!d->failed && core_role(d->core) == CORE_LEADER) {
-        d->leader_ms = driver_now_ms(d);
+        d->leader_ms = d->led_ms = driver_now_ms(d);
     }
     driver_settle(d);
     driver_leave(d);
@@ -157,6 +156,9 @@ static void note_leader(struct driver *d, uint64_t from, const struct rpc *m)
         m->append.clock > d->leader_clock) {
         d->leader_clock = m->append.clock;
     }
+    if (m->append.commit > d->leader_commit) {
+        d->leader_commit = m->append.commit;
+    }
     d->leader_id = from;
     d->leader_term = m->term;
     d->leader_ms = driver_now_ms(d);
@@ -192,6 +194,11 @@ static int receive_append(struct driver *d, uint64_t from, struct rpc *m)
             return HF_E_IO;
         }
     } while (m->append.count > 0);
+    /* C18. What is left of the message is a heartbeat. */
+    if (count > 0 && driver_now_ms(d) - d->answered_ms > 2 * (int64_t)d->config.heartbeat_ms &&
+        !driver_stepped(d, append_piece(d, from, m, 0))) {
+        return HF_E_IO;
+    }
     return HF_OK;
 }
 
@@ -234,6 +241,10 @@ static int receive_other(struct driver *d, uint64_t from, const struct rpc *m)
         return HF_OK;
     }
     if (is_too_early_to_vote(d, m)) {
+        return HF_OK;
+    }
+    /* An election is under way. A late answer would start another one against its winner. */
+    if (m->type == RPC_VOTE && m->vote.pre_vote && driver_vote_pending(d)) {
         return HF_OK;
     }
     f = answering(d, from, m);

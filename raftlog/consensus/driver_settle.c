@@ -14,6 +14,7 @@ void driver_on_stored(void *ctx)
 {
     struct driver *d = ctx;
 
+    d->writer.finished++;
     driver_enter(d);
     driver_settle(d);
     driver_leave(d);
@@ -52,7 +53,6 @@ bool driver_peek(const struct driver *d, uint64_t index, struct slice *data)
 static bool settle_stored(struct driver *d)
 {
     uint64_t stored = wal_stored(d->journal.wal);
-    int rc;
 
     if (driver_control(d, CONTROL_ANSWER_EARLY)) {
         stored = wal_last(d->journal.wal);
@@ -60,9 +60,9 @@ static bool settle_stored(struct driver *d)
     if (stored <= core_stored(d->core)) {
         return false;
     }
-    rc = journal_stored(&d->journal);
-    if (rc != HF_OK) {
-        driver_fail_write(d, "term and vote cannot be written", rc);
+    /* Before anybody is told, the disk must know that a missing log is a lost one. */
+    if (!d->journal.vote.log_begun && wal_stored(d->journal.wal) > 0) {
+        d->writer.log_begun = true;
         return false;
     }
     return driver_stepped(d, core_persisted(d->core, driver_now_ms(d), stored));
@@ -88,16 +88,20 @@ static bool settle_barrier(struct driver *d)
     if (wal_term(d->journal.wal, wal_last(d->journal.wal)) == term) {
         d->barrier_index = wal_last(d->journal.wal);
         d->barrier_term = term;
+        d->led_ms = driver_now_ms(d);
     }
     return true;
 }
 
-/* Entries that were committed by then will be applied; the others may or may not. */
+/* Entries that were committed by then will be applied; the others may or may not. If
+ * applying takes long, the callers are better off asking the next leader. */
 static void settle_lost(struct driver *d)
 {
     if (d->pending.count > 0 &&
         (core_role(d->core) != CORE_LEADER || core_term(d->core) != d->barrier_term)) {
-        pending_lose(&d->pending, core_commit(d->core));
+        bool late = driver_now_ms(d) - d->led_ms > 3 * (int64_t)d->config.election_ms;
+
+        pending_lose(&d->pending, late ? 0 : core_commit(d->core));
         pending_run(&d->pending);
     }
 }
@@ -241,7 +245,7 @@ static void flow(struct driver *d, struct follower *p)
 
 static void settle_flows(struct driver *d)
 {
-    bool leader = core_role(d->core) == CORE_LEADER;
+    bool leader = core_role(d->core) == CORE_LEADER && !driver_vote_pending(d);
 
     for (size_t i = 0; i < d->followers.count && !d->failed; i++) {
         struct follower *p = d->followers.list[i];
@@ -310,9 +314,7 @@ void driver_settle(struct driver *d)
     while (more && !d->failed) {
         more = settle_stored(d);
         more |= !d->failed && settle_barrier(d);
-        if (!d->failed) {
-            wal_flush(d->journal.wal); /* the disk works while entries are applied */
-        }
+        driver_flush(d); /* the disk works while entries are applied */
         more |= !d->failed && !d->answers_first && settle_apply(d);
         more |= !d->failed && driver_settle_promotion(d);
         more |= !d->failed && driver_settle_transfer(d);
@@ -323,7 +325,5 @@ void driver_settle(struct driver *d)
         tell_role(d);
         settle_flows(d);
     }
-    if (!d->failed) {
-        wal_flush(d->journal.wal);
-    }
+    driver_flush(d);
 }

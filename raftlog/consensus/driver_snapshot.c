@@ -6,8 +6,7 @@ int driver_snapshot(struct driver *d, uint64_t index, uint64_t trailing_bytes)
 {
     struct journal *j = &d->journal;
     struct snapshot_mark mark;
-    uint64_t cut;
-    int rc;
+    struct driver_writer *w = &d->writer;
 
     if (d->failed) {
         return HF_E_IO;
@@ -18,25 +17,37 @@ int driver_snapshot(struct driver *d, uint64_t index, uint64_t trailing_bytes)
     if (index <= j->mark.mark.index) {
         return HF_OK;
     }
-    if (index > wal_stored(j->wal)) {
-        return HF_E_CONFLICT; /* the log has yet to catch up with the state */
+    if (index > core_stored(d->core) || index > wal_stored(j->wal) || w->mark_len > 0) {
+        return HF_E_CONFLICT; /* The log is behind the state, or a mark is being written. */
     }
     mark.index = index;
     mark.term = wal_term(j->wal, index);
     journal_membership_at(j, index, &mark.membership_index, &mark.membership);
-    cut = journal_cut_for(j, index, trailing_bytes, d->hold);
+    w->cut = journal_cut_for(j, index, trailing_bytes, d->hold);
+    w->mark = j->mark;
+    w->mark_len = snapmark_prepare(&w->mark, &mark, wal_segment_of(j->wal, w->cut + 1), false,
+                                   w->mark_data);
     driver_enter(d);
-    rc = PLANTED(cut_before_mark) ? HF_OK : journal_snapshot(j, &mark, cut);
-    if (rc != HF_OK) {
-        driver_fail_write(d, "the snapshot mark cannot be written", rc);
+    if (PLANTED(mark_on_loop)) {
+        (void)snapmark_write(&j->mark, &mark, w->mark.segment, false);
     }
-    if (!d->failed && driver_stepped(d, core_snapshot(d->core, driver_now_ms(d), &mark,
-                                                      index - cut))) {
-        journal_cut(j, cut);
+    if (PLANTED(cut_before_mark) || PLANTED(mark_on_loop)) {
+        driver_cut(d);
     }
     driver_settle(d);
     driver_leave(d);
     return d->failed ? HF_E_IO : HF_OK;
+}
+
+void driver_cut(struct driver *d)
+{
+    struct driver_writer *w = &d->writer;
+
+    w->mark_len = 0;
+    if (driver_stepped(d, core_snapshot(d->core, driver_now_ms(d), &w->mark.mark,
+                                        w->mark.mark.index - w->cut))) {
+        journal_cut(&d->journal, w->cut);
+    }
 }
 
 uint64_t driver_cached_bytes(const struct driver *d)
@@ -46,7 +57,9 @@ uint64_t driver_cached_bytes(const struct driver *d)
 
 uint64_t driver_log_bytes(const struct driver *d)
 {
-    return wal_bytes_above(d->journal.wal, d->journal.mark.mark.index);
+    const struct snapmark *newest = d->writer.mark_len > 0 ? &d->writer.mark : &d->journal.mark;
+
+    return wal_bytes_above(d->journal.wal, newest->mark.index);
 }
 
 uint64_t driver_bytes_above(const struct driver *d, uint64_t index)
@@ -131,13 +144,18 @@ int driver_install(struct driver *d, uint64_t from, uint64_t term,
         (core_role(d->core) == CORE_LEADER && term == core_term(d->core))) {
         return HF_E_CONFLICT;
     }
+    if (d->writer.busy || d->writer.mark_len > 0 || driver_vote_pending(d)) {
+        return HF_E_NO_LEADER;
+    }
     driver_enter(d);
+    d->writer.blocking = true;
     d->leader_ms = driver_now_ms(d);
     if (driver_stepped(
             d, core_install(d->core, driver_now_ms(d), from, term, mark, &taken)) &&
         taken && install(d, mark, swap, ctx)) {
         rc = HF_OK;
     }
+    d->writer.blocking = false;
     driver_settle(d);
     driver_leave(d);
     return d->failed ? HF_E_IO : rc;

@@ -14,11 +14,37 @@
 #define CONTROL_VOTE_UNSYNCED 10u
 #define CONTROL_APPLY_AGAIN   31u
 
+#define DRIVER_UNSENT_MAX (2 * MEMBERS_MAX)
+
+struct driver_unsent {
+    uint64_t to;
+    struct rpc message;
+};
+
+/* driver_write.c. The journal has the vote and the mark that are durable. */
+struct driver_writer {
+    uint64_t term, voted_for; /* As the core has them. */
+    bool log_begun;           /* The vote has to say that entries were stored. */
+    bool blocking;            /* The next step needs its vote on disk before it returns. */
+    struct vote vote;         /* Being written. */
+    uint8_t vote_data[VOTE_BYTES];
+    struct snapmark mark; /* To be written, unless mark_len is 0. */
+    uint8_t mark_data[SNAPMARK_BYTES_MAX];
+    size_t mark_len;
+    uint64_t cut; /* The last entry that goes with that mark. */
+    struct disk_write write;
+    bool busy;         /* The disk has `write`. */
+    uint64_t finished; /* Writes of any kind. */
+    struct driver_unsent unsent[DRIVER_UNSENT_MAX];
+    uint32_t unsent_count;
+};
+
 struct driver {
     struct driver_config config;
     char address[DRIVER_ADDRESS_BYTES];
     struct core *core;
     struct journal journal;
+    struct driver_writer writer;
     struct pending pending;
     struct followers followers;
 
@@ -28,8 +54,10 @@ struct driver {
         quiet_until; /* the log is behind the state: no elections before it gets here */
     bool abstains;   /* the owner says so: no elections either */
     uint64_t hold;
-    uint64_t stall_stored; /* the log was stored up to here when it stood still ... */
-    int64_t stall_ms;      /* ... since, with more committed */
+    bool stands_last;    /* See driver_set_pace. */
+    int64_t sync_ms;
+    int64_t campaign_ms; /* When it first wanted votes after the last leader. */
+    int64_t led_ms;      /* The last tick as leader. */
     bool apply_reading;
     bool behind; /* the owner had enough of applying */
     bool answers_first; /* the leader waits for a write: entries are applied after it */
@@ -48,6 +76,8 @@ struct driver {
     uint64_t leader_id;
     uint64_t leader_term;
     uint64_t leader_clock;
+    uint64_t leader_commit;
+    int64_t answered_ms;
     int64_t leader_ms; /* when a leader was last known to be alive; -1 = never */
 
     /* The leader is said to be dead; 0 = it is not. Void once the term is another one, or
@@ -89,10 +119,21 @@ void driver_settle(struct driver *d);
 void driver_on_stored(void *ctx);
 void driver_on_fatal(void *ctx, const char *what, const char *why, const char *remedy);
 
+/* driver_write.c */
+bool driver_vote_pending(const struct driver *d);
+/* Any message but an APPEND: now, or when term and vote are durable. */
+void driver_send(struct driver *d, uint64_t to, const struct rpc *m);
+/* Begin the next write, if the disk is free. */
+void driver_flush(struct driver *d);
+/* driver_snapshot.c: the writer's mark is durable. */
+void driver_cut(struct driver *d);
+
 /* Whoever heard a leader votes for nobody else for so long, unless the leader wants it. */
 int64_t driver_lease_ms(const struct driver *d);
 /* driver_succeed.c: in each tick, of a node that takes part in elections. */
 void driver_succeed(struct driver *d);
+/* The core asks for pre-votes. True: leave this election to a healthier node for now. */
+bool driver_yields(struct driver *d);
 
 /* driver_member.c: what settling does for promotions and transfers. True: something
  * happened. */

@@ -60,3 +60,14 @@ void driver_succeed(struct driver *d)
         (void)driver_stepped(d, core_campaign(d->core, driver_now_ms(d)));
     }
 }
+
+/* Every other voter's timer ends within two election timeouts. After that this node asks too,
+ * because it may have the longest log. */
+bool driver_yields(struct driver *d)
+{
+    if (d->campaign_ms <= d->leader_ms) {
+        d->campaign_ms = driver_now_ms(d);
+    }
+    return d->stands_last &&
+           driver_now_ms(d) - d->campaign_ms < 2 * (int64_t)d->config.election_ms;
+}

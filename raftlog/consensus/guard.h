@@ -64,7 +64,13 @@
  *    although the candidate counts on it, nor does one that only its own log has taken
  *    out; and a member that is no voter believes in its last leader for ever. core.c
  *    lets it vote and forget. A candidate counts only those whom its own log calls
- *    voters, so the vote of another one does no harm. */
+ *    voters, so the vote of another one does no harm.
+ *
+ * C17 liveness: votes that arrive after the election timeout are ignored, so voters whose syncs
+ *    take longer elect nobody. core.c counts them for as long as the term lasts. No switch.
+ *
+ * C18 liveness: new entries are answered only after their sync, so a follower with a slow disk
+ *    looks unreachable under load. driver_receive.c also answers them as a heartbeat. No switch. */
 #ifndef HF_RAFTLOG_GUARD_H
 #define HF_RAFTLOG_GUARD_H
 

@@ -386,14 +386,6 @@ int journal_append(struct journal *j, uint64_t index, struct core_entry *entries
     return rc;
 }
 
-int journal_stored(struct journal *j)
-{
-    if (j->vote.log_begun || wal_stored(j->wal) == 0) {
-        return HF_OK;
-    }
-    return vote_write(&j->vote, j->vote.term, j->vote.voted_for, true);
-}
-
 /* ---- snapshots ---- */
 
 uint64_t journal_cut_for(const struct journal *j, uint64_t index,
@@ -411,11 +403,6 @@ uint64_t journal_cut_for(const struct journal *j, uint64_t index,
         cut--;
     }
     return cut < first ? first - 1 : cut;
-}
-
-int journal_snapshot(struct journal *j, const struct snapshot_mark *mark, uint64_t cut)
-{
-    return snapmark_write(&j->mark, mark, wal_segment_of(j->wal, cut + 1), false);
 }
 
 void journal_cut(struct journal *j, uint64_t cut)

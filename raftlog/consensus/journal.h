@@ -74,17 +74,13 @@ int journal_vote(struct journal *j, uint64_t term, uint64_t voted_for);
  * HF_E_MEMORY_LOW. */
 int journal_append(struct journal *j, uint64_t index, struct core_entry *entries,
                    uint32_t count);
-/* Entries were stored, and somebody will be told: from now on a log that is missing is
- * a lost one. Durable on return; HF_E_IO, HF_E_NO_SPACE: final. */
-int journal_stored(struct journal *j);
 
 /* How far the log may be cut for a snapshot at `index`: trailing_bytes of entries
  * before it stay, its own entry stays, and so does the one at `hold` with all behind it
  * (0 = no hold). */
 uint64_t journal_cut_for(const struct journal *j, uint64_t index,
                          uint64_t trailing_bytes, uint64_t hold);
-/* Durable on return; the log is cut by journal_cut, afterwards. */
-int journal_snapshot(struct journal *j, const struct snapshot_mark *mark, uint64_t cut);
+/* The mark that allows this cut must be durable. */
 void journal_cut(struct journal *j, uint64_t cut);
 
 /* Put an installed state in place (snapmark.h has the table of crashes): the mark, then

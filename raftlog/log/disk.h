@@ -30,9 +30,17 @@ enum disk_slot {
     DISK_SLOTS
 };
 
-/* One write: bytes appended to one segment at an offset, then synced. Owned by whoever
- * submitted it. */
+enum disk_write_kind {
+    DISK_WRITE_SEGMENT, /* Append to `segment` at `offset`. */
+    DISK_WRITE_SLOT,    /* Replace one `copy` of `slot`. */
+    DISK_WRITE_PROBE    /* Change no data, to see whether an idle disk still syncs. */
+};
+
+/* One write and its sync. Owned by whoever submitted it. */
 struct disk_write {
+    enum disk_write_kind kind;
+    enum disk_slot slot;
+    int copy;
     uint32_t segment;
     uint64_t offset;
     const uint8_t *data;

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* What the reading thread does, besides reads. */
@@ -42,6 +43,7 @@ struct disk_posix {
 
     atomic_ullong syncs;
     atomic_ullong sync_ns;
+    atomic_ullong last_write_ns;
 
     uv_mutex_t mutex; /* everything below */
     uv_cond_t writer_wakes;
@@ -115,9 +117,8 @@ static void disk_prepare_next(struct disk_posix *d)
     uv_mutex_unlock(&d->mutex);
 }
 
-static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
+static int disk_append(struct disk_posix *d, const struct disk_write *w)
 {
-    uint64_t began_ns = uv_hrtime();
     int rc = disk_select(d, w->segment);
 
     if (rc == HF_OK) {
@@ -126,8 +127,32 @@ static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
         d->written_bytes += w->len;
         disk_prepare_next(d);
     }
-    atomic_fetch_add(&d->syncs, 1);
-    atomic_fetch_add(&d->sync_ns, uv_hrtime() - began_ns);
+    return rc;
+}
+
+/* The sync of an unchanged file may never reach the device, so its times are changed first. */
+static int disk_probe(const struct disk_posix *d)
+{
+    int fd = d->appender.fd >= 0 ? d->appender.fd : d->files.log_fd;
+
+    (void)futimens(fd, NULL);
+    return fsync(fd) == 0 || errno == ENOSPC || errno == EDQUOT ? HF_OK : HF_E_IO;
+}
+
+static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
+{
+    uint64_t began_ns = uv_hrtime();
+    int rc = w->kind == DISK_WRITE_SEGMENT ? disk_append(d, w)
+             : w->kind == DISK_WRITE_PROBE
+                 ? disk_probe(d)
+                 : disk_files_slot_write(&d->files, w->slot, w->copy, w->data, w->len);
+    uint64_t took_ns = uv_hrtime() - began_ns;
+
+    atomic_store(&d->last_write_ns, took_ns);
+    if (w->kind == DISK_WRITE_SEGMENT) {
+        atomic_fetch_add(&d->syncs, 1);
+        atomic_fetch_add(&d->sync_ns, took_ns);
+    }
     return rc;
 }
 
@@ -484,6 +509,11 @@ int disk_posix_clear(struct disk_posix *d)
 uint64_t disk_posix_sync_us(const struct disk_posix *d)
 {
     return atomic_load(&d->sync_ns) / 1000;
+}
+
+int64_t disk_posix_last_write_ms(const struct disk_posix *d)
+{
+    return (int64_t)(atomic_load(&d->last_write_ns) / 1000000);
 }
 
 uint64_t disk_posix_syncs(const struct disk_posix *d)

@@ -43,6 +43,8 @@ int disk_posix_clear(struct disk_posix *d);
 uint64_t
 disk_posix_syncs(const struct disk_posix *d); /* fdatasyncs of the log since the open */
 uint64_t disk_posix_sync_us(const struct disk_posix *d); /* they and their writes took */
+/* How long the last asynchronous write of any kind took on its thread. */
+int64_t disk_posix_last_write_ms(const struct disk_posix *d);
 /* Free bytes of the file system for this user. If they are few, files that were kept
  * for new segments are given back. */
 int disk_posix_free_bytes(struct disk_posix *d, uint64_t *out);

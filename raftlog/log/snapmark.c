@@ -8,8 +8,6 @@
 #include <stdio.h>
 
 #define SNAPMARK_MAGIC        0x48465331u
-#define SNAPMARK_HEADER_BYTES 60u
-#define SNAPMARK_BYTES_MAX    (SNAPMARK_HEADER_BYTES + MEMBERSHIP_BYTES_MAX)
 
 struct copy {
     bool present;
@@ -194,22 +192,26 @@ int snapmark_open(struct snapmark *s, struct disk disk, uint64_t log_id,
     return snapmark_write(s, &s->mark, s->segment, s->installed);
 }
 
+size_t snapmark_prepare(struct snapmark *next, const struct snapshot_mark *mark,
+                        uint32_t segment, bool installed, uint8_t data[SNAPMARK_BYTES_MAX])
+{
+    CHECK(mark->index >= next->mark.index);
+    next->mark = *mark;
+    next->segment = segment;
+    next->installed = installed;
+    next->generation++;
+    next->copy = 1 - next->copy;
+    return encode(next, next->generation, data);
+}
+
 int snapmark_write(struct snapmark *s, const struct snapshot_mark *mark,
                    uint32_t segment, bool installed)
 {
     uint8_t data[SNAPMARK_BYTES_MAX];
     struct snapmark next = *s;
-    size_t len;
-    int rc;
+    size_t len = snapmark_prepare(&next, mark, segment, installed, data);
+    int rc = s->disk.ops->slot_write(s->disk.ctx, DISK_SLOT_SNAPSHOT, next.copy, data, len);
 
-    CHECK(mark->index >= s->mark.index);
-    next.mark = *mark;
-    next.segment = segment;
-    next.installed = installed;
-    next.generation = s->generation + 1;
-    next.copy = 1 - s->copy;
-    len = encode(&next, next.generation, data);
-    rc = s->disk.ops->slot_write(s->disk.ctx, DISK_SLOT_SNAPSHOT, next.copy, data, len);
     if (rc == HF_OK) {
         *s = next;
     }

@@ -40,6 +40,9 @@
 #include "raftlog/log/membership.h"
 #include "raftlog/log/slot_version.h"
 
+#define SNAPMARK_HEADER_BYTES 60u
+#define SNAPMARK_BYTES_MAX    (SNAPMARK_HEADER_BYTES + MEMBERSHIP_BYTES_MAX)
+
 /* What a snapshot covers. The state itself is the state machine's directory. */
 struct snapshot_mark {
     uint64_t index;
@@ -72,5 +75,9 @@ int snapmark_open(struct snapmark *s, struct disk disk, uint64_t log_id,
 /* Make this the mark, durably. HF_E_IO, HF_E_NO_SPACE: final; the node must stop. */
 int snapmark_write(struct snapmark *s, const struct snapshot_mark *mark,
                    uint32_t segment, bool installed);
+/* For a caller that writes by itself. Advances `next`, a duplicate of the present mark, which
+ * replaces it once `data` is in the slot next->copy. Returns the length of `data`. */
+size_t snapmark_prepare(struct snapmark *next, const struct snapshot_mark *mark,
+                        uint32_t segment, bool installed, uint8_t data[SNAPMARK_BYTES_MAX]);
 
 #endif

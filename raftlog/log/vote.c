@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #define VOTE_MAGIC 0x48465631u
-#define VOTE_BYTES 48u
 
 enum slot_version vote_version(const uint8_t *data, size_t len)
 {
@@ -96,18 +95,32 @@ int vote_open(struct vote *v, struct disk disk, uint64_t log_id, char *why, size
     return HF_E_CORRUPT;
 }
 
-int vote_write(struct vote *v, uint64_t term, uint64_t voted_for, bool log_begun)
+struct vote vote_prepare(const struct vote *v, uint64_t term, uint64_t voted_for,
+                         bool log_begun, uint8_t data[VOTE_BYTES])
 {
-    uint8_t data[VOTE_BYTES] = {0};
+    struct vote next = {.disk = v->disk,
+                        .log_id = v->log_id,
+                        .generation = v->generation + 1,
+                        .term = term,
+                        .voted_for = voted_for,
+                        .log_begun = log_begun};
 
     CHECK(term >= v->term);
     bytes_put_u32(data, VOTE_MAGIC);
     bytes_put_u64(data + 8, v->log_id);
-    bytes_put_u64(data + 16, v->generation + 1);
+    bytes_put_u64(data + 16, next.generation);
     bytes_put_u64(data + 24, term);
     bytes_put_u64(data + 32, voted_for);
     bytes_put_u64(data + 40, log_begun ? 1 : 0);
     bytes_put_u32(data + 4, crc32c(0, data + 8, VOTE_BYTES - 8));
+    return next;
+}
+
+int vote_write(struct vote *v, uint64_t term, uint64_t voted_for, bool log_begun)
+{
+    uint8_t data[VOTE_BYTES];
+    struct vote next = vote_prepare(v, term, voted_for, log_begun, data);
+
     for (int i = 0; i < 2; i++) {
         int copy = i == 0 ? v->write_first : 1 - v->write_first;
         int rc = v->disk.ops->slot_write(v->disk.ctx, DISK_SLOT_VOTE, copy, data,
@@ -117,10 +130,6 @@ int vote_write(struct vote *v, uint64_t term, uint64_t voted_for, bool log_begun
             return rc;
         }
     }
-    v->write_first = 0;
-    v->generation++;
-    v->term = term;
-    v->voted_for = voted_for;
-    v->log_begun = log_begun;
+    *v = next;
     return HF_OK;
 }

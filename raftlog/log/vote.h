@@ -15,12 +15,14 @@
  * newest vote, and during a write at most one is in danger: whichever single copy is
  * unreadable, the other one is right. With copies written in turn a damaged newest copy
  * would look like a torn write, and the node would fall back to an older term and could
- * vote twice. Terms change rarely; the second sync is cheap. */
+ * vote twice. */
 #ifndef HF_RAFTLOG_VOTE_H
 #define HF_RAFTLOG_VOTE_H
 
 #include "raftlog/log/disk.h"
 #include "raftlog/log/slot_version.h"
+
+#define VOTE_BYTES 48u
 
 struct vote {
     struct disk disk;
@@ -44,5 +46,9 @@ enum slot_version vote_version(const uint8_t *data, size_t len);
 
 /* Durable on return. HF_E_IO, HF_E_NO_SPACE: final; the node must stop. */
 int vote_write(struct vote *v, uint64_t term, uint64_t voted_for, bool log_begun);
+/* For a caller that writes by itself. The result replaces `v` once `data` is in both copies,
+ * starting with v->write_first. */
+struct vote vote_prepare(const struct vote *v, uint64_t term, uint64_t voted_for,
+                         bool log_begun, uint8_t data[VOTE_BYTES]);
 
 #endif

@@ -361,6 +361,11 @@ bool wal_idle(const struct wal *w)
 
 /* ---- writing ---- */
 
+bool wal_writing(const struct wal *w)
+{
+    return w->writing;
+}
+
 static void fail(struct wal *w, const char *what, const char *why, const char *remedy)
 {
     if (!w->failed) {

@@ -57,6 +57,7 @@ int wal_open(const struct wal_config *config, struct wal **out, char *why, size_
 void wal_close(struct wal *w);
 /* No write and no read is under way. */
 bool wal_idle(const struct wal *w);
+bool wal_writing(const struct wal *w);
 
 /* Begin a log durably: segment `segment`, whose first entry will be at `index`; with an
  * entry there at once if `first` is not NULL. Used on a disk without segments

@@ -170,6 +170,7 @@ int node_open_driver(struct raftlog *r, char *why, size_t size)
     r->due.membership = true;
     rc = driver_open(&config, machine_applied(r->machine), &r->driver, why, size);
     if (rc == HF_OK) {
+        pace_begin(r);
         report_begin(r);
     }
     return rc;
@@ -322,7 +323,8 @@ static void turn_serving(struct raftlog *r)
         r->serving = false;
         r->handing_over = r->phase == NODE_HANDING_OVER ||
                           (r->driver != NULL &&
-                           driver_transfer_age_ms(r->driver) < 2 * NODE_HANDOVER_MS);
+                           driver_transfer_age_ms(r->driver) <
+                               2 * NODE_HANDOVER_MS + driver_transfer_slack_ms(r->driver));
         r->resigned_ms = now;
         cluster_time_end(&r->time, node_wall(r), now);
         if (!r->opening) {
@@ -463,6 +465,7 @@ static void tick_driver(struct raftlog *r, int64_t now)
     }
     report_tick(r, now);
     driver_tick(r->driver);
+    pace_tick(r, now);
     age = driver_leader_age_ms(r->driver);
     if (!r->serving && driver_role(r->driver) != DRIVER_LEADER && age != INT64_MAX) {
         r->leader_alive_ms = now - age;

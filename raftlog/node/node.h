@@ -31,6 +31,7 @@
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/identity.h"
 #include "raftlog/node/recovery/exports.h"
+#include "raftlog/node/health/pace.h"
 #include "raftlog/node/members/join.h"
 #include "raftlog/node/propose/linger.h"
 #include "raftlog/peer/peer.h"
@@ -117,6 +118,8 @@ struct peer_report {
     uint64_t judged_run; /* the run of this process that it has held against its memory */
     uint64_t clock;      /* its own, as it said this; 0 = it did not */
     int64_t hears_ms;    /* what this node said to it then has reached it */
+    int64_t reported_ms; /* when its last report came */
+    struct pace_report pace;
     struct travel travel;
     int64_t wall_ms;       /* its wall clock minus this node's monotonic one */
     int64_t wall_heard_ms; /* when that was; 0 = never */
@@ -129,6 +132,7 @@ struct peer_report {
 enum seen_state {
     SEEN_WORKS,
     SEEN_FULL,   /* it works, but has no room for more messages */
+    SEEN_LAGS,   /* it is stuck or catching up */
     SEEN_SILENT, /* nothing was heard of it lately */
     SEEN_COMES,  /* it has an empty disk, or lags, and is being filled */
     SEEN_EMPTY,  /* the same, but it waits for the operator */
@@ -138,6 +142,7 @@ enum seen_state {
 struct member_seen {
     uint64_t node; /* 0 = free place */
     enum seen_state state;
+    enum condition condition;
 };
 
 /* When a node speaks about the others. */
@@ -248,6 +253,9 @@ struct raftlog {
     /* watch.c */
     int64_t gap_ms; /* wall clock minus cluster time, when last known */
     bool gap_warned;
+    int64_t handover_ms, handover_pause_ms; /* the last one for being slow or stuck */
+
+    struct pace pace;
 
     /* space.c */
     bool disk_seen; /* the next three have been measured */
@@ -345,8 +353,8 @@ void node_free(struct raftlog *r);
 /* ---- watch.c ---- */
 
 void watch_tick(struct raftlog *r, int64_t now);
-/* A voter other than this one that is alive and has room on its disk; 0 = none. */
-uint64_t watch_heir(const struct raftlog *r);
+/* The best successor among the other voters that work; 0 = none. */
+uint64_t watch_heir(struct raftlog *r);
 
 /* ---- space.c ---- */
 
@@ -451,6 +459,8 @@ void member_end(struct raftlog *r, int status, const char *why);
 
 /* It answers, and its disk counts, as this node knows. */
 bool member_works(struct raftlog *r, const struct member *m);
+/* CONDITION_OK also if it is down or unusable for another reason. */
+enum condition member_condition(struct raftlog *r, const struct member *m);
 /* The voting members, and how many members of any kind do not answer or cannot be used. */
 void member_health(struct raftlog *r, struct health *voters, uint32_t *silent);
 void member_watch_tick(struct raftlog *r, int64_t now);

@@ -177,14 +177,13 @@ static int slot_read(void *ctx, enum disk_slot slot, int copy, void *data, size_
     return HF_OK;
 }
 
-static int slot_write(void *ctx, enum disk_slot slot, int copy, const void *data,
-                      size_t len)
+static int slot_put(struct simdisk *d, enum disk_slot slot, int copy, const void *data,
+                    size_t len, bool torn)
 {
-    struct simdisk *d = ctx;
     struct simdisk_slot *s = &d->slots[slot][copy];
 
     CHECK(len <= sizeof s->data);
-    if (dies(d)) {
+    if (torn) {
         size_t part = draw(d) % (len + 1);
 
         s->exists = s->exists || draw(d) % 2 == 0;
@@ -198,6 +197,24 @@ static int slot_write(void *ctx, enum disk_slot slot, int copy, const void *data
     s->len = len;
     s->exists = true;
     return HF_OK;
+}
+
+/* The same question for a call that makes its caller wait. */
+static bool dies_blocking(struct simdisk *d)
+{
+    if (d->on_sync != NULL) {
+        d->on_sync(d->ctx);
+    }
+    return dies(d);
+}
+
+static int slot_write(void *ctx, enum disk_slot slot, int copy, const void *data,
+                      size_t len)
+{
+    struct simdisk *d = ctx;
+
+    CHECK(d->write == NULL || d->write->kind != DISK_WRITE_SLOT || d->write->slot != slot);
+    return slot_put(d, slot, copy, data, len, dies_blocking(d));
 }
 
 /* ---- segments at start ---- */
@@ -239,7 +256,7 @@ static int segment_truncate(void *ctx, uint32_t segment, uint64_t len)
 {
     struct simdisk *d = ctx;
     struct simdisk_file *f = simdisk_file(d, segment);
-    bool dead = dies(d);
+    bool dead = dies_blocking(d);
 
     if (f != NULL && (!dead || draw(d) % 2 == 0)) {
         if (len == 0) {
@@ -257,7 +274,7 @@ static int segment_begin(void *ctx, uint32_t segment, const void *data, size_t l
     struct simdisk *d = ctx;
 
     CHECK(simdisk_file(d, segment) == NULL);
-    if (dies(d)) {
+    if (dies_blocking(d)) {
         file_put_part(d, segment, 0, data, len);
         return HF_E_IO;
     }
@@ -272,9 +289,9 @@ static int request_write(void *ctx, struct disk_write *w)
     struct simdisk *d = ctx;
 
     CHECK(d->write == NULL);
-    CHECK(w->len > 0);
+    CHECK(w->len > 0 || w->kind == DISK_WRITE_PROBE);
     d->write = w;
-    d->writes++;
+    d->writes += w->kind == DISK_WRITE_SEGMENT;
     if (d->on_write != NULL) {
         d->on_write(d->ctx);
     }
@@ -314,7 +331,11 @@ void simdisk_finish_write(struct simdisk *d, int status)
 
     CHECK(w != NULL);
     d->write = NULL;
-    if (status == HF_OK) {
+    if (w->kind == DISK_WRITE_SLOT) {
+        status = slot_put(d, w->slot, w->copy, w->data, w->len, status != HF_OK || dies(d));
+    } else if (w->kind == DISK_WRITE_PROBE) {
+        /* It changes nothing. */
+    } else if (status == HF_OK) {
         bool dropped = w->segment < d->file_count && d->files[w->segment].dropped;
 
         segment_follow(d, w->segment);
@@ -391,6 +412,12 @@ static void tear_write(struct simdisk *d)
     const struct disk_write *w = d->write;
     struct simdisk_file *f;
 
+    if (w->kind == DISK_WRITE_SLOT && draw(d) % 3 != 0) {
+        (void)slot_put(d, w->slot, w->copy, w->data, w->len, draw(d) % 2 == 0);
+    }
+    if (w->kind != DISK_WRITE_SEGMENT) {
+        return;
+    }
     if (draw(d) % 4 != 0) {
         segment_follow(d, w->segment); /* else perhaps not even that */
     }

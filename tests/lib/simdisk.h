@@ -7,7 +7,7 @@
  * crash may have come from the page cache: until it is synced, a second crash can take
  * it away.
  *
- * Synchronous calls that make something durable can be made to fail at a chosen moment,
+ * Writes of slots, and other synchronous calls that make something durable, can be made to fail at a chosen moment,
  * as if the process had died in the middle of them: die_in counts them down. */
 #ifndef HF_TESTS_LIB_SIMDISK_H
 #define HF_TESTS_LIB_SIMDISK_H
@@ -60,6 +60,7 @@ struct simdisk {
     /* A request was made (may be NULL). */
     void (*on_write)(void *ctx);
     void (*on_read)(void *ctx);
+    void (*on_sync)(void *ctx); /* a synchronous call that syncs */
     void *ctx;
 };
 

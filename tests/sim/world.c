@@ -297,6 +297,11 @@ static void on_disk_write(void *ctx)
     if (!w->healed && w->slow_disk > 0 && below(w, w->slow_disk) == 0) {
         delay += below(w, 800);
     }
+    /* In every eighth seed some disks are so slow that votes outlast the election timeout. */
+    if (!w->healed && !w->options.calm && w->options.seed % 8 == 0 &&
+        (w->options.seed / 8 >> (n->number - 1) % 5 & 1) == 0) {
+        delay += 150 + below(w, 300);
+    }
     after(w, delay, EVENT_WRITE, n);
 }
 

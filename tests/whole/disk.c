@@ -9,13 +9,16 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#define BLOCK_MS_MAX 1000 /* Of waits that cannot be cut short when the fault ends. */
 #define SLOW_MS    800
 
 static struct {
     struct chance chance;
     struct disk_weather weather;
     struct simdisk disks[NET_HOSTS];
+    int64_t sync_ms[NET_HOSTS], read_ms[NET_HOSTS];
     bool fails[NET_HOSTS];  /* the next write */
     bool failed[NET_HOSTS]; /* one did */
 } disks;
@@ -26,6 +29,7 @@ struct disk_posix {
     struct simdisk *disk;
     void (*closed)(void *ctx);
     void *closed_ctx;
+    int64_t write_ms, last_write_ms; /* When one began, and how long the last one took. */
 };
 
 void disk_init(uint64_t seed)
@@ -52,8 +56,16 @@ void disk_fail_next(unsigned host)
     disks.fails[host] = true;
 }
 
+void disk_delay(unsigned host, int64_t sync_ms, int64_t read_ms)
+{
+    disks.sync_ms[host] = sync_ms;
+    disks.read_ms[host] = read_ms;
+    loop_delay_disk(host, sync_ms, read_ms);
+}
+
 void disk_heal(unsigned host)
 {
+    disk_delay(host, 0, 0);
     disks.fails[host] = false;
     disks.disks[host].die_in = 0;
 }
@@ -104,6 +116,11 @@ static void tell_write(void *ctx)
 {
     struct disk_posix *d = ctx;
 
+    if (clockwork_now() - d->write_ms < disks.sync_ms[d->host]) {
+        clockwork_after(LOOP_DELAY_STEP_MS, tell_write, d);
+        return;
+    }
+    d->last_write_ms = clockwork_now() - d->write_ms;
     loop_post(d->loop, write_done, d);
 }
 
@@ -116,18 +133,31 @@ static void tell_read(void *ctx)
 
 static void on_write(void *ctx)
 {
+    struct disk_posix *d = ctx;
     int64_t us = chance_below(&disks.chance, disks.weather.write_us);
 
     if (chance_is(&disks.chance, disks.weather.slow)) {
         us += chance_below(&disks.chance, SLOW_MS * 1000);
     }
+    d->write_ms = clockwork_now();
     clockwork_after_us(us, tell_write, ctx);
+}
+
+static void on_sync(void *ctx)
+{
+    const struct disk_posix *d = ctx;
+
+    loop_block(chance_below(&disks.chance, disks.weather.write_us) +
+               MIN(disks.sync_ms[d->host], BLOCK_MS_MAX) * 1000);
 }
 
 static void on_read(void *ctx)
 {
-    clockwork_after_us(chance_below(&disks.chance, disks.weather.write_us), tell_read,
-                       ctx);
+    const struct disk_posix *d = ctx;
+
+    clockwork_after_us(chance_below(&disks.chance, disks.weather.write_us) +
+                           MIN(disks.read_ms[d->host], BLOCK_MS_MAX) * 1000,
+                       tell_read, ctx);
 }
 
 /* ---- disk_posix.h ---- */
@@ -146,6 +176,7 @@ int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
     d->disk = &disks.disks[d->host];
     d->disk->on_write = on_write;
     d->disk->on_read = on_read;
+    d->disk->on_sync = on_sync;
     d->disk->ctx = d;
     *out = d;
     return HF_OK;
@@ -165,6 +196,7 @@ void disk_posix_close(struct disk_posix *d, void (*closed)(void *ctx), void *ctx
 {
     d->disk->write = NULL;
     d->disk->read_count = 0;
+    d->disk->on_sync = NULL;
     d->closed = closed;
     d->closed_ctx = ctx;
     loop_post(d->loop, on_closed, d);
@@ -202,6 +234,11 @@ uint64_t disk_posix_sync_us(const struct disk_posix *d)
 {
     (void)d;
     return 0;
+}
+
+int64_t disk_posix_last_write_ms(const struct disk_posix *d)
+{
+    return d->last_write_ms;
 }
 
 uint64_t disk_posix_syncs(const struct disk_posix *d)

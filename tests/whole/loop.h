@@ -28,6 +28,12 @@ bool loop_killed(const uv_loop_t *loop);
 /* As after SIGSTOP: for so long nothing runs, and then everything that waited. 0: it
  * goes on now. */
 void loop_freeze(uv_loop_t *loop, int64_t ms);
+/* The loop that is running, if any, waits for so long in a system call. */
+void loop_block(int64_t us);
+/* On this machine, preloads take at least `read_ms`, and other jobs `sync_ms`. Jobs under way
+ * notice a change within LOOP_DELAY_STEP_MS. */
+void loop_delay_disk(unsigned host, int64_t sync_ms, int64_t read_ms);
+#define LOOP_DELAY_STEP_MS 10
 /* From outside: run(ctx) in the next turn, as if a descriptor were ready. */
 void loop_post(uv_loop_t *loop, void (*run)(void *ctx), void *ctx);
 /* Each look at uv_hrtime costs so much: a slow machine gets less done in a turn. */

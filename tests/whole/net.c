@@ -49,6 +49,7 @@ struct end {
     bool ended;    /* the other side has finished, and all of it is here */
     struct piece *out;
     struct piece **out_end;
+    int64_t busy_us; /* A link with a limited rate is sending until then. */
     size_t flying; /* sent, and not read by the other side's owner */
     uint8_t *in;
     size_t in_at, in_len, in_capacity;
@@ -60,6 +61,7 @@ static struct {
     struct end *ends;
     struct end *listeners; /* by `next` */
     bool cut[NET_HOSTS][NET_HOSTS];
+    struct net_limits limits[NET_HOSTS];
     bool dark[NET_HOSTS]; /* without power */
 } net;
 
@@ -78,8 +80,40 @@ void net_cut(unsigned from, unsigned to, bool cut)
     net.cut[from][to] = cut;
 }
 
+void net_limit(unsigned host, struct net_limits limits)
+{
+    net.limits[host] = limits;
+}
+
+static struct net_limits limits_of(const struct end *e)
+{
+    const struct net_limits *own = &net.limits[e->host];
+
+    if (e->host == NET_CLIENTS || e->peer->host == NET_CLIENTS) {
+        return (struct net_limits){0};
+    }
+    return own->delay_ms > 0 || own->bytes_per_second > 0 || own->packet_bytes > 0
+               ? *own
+               : net.limits[e->peer->host];
+}
+
+/* When a piece that is sent now has passed the limits. */
+static int64_t passed_us(struct end *e, size_t len)
+{
+    const struct net_limits limits = limits_of(e);
+
+    if (limits.bytes_per_second == 0 || e->busy_us < clockwork_us()) {
+        e->busy_us = clockwork_us();
+    }
+    if (limits.bytes_per_second > 0) {
+        e->busy_us += (int64_t)len * 1000000 / limits.bytes_per_second;
+    }
+    return e->busy_us + limits.delay_ms * 1000;
+}
+
 void net_heal(void)
 {
+    memset(net.limits, 0, sizeof net.limits);
     memset(net.cut, 0, sizeof net.cut);
 }
 
@@ -222,7 +256,8 @@ static void carry(void *ctx)
     if (p == NULL || e->error != 0) {
         return;
     }
-    if (!passes(e->host, e->peer->host) || !passes(e->peer->host, e->host)) {
+    if (!passes(e->host, e->peer->host) || !passes(e->peer->host, e->host) ||
+        (limits_of(e).packet_bytes > 0 && p->len > limits_of(e).packet_bytes)) {
         if (clockwork_now() - p->sent_ms > patience_ms(e)) {
             fail(e, ETIMEDOUT);
             return;
@@ -250,7 +285,7 @@ static void push(struct end *e, const void *data, size_t len, bool last)
 
     CHECK(p != NULL);
     *p = (struct piece){.sent_ms = clockwork_now(),
-                        .due_us = clockwork_us() + travel_us(),
+                        .due_us = passed_us(e, len) + travel_us(),
                         .again_ms = AGAIN_MS,
                         .last = last,
                         .len = len};

@@ -30,6 +30,13 @@ void net_init(uint64_t seed);
 void net_weather(const struct net_weather *w);
 /* Nothing gets from one machine to the other. */
 void net_cut(unsigned from, unsigned to, bool cut);
+/* What limits the links between a node and the other nodes, in both directions; 0 = nothing. */
+struct net_limits {
+    int64_t delay_ms;
+    int64_t bytes_per_second;
+    size_t packet_bytes; /* Larger pieces are dropped. */
+};
+void net_limit(unsigned host, struct net_limits limits);
 void net_heal(void);
 /* The connections between two machines end at once, at both ends. */
 void net_reset(unsigned a, unsigned b);

@@ -10,6 +10,7 @@
 #include "tests/whole/operator.h"
 #include "tests/whole/posix.h"
 #include "tests/whole/rates.h"
+#include "tests/whole/slow.h"
 #include "tests/whole/space.h"
 #include "tests/whole/volume.h"
 
@@ -160,6 +161,10 @@ static void conduct(void *ctx)
         if (wait_well()) {
             clocks_conduct(&run.cluster, run.verdict, run.speed->late_ms,
                            run.options.seed);
+        }
+    } else if (run.options.slow) {
+        if (wait_well()) {
+            slow_conduct(&run.cluster, run.verdict, run.options.seed, run.options.verbose);
         }
     } else if (run.options.rates) {
         if (wait_well()) {

@@ -40,6 +40,7 @@ struct run_options {
     bool clocks;              /* instead of trouble: clocks.h */
     bool rates;               /* or rates.h */
     bool space;               /* or space.h */
+    bool slow;                /* or slow.h */
     bool verbose;
     const char *dir; /* empty; for the states of the nodes */
     FILE *out;       /* violations, with the histories of their messages */

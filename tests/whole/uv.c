@@ -1,4 +1,5 @@
 /* uv.c: loops, timers and jobs of the simulated libuv; see loop.h. */
+#include "tests/whole/net.h"
 #include "tests/whole/uv_inside.h"
 
 #include "proto/check.h"
@@ -327,6 +328,13 @@ uint64_t uv_hrtime(void)
     return running->spent_ns;
 }
 
+void loop_block(int64_t us)
+{
+    if (running != NULL) {
+        running->spent_ns = uv_hrtime() + (uint64_t)us * 1000u;
+    }
+}
+
 /* ---- handles ---- */
 
 struct handle *handle_begin(uv_loop_t *loop, void *uv, uv_handle_type type)
@@ -453,7 +461,19 @@ void uv_close(uv_handle_t *uv, uv_close_cb done)
 
 #define PRELOAD_US 2000
 
+static struct {
+    int64_t sync_ms, read_ms;
+} delays[NET_HOSTS];
+
+void loop_delay_disk(unsigned host, int64_t sync_ms, int64_t read_ms)
+{
+    delays[host].sync_ms = sync_ms;
+    delays[host].read_ms = read_ms;
+}
+
 struct job {
+    int64_t queued_ms;
+    const int64_t *least_ms;
     int64_t most_us;
     uv_work_t *work;
     uv_work_cb run;
@@ -474,6 +494,10 @@ static void on_job_done(void *ctx)
 {
     struct job *j = ctx;
 
+    if (clockwork_now() - j->queued_ms < *j->least_ms) {
+        clockwork_after(LOOP_DELAY_STEP_MS, on_job_done, j);
+        return;
+    }
     loop_post(j->loop, on_job_told, j);
 }
 
@@ -518,6 +542,8 @@ int uv_queue_work(uv_loop_t *loop, uv_work_t *work, uv_work_cb run,
     CHECK(j != NULL);
     *j = (struct job){.work = work, .run = run, .after = after, .loop = loop};
     j->most_us = preloads && l->work_us > PRELOAD_US ? PRELOAD_US : l->work_us;
+    j->queued_ms = clockwork_now();
+    j->least_ms = preloads ? &delays[l->host].read_ms : &delays[l->host].sync_ms;
     preloads = false;
     l->pending++;
     work->loop = loop;
@@ -538,7 +564,9 @@ int __wrap_getrusage(int who, struct rusage *usage)
 {
     (void)who;
     *usage = (struct rusage){
-        .ru_majflt = running != NULL && running->host % 2 == 0 ? (long)running->now_ms : 0};
+        .ru_majflt = running != NULL && (running->host % 2 == 0 || delays[running->host].read_ms > 0)
+                         ? (long)running->now_ms
+                         : 0};
     return 0;
 }
 

@@ -11,6 +11,7 @@
  * workload that are left out. --speed: of all machines (speed.h), else by seed.
  * --seconds: of real time, as many seeds as fit. --clocks: instead of clients and faults
  * by chance the wrong clocks of clocks.h, on three to five nodes by seed.
+ * --slow: instead of those, the slow and hung machines of slow.h.
  * --rates: instead of those, the rate limits of rates.h.
  * --space: instead of those, the full disks of space.h.
  * --all-mechanisms: fail if no seed ran one of mechanism.h; the default without arguments.
@@ -58,7 +59,7 @@ static _Noreturn void usage(void)
     fprintf(stderr,
             "usage: whole [--seeds N] [--from K] [--nodes N] [--jobs N] [--seconds N]\n"
             "             [--trouble MS] [--faults N] [--without KIND]...\n"
-            "             [--without-clients HEX] [--speed fast|usual|slow]\n"
+            "             [--without-clients HEX] [--speed fast|usual|slow] [--slow]\n"
             "             [--clocks] [--rates] [--as-it-is] [--expect-found] [--verbose]\n"
             "             [--space] [--all-mechanisms]\n"
             "kinds of faults:");
@@ -133,6 +134,9 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--clocks") == 0) {
             arguments.options.clocks = true;
             arguments.as_it_is = true; /* nothing can be left out */
+        } else if (strcmp(argv[i], "--slow") == 0) {
+            arguments.options.slow = arguments.as_it_is = true;
+            arguments.options.speed = SPEED_USUAL;
         } else if (strcmp(argv[i], "--rates") == 0) {
             arguments.options.rates = true;
             arguments.as_it_is = true;
@@ -180,6 +184,9 @@ static void print_again(const struct run_options *o)
     }
     if (o->speed != SPEED_BY_SEED) {
         printf(" --speed %s", speeds[o->speed].text);
+    }
+    if (o->slow) {
+        printf(" --slow");
     }
     if (o->without_clients != 0) {
         printf(" --without-clients %" PRIx64, o->without_clients);

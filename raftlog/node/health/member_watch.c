@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 /* So long after a change of leadership the links between the nodes may still be made. */
 #define WATCH_LEADER_MS    1000
@@ -26,11 +27,18 @@ static bool is_unfit(struct raftlog *r, uint64_t raft_id)
     return (p != NULL && p->damaged) || (l != NULL && report_refuses(r, l));
 }
 
+/* A member without a vote may get no entries at all. */
+static bool lags(const struct raftlog *r, uint64_t raft_id)
+{
+    return pace_grade(r, raft_id) > HEALTH_SLOW &&
+           membership_is_voter(driver_membership(r->driver), raft_id);
+}
+
 static enum seen_state state_of_running(struct raftlog *r, uint64_t raft_id)
 {
     const struct peer_report *p = report_of(r, raft_id);
 
-    if (p != NULL && node_mono(r) - p->hears_ms > NODE_DEAF_MS) {
+    if (p != NULL && node_mono(r) - MIN(p->hears_ms, p->reported_ms) > NODE_DEAF_MS) {
         return SEEN_SILENT; /* it is heard, and does not hear this node: it confirms nothing */
     }
     if (is_unfit(r, raft_id)) {
@@ -38,6 +46,9 @@ static enum seen_state state_of_running(struct raftlog *r, uint64_t raft_id)
     }
     if (replica_fills(r, raft_id)) {
         return SEEN_COMES;
+    }
+    if (lags(r, raft_id)) {
+        return SEEN_LAGS;
     }
     return p != NULL && p->disk_low ? SEEN_FULL : SEEN_WORKS;
 }
@@ -48,7 +59,9 @@ static enum seen_state state_of(struct raftlog *r, uint64_t raft_id)
     const struct join_knock *k = join_find(&r->join, node, node_mono(r));
 
     if (raft_id == r->raft_id) {
-        return r->forgot || r->damaged || r->removed ? SEEN_UNFIT : SEEN_WORKS;
+        return r->forgot || r->damaged || r->removed ? SEEN_UNFIT
+               : lags(r, raft_id)                    ? SEEN_LAGS
+                                                     : SEEN_WORKS;
     }
     if (r->net == NULL) {
         return SEEN_SILENT; /* this node ends */
@@ -77,6 +90,15 @@ bool member_works(struct raftlog *r, const struct member *m)
     return is_working(state) || (state == SEEN_COMES && m->role != MEMBER_VOTER);
 }
 
+enum condition member_condition(struct raftlog *r, const struct member *m)
+{
+    enum seen_state state = state_of(r, m->raft_id);
+
+    return m->role == MEMBER_VOTER && (is_working(state) || state == SEEN_LAGS)
+               ? pace_condition(r, m->raft_id)
+               : CONDITION_OK;
+}
+
 void member_health(struct raftlog *r, struct health *voters, uint32_t *silent)
 {
     const struct membership *m = driver_membership(r->driver);
@@ -89,8 +111,9 @@ void member_health(struct raftlog *r, struct health *voters, uint32_t *silent)
         if (m->members[i].role == MEMBER_VOTER) {
             voters->voters++;
             voters->working += is_working(state);
+            voters->lagging += state == SEEN_LAGS;
         }
-        *silent += !is_working(state) && state != SEEN_COMES;
+        *silent += !is_working(state) && state != SEEN_COMES && state != SEEN_LAGS;
     }
 }
 
@@ -128,8 +151,9 @@ static void say_member(struct raftlog *r, uint64_t node, enum seen_state before,
                   "log for the cause and the remedy",
                   node);
         break;
-    case SEEN_COMES:
-        break; /* whoever fills it says so */
+    case SEEN_LAGS:  /* say_condition names the cause */
+    case SEEN_COMES: /* whoever fills it says so */
+        break;
     }
 }
 
@@ -155,6 +179,16 @@ static struct member_seen *seen_of(struct raftlog *r, uint64_t node)
     return place;
 }
 
+static void say_condition(struct raftlog *r, struct member_seen *s, enum condition condition,
+                          enum seen_state state)
+{
+    if (condition != s->condition && (condition != CONDITION_OK || state == s->state)) {
+        node_note(r, condition != CONDITION_OK ? RAFTLOG_WARN : RAFTLOG_INFO,
+                  "node %" PRIu64 " is %s", s->node, health_condition(condition)->text);
+    }
+    s->condition = condition;
+}
+
 static void watch_members(struct raftlog *r)
 {
     const struct membership *m = driver_membership(r->driver);
@@ -173,6 +207,10 @@ static void watch_members(struct raftlog *r)
             m->members[i].role != MEMBER_VOTER) {
             continue; /* it answers, but has the state only when it is promoted */
         }
+        if (member_condition(r, &m->members[i]) == CONDITION_CATCHING_UP) {
+            continue; /* Its return is logged when it has caught up. */
+        }
+        say_condition(r, s, member_condition(r, &m->members[i]), state);
         if (state != s->state) {
             say_member(r, node, s->state, state);
             s->state = state;

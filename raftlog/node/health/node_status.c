@@ -132,6 +132,7 @@ static void status_members(const struct raftlog *r, struct raftlog_status *out)
         member->client_address = slice_text(e->client_address);
         member->match = leads ? driver_match(r->driver, e->raft_id) : 0;
         member->reachable = member_works((struct raftlog *)(uintptr_t)r, &m->members[i]);
+        member->condition = member_condition((struct raftlog *)(uintptr_t)r, &m->members[i]);
         out->member_count++;
     }
 }
@@ -178,6 +179,11 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->log_bytes = driver_log_bytes(r->driver);
     out->log_memory = driver_cached_bytes(r->driver);
     out->quorum_age_ms = driver_quorum_age_ms(r->driver);
+    out->condition = pace_condition(r, r->raft_id);
+    out->sync_wait_ms = r->pace.facts.usual_ms[PACE_SYNC];
+    out->apply_wait_ms = r->pace.facts.usual_ms[PACE_APPLY];
+    out->cpu_wait_ms = r->pace.facts.usual_ms[PACE_CPU];
+    out->link_wait_ms = r->pace.facts.usual_ms[PACE_LINK];
     member_health((struct raftlog *)(uintptr_t)r, &out->voters, &out->silent);
     status_members(r, out);
 }

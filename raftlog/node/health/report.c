@@ -23,6 +23,11 @@
  *              it does not know. Later than release 0.1.0
  *      .  u64  the index of the state that the sender is receiving (replica.h), 0 = none.
  *              Later than release 0.3.0
+ *      .  u8   its condition (pace.h). This and the rest are later than release 0.4.0
+ *      .  u32  ms since the clock at 86 reached the sender
+ *      .  i32  its worst recent wait in ms, for each of enum pace_wait
+ *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
+ *              entries, so it shall carry no reports either, even in an idle cluster
  *
  * A report may grow at its end: what is behind the known bytes is not looked at.
  *
@@ -35,6 +40,7 @@
 #include "raftlog/node/node.h"
 
 #include "proto/bytes.h"
+#include "proto/planted.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -42,7 +48,7 @@
 #define REPORT_VERSION    1u
 #define REPORT_BYTES      106u
 #define REPORT_0_1_BYTES  102u
-#define REPORT_BYTES_MAX  (REPORT_BYTES + 2u * (1u + LIMIT_ADDRESS) + 8u)
+#define REPORT_PADDED_BYTES 1500u
 #define REPORT_OLD_BYTES  10u
 #define REPORT_DISK_LOW   1u
 #define REPORT_FORGOT     2u
@@ -185,7 +191,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
 {
     const struct witness_disk *d = witness_find(&r->witness, peer_link_raft_id(l));
     const struct peer_report *p = report_of(r, peer_link_raft_id(l));
-    uint8_t payload[REPORT_BYTES_MAX] = {REPORT_VERSION};
+    uint8_t payload[REPORT_PADDED_BYTES] = {REPORT_VERSION};
     struct bytes_writer tail = {.data = payload + REPORT_BYTES,
                                 .capacity = sizeof payload - REPORT_BYTES};
 
@@ -200,7 +206,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
         bytes_put_u64(payload + 18, r->standing.run);
         bytes_put_u64(payload + 26, r->standing.start_term);
         bytes_put_u64(payload + 34, r->standing.start_last);
-        bytes_put_u64(payload + 42, driver_term(r->driver));
+        bytes_put_u64(payload + 42, driver_durable_term(r->driver));
         bytes_put_u64(payload + 50, driver_applied(r->driver));
         bytes_put_u32(payload + 58, compare_program());
         bytes_put_u64(payload + 62, r->compare.index);
@@ -214,7 +220,9 @@ void report_send(struct raftlog *r, struct peer_link *l)
     bytes_write_text(&tail, own_peer_address(r));
     bytes_write_text(&tail, r->config.client_address);
     bytes_write_u64(&tail, replica_receiving(r));
-    welcome_send_copy(l, FRAME_REPORT, payload, REPORT_BYTES + tail.len);
+    pace_write(r, p, &tail);
+    welcome_send_copy(l, FRAME_REPORT, payload,
+                      PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
 
 static void report_over(void *ctx, struct peer_link *l)
@@ -436,12 +444,19 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         space_judge(r);
     }
     hear_time(r, p, payload);
+    p->reported_ms = node_mono(r);
+    p->pace.known = false;
     if (payload.len < REPORT_0_1_BYTES) {
         return HF_OK;
     }
     p->level_highest =
         payload.len < REPORT_BYTES ? 1 : bytes_get_u16(payload.data + 104);
     p->applied = bytes_get_u64(payload.data + 50);
+    p->judged_run = bytes_get_u64(payload.data + 10);
+    p->clock = bytes_get_u64(payload.data + 78);
+    reached_ms = p->judged_run == r->standing.run
+                     ? (int64_t)bytes_get_u64(payload.data + 86)
+                     : 0;
     p->refill_index = 0;
     if (payload.len > REPORT_BYTES) {
         struct bytes_reader tail = {.data = payload.data + REPORT_BYTES,
@@ -449,13 +464,9 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
 
         hear_addresses(r, p, &tail);
         p->refill_index = bytes_read_u64(&tail);
+        pace_read(r, p, reached_ms, &tail);
     }
     p->damaged = (payload.data[1] & REPORT_DAMAGED) != 0;
-    p->judged_run = bytes_get_u64(payload.data + 10);
-    p->clock = bytes_get_u64(payload.data + 78);
-    reached_ms = p->judged_run == r->standing.run
-                     ? (int64_t)bytes_get_u64(payload.data + 86)
-                     : 0;
     p->hears_ms = reached_ms != 0 ? reached_ms : node_mono(r); /* not told: not doubted */
     hear_standing(r, l, payload.data + 18, reached_ms);
     hear_digest(r, p, payload.data + 58);

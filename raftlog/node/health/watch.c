@@ -1,35 +1,46 @@
-/* watch.c: what a node looks at each second: its disk (space.c), and the clocks. A leader
- * without room for sends hands leadership to a node that has room.
- *
- * A disk that hangs says nothing: a leader would go on sending heartbeats and answer
- * nobody, although the others have synced what it sent them. One of these leads then.
- */
+/* watch.c: what a node looks at each second: its disk (space.c), its pace (pace.h), and the clocks.
+ * A leader that is slow, stuck or without room for sends hands leadership to a better node. */
 #include "raftlog/node/node.h"
+
+#include "proto/planted.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define WATCH_HANDOVER_PAUSE_MS 10000 /* between two attempts to hand over */
-#define WATCH_STALL_ELECTIONS                                                          \
-    4 /* election timeouts that a leader's log may stand still */
+/* For a slow leader the pause doubles, until it has not been needed for WATCH_CALM_MS. */
+#define WATCH_SLOW_PAUSE_MS     2000
+#define WATCH_SLOW_PAUSE_MS_MAX 600000
+#define WATCH_CALM_MS           60000
 
-/* A voter other than this one that is alive and has room on its disk. */
-uint64_t watch_heir(const struct raftlog *r)
+/* How bad a leader this node or a reporting one would be. All handovers follow this one order, so
+ * they cannot undo each other. */
+static int handicap(const struct raftlog *r, uint64_t raft_id)
+{
+    enum health_grade grade = pace_grade(r, raft_id);
+    bool disk_low = raft_id == r->raft_id ? r->disk_low : report_of(r, raft_id)->disk_low;
+
+    return grade > HEALTH_SLOW ? 4 : 2 * disk_low + (grade == HEALTH_SLOW);
+}
+
+uint64_t watch_heir(struct raftlog *r)
 {
     const struct membership *m = driver_membership(r->driver);
     uint64_t best = 0;
-    uint64_t best_match = 0;
-    uint32_t i;
 
-    for (i = 0; i < m->count; i++) {
+    for (uint32_t i = 0; i < m->count; i++) {
         const struct member *x = &m->members[i];
-        const struct peer_report *report = report_fresh(r, x->raft_id);
-        uint64_t match = driver_match(r->driver, x->raft_id);
+        int gain;
 
-        if (x->role == MEMBER_VOTER && x->raft_id != r->raft_id && report != NULL &&
-            !report->disk_low && match >= best_match) {
+        if (x->role != MEMBER_VOTER || x->raft_id == r->raft_id || !member_works(r, x) ||
+            peer_net_find(r->net, PURPOSE_RAFT, x->raft_id) == NULL) {
+            continue;
+        }
+        gain = best == 0 || PLANTED(slow_node_chosen) ? 1 : handicap(r, best) - handicap(r, x->raft_id);
+        if (gain > 0 ||
+            (gain == 0 && driver_match(r->driver, x->raft_id) >= driver_match(r->driver, best))) {
             best = x->raft_id;
-            best_match = match;
         }
     }
     return best;
@@ -43,7 +54,7 @@ static void watch_handover(struct raftlog *r, int64_t now)
         return;
     }
     heir = watch_heir(r);
-    if (heir == 0) {
+    if (heir == 0 || report_of(r, heir)->disk_low) {
         return;
     }
     r->disk_handover_ms = now + WATCH_HANDOVER_PAUSE_MS;
@@ -54,24 +65,30 @@ static void watch_handover(struct raftlog *r, int64_t now)
     (void)driver_transfer(r->driver, heir); /* tried again after the pause */
 }
 
-static void watch_stall(struct raftlog *r)
+/* It need not serve yet: a node that cannot apply may have won because its log is the longest. */
+static void watch_pace(struct raftlog *r, int64_t now)
 {
-    int64_t stall_ms = driver_stall_ms(r->driver);
+    enum health_grade grade = pace_grade(r, r->raft_id);
+    int64_t pause_ms = r->handover_pause_ms;
+    int64_t since_ms = now - r->handover_ms;
     uint64_t heir;
 
-    if (!r->serving ||
-        stall_ms < WATCH_STALL_ELECTIONS * (int64_t)r->config.election_ms) {
+    if (grade == HEALTH_OK || !node_leads(r) || r->phase != NODE_RUNNING ||
+        since_ms < (grade == HEALTH_STUCK ? MIN(pause_ms, WATCH_HANDOVER_PAUSE_MS) : pause_ms) ||
+        PLANTED(slow_leader_stays)) {
         return;
     }
     heir = watch_heir(r);
-    if (heir == 0) {
+    if (heir == 0 || handicap(r, heir) >= handicap(r, r->raft_id) ||
+        driver_transfer(r->driver, heir) != HF_OK) {
         return;
     }
-    node_note(r, RAFTLOG_WARN,
-              "transferring leadership to node %" PRIu64 ": this disk has not "
-              "completed a log sync for %" PRId64 " ms",
-              identity_node_of(heir), stall_ms);
-    (void)driver_transfer(r->driver, heir); /* tried again in a second */
+    r->handover_ms = now;
+    r->handover_pause_ms = pause_ms == 0 || since_ms > pause_ms + WATCH_CALM_MS
+                               ? WATCH_SLOW_PAUSE_MS
+                               : MIN(2 * pause_ms, WATCH_SLOW_PAUSE_MS_MAX);
+    node_note(r, RAFTLOG_WARN, "transferring leadership to node %" PRIu64 ": this node is %s",
+              identity_node_of(heir), health_condition(r->pace.condition)->text);
 }
 
 static void on_step_grace(void *ctx, int status, const struct op_reply *reply)
@@ -150,7 +167,8 @@ void watch_tick(struct raftlog *r, int64_t now)
     report_clocks(r);
     watch_step(r, now);
     watch_gap(r);
+    pace_second(r, now);
     report_all(r);
     watch_handover(r, now);
-    watch_stall(r);
+    watch_pace(r, now);
 }

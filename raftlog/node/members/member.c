@@ -159,9 +159,18 @@ void raftlog_transfer(struct raftlog *r, uint64_t node, raftlog_member_fn done,
             op_invalid(r, "is not a voter");
             return;
         }
+        if (pace_grade(r, x->raft_id) > pace_grade(r, r->raft_id) &&
+            pace_grade(r, x->raft_id) != HEALTH_CATCHING_UP) {
+            char what[160];
+
+            (void)snprintf(what, sizeof what, "is %s",
+                           health_condition(pace_condition(r, x->raft_id))->text);
+            op_invalid(r, what);
+            return;
+        }
     }
-    r->op.deadline_ms = node_mono(r) + 2 * NODE_HANDOVER_MS;
-    rc = driver_transfer(r->driver, x == NULL ? 0 : x->raft_id);
+    r->op.deadline_ms = node_mono(r) + 2 * NODE_HANDOVER_MS + driver_transfer_slack_ms(r->driver);
+    rc = driver_transfer(r->driver, x == NULL ? watch_heir(r) : x->raft_id);
     if (rc != HF_OK) {
         member_end(r, rc, "no member can take over now: try again");
     }
@@ -216,7 +225,7 @@ static void op_remove(struct raftlog *r)
     }
     if (x->raft_id == r->raft_id) {
         /* A leader is not removed: somebody else leads first, and is asked again. */
-        int rc = driver_transfer(r->driver, 0);
+        int rc = driver_transfer(r->driver, watch_heir(r));
 
         if (rc != HF_OK && rc != HF_E_CONFLICT) {
             member_end(r, rc, "no member can take over from this node now: try again");

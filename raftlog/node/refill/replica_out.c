@@ -188,7 +188,8 @@ static struct peer_link *find_sender(struct raftlog *r, uint64_t receiver)
 
         if (member->role == MEMBER_VOTER && member->raft_id != receiver && p != NULL &&
             p->level_highest >= TRANSFER_ANY_SENDER_LEVEL && !p->disk_low &&
-            p->applied >= driver_first_index(r->driver) && member_works(r, member)) {
+            p->applied >= driver_first_index(r->driver) && member_works(r, member) &&
+            pace_grade(r, member->raft_id) == HEALTH_OK) {
             return peer_net_find(r->net, PURPOSE_RAFT, member->raft_id);
         }
     }

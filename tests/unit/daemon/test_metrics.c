@@ -22,6 +22,7 @@ static char *text_of(const struct op_queue_list_reply *queues)
         metrics_leader_head(&out, figure);
         metrics_leader_value(&out, figure, slice_text("q"), 1);
     }
+    metrics_members(&(struct op_member){.node = 1, .reachable = true}, 1, &out);
     metrics_topics(&(struct op_topic_info){.name = slice_text("t")}, queues != NULL, &out);
     op_buffer_append(&out, "", 1);
     assert_false(out.failed);

@@ -654,6 +654,71 @@ static void a_committed_entry_is_confirmed_late(void **state)
     rig_done(&r);
 }
 
+static void a_former_leader_whose_disk_hangs_releases_its_callers(void **state)
+{
+    struct rig r;
+    struct node *n;
+
+    (void)state;
+    rig_found(&r, 3);
+    n = wait_leader(&r);
+    n->slow_disk = true;
+    assert_int_equal(submit(n, 50), HF_OK);
+    assert_int_equal(driver_transfer(n->driver, 0), HF_OK);
+    run(&r, 1000);
+    assert_ptr_not_equal(leader(&r), n);
+    assert_int_equal(driver_durable_term(n->driver) + 1, driver_term(n->driver));
+    assert_int_equal(r.outcome_count, 1);
+    assert_int_equal(r.outcomes[0], HF_E_UNKNOWN_OUTCOME);
+    rig_done(&r);
+}
+
+/* C17. Of five nodes three run, and one of them takes seconds for its vote. */
+static void a_late_vote_completes_the_election(void **state)
+{
+    struct rig r;
+    struct node *n;
+    struct node *slow;
+    uint64_t term;
+
+    (void)state;
+    rig_found(&r, 5);
+    n = wait_leader(&r);
+    term = driver_term(n->driver);
+    slow = &r.nodes[n->id % 5 + 1];
+    slow->slow_disk = true;
+    driver_set_pace(slow->driver, true, 0);
+    node_kill(n);
+    node_kill(&r.nodes[slow->id % 5 + 1]);
+    run(&r, 5000);
+    assert_null(leader(&r));
+    slow->slow_disk = false;
+    settle(&r);
+    assert_non_null(leader(&r));
+    assert_int_equal(driver_term(slow->driver), term + 1);
+    rig_done(&r);
+}
+
+/* C18. Entries come so often that no heartbeat is due. */
+static void followers_answer_while_they_sync(void **state)
+{
+    struct rig r;
+    struct node *n;
+
+    (void)state;
+    rig_found(&r, 3);
+    n = wait_leader(&r);
+    for (uint32_t i = 1; i <= 3; i++) {
+        r.nodes[i].slow_disk = true;
+    }
+    for (int i = 0; i < 50; i++) {
+        assert_int_equal(submit(n, 50), HF_OK);
+        run(&r, TICK_MS);
+        assert_in_range(driver_quorum_age_ms(n->driver), 0, 100);
+    }
+    rig_done(&r);
+}
+
 static void closing_tells_unknown_outcomes(void **state)
 {
     struct rig r;
@@ -769,6 +834,7 @@ static void a_vote_that_cannot_be_written_is_not_sent(void **state)
         frame = rpc_encode(&m, &len);
         (void)driver_receive(n->driver, 2, slice_of(frame, len)); /* the disk decides */
         free(frame);
+        simdisk_finish_write(&n->disk, HF_OK);
     }
     assert_int_equal(n->fatals, 1);
     assert_null(r.frames);
@@ -1358,6 +1424,7 @@ static void take_snapshot(struct node *n, uint64_t trailing)
     n->durable = n->applied;
     n->durable_hash = n->hash;
     assert_int_equal(driver_snapshot(n->driver, n->durable, trailing), HF_OK);
+    settle(n->rig);
 }
 
 static int on_swap(void *ctx)
@@ -2196,6 +2263,9 @@ int main(void)
         cmocka_unit_test(a_lost_leader_tells_unknown_outcomes),
         cmocka_unit_test(a_committed_entry_is_confirmed_late),
         cmocka_unit_test(a_replaced_entry_is_not_confirmed),
+        cmocka_unit_test(a_former_leader_whose_disk_hangs_releases_its_callers),
+        cmocka_unit_test(a_late_vote_completes_the_election),
+        cmocka_unit_test(followers_answer_while_they_sync),
         cmocka_unit_test(closing_tells_unknown_outcomes),
         cmocka_unit_test(a_failed_write_stops_the_driver),
         cmocka_unit_test(a_leader_with_bad_memory_writes_nothing),

@@ -3,6 +3,7 @@
 #include "broker/gateway/doors/console/nodes.h"
 
 #include "proto/check.h"
+#include "proto/health.h"
 #include "proto/client/embed.h"
 #include "proto/field.h"
 
@@ -30,11 +31,14 @@ static json_t *members_of(const struct op_node_status_reply *node)
 
     for (uint32_t i = 0; i < node->member_count; i++) {
         const struct op_member *m = &node->members[i];
+        const char *condition =
+            m->condition != CONDITION_OK ? health_condition(m->condition)->text : NULL;
 
         if (json_array_append_new(
-                members, json_pack("{s:I, s:i, s:I, s:b, s:o*, s:o*}", "node",
+                members, json_pack("{s:I, s:i, s:I, s:b, s:s*, s:o*, s:o*}", "node",
                                    (json_int_t)m->node, "role", (int)m->role, "match",
                                    (json_int_t)m->match, "reachable", m->reachable,
+                                   "condition", condition,
                                    "client_address", console_text(m->client_address),
                                    "peer_address", console_text(m->peer_address))) !=
             0) {

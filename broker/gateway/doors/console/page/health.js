@@ -1,17 +1,19 @@
-// Judges what the nodes say of themselves: which is the leader, and which are down, behind or low on disk space.
+// Judges what the nodes say of themselves: which is the leader, and which are down, slow or low on disk space.
 import { request } from "./call.js";
 import { node as element, patch } from "./dom.js";
-import { bytes, count, span } from "./format.js";
+import { bytes, span } from "./format.js";
 import { address } from "./route.js";
 
 export const VOTER = 3;
 const WATCH_MS = 5000;
-const BEHIND_ENTRIES = 10000; // these three as in deploy/monitoring/alerts.yml
-const LOW_DISK_BYTES = 2 ** 30;
+const LOW_DISK_BYTES = 2 ** 30; // these two as in deploy/monitoring/alerts.yml
 const ARCHIVE_LAG_MS = 60000;
 
 function stateOf(member, leader) {
-  const behind = leader ? leader.last_index - member.match : 0;
+  if (member.condition) {
+    const state = member.condition.split(":")[0];
+    return [member.node === leader?.node ? `leader, ${state}` : state, state === "stuck" ? "bad" : "warn"];
+  }
   if (member.node === leader?.node) {
     return ["leader", "good"];
   }
@@ -24,17 +26,16 @@ function stateOf(member, leader) {
   if (!leader) {
     return ["has no leader", "warn"];
   }
-  return behind > BEHIND_ENTRIES ? [`${count(behind)} entries behind`, "warn"] : ["follower"];
+  return ["follower"];
 }
 
-function findingsOf({ node, role, works, own, full, state }) {
+function findingsOf({ node, role, works, own, full, state, condition }) {
   return [
     !role && works && ["warn", `Node ${node} is running but is not a member. Add it or stop it.`],
-    role && !works && ["bad", `Node ${node} is down. Restart it, or check its network connection and log.`],
-    state[0].endsWith("behind") && [
-      "warn",
-      `Node ${node} is ${state[0]}. If the lag grows, check its disk and network.`,
-    ],
+    role &&
+      !works &&
+      !condition && ["bad", `Node ${node} is down. Restart it, or check its network connection and log.`],
+    condition && [state[1], `Node ${node} is ${condition}.`],
     full && [
       "bad",
       `Node ${node} is low on disk space: ${own.disk_low || `${bytes(own.disk_free)} left`}. Free up space or purge a queue.`,
@@ -85,7 +86,9 @@ export async function nodeHealth() {
   const health = judge(await request("POST", "/console/nodes", {}));
   const troubles = [
     !health.leader && "The cluster has no leader.",
-    ...health.members.filter(({ role, works }) => role && !works).map(({ node }) => `Node ${node} is down.`),
+    ...health.members
+      .filter(({ role, works }) => role && !works)
+      .map(({ node, condition }) => `Node ${node} is ${condition?.split(":")[0] ?? "down"}.`),
   ].filter(Boolean);
   patch(
     document.getElementById("nodes"),
