@@ -381,7 +381,7 @@ static const struct tool_flag drill_flags[] = {
      "compare the nodes' states at the end, which reads each whole store; --local always does"},
     {"report", "FILE", false, "write the result as one HTML page"},
     {"history", "FILE", false, "write every event, as one JSON object per line"},
-    {"fault", "NAME", true, "with --local, inject only this fault: crash, freeze, isolate, wipe or crash-all"},
+    {"fault", "NAME", true, "with --local, inject only this fault: crash, freeze, isolate, wipe, crash-all or slow"},
     {"seed", "N", false, "decides the messages and the order of the faults (default: random)"},
     {"queue", "QUEUE", false, "the queue that the worker receives from"},
     {"lines", "FILE", false, "the worker's jobs, one per line (- for stdin)"},

@@ -83,6 +83,14 @@ class Long(Drills):
         drill.kill()
         until(lambda: not self.leftovers(), "the nodes and their files are gone")
 
+    def test_a_slow_leader_hands_over(self):
+        drill = self.drill("--local", "--fault", "slow")
+        result = drill.result("PASS")
+        self.assertEqual(observed(result), ["slow"])
+        self.assertRegex(drill.told(), r"handed over after .*, because it is slow")
+        self.assertLess(result["faults"][0]["handover_ms"], 10000)
+        self.assertNotIn("a slow leader", result["not_tested"])
+
     def test_max_pause(self):
         result = self.drill("--local", "--fault", "crash-all", "--max-pause", "100ms").result("FAIL")
         self.assertIn("--max-pause is 100 ms", reason(result))

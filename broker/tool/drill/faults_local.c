@@ -5,6 +5,9 @@
 #include "proto/client/backoff.h"
 
 #define BETWEEN_MS 1000
+/* A slow node is paused for less than the election timeout, so only it can end its term. */
+#define SLOW_PAUSE_MS 150
+#define SLOW_RUN_MS   15
 
 static bool inject(struct drill *d, enum drill_fault fault, unsigned node)
 {
@@ -23,6 +26,10 @@ static bool inject(struct drill *d, enum drill_fault fault, unsigned node)
         journal_note(&d->journal, "isolate node %u from the other nodes", node);
         links_isolate(s->links, node);
         return true;
+    case FAULT_SLOW:
+        journal_note(&d->journal, "slow node %u down: it runs for %d ms in every %d",
+                     node, SLOW_RUN_MS, SLOW_RUN_MS + SLOW_PAUSE_MS);
+        return true;
     case FAULT_WIPE:
         journal_note(&d->journal, "crash node %u, a follower, and wipe its disk", node);
         sandbox_kill(s, node, node);
@@ -34,10 +41,69 @@ static bool inject(struct drill *d, enum drill_fault fault, unsigned node)
     }
 }
 
+/* One period of a slow node. It runs afterwards. */
+static bool throttle(struct drill *d, unsigned node)
+{
+    d->hurries = true;
+    sandbox_freeze(&d->sandbox, node, true);
+    (void)drill_pause(d, SLOW_PAUSE_MS);
+    sandbox_freeze(&d->sandbox, node, false);
+    (void)drill_pause(d, SLOW_RUN_MS);
+    d->hurries = false;
+    return drill_goes_on(d);
+}
+
+static bool await_handover(struct drill *d, unsigned node, uint64_t term, json_t *entry)
+{
+    int64_t began_ms = drill_now_ms(d);
+    int64_t took_ms;
+    const struct health_condition *condition;
+    char span[FORMAT_SPAN];
+
+    do {
+        (void)throttle(d, node);
+        took_ms = drill_now_ms(d) - began_ms;
+    } while (drill_goes_on(d) && !drill_has_failed_over(d, node, term) &&
+             took_ms < d->options.recover_ms);
+    format_span(took_ms, span);
+    if (!drill_has_failed_over(d, node, term)) {
+        return drill_goes_on(d) &&
+               journal_fail(
+                   &d->journal,
+                   "the slow node %u did not hand over within %s (--recover-within)",
+                   node, span);
+    }
+    condition = tool_health_condition(&d->monitor.health, node);
+    if (condition->grade != HEALTH_SLOW) {
+        return journal_doubt(
+            &d->journal,
+            "node %u lost an election before it was found slow: try a quieter machine",
+            node);
+    }
+    journal_note(&d->journal, "node %u handed over after %s, because it is %s", node,
+                 span, condition->text);
+    json_object_set_new(entry, "handover_ms", json_integer(took_ms));
+    return true;
+}
+
+static bool hold(struct drill *d, enum drill_fault fault, unsigned node)
+{
+    int64_t end_ms = drill_now_ms(d) + d->options.hold_ms;
+
+    while ((fault == FAULT_SLOW ? throttle(d, node) : drill_step(d)) &&
+           drill_now_ms(d) < end_ms) {
+    }
+    return drill_goes_on(d);
+}
+
 static void repair(struct drill *d, enum drill_fault fault, unsigned node)
 {
     struct sandbox *s = &d->sandbox;
 
+    if (fault == FAULT_SLOW) {
+        journal_note(&d->journal, "node %u runs at full speed", node);
+        return;
+    }
     if (fault == FAULT_FREEZE) {
         journal_note(&d->journal, "resume node %u", node);
         sandbox_freeze(s, node, false);
@@ -78,9 +144,11 @@ static bool run_fault(struct drill *d, enum drill_fault fault, struct backoff *r
     if (d->worker != NULL) {
         worker_continue(d->worker);
     }
-    observed = observed && (node != leader || drill_await_failover(d, leader, term));
-    if (observed && drill_pause(d, d->options.hold_ms) && d->worker != NULL &&
-        node != 0) {
+    observed =
+        observed &&
+        (fault == FAULT_SLOW ? await_handover(d, node, term, entry)
+                             : node != leader || drill_await_failover(d, leader, term));
+    if (observed && hold(d, fault, node) && d->worker != NULL && node != 0) {
         (void)worker_after_fault(d, name);
     }
     repair(d, fault, node);

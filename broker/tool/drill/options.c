@@ -14,8 +14,8 @@
 
 const char *const drill_mode_names[] = {"transfer", "break", "watch", "local",
                                         "worker"};
-const char *const drill_fault_names[FAULTS] = {"crash", "freeze", "isolate", "wipe",
-                                               "crash-all"};
+const char *const drill_fault_names[FAULTS] = {"crash", "freeze",    "isolate",
+                                               "wipe",  "crash-all", "slow"};
 
 static const struct {
     const char *flag;
@@ -81,11 +81,13 @@ static int read_faults(struct tool *t, struct drill_options *o)
         }
         if (fault == FAULTS) {
             return tool_usage(
-                t, "--fault %s is not crash, freeze, isolate, wipe or crash-all", name);
+                t, "--fault %s is not crash, freeze, isolate, wipe, crash-all or slow",
+                name);
         }
         o->faults[fault] = true;
     }
-    for (int fault = 0; fault < FAULTS && tool_flag(t, "fault") == NULL; fault++) {
+    /* Slow is relative to the other nodes, so that fault needs a quiet machine. */
+    for (int fault = 0; fault < FAULT_SLOW && tool_flag(t, "fault") == NULL; fault++) {
         o->faults[fault] =
             o->mode == MODE_LOCAL || (o->mode == MODE_WORKER && fault <= FAULT_FREEZE);
     }

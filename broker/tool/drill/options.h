@@ -12,6 +12,7 @@ enum drill_fault {
     FAULT_ISOLATE,
     FAULT_WIPE,
     FAULT_CRASH_ALL,
+    FAULT_SLOW,
     FAULTS
 };
 

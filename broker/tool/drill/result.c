@@ -93,9 +93,9 @@ static bool was_observed(const struct drill *d, const char *name)
 
 static json_t *not_tested(const struct drill *d)
 {
-    static const char *const local[FAULTS] = {"a crashed leader", "a frozen leader",
-                                              "a network partition", "a lost disk",
-                                              "a crash of all nodes"};
+    static const char *const local[FAULTS] = {"a crashed leader",     "a frozen leader",
+                                              "a network partition",  "a lost disk",
+                                              "a crash of all nodes", "a slow leader"};
     json_t *all = json_pack("[s, s]", "power loss", "disk failure");
     enum drill_mode mode = d->options.mode;
 

@@ -127,7 +127,12 @@ static void say_faults(json_t *lines, const json_t *faults)
             (void)snprintf(node, sizeof node, " of node %" PRId64,
                            field_number(f, "node"));
         }
-        if (field_true(f, "observed")) {
+        if (json_object_get(f, "handover_ms") != NULL) {
+            SAY(lines,
+                "slow leader: node %" PRId64 " handed over after %s; longest pause %s",
+                field_number(f, "node"), span(field_number(f, "handover_ms")).text,
+                span(field_number(f, "pause_ms")).text);
+        } else if (field_true(f, "observed")) {
             SAY(lines, "%s%s: longest pause %s", field_text(f, "fault"), node,
                 span(field_number(f, "pause_ms")).text);
         } else {
